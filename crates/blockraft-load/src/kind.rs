@@ -1,10 +1,12 @@
 //! The measured kinds of operations, and the blocks that must be present before.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use blockraft_blocks::{Block, HashCode, Multihash};
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use crate::material;
@@ -33,6 +35,8 @@ pub(crate) struct Operations {
     block_bytes: usize,
     /// The blocks that were put before the load began.
     stock: Vec<Block>,
+    /// New blocks for the next puts, by number.
+    ahead: Mutex<BTreeMap<u64, Block>>,
 }
 
 /// An operation whose block is already made and hashed, so that only the request is timed.
@@ -62,7 +66,7 @@ impl Operations {
         if 0 < count {
             sleep(SETTLE_TIME).await;
         }
-        Ok(Self { kind, seed, block_bytes, stock })
+        Ok(Self { kind, seed, block_bytes, stock, ahead: Mutex::default() })
     }
 
     /// The operation with this number, or `None` if no blocks are left.
@@ -70,7 +74,7 @@ impl Operations {
         let stocked = |number: u64| self.stock.get(usize::try_from(number).ok()?);
         let again = || stocked(number.checked_rem(self.stock.len() as u64)?);
         match self.kind {
-            Kind::Put => Some(Operation::Put(material::block(self.seed, number, self.block_bytes))),
+            Kind::Put => Some(Operation::Put(self.new_block(number))),
             Kind::Duplicate => again().cloned().map(Operation::Put),
             Kind::Get => again().map(|block| Operation::Get(*block.multihash())),
             Kind::Absent => {
@@ -79,6 +83,16 @@ impl Operations {
             }
             Kind::Delete => stocked(number).map(|block| Operation::Delete(*block.multihash())),
         }
+    }
+
+    /// Hashes new blocks in groups, as `blockraft add` does. Single hashes would take most of a core from the servers.
+    fn new_block(&self, number: u64) -> Block {
+        let mut ahead = self.ahead.lock();
+        if !ahead.contains_key(&number) {
+            let numbers = number..number + GROUP_BLOCKS;
+            *ahead = numbers.clone().zip(material::blocks(self.seed, numbers, self.block_bytes)).collect();
+        }
+        ahead.remove(&number).expect("the group contains the number")
     }
 }
 
@@ -108,6 +122,9 @@ impl Operation {
 fn stock_blocks(block_bytes: usize, blocks_max: u64) -> u64 {
     (STOCK_BYTES_MAX / (block_bytes as u64).max(1)).clamp(1, blocks_max)
 }
+
+/// New blocks that are hashed together.
+const GROUP_BLOCKS: u64 = 16;
 
 const STOCK_BYTES_MAX: u64 = 64 << 20;
 
@@ -142,6 +159,15 @@ mod tests {
             seed: 1,
             block_bytes: 32,
             stock: (0..count).map(|number| material::block(1, number, 32)).collect(),
+            ahead: parking_lot::Mutex::default(),
+        }
+    }
+
+    #[test]
+    fn a_new_block_depends_on_its_number_alone() {
+        let operations = of(Kind::Put, 0);
+        for number in (0..40).chain([3, 90]) {
+            assert_eq!(operations.new_block(number), material::block(1, number, 32));
         }
     }
 

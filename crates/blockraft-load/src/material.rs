@@ -1,5 +1,7 @@
 //! Blocks made from a seed: the same seed and number give the same bytes, in any process.
 
+use std::ops::Range;
+
 use blockraft_blocks::{Block, HashCode, Multihash};
 use rand::{Rng, RngCore, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -19,13 +21,22 @@ pub fn generator(seed: u64, purpose: u64) -> ChaCha8Rng {
 /// Blocks of at least 16 bytes all differ.
 #[must_use]
 pub fn block(seed: u64, number: u64, bytes: usize) -> Block {
+    Block::hash(HashCode::Sha2_256, content(seed, number, bytes))
+}
+
+/// The same blocks as of [`block`], hashed together.
+pub(crate) fn blocks(seed: u64, numbers: Range<u64>, bytes: usize) -> Vec<Block> {
+    Block::hash_many(HashCode::Sha2_256, numbers.map(|number| content(seed, number, bytes)))
+}
+
+fn content(seed: u64, number: u64, bytes: usize) -> Vec<u8> {
     let mut content = vec![0; bytes];
     generator(seed ^ number.rotate_left(32), number).fill_bytes(&mut content);
     let name = [seed.to_le_bytes(), number.to_le_bytes()].concat();
     for (byte, own) in content.iter_mut().zip(name) {
         *byte = own;
     }
-    Block::hash(HashCode::Sha2_256, content)
+    content
 }
 
 /// Draws a typical block length: mostly small, seldom large, up to 2 MiB.
