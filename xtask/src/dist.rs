@@ -62,7 +62,7 @@ fn announce(made: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The texts of the checkout that every package contains: licences, README, the systemd unit, and what monitoring needs.
+/// The texts of the checkout that every package contains: licences, manuals, the systemd unit, files for monitoring.
 fn texts(workspace: &Workspace) -> Result<Files> {
     let mut texts = Files::default();
     for path in [
@@ -70,6 +70,7 @@ fn texts(workspace: &Workspace) -> Result<Files> {
         "LICENSE-MIT",
         "LICENSE-APACHE",
         UNIT,
+        "docs/operating.md",
         "docs/monitoring/alerts.yml",
         "docs/monitoring/dashboard.json",
     ] {

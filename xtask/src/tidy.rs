@@ -13,6 +13,7 @@ mod proofs;
 mod shapes;
 mod tree;
 mod vague;
+mod warnings;
 mod words;
 
 use anyhow::{Result, bail};
@@ -42,7 +43,7 @@ impl Tidy {
 }
 
 fn findings(tree: &Tree) -> Vec<Finding> {
-    let checks: [fn(&Tree) -> Vec<Finding>; 10] = [
+    let checks: [fn(&Tree) -> Vec<Finding>; 11] = [
         manifests::check,
         floors::check,
         shapes::check,
@@ -53,6 +54,7 @@ fn findings(tree: &Tree) -> Vec<Finding> {
         paths::check,
         mistakes::check,
         vague::check,
+        warnings::check,
     ];
     checks.iter().flat_map(|check| check(tree)).collect()
 }

@@ -65,7 +65,7 @@ fn contents(program: &Program, manual: &Files, texts: &Files) -> Result<Files> {
         files.add(Path::new("usr/share/man").join(path).with_extension("1.gz"), gzip(page)?);
     }
     let documentation = Path::new("usr/share/doc/blockraft");
-    for name in ["README.md", "alerts.yml", "dashboard.json"] {
+    for name in ["README.md", "operating.md", "alerts.yml", "dashboard.json"] {
         files.add(documentation.join(name), texts.get(name)?);
     }
     files.add(documentation.join("THIRD-PARTY-LICENSES.gz"), gzip(texts.get("THIRD-PARTY-LICENSES")?)?);
