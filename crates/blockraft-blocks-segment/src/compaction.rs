@@ -25,7 +25,7 @@ use crate::format::segment::RECORDS_FROM;
 use crate::format::{FooterEntry, RecordKind};
 use crate::index::{Covered, Location, Usage};
 use crate::scan::{Found, header_at, read_or_zero, scan};
-use crate::segments::{Batch, Flushed, MoreFiles, Segments};
+use crate::segments::{Flushed, IndexChanges, MoreFiles, Segments};
 
 /// How much dead space makes a segment worth compacting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl Segments {
             None => self.next_to_empty(thoroughness)?,
         };
         let Some(mut emptied) = emptied else { return Ok(()) };
-        let mut batch = Batch::default();
+        let mut batch = IndexChanges::default();
         let mut copied = 0;
         let mut records = 0;
         let mut unreadable = None;
@@ -173,7 +173,7 @@ impl Segments {
     }
 
     /// Copies a record if it is live and readable.
-    fn carry(&mut self, batch: &mut Batch, from: &Emptying, entry: FooterEntry) -> Result<Carried, Failure> {
+    fn carry(&mut self, batch: &mut IndexChanges, from: &Emptying, entry: FooterEntry) -> Result<Carried, Failure> {
         match entry.kind {
             RecordKind::Void => Ok(Carried::Meaningless),
             RecordKind::Tombstone(multihash) => {

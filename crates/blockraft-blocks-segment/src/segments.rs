@@ -120,7 +120,7 @@ pub(crate) enum MoreFiles {
 
 /// The changes that a group commit makes to the index.
 #[derive(Debug, Default)]
-pub(crate) struct Batch {
+pub(crate) struct IndexChanges {
     /// For each block, its location in the index before and after the commit.
     changes: HashMap<Multihash, (Option<Location>, Option<Location>)>,
     /// Bytes of appended tombstones, by segment.
@@ -254,7 +254,7 @@ impl Segments {
         let free_bytes = self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))?;
         let reserve_bytes = self.options.reserve_bytes;
         let mut room = free_bytes + self.active.reserved_bytes();
-        let mut batch = Batch::default();
+        let mut batch = IndexChanges::default();
         let mut written = Vec::with_capacity(writes.len());
         for write in writes {
             written.push(match write {
@@ -280,7 +280,7 @@ impl Segments {
     /// Stores a block if afterwards at least `kept_bytes` of `room` are left.
     fn put(
         &mut self,
-        batch: &mut Batch,
+        batch: &mut IndexChanges,
         block: &VouchedBlock,
         (free_bytes, kept_bytes): (u64, u64),
         room: &mut u64,
@@ -310,7 +310,7 @@ impl Segments {
         Ok(Written::Created)
     }
 
-    fn delete(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<Written, Failure> {
+    fn delete(&mut self, batch: &mut IndexChanges, multihash: &Multihash) -> Result<Written, Failure> {
         if self.locate(batch, multihash)?.is_none() {
             return Ok(Written::Absent);
         }
@@ -320,7 +320,7 @@ impl Segments {
     }
 
     /// Appends a tombstone.
-    pub(crate) fn bury(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<(), Failure> {
+    pub(crate) fn bury(&mut self, batch: &mut IndexChanges, multihash: &Multihash) -> Result<(), Failure> {
         let kind = RecordKind::Tombstone(*multihash);
         let location = self.append(kind, &[], 0)?;
         *batch.tombstone_bytes.entry(location.segment).or_default() += kind.record_bytes(0);
@@ -328,7 +328,7 @@ impl Segments {
     }
 
     /// The location of a block, with the changes of the batch.
-    pub(crate) fn locate(&self, batch: &mut Batch, multihash: &Multihash) -> Result<Option<Location>, Failure> {
+    pub(crate) fn locate(&self, batch: &mut IndexChanges, multihash: &Multihash) -> Result<Option<Location>, Failure> {
         if let Some((_, after)) = batch.changes.get(multihash) {
             return Ok(*after);
         }
@@ -398,7 +398,7 @@ impl Segments {
     }
 
     /// Syncs the appended records, then updates the index.
-    pub(crate) fn commit(&mut self, batch: Batch) -> Result<(), Failure> {
+    pub(crate) fn commit(&mut self, batch: IndexChanges) -> Result<(), Failure> {
         if self.active.is_dirty() {
             self.status.bytes_written += self.active.sync()?;
             self.status.syncs += 1;
@@ -463,7 +463,7 @@ pub(crate) enum Flushed {
     Later,
 }
 
-impl Batch {
+impl IndexChanges {
     /// Sets the new location of a block. The batch must have located the block before.
     pub(crate) fn set(&mut self, multihash: Multihash, location: Option<Location>) {
         self.changes.entry(multihash).or_default().1 = location;

@@ -36,6 +36,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures::FutureExt;
 use futures::future::{join, join_all};
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 use thiserror::Error;
 
 use crate::block::Block;
@@ -343,9 +345,9 @@ async fn any_history_matches_a_map<F: StoreFactory>(factory: &F) -> Checked {
     let place = factory.place();
     let mut store = factory.open(&place).await?;
     let mut model: BTreeMap<Multihash, Block> = BTreeMap::new();
-    let mut chance = 7u64;
+    let mut generator = SplitMix64::seed_from_u64(7);
     for _ in 0..400 {
-        chance = chance.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        let chance = generator.next_u64();
         let block = numbered((chance >> 33) % 24);
         let multihash = *block.multihash();
         match (chance >> 59) % 8 {

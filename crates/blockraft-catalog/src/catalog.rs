@@ -22,7 +22,7 @@ use crate::row::{CatalogState, Graphs, Slot, StateRecord};
 use crate::run::{Ran, Run};
 use crate::sessions::{SessionLimits, Sessions, SessionsRun};
 use crate::shared::Shared;
-use crate::snapshot::{ImportError, Importer, InstallError, Manifest};
+use crate::snapshot::{InstallError, Manifest, SnapshotImportError, SnapshotImporter};
 use crate::totals::TotalsRecord;
 use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
@@ -78,7 +78,7 @@ pub enum OpenError {
     Replaced {
         /// The reason.
         #[source]
-        source: ImportError,
+        source: SnapshotImportError,
     },
     /// The table couldn't be read.
     #[error("reading the catalog's state")]
@@ -170,13 +170,13 @@ impl<T: Table> Catalog<T> {
     ///
     /// Use one importer at a time.
     #[must_use]
-    pub fn importer(&self) -> Importer<T> {
-        Importer::new(Arc::clone(&self.shared), self.keys)
+    pub fn importer(&self) -> SnapshotImporter<T> {
+        SnapshotImporter::new(Arc::clone(&self.shared), self.keys)
     }
 
-    /// Replaces the state with the [sealed](Importer::seal) snapshot, in one batch, durably.
+    /// Replaces the state with the [sealed](SnapshotImporter::seal) snapshot, in one batch, durably.
     ///
-    /// `position` and `chain` are those of the last entry that the snapshot covers. [Clear](Importer::clear) the old
+    /// `position` and `chain` are those of the last entry that the snapshot covers. [Clear](SnapshotImporter::clear) the old
     /// state later, at a convenient time.
     ///
     /// # Errors

@@ -61,7 +61,7 @@
 //!    must be rebuilt from the rows and the log.
 //! 4. Compact the log only up to the position that a [`CatalogFlusher`] returned.
 //! 5. If a member needs entries that were compacted, copy the state of another member: read the state there
-//!    through an [`Export`], rebuild the state here with an [`Importer`], and [install](Catalog::install) it between
+//!    through an [`Export`], rebuild the state here with a [`SnapshotImporter`], and [install](Catalog::install) it between
 //!    two entries. A catalog that is ahead of its log at a start was installed before a crash, and the log wasn't reset
 //!    to the snapshot yet.
 //!
@@ -171,8 +171,13 @@ pub use row::{CatalogState, Row};
 pub use row_names::RowNames;
 pub use session::Session;
 pub use sessions::{SessionLimits, Sessions};
-pub use snapshot::{Export, ExportPage, ExportRow, ImportError, Importer, InstallError, Manifest};
+pub use snapshot::{Export, ExportPage, ExportRow, InstallError, Manifest, SnapshotImportError, SnapshotImporter};
 pub use vertex::Vertex;
+
+/// The released name of [`SnapshotImportError`].
+pub use snapshot::SnapshotImportError as ImportError;
+/// The released name of [`SnapshotImporter`].
+pub use snapshot::SnapshotImporter as Importer;
 
 #[cfg(test)]
 mod tests;

@@ -30,6 +30,11 @@ use crate::totals::TotalsRecord;
 use crate::vertex::Vertex;
 use blockraft_table::table::{Change, FlushError, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
+/// The released name of [`SnapshotImportError`].
+pub use self::SnapshotImportError as ImportError;
+/// The released name of [`SnapshotImporter`].
+pub use self::SnapshotImporter as Importer;
+
 /// The metadata of a snapshot: the full content without rows and [`Clients`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
@@ -118,7 +123,7 @@ impl<'a> Export<'a> {
 
     /// The sessions and imports at the moment of the export.
     ///
-    /// Pass them to [`put_clients`](Importer::put_clients).
+    /// Pass them to [`put_clients`](SnapshotImporter::put_clients).
     ///
     /// # Errors
     /// The table is damaged or can't be read.
@@ -135,7 +140,7 @@ impl<'a> Export<'a> {
     ///
     /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. A page ends early at
     /// [`PAGE_BYTES_MAX`](crate::pin_records::PAGE_BYTES_MAX). Pass all records to
-    /// [`put_pins`](Importer::put_pins). A catalog without gradual pins has no records.
+    /// [`put_pins`](SnapshotImporter::put_pins). A catalog without gradual pins has no records.
     ///
     /// # Errors
     /// The table is damaged or can't be read, or `after` names no record.
@@ -177,7 +182,7 @@ impl<'a> Export<'a> {
 /// their blocks ([`CatalogReader::names_many`](crate::CatalogReader::names_many)), so that no payload has to be fetched
 /// twice.
 #[derive(Debug)]
-pub struct Importer<T: Table> {
+pub struct SnapshotImporter<T: Table> {
     shared: Arc<Shared<T>>,
     group: Keys,
     /// The last name written: the next range begins after it.
@@ -211,7 +216,7 @@ enum State {
 /// The state in force is unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum ImportError {
+pub enum SnapshotImportError {
     /// The rows are not in ascending order, or don't follow the previous rows.
     #[error("rows of a snapshot are out of order")]
     OutOfOrder,
@@ -272,7 +277,7 @@ pub enum ImportError {
     },
 }
 
-impl<T: Table> Importer<T> {
+impl<T: Table> SnapshotImporter<T> {
     pub(crate) fn new(shared: Arc<Shared<T>>, group: Keys) -> Self {
         let received = (0, ReceivedRecords::default());
         let (state, pins) = (State::Open, Pins::Unknown);
@@ -284,13 +289,13 @@ impl<T: Table> Importer<T> {
     /// `last` marks the end of the snapshot.
     ///
     /// # Errors
-    /// See [`ImportError`].
-    pub fn put(&mut self, rows: &[ExportRow], last: bool) -> Result<(), ImportError> {
+    /// See [`SnapshotImportError`].
+    pub fn put(&mut self, rows: &[ExportRow], last: bool) -> Result<(), SnapshotImportError> {
         let mut names = self.after.iter().chain(rows.iter().map(|row| &row.multihash));
         let mut next = names.clone().skip(1);
         let in_order = names.all(|name| next.next().is_none_or(|next| name < next));
         if self.state == State::Complete || !in_order {
-            return Err(ImportError::OutOfOrder);
+            return Err(SnapshotImportError::OutOfOrder);
         }
         let keys = self.keys();
         let first = self.after.map_or_else(|| keys.first(Kind::Rows), |after| keys.behind(Kind::Rows, &after));
@@ -329,8 +334,8 @@ impl<T: Table> Importer<T> {
     /// Without this call the snapshot has neither.
     ///
     /// # Errors
-    /// [`ImportError::Write`].
-    pub fn put_clients(&self, clients: &Clients) -> Result<(), ImportError> {
+    /// [`SnapshotImportError::Write`].
+    pub fn put_clients(&self, clients: &Clients) -> Result<(), SnapshotImportError> {
         let keys = self.keys();
         let set =
             |(id, session): (&SessionId, &Session)| Change::Set { key: keys.session(id), value: session.encode() };
@@ -342,16 +347,16 @@ impl<T: Table> Importer<T> {
     /// Without these records, no snapshot with gradual pins can be [sealed](Self::seal).
     ///
     /// # Errors
-    /// [`ImportError::Pins`] if the records are malformed or out of order: the snapshot can't be sealed any more. See
-    /// [`ImportError`].
-    pub fn put_pins(&mut self, records: &[PinRecord]) -> Result<(), ImportError> {
+    /// [`SnapshotImportError::Pins`] if the records are malformed or out of order: the snapshot can't be sealed any more. See
+    /// [`SnapshotImportError`].
+    pub fn put_pins(&mut self, records: &[PinRecord]) -> Result<(), SnapshotImportError> {
         if self.received.0 != self.import {
             self.received = (self.import, ReceivedRecords::default());
         }
         let keys = self.keys();
         let changes = self.received.1.take(keys, records).map_err(|source| {
             self.pins = Pins::Expected;
-            ImportError::Pins { source }
+            SnapshotImportError::Pins { source }
         })?;
         self.write(changes)
     }
@@ -359,21 +364,21 @@ impl<T: Table> Importer<T> {
     /// Records the manifest of the snapshot and makes all rows durable, so that the snapshot can be installed.
     ///
     /// # Errors
-    /// [`ImportError::Totals`] if the snapshot is incomplete; see [`ImportError`].
-    pub fn seal(&self, manifest: &Manifest) -> Result<(), ImportError> {
+    /// [`SnapshotImportError::Totals`] if the snapshot is incomplete; see [`SnapshotImportError`].
+    pub fn seal(&self, manifest: &Manifest) -> Result<(), SnapshotImportError> {
         let CatalogState { blocks, bytes, .. } = manifest.state;
         if self.state == State::Open || (self.blocks, self.bytes) != (blocks, bytes) {
-            return Err(ImportError::Totals { expected: blocks, found: self.blocks });
+            return Err(SnapshotImportError::Totals { expected: blocks, found: self.blocks });
         }
         let received = Some(&self.received.1).filter(|_| self.received.0 == self.import);
         let is_whole = received.is_none_or(ReceivedRecords::is_whole);
         if !is_whole || self.pins == Pins::Expected && received.is_none_or(ReceivedRecords::is_empty) {
-            return Err(ImportError::PinTotals);
+            return Err(SnapshotImportError::PinTotals);
         }
         self.write(vec![Change::Set { key: self.group.next(), value: encode(manifest) }])?;
         self.shared.table().flush().map_err(|source| {
             self.shared.fail_flushes();
-            ImportError::Flush { source }
+            SnapshotImportError::Flush { source }
         })
     }
 
@@ -382,15 +387,15 @@ impl<T: Table> Importer<T> {
     /// Returns whether the slot had any content.
     ///
     /// # Errors
-    /// See [`ImportError`].
-    pub fn clear(&mut self) -> Result<bool, ImportError> {
+    /// See [`SnapshotImportError`].
+    pub fn clear(&mut self) -> Result<bool, SnapshotImportError> {
         let keys = self.keys();
         self.restart();
         let ranges = Kind::ALL.map(|kind| (keys.first(kind), keys.end(kind)));
         let mut found = false;
         for (first, end) in &ranges {
             let pairs = self.shared.table().view().scan(KeyRange { first, end }, 1);
-            found |= !pairs.map_err(|source| ImportError::Read { source })?.is_empty();
+            found |= !pairs.map_err(|source| SnapshotImportError::Read { source })?.is_empty();
         }
         if found {
             let removals = ranges.into_iter().map(|(first, end)| Change::RemoveRange { first, end });
@@ -409,11 +414,11 @@ impl<T: Table> Importer<T> {
         self.group.in_slot(self.shared.slot().other())
     }
 
-    fn write(&self, changes: Vec<Change>) -> Result<(), ImportError> {
+    fn write(&self, changes: Vec<Change>) -> Result<(), SnapshotImportError> {
         self.shared.table().write(WriteBatch { changes }).map_err(|source| {
             // A later flush can't tell which writes it makes durable.
             self.shared.fail_flushes();
-            ImportError::Write { source }
+            SnapshotImportError::Write { source }
         })
     }
 }
@@ -470,12 +475,12 @@ pub enum InstallError {
 }
 
 /// Adds the changes that write a row's bond and its links.
-fn put_bond(row: &ExportRow, keys: Keys, changes: &mut Vec<Change>) -> Result<(), ImportError> {
+fn put_bond(row: &ExportRow, keys: Keys, changes: &mut Vec<Change>) -> Result<(), SnapshotImportError> {
     if row.bond.is_empty() {
         return Ok(());
     }
     let multihash = row.multihash;
-    let carried = CarriedBond::decode(&row.bond).map_err(|source| ImportError::Bond { multihash, source })?;
+    let carried = CarriedBond::decode(&row.bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
     changes.push(Change::Set { key: keys.bond(&multihash), value: carried.bond.encode() });
     for (&codec, links) in carried.bond.linked.iter().zip(&carried.links) {
         changes.push(Change::Set { key: keys.links(&Vertex { multihash, codec }), value: links.encode() });

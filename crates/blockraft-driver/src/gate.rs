@@ -80,7 +80,7 @@ pub enum GateRefusal {
     #[error("not now: {0}")]
     Later(&'static str),
     /// The same proposal may be admitted once its payloads have room.
-    #[error("there is no room for what it names")]
+    #[error("there is no room for the entry's payloads")]
     NoRoom,
     /// The proposal is never admitted.
     #[error("never: {0}")]

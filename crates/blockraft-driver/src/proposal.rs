@@ -45,7 +45,7 @@ pub enum NotProposed {
     #[error("this member does not lead")]
     NotLeader,
     /// The proposal was meant for another term than the present one.
-    #[error("this is term {term}, which it wasn't meant for")]
+    #[error("the proposal wasn't meant for the current term {term}")]
     OtherTerm {
         /// The member's present term.
         term: Term,

@@ -5,6 +5,9 @@ use blockraft_types::{LogIndex, NodeId};
 use crate::config::Config;
 use crate::debt::Debt;
 
+/// The released name of [`SnapshotImportStatus`].
+pub use self::SnapshotImportStatus as ImportStatus;
+
 /// Current counts and bytes, with their limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
@@ -44,7 +47,7 @@ pub struct Status {
     /// Names imported from snapshots since the start.
     pub imported_names: u64,
     /// Whether this node is importing a snapshot.
-    pub import: ImportStatus,
+    pub import: SnapshotImportStatus,
     /// Snapshots being exported to other members.
     pub exports: usize,
     /// Names of wanted payloads, in flight or not.
@@ -113,7 +116,7 @@ pub struct LaneStatus {
 
 /// Whether a snapshot is being imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ImportStatus {
+pub enum SnapshotImportStatus {
     /// No import is running.
     Idle,
     /// An import is running.

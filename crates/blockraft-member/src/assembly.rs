@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{Catalog, CatalogReader, Importer, SessionLimits};
+use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter};
 use blockraft_driver::{Reconciled, reconcile};
 use blockraft_exchange::{Effect, Exchange, Identity as ExchangeIdentity, Input, Status};
 use blockraft_log::{Anchor, LogState, LogStore};
@@ -62,7 +62,7 @@ pub struct Assembly<P = BlockPayload> {
     /// [`Replica::found`](blockraft_driver::Replica::found).
     pub log_sizes: Vec<(LogIndex, u64)>,
     /// Rebuilds a snapshot beside the catalog's state.
-    pub importer: Importer<Arc<dyn Table>>,
+    pub importer: SnapshotImporter<Arc<dyn Table>>,
     /// Applies committed entries.
     pub machine: CatalogMachine<P>,
     /// The data plane at the replica's gate.

@@ -6,8 +6,8 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{
-    CarriedBond, Clients, Export, ExportPage, ExportRow, ImportError, Importer, Manifest as CatalogManifest, Row,
-    RowError,
+    CarriedBond, Clients, Export, ExportPage, ExportRow, Manifest as CatalogManifest, Row, RowError,
+    SnapshotImportError, SnapshotImporter,
 };
 use blockraft_exchange::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
 use blockraft_types::{LogIndex, Membership};
@@ -61,7 +61,10 @@ pub enum Job {
 ///
 /// # Errors
 /// Every error stops the member: the content of the slot that isn't in force is unknown.
-pub fn perform(importer: &mut Importer<Arc<dyn Table>>, job: Job) -> Result<Option<Input<BlockPayload>>, ImportError> {
+pub fn perform(
+    importer: &mut SnapshotImporter<Arc<dyn Table>>,
+    job: Job,
+) -> Result<Option<Input<BlockPayload>>, SnapshotImportError> {
     perform_for(importer, job)
 }
 
@@ -69,7 +72,10 @@ pub fn perform(importer: &mut Importer<Arc<dyn Table>>, job: Job) -> Result<Opti
 ///
 /// # Errors
 /// As [`perform`].
-pub fn perform_for<P>(importer: &mut Importer<Arc<dyn Table>>, job: Job) -> Result<Option<Input<P>>, ImportError> {
+pub fn perform_for<P>(
+    importer: &mut SnapshotImporter<Arc<dyn Table>>,
+    job: Job,
+) -> Result<Option<Input<P>>, SnapshotImportError> {
     match job {
         Job::Import(chunk) => import(importer, &chunk).map(|()| Some(Input::ChunkImported)),
         Job::Seal(manifest) => seal(importer, manifest).map(Some),
@@ -77,18 +83,18 @@ pub fn perform_for<P>(importer: &mut Importer<Arc<dyn Table>>, job: Job) -> Resu
     }
 }
 
-fn import(importer: &mut Importer<Arc<dyn Table>>, chunk: &Chunk) -> Result<(), ImportError> {
+fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &Chunk) -> Result<(), SnapshotImportError> {
     if chunk.after.is_none() {
         importer.restart();
     }
     let rows: Vec<ExportRow> = chunk.rows.iter().map(export_row).collect();
     importer.put(&rows, chunk.rest == Rest::Nothing)?;
     let ChunkExtras { clients, records } =
-        ChunkExtras::decode(&chunk.clients).map_err(|source| ImportError::Clients { source })?;
+        ChunkExtras::decode(&chunk.clients).map_err(|source| SnapshotImportError::Clients { source })?;
     if !records.is_empty() {
         match importer.put_pins(&records) {
             // A peer sent wrong records. The snapshot can't be sealed any more, and the data plane asks for another.
-            Err(error @ ImportError::Pins { .. }) => {
+            Err(error @ SnapshotImportError::Pins { .. }) => {
                 warn!(error = &error as &dyn std::error::Error, "refused_pin_records");
             }
             written => written?,
@@ -97,16 +103,16 @@ fn import(importer: &mut Importer<Arc<dyn Table>>, chunk: &Chunk) -> Result<(), 
     if clients.is_empty() {
         return Ok(());
     }
-    importer.put_clients(&Clients::decode(&clients).map_err(|source| ImportError::Clients { source })?)
+    importer.put_clients(&Clients::decode(&clients).map_err(|source| SnapshotImportError::Clients { source })?)
 }
 
-fn seal<P>(importer: &Importer<Arc<dyn Table>>, manifest: Manifest) -> Result<Input<P>, ImportError> {
+fn seal<P>(importer: &SnapshotImporter<Arc<dyn Table>>, manifest: Manifest) -> Result<Input<P>, SnapshotImportError> {
     let Manifest { position, chain, blocks, bytes, membership, membership_index } = manifest;
     let state = blockraft_catalog::CatalogState { position, chain, blocks, bytes };
     let membership = (LogIndex::ZERO < membership_index).then_some((membership_index, membership));
     let outcome = match importer.seal(&CatalogManifest { state, membership }) {
         Ok(()) => Sealed::Whole,
-        Err(error @ (ImportError::Totals { .. } | ImportError::PinTotals)) => {
+        Err(error @ (SnapshotImportError::Totals { .. } | SnapshotImportError::PinTotals)) => {
             warn!(error = &error as &dyn std::error::Error, "refused_snapshot");
             Sealed::Broken
         }

@@ -268,7 +268,7 @@ impl WriteCourse {
                     return Step::Answer(Err(self.undone(WriteError::SessionExpired)));
                 }
                 Some(TurnRefusal::Overtaken) => {
-                    let reason = "a later command said that nobody asks for it";
+                    let reason = "a later command of the session marked this turn as answered";
                     return Step::Answer(Err(WriteError::Unknown { reason }));
                 }
                 Some(TurnRefusal::SessionFull) => (Obstacle::Overloaded, None),

@@ -19,7 +19,7 @@ use crate::reader::Reader;
 ///
 /// [Finish](Self::finish) the batch before you report anything about its blocks.
 #[derive(Debug)]
-pub struct Batch {
+pub struct ReadBatch {
     reader: Reader,
     names: Vec<Multihash>,
     consistency: Consistency,
@@ -28,7 +28,7 @@ pub struct Batch {
     any_gone: AtomicBool,
 }
 
-impl Batch {
+impl ReadBatch {
     pub(crate) async fn begin(
         reader: Reader,
         names: Vec<Multihash>,

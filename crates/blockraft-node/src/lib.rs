@@ -151,7 +151,7 @@ mod work_tracker;
 mod writer;
 
 pub use answer::{Answer, Count, ListPage, Written};
-pub use batch::Batch;
+pub use batch::ReadBatch;
 pub use blockraft_catalog::{DeleteOutcome, Outcome, PutOutcome, Row};
 pub use blockraft_driver::{InForce, Standing, StopReason};
 pub use blockraft_exchange::status::StoreStatus;
@@ -183,3 +183,6 @@ pub use session::Session;
 pub use start::start;
 pub use status::Status;
 pub use verifier::Verifier;
+
+/// The released name of [`ReadBatch`].
+pub use batch::ReadBatch as Batch;

@@ -25,7 +25,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 
 use crate::answer::{Answer, Count, ListPage, Written};
-use crate::batch::Batch;
+use crate::batch::ReadBatch;
 use crate::collection_policy::Collection;
 use crate::driver::NodeDriver;
 use crate::heard_starts::HeardStarts;
@@ -194,13 +194,13 @@ impl Node {
 
     /// Looks up several blocks at once; the caller reads their bytes as memory allows.
     ///
-    /// See [`Batch`].
+    /// See [`ReadBatch`].
     ///
     /// # Errors
     /// As [`get`](Self::get).
-    pub async fn batch(&self, multihashes: Vec<Multihash>, consistency: Consistency) -> Result<Batch, ReadError> {
+    pub async fn batch(&self, multihashes: Vec<Multihash>, consistency: Consistency) -> Result<ReadBatch, ReadError> {
         self.shared.gets.fetch_add(multihashes.len() as u64, Ordering::Relaxed);
-        Batch::begin(self.shared.reader.clone(), multihashes, consistency).await
+        ReadBatch::begin(self.shared.reader.clone(), multihashes, consistency).await
     }
 
     /// Whether the block is present.

@@ -10,7 +10,7 @@ use std::thread::Builder;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, Importer, RowError};
+use blockraft_catalog::{CatalogReader, RowError, SnapshotImporter};
 use blockraft_exchange::ticket::ExportTicket;
 use blockraft_exchange::{Chunk, Input};
 use blockraft_member::export_reader::ExportReader;
@@ -133,7 +133,7 @@ impl Question {
 pub(crate) async fn import_all(
     // The first argument is dropped last.
     work_token: WorkToken,
-    mut importer: Importer<Arc<dyn Table>>,
+    mut importer: SnapshotImporter<Arc<dyn Table>>,
     mut jobs: UnboundedReceiver<Job>,
     driver: NodeDriver,
 ) {

@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicU64;
 
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, Importer, SessionLimits};
+use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter};
 use blockraft_driver::{Driver, DriverConfig, DriverParts, LogThread, TransportOutbox};
 use blockraft_exchange::{Effect, Input, Status};
 use blockraft_log::LogStore;
@@ -178,7 +178,7 @@ type NodeAssembly = Assembly<VouchedBlock>;
 
 /// Parts of an assembly for the tasks around the driver.
 struct DataPlane {
-    importer: Importer<Arc<dyn Table>>,
+    importer: SnapshotImporter<Arc<dyn Table>>,
     applied_feed: Arc<AppliedFeed<VouchedBlock>>,
     inputs: mpsc::UnboundedReceiver<Input<VouchedBlock>>,
     effects: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,

@@ -3,23 +3,23 @@
 //! An aborted task drops its values a moment later, and blocking work can't be aborted at all. The files may be opened
 //! again at once, maybe in the same process, and no earlier work may touch them then.
 
-use core::convert::Infallible;
 use core::time::Duration;
 
-use tokio::sync::{Mutex, mpsc};
 use tokio::time::timeout;
+use tokio_util::task::TaskTracker;
+use tokio_util::task::task_tracker::TaskTrackerToken;
 use tracing::warn;
 
 /// Held by a task for as long as it works on the disks.
 #[derive(Clone, Debug)]
 pub(crate) struct WorkToken {
-    _sign: mpsc::Sender<Infallible>,
+    _token: TaskTrackerToken,
 }
 
 /// Waits until all tokens are dropped.
 #[derive(Debug)]
 pub(crate) struct WorkTracker {
-    signs: Mutex<mpsc::Receiver<Infallible>>,
+    tokens: TaskTracker,
 }
 
 impl WorkToken {
@@ -32,15 +32,16 @@ impl WorkToken {
 impl WorkTracker {
     /// Returns the first token, to be cloned for every task, with its tracker.
     pub(crate) fn new() -> (WorkToken, Self) {
-        let (sign, signs) = mpsc::channel(1);
-        (WorkToken { _sign: sign }, Self { signs: Mutex::new(signs) })
+        let tokens = TaskTracker::new();
+        (WorkToken { _token: tokens.token() }, Self { tokens })
     }
 
     /// Waits until all tokens are dropped and `others` has ended, for [`PATIENCE`] at most: a disk may never answer.
     pub(crate) async fn end(&self, others: impl Future<Output = ()>) {
         let all_gone = async {
             others.await;
-            self.signs.lock().await.recv().await
+            self.tokens.close();
+            self.tokens.wait().await;
         };
         if timeout(PATIENCE, all_gone).await.is_err() {
             warn!(seconds = PATIENCE.as_secs(), "disks_still_worked_on");

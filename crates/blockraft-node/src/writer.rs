@@ -21,6 +21,7 @@ use blockraft_types::{SessionId, Turn};
 use blockraft_wire::node::NotProposed;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
+use tokio_util::sync::CancellationToken;
 
 use crate::answer::Written;
 use crate::driver::NodeDriver;
@@ -45,8 +46,8 @@ pub(crate) struct Writer {
     next_put: Arc<AtomicU64>,
     put_bytes: Arc<Semaphore>,
     puts: Arc<Semaphore>,
-    /// Never has a permit; closed once writes are refused.
-    open: Arc<Semaphore>,
+    /// Cancelled once writes are refused.
+    closing: CancellationToken,
     /// Where moments are counted from.
     started: Instant,
     put_timer: Arc<PutTimer>,
@@ -85,7 +86,7 @@ impl Writer {
             next_put: Arc::new(AtomicU64::new(NonZeroU64::MIN.get())),
             put_bytes: Arc::new(Semaphore::new(limits.put_bytes_max as usize)),
             puts: Arc::new(Semaphore::new(limits.puts_max)),
-            open: Arc::new(Semaphore::new(0)),
+            closing: CancellationToken::new(),
             started: Instant::now(),
             put_timer,
             inlining: Arc::default(),
@@ -139,12 +140,12 @@ impl Writer {
     pub(crate) fn close(&self) {
         self.puts.close();
         self.put_bytes.close();
-        self.open.close();
+        self.closing.cancel();
     }
 
     /// Waits until writes are refused.
     pub(crate) async fn closed(&self) {
-        let _always_an_error = self.open.acquire().await;
+        self.closing.cancelled().await;
     }
 
     /// Whether puts through this node wait, or soon will.
@@ -286,7 +287,7 @@ impl Writer {
     }
 
     fn view(&self) -> View {
-        View { now: self.now(), leader: self.driver.roles().borrow().leader, is_stopping: self.open.is_closed() }
+        View { now: self.now(), leader: self.driver.roles().borrow().leader, is_stopping: self.closing.is_cancelled() }
     }
 
     /// The view after a channel has closed: only a stopping node closes its channels.

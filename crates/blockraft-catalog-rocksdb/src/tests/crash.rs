@@ -10,13 +10,15 @@ use std::process::{Command as Process, Stdio};
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_catalog::table::{Change, FlushError, Table, View, WriteBatch, WriteError};
 use blockraft_catalog::{
-    BatchLimits, Catalog, CatalogState, Command, ExportRow, Importer, Imports, Links, MemoryTable, PinMode, Request,
-    Sessions, Vertex, batch,
+    BatchLimits, Catalog, CatalogState, Command, ExportRow, Imports, Links, MemoryTable, PinMode, Request, Sessions,
+    SnapshotImporter, Vertex, batch,
 };
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, Sequence, SessionId,
     Term, Turn,
 };
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 
 use crate::{RocksTable, RocksTableOptions};
 
@@ -221,7 +223,7 @@ fn a_child_that_is_not_told_to_apply_does_nothing() {
 /// The state of a child: the catalog on disk, and a catalog in memory as the source of snapshots.
 struct Child {
     catalog: Catalog<Disk>,
-    importer: Importer<Disk>,
+    importer: SnapshotImporter<Disk>,
     other: Catalog<MemoryTable>,
     log: Log,
 }
@@ -370,8 +372,6 @@ fn reopen(folder: &Path, conduct: Conduct) -> Catalog<Disk> {
 
 /// A pseudorandom number that depends only on `a` and `b`.
 fn chance(a: u64, b: u64) -> u64 {
-    let mut mixed = a.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ b.wrapping_mul(0xd1b5_4a32_d192_ed03);
-    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
+    let first = |seed| SplitMix64::seed_from_u64(seed).next_u64();
+    first(first(a) ^ b)
 }

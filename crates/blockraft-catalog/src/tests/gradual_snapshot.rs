@@ -9,7 +9,7 @@ use crate::graph_command::GraphCommand;
 use crate::graph_outcome::GraphOutcome;
 use crate::pin::PinMode;
 use crate::pin_records::PinRecord;
-use crate::snapshot::ImportError;
+use crate::snapshot::SnapshotImportError;
 use blockraft_table::memory::MemoryTable;
 
 fn pinned() -> (Catalog<MemoryTable>, Log) {
@@ -31,7 +31,7 @@ fn a_snapshot_with_gradual_pins_is_never_sealed_without_all_of_their_records() {
         let mut importer = target.importer();
         import(&mut importer, &chunks);
         importer.put_pins(&records[..kept]).unwrap();
-        assert!(matches!(importer.seal(&manifest), Err(ImportError::PinTotals)), "with {kept} records");
+        assert!(matches!(importer.seal(&manifest), Err(SnapshotImportError::PinTotals)), "with {kept} records");
         importer.put_pins(&records[kept..]).unwrap();
         importer.seal(&manifest).unwrap();
     }
@@ -46,10 +46,10 @@ fn records_of_a_snapshot_are_read_once_and_in_order() {
     let mut importer = target.importer();
     import(&mut importer, &chunks);
     importer.put_pins(&records[..2]).unwrap();
-    assert!(matches!(importer.put_pins(&records[1..2]), Err(ImportError::Pins { .. })));
+    assert!(matches!(importer.put_pins(&records[1..2]), Err(SnapshotImportError::Pins { .. })));
     let damaged = |name: &'static [u8], value: &'static [u8]| PinRecord { name: name.into(), value: value.into() };
     for record in [damaged(b"", b"\x01"), damaged(b"r", b"\x01"), damaged(b"p", b"\x01"), damaged(b"w1", b"\x01\0")] {
-        assert!(matches!(importer.put_pins(&[record]), Err(ImportError::Pins { .. })));
+        assert!(matches!(importer.put_pins(&[record]), Err(SnapshotImportError::Pins { .. })));
     }
 }
 

@@ -14,7 +14,7 @@ use crate::links::{LINKS_MAX, Links};
 use crate::moment::RowError;
 use crate::outcome::Outcome;
 use crate::pin::PinMode;
-use crate::snapshot::{ExportRow, ImportError, Importer, InstallError, Manifest, PAGE_BOND_BYTES_MAX};
+use crate::snapshot::{ExportRow, InstallError, Manifest, PAGE_BOND_BYTES_MAX, SnapshotImportError, SnapshotImporter};
 use blockraft_table::memory::{Fault, MemoryTable};
 
 pub(super) type Rows = Vec<ExportRow>;
@@ -34,7 +34,7 @@ pub(super) fn exported(catalog: &Catalog<MemoryTable>) -> (Manifest, Vec<Rows>) 
     }
 }
 
-pub(super) fn import(importer: &mut Importer<MemoryTable>, chunks: &[Rows]) {
+pub(super) fn import(importer: &mut SnapshotImporter<MemoryTable>, chunks: &[Rows]) {
     for (number, rows) in (1..).zip(chunks) {
         importer.put(rows, number == chunks.len()).unwrap();
     }
@@ -184,10 +184,10 @@ fn a_snapshot_that_is_not_whole_or_of_another_moment_is_never_installed() {
     let mut target = open(&MemoryTable::new());
     let mut importer = target.importer();
     importer.put(&chunks[0], false).unwrap();
-    assert!(matches!(importer.put(&chunks[0], false), Err(ImportError::OutOfOrder)), "the same rows again");
-    assert!(matches!(importer.seal(&manifest), Err(ImportError::Totals { .. })), "rows are missing");
+    assert!(matches!(importer.put(&chunks[0], false), Err(SnapshotImportError::OutOfOrder)), "the same rows again");
+    assert!(matches!(importer.seal(&manifest), Err(SnapshotImportError::Totals { .. })), "rows are missing");
     importer.put(&[], true).unwrap();
-    assert!(matches!(importer.seal(&manifest), Err(ImportError::Totals { expected: 3, found: 2 })));
+    assert!(matches!(importer.seal(&manifest), Err(SnapshotImportError::Totals { expected: 3, found: 2 })));
     let (position, chain) = (manifest.state.position, manifest.state.chain);
     assert!(matches!(target.install(position, chain), Err(InstallError::Absent { .. })), "nothing is sealed");
     importer.restart();
@@ -302,7 +302,7 @@ fn a_snapshot_that_could_not_be_made_durable_stops_flushes() {
     let mut importer = target.importer();
     import(&mut importer, &chunks);
     table.inject(Fault::Flush);
-    assert!(matches!(importer.seal(&manifest), Err(ImportError::Flush { .. })));
+    assert!(matches!(importer.seal(&manifest), Err(SnapshotImportError::Flush { .. })));
     assert!(target.flusher().flush().is_err());
 }
 
@@ -435,5 +435,5 @@ fn bytes_that_are_no_bond_and_no_tables_of_clients_are_refused() {
     chunks[0][0].bond = bond.slice(1..);
     let target = open(&MemoryTable::new());
     let refused = target.importer().put(&chunks[0], true);
-    assert!(matches!(refused, Err(ImportError::Bond { multihash, .. }) if multihash == name(1)), "{refused:?}");
+    assert!(matches!(refused, Err(SnapshotImportError::Bond { multihash, .. }) if multihash == name(1)), "{refused:?}");
 }

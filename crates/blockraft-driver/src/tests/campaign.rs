@@ -7,19 +7,18 @@ use std::collections::BTreeSet;
 use blockraft_core::ProposalTicket;
 use blockraft_types::Entry;
 use bytes::Bytes;
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 
 use crate::event::Event;
 use crate::tests::cluster::{Cluster, Node, tight};
 
-/// xorshift64*: the same seed repeats a schedule.
-struct Chance(u64);
+/// The same seed repeats a schedule.
+struct Chance(SplitMix64);
 
 impl Chance {
     fn below(&mut self, bound: usize) -> usize {
-        self.0 ^= self.0 >> 12;
-        self.0 ^= self.0 << 25;
-        self.0 ^= self.0 >> 27;
-        (self.0.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 33) as usize % bound
+        (self.0.next_u64() >> 33) as usize % bound
     }
 }
 
@@ -35,7 +34,7 @@ struct Campaign {
 
 impl Campaign {
     fn new(seed: u64) -> Self {
-        let mut chance = Chance(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
+        let mut chance = Chance(SplitMix64::seed_from_u64(seed));
         let voters = if chance.below(4) == 0 { 5 } else { 3 };
         Self {
             cluster: Cluster::new(voters, tight()),

@@ -5,7 +5,7 @@ use blockraft_types::LogIndex;
 use crate::debt::Debt;
 use crate::exchange::Exchange;
 use crate::payload::Payload;
-use crate::status::{ImportStatus, Status, StoreStatus};
+use crate::status::{SnapshotImportStatus, Status, StoreStatus};
 
 impl<P: Payload> Exchange<P> {
     /// Whether a put of `length` bytes would be accepted now.
@@ -104,7 +104,7 @@ impl<P: Payload> Exchange<P> {
             snapshot_fetches: self.fetches.snapshot_credit().count,
             snapshot_fetch_bytes: self.fetches.snapshot_credit().bytes,
             imported_names: self.import.imported_names(),
-            import: if self.import.is_idle() { ImportStatus::Idle } else { ImportStatus::Running },
+            import: if self.import.is_idle() { SnapshotImportStatus::Idle } else { SnapshotImportStatus::Running },
             exports: self.exports.len(),
             wanted: self.fetches.len(),
             gate_waiting_for: self.gate.waiting_for(),

@@ -5,8 +5,8 @@ use blockraft_blocks::{Codec, HashCode};
 use blockraft_catalog::batch::BatchBuilder;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{
-    AnyRequest, BatchLimits, Catalog, Command, GraphCommand, Importer, Label, MemoryTable, Notes, PinId, PinMode,
-    Reference, ReferenceChange, Target, Vertex,
+    AnyRequest, BatchLimits, Catalog, Command, GraphCommand, Label, MemoryTable, Notes, PinId, PinMode, Reference,
+    ReferenceChange, SnapshotImporter, Target, Vertex,
 };
 use blockraft_exchange::{Input, Sealed};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
@@ -61,7 +61,7 @@ fn filled(blocks: u32, references: u32) -> Catalog<Arc<dyn Table>> {
 /// Sends all chunks as between two nodes, each of them twice; returns the rows and the records of each.
 fn carry(
     source: &Catalog<Arc<dyn Table>>,
-    importer: &mut Importer<Arc<dyn Table>>,
+    importer: &mut SnapshotImporter<Arc<dyn Table>>,
     rows_max: usize,
 ) -> (Vec<(usize, usize)>, Sealed) {
     let reader = source.reader();

@@ -5,6 +5,9 @@ use std::error::Error;
 use std::fmt::Debug;
 use std::sync::mpsc;
 
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+
 use crate::suite::directory::Directory;
 use crate::table::{Change, KeyRange, Pair, Table, View, WriteBatch};
 
@@ -185,7 +188,7 @@ fn a_power_cut_leaves_whole_batches_in_order(directory: &dyn Directory) -> Resul
 fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<(), String> {
     let mut table = directory.open();
     let mut map: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
-    let mut dice = Dice(0x9e37_79b9_7f4a_7c15);
+    let mut dice = Dice(SplitMix64::seed_from_u64(7));
     for round in 0..400u32 {
         let mut changes = Vec::new();
         for _ in 0..dice.below(6) {
@@ -227,13 +230,12 @@ fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<()
 }
 
 /// A small pseudo-random generator with a fixed seed, for reproducible results.
-struct Dice(u64);
+struct Dice(SplitMix64);
 
 impl Dice {
     /// A number below the small number `bound`.
     fn below(&mut self, bound: u64) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        ((self.0 >> 33) % bound) as usize
+        (self.0.next_u64() % bound) as usize
     }
 
     /// A key from a set of 84 keys, including prefixes of other keys.

@@ -8,7 +8,7 @@ use super::World;
 use super::log::{Command, Entry, Log};
 use super::node::{Catalog, Node};
 use crate::message::Message;
-use crate::status::{ImportStatus, SweepStatus};
+use crate::status::{SnapshotImportStatus, SweepStatus};
 
 impl World {
     pub(super) fn check(&self) -> Result<(), String> {
@@ -86,7 +86,7 @@ impl World {
                 ("serves", status.serves as u64),
                 ("inline bytes", status.inline_bytes),
                 ("exports", status.exports as u64),
-                ("imports", u64::from(status.import != ImportStatus::Idle)),
+                ("imports", u64::from(status.import != SnapshotImportStatus::Idle)),
                 ("rows beside the state", self.life(node).catalog.beside.len() as u64),
                 ("staged blocks", status.staged_blocks as u64),
                 ("reclaims", status.reclaims as u64),
