@@ -1,7 +1,7 @@
 use blockraft_transport::Peer;
 use blockraft_types::message::{
-    AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, HeartbeatReply, ReadRound, RequestVote,
-    RequestVoteReply, StreamEpoch, VoteVerdict,
+    AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, Heartbeat, HeartbeatReply, ReadRound,
+    RequestVote, RequestVoteReply, StreamEpoch, VoteVerdict,
 };
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term};
 
@@ -98,4 +98,16 @@ fn a_member_lacks_something_if_its_term_its_vote_or_in_that_term_its_log_is_behi
     assert!(!voted(2, past(7, 40)).lacks(voted(2, past(7, 0))));
     assert!(past(7, 40).lacks(voted(2, past(7, 0))), "it would vote again");
     assert!(voted(3, past(7, 40)).lacks(voted(2, past(7, 0))), "it did");
+}
+
+#[test]
+fn a_leader_is_remembered_with_the_entries_that_all_hold_and_not_with_its_commit_index() {
+    let beat = |commit, held_by_all| {
+        let (commit, held_by_all) = (LogIndex(commit), LogIndex(held_by_all));
+        Message::Heartbeat(Heartbeat { term: Term(7), round: ReadRound(1), commit, held_by_all })
+    };
+    // A new member holds nothing, so the index in the heartbeats falls.
+    let remembered = after([beat(40, 30), beat(50, 0)]);
+    assert!(past(7, 29).lacks(remembered));
+    assert!(!past(7, 30).lacks(remembered), "followers commit entries that the leader is still writing");
 }

@@ -7,7 +7,10 @@ use blockraft_member::config::Identity;
 use blockraft_member::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_member::rollback_check::{RollbackCheck, RolledBack};
 use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
-use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, LogIndex, NodeId, Term};
+use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote, RequestVoteReply, VoteVerdict};
+use blockraft_types::{
+    BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term,
+};
 use blockraft_wire::node::{self, NodeMessage, RecallReply};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -133,6 +136,27 @@ async fn messages_without_end_do_not_hold_up_a_start() {
     let starting = starting(Arc::new(Noisy), 1, [2]);
     let asked = timeout(Duration::from_secs(10), starting.ask_all(Duration::from_millis(50))).await;
     assert_eq!(asked.expect("the start ends").unwrap(), BTreeSet::new());
+}
+
+#[test]
+fn a_pre_vote_supersedes_nobody_and_a_vote_does() {
+    let (term, campaign, reason) = (Term(6), CampaignId(1), CampaignReason::Timeout);
+    let asks = |ballot| Message::RequestVote(RequestVote { term, ballot, campaign, reason, last: Position::ZERO });
+    let answers = |ballot, verdict| Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict });
+    let members = Membership::of_voters([1, 2, 3].map(|node| (NodeId(node), peer(node).incarnation)));
+    let (live, copy) = (peer(2), Peer { boot: BootNonce(99), ..peer(2) });
+    for (message, supersedes) in [
+        (asks(Ballot::PreVote), false),
+        (answers(Ballot::PreVote, VoteVerdict::Granted), false),
+        (answers(Ballot::PreVote, VoteVerdict::Refused), false),
+        (asks(Ballot::Vote), true),
+        (answers(Ballot::Vote, VoteVerdict::Granted), true),
+    ] {
+        let guard = starting(Arc::new(Noisy), 1, [2, 3]);
+        guard.heard(live, &asks(Ballot::Vote), &members);
+        guard.heard(copy, &message, &members);
+        assert_eq!(guard.starts.is_superseded(live), supersedes, "{message:?}");
+    }
 }
 
 const PATIENCE: Duration = Duration::from_secs(1);

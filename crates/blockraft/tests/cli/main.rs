@@ -10,6 +10,7 @@ mod cut_imports;
 mod files;
 mod gateway;
 mod harness;
+mod leader_copy;
 mod lost_keys;
 mod manual;
 mod members;

@@ -176,3 +176,52 @@ fn a_lone_node_with_a_damaged_watermark_names_the_way_out_and_keeps_all() {
         assert_eq!((got.code, got.stdout), (0, bytes), "{}", got.stderr);
     }
 }
+
+#[test]
+fn a_short_log_with_a_newer_catalog_is_further_than_a_whole_log() {
+    let mut node = LoneNode::start();
+    let folder = node.folder().to_owned();
+    let (data, db) = ("blockraft-data/node-1", "blockraft-data/node-1/log/db");
+    for (from, to) in [(db, "oldest-db"), (data, "whole")] {
+        node.put(to.as_bytes());
+        assert!(node.terminate().success());
+        assert!(Command::new("cp").current_dir(&folder).args(["-a", from, to]).status().unwrap().success());
+        node.start_again();
+    }
+    node.put(b"only in the newest catalog");
+    assert!(node.terminate().success());
+    fs::remove_dir_all(folder.join(db)).unwrap();
+    fs::rename(folder.join("oldest-db"), folder.join(db)).unwrap();
+
+    let compared = node.run(&["recover", "--data", data, "--data", "whole", "--json"]);
+    assert_eq!(compared.code, 0, "{}", compared.stderr);
+    let [short, whole] = compared.objects().try_into().unwrap();
+    assert!(short["last_index"].as_u64() < whole["last_index"].as_u64(), "{short} {whole}");
+    assert_eq!((&short["furthest"], &whole["furthest"]), (&json!(true), &json!(false)));
+}
+
+#[test]
+fn a_lone_node_with_a_flipped_byte_beside_the_record_of_its_log_keeps_its_blocks() {
+    let mut node = LoneNode::start();
+    let blocks = [b"in the log".to_vec(), vec![7; 20_000]].map(|bytes| (node.put(&bytes), bytes));
+    assert!(node.terminate().success());
+    // Opening the log moves all entries into a table file.
+    assert_eq!(node.run(&["recover", "--data", "blockraft-data/node-1"]).code, 0);
+    let files = fs::read_dir(node.folder().join("blockraft-data/node-1/log/db")).unwrap();
+    let files = files.map(|file| file.unwrap().path());
+    let table = files.filter(|path| path.extension().is_some_and(|ending| ending == "sst")).max().unwrap();
+    let mut content = fs::read(&table).unwrap();
+    // The key of the group's record, and RocksDB's tag for a value.
+    let record = content.windows(6).position(|bytes| bytes == [b'g', 0, 0, 0, 0, 1]).unwrap();
+    content[record] ^= 1;
+    fs::write(&table, content).unwrap();
+
+    let recovered = node.run(&["recover", "--data", "blockraft-data/node-1", "--accept-data-loss"]);
+    assert_eq!(recovered.code, 0, "{}", recovered.stderr);
+    node.start_again();
+    for (cid, bytes) in blocks {
+        let got = node.run(&["get", &cid]);
+        assert_eq!((got.code, got.stdout), (0, bytes), "{}", got.stderr);
+    }
+    node.put(b"after");
+}
