@@ -8,6 +8,12 @@
 //! and the acknowledged entries in the same term. On a disk, terms only grow. Within a term the vote never changes, and
 //! acknowledged entries are never dropped. A mark therefore needs no state from earlier terms.
 //!
+//! A leader acknowledges nothing. Its entries and its commit index prove nothing either, since followers may write and
+//! commit entries before the leader's disk has them. Its mark is the index that its heartbeats report as held by all
+//! members. Those entries are committed, so never dropped, and they are durable at the leader: a leader, voter or not,
+//! raises the index no further than its own disk, and an index from an earlier term lies within the log that became
+//! durable with the leader's vote for itself.
+//!
 //! The marks take a few bytes per member. [`NodeConfig::witness`](crate::config::NodeConfig) passes them to the next
 //! run of the process; changes after the last [write](crate::high_water_format) are lost with the process.
 
@@ -25,7 +31,7 @@ pub struct HighWaterMark {
     pub term: Term,
     /// The member's vote in that term, as far as known.
     pub voted_for: Option<NodeId>,
-    /// The last entry of the member's log, or the last entry known to be acknowledged in that term.
+    /// The last entry of the member's log, or the last entry known to be durable there in that term.
     pub index: LogIndex,
 }
 
@@ -74,7 +80,11 @@ impl HighWaterMark {
                 AppendVerdict::Conflict { .. } => past,
             },
             Message::InstallSnapshotReply(reply) => Self { index: reply.last.index, ..past },
-            _ => past,
+            Message::Heartbeat(heartbeat) => Self { index: heartbeat.held_by_all, ..past },
+            Message::AppendEntries(_)
+            | Message::HeartbeatReply(_)
+            | Message::TimeoutNow(_)
+            | Message::InstallSnapshot(_) => past,
         }
     }
 
