@@ -8,9 +8,9 @@ use parking_lot::{Mutex, MutexGuard};
 
 /// The processes of every member that took part in consensus, as heard by this node.
 ///
-/// A mere connection doesn't count: the process may run on an old copy of the data directory, and ends once it hears
-/// the high-water marks of other members. A process heard in consensus had everything that the others remembered at the
-/// time. The earlier process lacks all later promises, and must no longer take part.
+/// Connections and pre-votes don't count: the process may run on an old copy of the data directory, and ends once it
+/// hears the high-water marks of other members. A process heard in consensus had everything that this node remembered
+/// at the time. The earlier process lacks all later promises, and must no longer take part.
 #[derive(Debug, Default)]
 pub struct HeardStarts {
     /// The newest first.

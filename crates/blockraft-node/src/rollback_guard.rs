@@ -14,6 +14,7 @@ use blockraft_member::config::Identity;
 use blockraft_member::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_member::rollback_check::{RollbackCheck, RolledBack};
 use blockraft_transport::{Incoming, Peer, Transport};
+use blockraft_types::message::{Ballot, RequestVote, RequestVoteReply};
 use blockraft_types::{GroupId, Membership, Message, NodeId, RemoteTicket};
 use blockraft_wire::node::{self, NodeMessage, Recall, RecallReply};
 use blockraft_wire::{Kind, frame};
@@ -123,7 +124,7 @@ impl RollbackGuard {
     /// Updates the peer's high-water mark, to detect a later rollback of its disk.
     pub(crate) fn heard(&self, from: Peer, message: &Message, members: &Membership) {
         self.marks().heard(self.identity.node, from, message, members);
-        if members.incarnation(from.node) == Some(from.incarnation) {
+        if members.incarnation(from.node) == Some(from.incarnation) && !is_pre_vote(message) {
             self.starts.heard(from);
         }
     }
@@ -145,6 +146,16 @@ impl RollbackGuard {
         // Zero is unique to this question: the counters of all others begin at one.
         RemoteTicket { incarnation: self.identity.incarnation, boot: self.identity.boot, counter: 0 }
     }
+}
+
+/// Whether `message` asks for a pre-vote or answers the request. Neither promises anything, and an old copy of a data
+/// directory sends both while the answer of the only peer that remembers more is late.
+const fn is_pre_vote(message: &Message) -> bool {
+    matches!(
+        message,
+        Message::RequestVote(RequestVote { ballot: Ballot::PreVote, .. })
+            | Message::RequestVoteReply(RequestVoteReply { ballot: Ballot::PreVote, .. })
+    )
 }
 
 /// Sends consensus messages only to peers that have answered.
