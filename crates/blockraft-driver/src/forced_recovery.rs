@@ -68,6 +68,8 @@ pub struct Remnant {
     pub committed: LogIndex,
     /// The lost end of the log, if the log knows of a loss.
     pub lost_tail: Option<LostTail>,
+    /// The state machine's position, if the log lacks that entry.
+    beyond_log: Option<Position>,
     /// The chain digest at `last`.
     chain: ChainDigest,
     /// The configuration at the state machine's position.
@@ -144,8 +146,9 @@ pub enum RecoveryRefusal {
     },
     /// The survivor's log lost its end, and other voters may still hold the lost entries.
     #[error(
-        "the log of node {node} lost its end, and the voters {} may hold that: go on with one of them, and name node {node} as \
-         lost; or name them as lost too",
+        "the log of node {node} lost its end, and the voters {} may hold that: compare all data directories first. If \
+         one of those voters is furthest, go on with it, and name node {node} as lost; if only node {node} is, name them as \
+         lost too",
         names(voters)
     )]
     HeldByOthers {
@@ -182,10 +185,30 @@ impl Remnant {
             last: log.last.position,
             committed: applied.max(log.anchor.position.index),
             lost_tail: log.lost_tail,
+            beyond_log: None,
             chain: log.last.chain,
             committed_membership: membership,
             later_memberships: later.map(|(_, membership)| membership.clone()).collect(),
         }
+    }
+
+    /// As [`new`](Self::new), for a state machine that may be ahead of the log.
+    #[must_use]
+    pub fn with_applied(
+        member: (NodeId, Incarnation),
+        log: &LogState,
+        applied: Position,
+        membership: (LogIndex, Membership),
+    ) -> Self {
+        let is_beyond = log.anchor.position.index < applied.index && log.term_at(applied.index) != Some(applied.term);
+        Self { beyond_log: is_beyond.then_some(applied), ..Self::new(member, log, applied.index, membership) }
+    }
+
+    /// The last entry whose effect a recovery keeps: the end of the log, or the state machine's position if the log
+    /// lacks that entry. The member with the greatest reach is the best survivor.
+    #[must_use]
+    pub fn reach(&self) -> Position {
+        self.beyond_log.unwrap_or(self.last)
     }
 
     /// The configuration in force: the newest, committed or not.

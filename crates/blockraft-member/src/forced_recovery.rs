@@ -175,8 +175,7 @@ struct Held {
 
 impl Held {
     fn remnant(&self, of: &Stopped<'_>) -> Remnant {
-        let applied = self.applied.position.index;
-        Remnant::new((of.node, of.incarnation), &self.log, applied, self.membership.clone())
+        Remnant::with_applied((of.node, of.incarnation), &self.log, self.applied.position, self.membership.clone())
     }
 
     /// Whether the member could start from this state.

@@ -51,19 +51,25 @@ fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure
     if surveys.iter().any(|(_, survey, _)| surveys.iter().any(|(_, other, _)| other.cluster != survey.cluster)) {
         return Err(Failure::usage("these are data directories of different clusters"));
     }
-    // The more up-to-date log, compared as in an election (Raft paper, section 5.4.1).
-    let furthest = surveys.iter().map(|(_, survey, _)| survey.remnant.last).max();
+    // The state that a recovery would keep, compared as in an election (Raft paper, section 5.4.1).
+    let furthest = surveys.iter().map(|(_, survey, _)| survey.remnant.reach()).max();
     for (path, Survey { cluster, remnant }, rolled_back) in &surveys {
-        let is_furthest = Some(remnant.last) == furthest;
+        let reach = remnant.reach();
+        let is_furthest = Some(reach) == furthest;
         let (node, term, last) = (remnant.node, remnant.hard_state.term, remnant.last);
         let Membership { voters, outgoing, learners, .. } = remnant.membership();
         let mark = if is_furthest { "  furthest" } else { "" };
         let loss =
             remnant.lost_tail.map_or_else(String::new, |lost| format!("  lost its end: it reached {}", lost.index));
+        let catalog = if reach == last {
+            String::new()
+        } else {
+            format!("  catalog at entry {} of term {}", reach.index, reach.term)
+        };
         let past = if *rolled_back { "  behind its own past" } else { "" };
         output.line(
             format_args!(
-                "{}  node {node}  term {term}  last entry {} of term {}  committed through {} at least  {}{loss}{past}{mark}",
+                "{}  node {node}  term {term}  last entry {} of term {}  committed through {} at least  {}{loss}{catalog}{past}{mark}",
                 path.display(),
                 last.index,
                 last.term,
@@ -78,6 +84,8 @@ fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure
                     "term": term.0,
                     "last_index": last.index.0,
                     "last_term": last.term.0,
+                    "reach_index": reach.index.0,
+                    "reach_term": reach.term.0,
                     "committed": remnant.committed.0,
                     "lost_tail": remnant.lost_tail.map(|lost| lost.index.0),
                     "rolled_back": rolled_back,
@@ -169,7 +177,7 @@ fn shown(ids: &[u64]) -> String {
 const AFTER_HELP: &str = "\
 Only when so many voters are lost for ever that the others are no majority. As long as they are, replace the lost ones with
 `blockraft members replace`.
-  1. Stop all nodes that are left, and see which one is furthest:
+  1. Stop all nodes that are left, and see which one is furthest, by its log or its catalog:
        blockraft recover --data node-1 --data node-4
   2. Let that one go on alone, naming the nodes whose disks are gone:
        blockraft recover --data node-1 --lost 2,3,5 --accept-data-loss
@@ -183,13 +191,14 @@ All other members are removed for ever, and end when the survivor tells them. If
 it goes on as a cluster of its own and takes what clients send it: destroy their disks. Clients that ran meanwhile may wait for
 entries that are gone: start them anew.
 A node that has its disk but can't vote any more counts as lost: name it too. Its log lost its end, or its `serve` ends with
-exit code 7. If there is a node without such a loss, recover that one.
+exit code 7. Such a node can still be the furthest: then recover it, and name all other voters as lost. Of several that are
+furthest, recover one without such a loss.
 In a group of one or two voters, a node whose log lost its end doesn't start. In a group of any size, a node whose log or
-watermark is damaged doesn't start. If no other node has the log, recover that node, without --lost if it was the only voter.
+watermark is damaged doesn't start. If no other node is as far, recover that node, without --lost if it was the only voter.
 `recover` keeps all entries before the damage, and keeps the damaged log in the data directory as log.damaged-1.
 A running node is refused. It is safe to repeat, and says `already so`.
 
 JSON of what is held: {\"data_dir\", \"cluster\", \"node\", \"term\", \"last_index\", \"last_term\", \"committed\", \"lost_tail\",
-  \"rolled_back\", \"voters\", \"outgoing\", \"learners\", \"furthest\"}
+  \"reach_index\", \"reach_term\", \"rolled_back\", \"voters\", \"outgoing\", \"learners\", \"furthest\"}
 JSON of a recovery: {\"outcome\": \"recovered\" | \"already so\", \"node\"}, and if recovered \"index\", \"term\", \"removed\",
   \"committed\", \"lost_tail\"";
