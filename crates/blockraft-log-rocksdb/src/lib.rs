@@ -62,6 +62,7 @@
 
 mod audit;
 pub mod config;
+mod damaged_log;
 mod directory;
 mod engine;
 mod key;

@@ -1,24 +1,24 @@
-//! Saves the beginning of a damaged log, up to the damage, into a new log.
+//! Saves the sound part of a damaged log into a new log.
 //!
 //! The new log knows that it [lost its end](blockraft_log::LogState::lost_tail), even if only the watermark is damaged:
 //! without the watermark, the acknowledged entries and the member's vote are unknown.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_log::{Batch, Cause, LogState, LogStore};
+use blockraft_log::{Anchor, Batch, Cause, LogStore};
 use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistNumber, PersistTicket};
-use rocksdb::{DB, ErrorKind};
 use thiserror::Error;
 
 use crate::audit::{AuditError, records};
 use crate::config::OPEN_FILES_MAX;
+use crate::damaged_log::{DamagedLog, Run, unless_damaged};
 use crate::directory::{self, Directory, Format, LockError};
 use crate::engine;
-use crate::key;
-use crate::record::{GroupRecord, decode_entry};
+use crate::record::GroupRecord;
 use crate::store::RocksLog;
-use crate::watermark::{self, Mark, Testimony};
+use crate::watermark::{self, Mark, Stage, Testimony};
 
 /// Why a damaged log wasn't salvaged; the log is unchanged.
 #[derive(Debug, Error)]
@@ -65,17 +65,33 @@ pub enum SalvageError {
 impl RocksLog {
     /// Copies the beginning of a damaged log, up to the damage, into a new log at `to`.
     ///
-    /// The damaged log stays as it is. The new log [knows](LogState::lost_tail) that it lost its end.
+    /// The damaged log stays as it is. The new log [knows](blockraft_log::LogState::lost_tail) that it lost its end.
     ///
     /// # Errors
     ///
     /// See [`SalvageError`]. The files at `to` are then useless.
     pub fn salvage(damaged: impl AsRef<Path>, to: impl AsRef<Path>) -> Result<(), SalvageError> {
-        salvage(damaged.as_ref(), to.as_ref())
+        salvage(damaged.as_ref(), to.as_ref(), &BTreeMap::new())
+    }
+
+    /// As [`salvage`](Self::salvage), with the positions up to which the groups' state machines have `applied` the log.
+    ///
+    /// Damage before such a position costs none of the later entries. If nothing of a group can be read, its new log is
+    /// empty and begins at the position, with term and vote of the watermark.
+    ///
+    /// # Errors
+    ///
+    /// See [`SalvageError`]. The files at `to` are then useless.
+    pub fn salvage_around(
+        damaged: impl AsRef<Path>,
+        to: impl AsRef<Path>,
+        applied: &BTreeMap<GroupId, Anchor>,
+    ) -> Result<(), SalvageError> {
+        salvage(damaged.as_ref(), to.as_ref(), applied)
     }
 }
 
-fn salvage(damaged: &Path, to: &Path) -> Result<(), SalvageError> {
+fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Result<(), SalvageError> {
     let unreadable = |source: Cause| SalvageError::Unreadable { path: damaged.to_path_buf(), source };
     let unwritable = |source: Cause| SalvageError::Unwritable { path: to.to_path_buf(), source };
     if let Format::Newer(_) = directory::read_format(damaged).map_err(|error| unreadable(error.into()))? {
@@ -85,17 +101,23 @@ fn salvage(damaged: &Path, to: &Path) -> Result<(), SalvageError> {
         LockError::Held => SalvageError::Locked { path: damaged.to_path_buf() },
         LockError::Io(source) => unreadable(source.into()),
     })?;
-    let db = engine::open_untouched(&directory.database(), OPEN_FILES_MAX).map_err(|error| unreadable(error.into()))?;
-    let records = records(&db).map_err(|error| match error {
-        AuditError::Damaged { what, .. } => SalvageError::NoBeginning { path: damaged.to_path_buf(), what },
-        AuditError::ForeignKey => {
-            SalvageError::NoBeginning { path: damaged.to_path_buf(), what: "a key that no log has" }
+    let no_beginning = |what| SalvageError::NoBeginning { path: damaged.to_path_buf(), what };
+    let db = unless_damaged(engine::open_untouched(&directory.database(), OPEN_FILES_MAX)).map_err(unreadable)?;
+    let marked = directory.watermarks().map_err(|error| unreadable(error.into()))?;
+    let mut groups: BTreeSet<GroupId> = marked.into_iter().chain(applied.keys().copied()).collect();
+    match db.as_ref().map(records) {
+        Some(Ok(records)) => groups.extend(records.into_keys()),
+        Some(Err(AuditError::ForeignKey)) => return Err(no_beginning("a key that no log has")),
+        // A scan also fails at a damaged record that was replaced long ago, so each record is looked up by itself.
+        Some(Err(AuditError::Damaged { .. } | AuditError::Failed(_))) | None => {
+            if groups.is_empty() {
+                return Err(no_beginning("neither a record nor a watermark names a group"));
+            }
         }
-        AuditError::Failed(source) => unreadable(source),
-    })?;
+    }
     RocksLog::format(to).map_err(|error| unwritable(error.into()))?;
     let mut log = RocksLog::open(to).map_err(|error| unwritable(error.into()))?;
-    for (group, record) in records {
+    for group in groups {
         let mark = match watermark::read(damaged, group) {
             Ok(Testimony::Mark(mark)) => Some(mark),
             Ok(Testimony::Newer(_)) => return Err(SalvageError::Newer { path: damaged.to_path_buf() }),
@@ -103,8 +125,15 @@ fn salvage(damaged: &Path, to: &Path) -> Result<(), SalvageError> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(unreadable(error.into())),
         };
-        log.create_group(group, record.anchor).map_err(|error| unwritable(error.into()))?;
-        copy(&db, group, record, mark, &mut log).map_err(|error| match error {
+        let old = DamagedLog { db: db.as_ref(), group };
+        let record = old.record().map_err(unreadable)?;
+        if record.is_none() && mark.is_some_and(|mark| mark.stage == Stage::Creating) {
+            continue;
+        }
+        let run = old.best_run(record.map(|record| record.anchor), applied.get(&group).copied()).map_err(unreadable)?;
+        let run = run.ok_or_else(|| no_beginning("the record of a group is damaged"))?;
+        log.create_group(group, run.anchor).map_err(|error| unwritable(error.into()))?;
+        copy(old, run, record, mark, &mut log).map_err(|error| match error {
             Trouble::Read(source) => unreadable(source),
             Trouble::Write(source) => unwritable(source),
         })?;
@@ -117,29 +146,29 @@ enum Trouble {
     Write(Cause),
 }
 
-/// Copies the entries of a group up to the first damaged entry.
-fn copy(db: &DB, group: GroupId, record: GroupRecord, mark: Option<Mark>, log: &mut RocksLog) -> Result<(), Trouble> {
-    let hard_state = newest(record.hard_state, mark.map(|mark| mark.hard_state));
-    let mut sound = LogState::empty(hard_state, record.anchor);
+/// Copies the entries of `run`, and records the loss.
+fn copy(
+    old: DamagedLog<'_>,
+    run: Run,
+    record: Option<GroupRecord>,
+    mark: Option<Mark>,
+    log: &mut RocksLog,
+) -> Result<(), Trouble> {
+    let (group, last) = (old.group, run.last.position);
+    let least = HardState { term: last.term, voted_for: None };
+    let recorded = newest(least, record.map(|record| record.hard_state));
+    let hard_state = newest(recorded, mark.map(|mark| mark.hard_state));
     let mut batches = Batches { group, number: 0, hard_state: Some(hard_state), entries: Vec::new(), bytes: 0 };
-    loop {
-        let index = sound.last.position.index.next();
-        let value = match db.get(key::entry(group, index)) {
-            Ok(Some(value)) => value,
-            Ok(None) => break,
-            Err(error) if error.kind() == ErrorKind::Corruption => break,
-            Err(error) => return Err(Trouble::Read(error.into())),
-        };
-        let Ok(entry) = decode_entry(group, index, &value) else { break };
-        if sound.append(&entry).is_err() {
-            break;
-        }
-        batches.add(entry, value.len(), log)?;
+    for before in run.anchor.position.index.0..last.index.0 {
+        let entry = old.entry(LogIndex(before).next()).map_err(Trouble::Read)?;
+        let entry = entry.ok_or_else(|| Trouble::Read("an entry changed between two reads".into()))?;
+        let bytes = size_of::<Entry>() + entry.body.len();
+        batches.add(entry, bytes, log)?;
     }
     batches.write(log)?;
     let marked = mark.map(|mark| mark.position.index.max(mark.lost_tail.map_or(LogIndex::ZERO, |lost| lost.index)));
-    let reached = [record.last.position.index, sound.last.position.index].into_iter().chain(marked).max();
-    log.lose_tail(group, reached.unwrap_or(LogIndex::ZERO)).map_err(Trouble::Write)
+    let ends = record.map(|record| record.last.position.index).into_iter().chain(marked);
+    log.lose_tail(group, ends.fold(last.index, LogIndex::max)).map_err(Trouble::Write)
 }
 
 /// The next batch to write.

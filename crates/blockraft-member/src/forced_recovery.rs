@@ -104,6 +104,17 @@ impl Stopped<'_> {
         self.look(log.clone()).map(|held| held.remnant(self))
     }
 
+    /// The position up to which the catalog has applied the log.
+    ///
+    /// # Errors
+    ///
+    /// [`SurveyError::Catalog`].
+    pub fn applied(&self) -> Result<Anchor, SurveyError> {
+        let genesis = ChainDigest::genesis(self.cluster, self.group, self.genesis);
+        let catalog = Catalog::open(Arc::clone(&self.table), self.group, genesis).map_err(SurveyError::Catalog)?;
+        Ok(Anchor { position: catalog.state().position, chain: catalog.state().chain })
+    }
+
     /// Continues the group with this member alone, after an operator confirmed that `lost` never come back.
     ///
     /// The result is durable when the call returns. Repeating the call is safe, also after a power cut or a cancelled

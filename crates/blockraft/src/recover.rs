@@ -3,7 +3,7 @@
 //! The node must be stopped; its lock is held meanwhile. [`blockraft_driver::forced_recovery`] describes the written
 //! entries and the assumptions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -56,7 +56,7 @@ pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
         bereft = Some(left.clone());
         Err("it is only looked at".into())
     };
-    let log = LogOfRecovery::open(&directory, &mut look);
+    let log = LogOfRecovery::open(&directory, &stopped, &mut look);
     let log = match bereft {
         Some(left) => left,
         None => log?.log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?,
@@ -93,7 +93,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     let stopped = stopped(&directory, &genesis)?;
     put_in_place(&directory)?;
     let mut may_go_on = |_, left: &LogState| Ok(stopped.survey(left)?.plan(lost).map(drop)?);
-    let mut opened = LogOfRecovery::open(&directory, &mut may_go_on)?;
+    let mut opened = LogOfRecovery::open(&directory, &stopped, &mut may_go_on)?;
     let log = &mut opened.log;
     let found = log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?;
     let before = stopped.survey(&found)?;
@@ -106,7 +106,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     Ok(Recovered { before, plan })
 }
 
-/// The log of a stopped node; for a damaged log, a new log beside it with the entries before the damage.
+/// The log of a stopped node; for a damaged log, a new log beside it with the salvaged entries.
 struct LogOfRecovery {
     log: RocksLog,
     salvaged: Option<Salvaged>,
@@ -124,6 +124,7 @@ impl Drop for Salvaged {
 impl LogOfRecovery {
     fn open(
         directory: &DataDir,
+        stopped: &Stopped<'_>,
         may_go_on: &mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>,
     ) -> Result<Self, anyhow::Error> {
         let (place, recovered) = (directory.log(), recovered(directory));
@@ -137,7 +138,9 @@ impl LogOfRecovery {
         if salvaged.0.exists() {
             fs::remove_dir_all(&salvaged.0).with_context(|| format!("removing {}", salvaged.0.display()))?;
         }
-        RocksLog::salvage(&damaged, &salvaged.0).with_context(|| format!("{error}, and salvaging it failed"))?;
+        let applied = BTreeMap::from([(GROUP, stopped.applied()?)]);
+        RocksLog::salvage_around(&damaged, &salvaged.0, &applied)
+            .with_context(|| format!("{error}, and salvaging it failed"))?;
         let log = RocksLog::open_although(&salvaged.0, RocksLogConfig::default(), may_go_on);
         Ok(Self { log: log.context("opening what is sound of the log")?, salvaged: Some(salvaged) })
     }

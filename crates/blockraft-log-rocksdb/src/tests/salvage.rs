@@ -1,11 +1,12 @@
-//! The beginning of a damaged log is saved, and the new log knows of the loss.
+//! The sound part of a damaged log is saved, and the new log knows of the loss.
 
+use std::collections::BTreeMap;
 use std::fs;
 
-use blockraft_log::LogStore;
+use blockraft_log::{Anchor, LogStore};
 use blockraft_types::{LogIndex, LostTail};
 
-use super::scribe::{self, GROUP, SMALL};
+use super::scribe::{self, GROUP, SMALL, Scribe};
 use crate::config::OPEN_FILES_MAX;
 use crate::store::RocksLog;
 use crate::{SalvageError, engine, key, watermark};
@@ -50,4 +51,57 @@ fn a_log_in_use_is_not_salvaged_and_a_whole_one_is_not_damaged() {
     assert!(matches!(RocksLog::salvage(folder.path(), to.path()), Err(SalvageError::Locked { .. })));
     assert!(!RocksLog::open(folder.path()).expect_err("it is in use").is_damage());
     drop(log);
+}
+
+/// Flips the byte at `place` in a table file with 60 entries, about four to a data block, and salvages the log for a
+/// state machine at `applied`. Returns the indexes of the new log's anchor and last entry.
+fn salvaged_after_flip(place: impl Fn(&[u8]) -> usize, applied: usize) -> (u64, u64) {
+    let (folder, mut log) = scribe::born();
+    let mut scribe = Scribe::new();
+    log.persist(vec![scribe.vote(2, 3), scribe.entries(1, 60, 1_000)]).expect("persisted");
+    drop(log);
+    drop(RocksLog::open(folder.path()).expect("closed well"));
+    let mut files = scribe::files(folder.path()).into_iter();
+    let table = files.rfind(|(path, _)| path.extension().is_some_and(|ending| ending == "sst"));
+    let (path, mut bytes) = table.expect("opening has written a table file");
+    let flipped = place(&bytes);
+    bytes[flipped] ^= 1;
+    fs::write(path, bytes).expect("writable");
+    let refused = RocksLog::open(folder.path()).expect_err("a byte is flipped");
+    assert!(refused.is_damage(), "{refused:?}");
+
+    let head = &scribe.entries[applied - 1].head;
+    let applied = BTreeMap::from([(GROUP, Anchor { position: head.position, chain: head.chain })]);
+    let to = tempfile::tempdir().expect("a temporary directory");
+    RocksLog::salvage_around(folder.path(), to.path(), &applied).expect("the state machine gives a beginning");
+    let state = scribe::open_although(to.path()).expect("openable").load(GROUP).expect("readable").expect("made");
+    assert_eq!(state.hard_state, scribe.hard_state);
+    assert_eq!(state.lost_tail, Some(LostTail { term: scribe.hard_state.term, index: LogIndex(60) }));
+    (state.anchor.position.index.0, state.last.position.index.0)
+}
+
+fn find(table: &[u8], wanted: &[u8]) -> usize {
+    table.windows(wanted.len()).position(|bytes| bytes == wanted).expect("tables aren't compressed")
+}
+
+#[test]
+fn a_flipped_byte_in_an_early_data_block_costs_later_entries_only_if_the_block_was_not_applied() {
+    let in_entry_10 = |table: &[u8]| find(table, &[10; 100]);
+    let saved = salvaged_after_flip(in_entry_10, 40);
+    assert!(matches!(saved, (11..=15, 60)), "{saved:?}");
+    let saved = salvaged_after_flip(in_entry_10, 2);
+    assert!(matches!(saved, (0, 5..=9)), "{saved:?}");
+}
+
+#[test]
+fn a_flipped_byte_in_the_last_data_block_leaves_the_entries_of_the_other_blocks() {
+    for applied in [40, 60] {
+        let saved = salvaged_after_flip(|table| find(table, &key::group(GROUP)), applied);
+        assert!(matches!(saved, (1, 55..=60)), "{saved:?}");
+    }
+}
+
+#[test]
+fn a_flipped_byte_in_the_footer_leaves_an_empty_log_at_the_applied_position() {
+    assert_eq!(salvaged_after_flip(|table| table.len() - 1, 40), (40, 40));
 }

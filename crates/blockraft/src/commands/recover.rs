@@ -195,7 +195,8 @@ exit code 7. Such a node can still be the furthest: then recover it, and name al
 furthest, recover one without such a loss.
 In a group of one or two voters, a node whose log lost its end doesn't start. In a group of any size, a node whose log or
 watermark is damaged doesn't start. If no other node is as far, recover that node, without --lost if it was the only voter.
-`recover` keeps all entries before the damage, and keeps the damaged log in the data directory as log.damaged-1.
+`recover` keeps the catalog and the entries that follow it up to the next damage, and keeps the damaged log in the
+data directory as log.damaged-1.
 A running node is refused. It is safe to repeat, and says `already so`.
 
 JSON of what is held: {\"data_dir\", \"cluster\", \"node\", \"term\", \"last_index\", \"last_term\", \"committed\", \"lost_tail\",

@@ -1,0 +1,103 @@
+//! The log of one group in a damaged database, and the entries that are worth saving.
+
+use blockraft_log::{Anchor, Cause, LogState};
+use blockraft_types::{Entry, GroupId, HardState, LogIndex};
+use rocksdb::{DB, Direction, ErrorKind, IteratorMode};
+
+use crate::key::{self, Key};
+use crate::record::{GroupRecord, decode_entry};
+
+/// Reads a group's log. A damaged value counts as missing; any other failure is an error.
+#[derive(Clone, Copy)]
+pub(crate) struct DamagedLog<'a> {
+    /// `None` if the damage keeps the database from opening.
+    pub(crate) db: Option<&'a DB>,
+    pub(crate) group: GroupId,
+}
+
+/// Sound entries that continue the digest chain from `anchor` to `last`; none if the two are equal.
+#[derive(Clone, Copy)]
+pub(crate) struct Run {
+    pub(crate) anchor: Anchor,
+    pub(crate) last: Anchor,
+}
+
+impl DamagedLog<'_> {
+    pub(crate) fn record(self) -> Result<Option<GroupRecord>, Cause> {
+        Ok(self.value(&key::group(self.group))?.and_then(|value| GroupRecord::decode(self.group, &value).ok()))
+    }
+
+    pub(crate) fn entry(self, index: LogIndex) -> Result<Option<Entry>, Cause> {
+        Ok(self.value(&key::entry(self.group, index))?.and_then(|value| decode_entry(self.group, index, &value).ok()))
+    }
+
+    /// The entries to save of a log that begins after `recorded`; `None` if neither position is known.
+    ///
+    /// A log has no gaps, so only one run can be saved: the run around `applied`, or else the first. Applied entries are
+    /// saved too, since their bodies may hold the only copy of some data.
+    pub(crate) fn best_run(self, recorded: Option<Anchor>, applied: Option<Anchor>) -> Result<Option<Run>, Cause> {
+        let Some(applied) = applied else { return recorded.map(|anchor| self.run_after(anchor)).transpose() };
+        let beginning = match recorded {
+            Some(anchor) => anchor,
+            None => self.first()?.filter(|first| first.position.index < applied.position.index).unwrap_or(applied),
+        };
+        let first = self.run_after(beginning)?;
+        if applied.position.index <= first.last.position.index {
+            return Ok(Some(first));
+        }
+        let around = self.run_after(self.earliest_leading_to(applied)?)?;
+        Ok(Some(if around.anchor == around.last { first } else { around }))
+    }
+
+    fn run_after(self, anchor: Anchor) -> Result<Run, Cause> {
+        let mut sound = LogState::empty(HardState::default(), anchor);
+        while let Some(entry) = self.entry(sound.last.position.index.next())? {
+            if sound.append(&entry).is_err() {
+                break;
+            }
+        }
+        Ok(Run { anchor, last: sound.last })
+    }
+
+    /// The earliest entry from which the digest chain leads to `end` without a gap.
+    fn earliest_leading_to(self, end: Anchor) -> Result<Anchor, Cause> {
+        let found = self.entry(end.position.index)?.filter(|entry| place_of(entry) == end);
+        let Some(mut earliest) = found else { return Ok(end) };
+        while let Some(before) = self.entry(earliest.head.position.index.previous())? {
+            if LogState::empty(HardState::default(), place_of(&before)).append(&earliest).is_err() {
+                break;
+            }
+            earliest = before;
+        }
+        Ok(place_of(&earliest))
+    }
+
+    /// The first entry, if it is sound.
+    fn first(self) -> Result<Option<Anchor>, Cause> {
+        let Some(db) = self.db else { return Ok(None) };
+        let start = key::entry(self.group, LogIndex::ZERO);
+        let found = db.iterator(IteratorMode::From(&start, Direction::Forward)).next().transpose();
+        match unless_damaged(found)?.flatten().and_then(|(found, _)| key::parse(&found)) {
+            Some(Key::Entry(group, index)) if group == self.group => Ok(self.entry(index)?.as_ref().map(place_of)),
+            Some(Key::Entry(..) | Key::Group(_)) | None => Ok(None),
+        }
+    }
+
+    fn value(self, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
+        let Some(db) = self.db else { return Ok(None) };
+        Ok(unless_damaged(db.get(key))?.flatten())
+    }
+}
+
+/// The result of a read; `None` if the read met damage.
+pub(crate) fn unless_damaged<T>(read: Result<T, rocksdb::Error>) -> Result<Option<T>, Cause> {
+    match read {
+        Ok(value) => Ok(Some(value)),
+        Err(error) if error.kind() == ErrorKind::Corruption => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+const fn place_of(entry: &Entry) -> Anchor {
+    Anchor { position: entry.head.position, chain: entry.head.chain }
+}
