@@ -89,7 +89,10 @@ pub enum Removed {
         index: LogIndex,
     },
     /// The node missed its removal, but so many voters report it that the others are no majority.
-    #[error("node {node} was removed from the cluster, as node {by} says, for ever; its data directory can be deleted")]
+    #[error(
+        "node {node} was removed from the cluster, as node {by} says, for ever; before you delete its data directory, check \
+         that `blockraft members list` no longer names the node and that the cluster has your data"
+    )]
     AsPeerSays {
         /// The node.
         node: NodeId,
@@ -266,8 +269,8 @@ fn ended_by_others(node: NodeId, why: Disowned) -> anyhow::Error {
         Disowned::Removed { by } => Removed::AsPeerSays { node, by }.into(),
         Disowned::PerhapsRemoved { by } => anyhow!(
             "node {by} says that node {node} was removed from the cluster, and node {node} has heard no leader for 15 seconds. \
-             If it was removed, delete its data directory. If `blockraft recover` was run by mistake while a majority was \
-             alive, start node {node} again"
+             If `blockraft recover` was run by mistake while a majority was alive, start node {node} again. Before you delete \
+             its data directory, check that `blockraft members list` no longer names the node and that the cluster has your data"
         ),
         Disowned::Superseded { by } => anyhow!(
             "node {by} refuses node {node}: another process already runs as node {node}. One of the two data directories is a \

@@ -225,3 +225,25 @@ fn a_lone_node_with_a_flipped_byte_beside_the_record_of_its_log_keeps_its_blocks
     }
     node.put(b"after");
 }
+
+#[test]
+fn a_recovery_by_mistake_does_not_end_the_running_majority() {
+    let mut trio = Trio::start();
+    trio.stop(1);
+    trio.done(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);
+    trio.serve(1);
+    for node in [2, 3] {
+        let trace = trio.folder().join(format!("node-{node}.log"));
+        trio.wait_until("hearing of the removal", |_| {
+            fs::read_to_string(&trace).unwrap().contains("refused_by_peer_as_removed")
+        });
+    }
+    for (writer, reader) in [("2", "3"), ("3", "2")] {
+        let put = run_in(trio.folder(), &["put", "--quiet", "--node", writer, "--timeout", "60"], writer.as_bytes());
+        assert_eq!(put.code, 0, "{}", put.stderr);
+        let got = trio.run(&["get", put.text().trim(), "--node", reader, "--consistency", "linearizable"]);
+        assert_eq!((got.code, got.text()), (0, writer), "{}", got.stderr);
+    }
+    // Both still run, and end without an error.
+    (2..=3).for_each(|node| trio.stop(node));
+}
