@@ -33,8 +33,8 @@ impl DamagedLog<'_> {
 
     /// The entries to save of a log that begins after `recorded`; `None` if neither position is known.
     ///
-    /// A log has no gaps, so only one run can be saved: the run around `applied`, or else the first. Applied entries are
-    /// saved too, since their bodies may hold the only copy of some data.
+    /// A log has no gaps, so only one run can be saved: the run around `applied`, or else the first. Applied entries
+    /// are saved too, since their bodies may hold the only copy of some data.
     pub(crate) fn best_run(self, recorded: Option<Anchor>, applied: Option<Anchor>) -> Result<Option<Run>, Cause> {
         let Some(applied) = applied else { return recorded.map(|anchor| self.run_after(anchor)).transpose() };
         let beginning = match recorded {

@@ -15,8 +15,8 @@
 //!   learning it.
 //! - The disks were rolled back to a time before the node had peers, so that the node waits for no answer.
 //! - In the last term, a loss is found only if the log has become shorter.
-//! - The node led in the last term, and lacks only entries that some other member lacked too: the mark of a leader stands
-//!   still while a member is offline.
+//! - The node led in the last term, and lacks only entries that some other member lacked too: the mark of a leader
+//!   stands still while a member is offline.
 //! - A machine went back in time with its memory, as virtual machines do: the node doesn't start anew, and asks nobody.
 
 use std::collections::BTreeSet;

@@ -239,10 +239,14 @@ fn a_recovery_by_mistake_does_not_end_the_running_majority() {
         });
     }
     for (writer, reader) in [("2", "3"), ("3", "2")] {
-        let put = run_in(trio.folder(), &["put", "--quiet", "--node", writer, "--timeout", "60"], writer.as_bytes());
-        assert_eq!(put.code, 0, "{}", put.stderr);
-        let got = trio.run(&["get", put.text().trim(), "--node", reader, "--consistency", "linearizable"]);
-        assert_eq!((got.code, got.text()), (0, writer), "{}", got.stderr);
+        // A client whose first member is slow asks another, and node 1 takes puts as a cluster of its own.
+        trio.wait_until("writing to the majority", |trio| {
+            let put =
+                run_in(trio.folder(), &["put", "--quiet", "--node", writer, "--timeout", "60"], writer.as_bytes());
+            assert_eq!(put.code, 0, "{}", put.stderr);
+            let got = trio.run(&["get", put.text().trim(), "--node", reader, "--consistency", "linearizable"]);
+            got.code == 0 && got.text() == writer
+        });
     }
     // Both still run, and end without an error.
     (2..=3).for_each(|node| trio.stop(node));
