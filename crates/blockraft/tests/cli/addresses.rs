@@ -173,6 +173,7 @@ fn members_have_host_names_from_the_beginning_when_invited_and_after_a_move() {
     trio.done(&["members", "replace", "3", "--with", "4", "--timeout", "60"]);
     trio.kill(3);
     assert!(names[..2].iter().all(|name| known(&trio).contains(name)), "names stay: {}", known(&trio));
+    assert!(known(&trio).contains(&name), "the invited member keeps its name: {}", known(&trio));
 
     let moved = named(&free_addresses(1)[0]);
     trio.done(&["members", "move", "--data", "blockraft-data/node-4", "--address", &moved]);

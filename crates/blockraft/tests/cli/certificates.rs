@@ -256,3 +256,54 @@ fn a_cluster_whose_certificates_have_all_ended_is_brought_back_by_new_ones() {
     let got = trio.run(&["get", &cid]);
     assert_eq!((got.code, got.stdout.as_slice()), (0, b"before".as_slice()), "{}", got.stderr);
 }
+
+/// As after one start with a clock that was six years ahead.
+#[test]
+fn a_node_that_may_replaces_a_certificate_from_the_future() {
+    let mut node = LoneNode::start();
+    assert!(node.terminate().success());
+    let folder = node.folder().join("blockraft-data");
+    let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&folder.join("node-1")).unwrap();
+    let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
+    let authority = AuthorityFolder::open(&folder).unwrap();
+    let validity = Validity { from: in_days(2_200), until: in_days(4_000) };
+    let early = authority.authority().issue_for(&Subject::Node { cluster, node: id, incarnation }, validity).unwrap();
+    fs::write(folder.join("node-1/node.pem"), &early.certificate_pem).unwrap();
+    fs::write(folder.join("node-1/node.key"), &early.key_pem).unwrap();
+    fs::write(folder.join("node-1/blockraft.toml"), "renew_from = \"..\"\n").unwrap();
+    node.start_again();
+    let begun = Instant::now();
+    while node.run(&["status"]).code != 0 {
+        assert!(begun.elapsed() < Duration::from_secs(60), "the node keeps the early certificate");
+        thread::park_timeout(Duration::from_millis(100));
+    }
+}
+
+#[test]
+fn a_running_node_takes_the_certificate_of_its_own_token_only() {
+    let mut trio = Trio::start();
+    let before = days(&trio);
+    trio.done(&["members", "renew", "3", "--out", "3.token"]);
+    let token = trio.folder().join("3.token");
+    let from_windows = format!("\u{feff}{}", fs::read_to_string(&token).unwrap().replace('\n', "\r\n"));
+    fs::write(&token, from_windows).unwrap();
+    let refused = trio.run(&["members", "renew", "--data", "blockraft-data/node-2", "--token", "3.token"]);
+    assert!(refused.code == 1 && refused.stderr.contains("/node/3/"), "{}", refused.stderr);
+    trio.done(&["members", "renew", "--data", "blockraft-data/node-3", "--token", "3.token"]);
+    trio.wait_until("showing the new certificate", |trio| days(trio).get(2) > before.get(2));
+
+    let (node, invitation) = trio.invite();
+    let data = "blockraft-data/node-4";
+    trio.done(&["join", "--token", &invitation, "--data", data]);
+    assert_eq!(trio.run(&["members", "renew", "--data", data, "--token", &invitation]).code, 1);
+    let incarnation = NodeFile::read(&trio.folder().join(data)).unwrap().incarnation.to_string();
+    trio.done(&["members", "renew", "4", "--incarnation", &incarnation, "--out", "named.token"]);
+    trio.done(&["members", "renew", "--data", data, "--token", "named.token"]);
+    trio.serve(node);
+    trio.wait_until("asking node 4", |trio| trio.run(&["members", "renew", "4", "--out", "asked.token"]).code == 0);
+    trio.done(&["members", "renew", "--data", data, "--token", "asked.token"]);
+
+    for half in [&[][..], &["3"], &["--out", "x"], &["--token", "x"], &["3", "--out", "x", "--data", data]] {
+        assert_eq!(trio.run(&[&["members", "renew"][..], half].concat()).code, 2, "{half:?}");
+    }
+}
