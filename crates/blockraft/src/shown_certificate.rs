@@ -6,6 +6,7 @@
 use core::time::Duration;
 use std::path::PathBuf;
 use std::sync::Weak;
+use std::time::SystemTime;
 
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 use blockraft_transport_quic::{Credentials, QuicTransport};
@@ -29,7 +30,9 @@ pub(crate) async fn keep(
     let mut checked: Option<Instant> = None;
     let mut trouble = String::new();
     loop {
-        if checked.is_none_or(|at| CHECK_INTERVAL <= at.elapsed()) {
+        // The clock may be set at any moment, so the interval is chosen anew each time.
+        let interval = if shown.check_time().is_ok() { CHECK_INTERVAL } else { INVALID_CHECK_INTERVAL };
+        if checked.is_none_or(|at| interval <= at.elapsed()) {
             checked = Some(Instant::now());
             if !renew_if_due(&shown, renew_from.clone(), data_dir.clone()).await {
                 warn_of_end(&shown);
@@ -65,10 +68,11 @@ pub(crate) async fn keep(
 /// Renews the certificate in the data directory if due, and returns whether a new one was written.
 async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir: PathBuf) -> bool {
     let ends_soon = shown.validity().is_ok_and(|validity| validity.days_left() < RENEWAL_DAYS);
+    let is_needed = ends_soon || is_from_the_future(shown);
     let (Some(folder), shown) = (renew_from, shown.clone()) else { return false };
     let renewing = move || {
         let folder = AuthorityFolder::open(&folder)?;
-        let is_due = ends_soon || folder.authority().certificate_pem() != shown.authority_pem;
+        let is_due = is_needed || folder.authority().certificate_pem() != shown.authority_pem;
         // An outdated copy of the folder would lead back to an authority that other members may have dropped.
         let (there, here) = (folder.authority_validity()?.until, shown.authority_validity()?.until);
         let is_behind = there < here || there == here && !shown.trusts_all(folder.authority().certificate_pem());
@@ -81,7 +85,7 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
     match spawn_blocking(renewing).await {
         Ok(Ok(renewed)) => renewed.is_some(),
         // The folder may be unavailable until a renewal is due.
-        Ok(Err(_)) if !ends_soon => false,
+        Ok(Err(_)) if !is_needed => false,
         Ok(Err(error)) => {
             warn!(error = &error as &dyn std::error::Error, "certificate_not_renewed");
             false
@@ -91,9 +95,18 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
     }
 }
 
+/// Whether the certificate seems to have been issued by a clock that was ahead.
+///
+/// A clock that is before the beginning of the authority is wrong itself, and would replace a good certificate.
+fn is_from_the_future(shown: &Credentials) -> bool {
+    matches!(shown.check_time(), Err(CredentialsError::Early))
+        && shown.authority_validity().is_ok_and(|authority| authority.from <= SystemTime::now())
+}
+
 fn warn_of_end(shown: &Credentials) {
     if let Err(CredentialsError::Early) = shown.check_time() {
-        warn!(advice = "is this machine's clock behind?", "certificate_not_valid_yet");
+        let advice = "set this machine's clock if it is behind, or else run `blockraft members renew`";
+        warn!(advice, "certificate_not_valid_yet");
     }
     let Ok(days) = shown.validity().map(|validity| validity.days_left()) else { return };
     if days < 0 {
@@ -128,3 +141,6 @@ const RENEWAL_DAYS: i64 = 2 * WARNING_DAYS;
 
 /// How often a node checks whether its certificate ends soon.
 const CHECK_INTERVAL: Duration = Duration::from_secs(86_400);
+
+/// How often a node tries a renewal, or warns, while its certificate isn't valid.
+const INVALID_CHECK_INTERVAL: Duration = Duration::from_secs(60);
