@@ -172,22 +172,22 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         MembersCommand::Add(AddArguments { id, incarnation, address, connection }) => {
             check_dialable(&address)?;
             let change = add(NodeId(id), incarnation, &address);
-            change_members(&connection, change, output).await
+            change_members(&connection, change, Some(Member { node: NodeId(id), address }), output).await
         }
         MembersCommand::Move(arguments) => move_member(&arguments, output).await,
         MembersCommand::Relocate(arguments) => relocate::run(&arguments, output),
         MembersCommand::Renew(RenewArguments { data, ca }) => renew(&data, &ca, output),
         MembersCommand::Promote(PromoteArguments { id, connection }) => {
-            change_members(&connection, reconfigure(Some(id), None), output).await
+            change_members(&connection, reconfigure(Some(id), None), None, output).await
         }
         MembersCommand::Remove(RemoveArguments { id, connection }) => {
-            change_members(&connection, reconfigure(None, Some(id)), output).await
+            change_members(&connection, reconfigure(None, Some(id)), None, output).await
         }
         MembersCommand::Replace(ReplaceArguments { old, with, connection }) => {
-            change_members(&connection, reconfigure(Some(with), Some(old)), output).await
+            change_members(&connection, reconfigure(Some(with), Some(old)), None, output).await
         }
         MembersCommand::Revert(RevertArguments { connection }) => {
-            change_members(&connection, MembershipChange::Revert, output).await
+            change_members(&connection, MembershipChange::Revert, None, output).await
         }
         MembersCommand::Save(SaveArguments { connection }) => save(&connection, output).await,
     }
@@ -322,7 +322,7 @@ fn check_dialable(address: &PeerAddress) -> Result<(), Failure> {
 /// Updates the client folder after a change, because no client could start from a folder that names only removed
 /// members.
 ///
-/// `moved` is the member that was just given a new address.
+/// `moved` is the member that was just added or given a new address.
 async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Option<Member>, output: &Output) {
     let before = connection.saved_members();
     let saved = newest_status(client).await.and_then(|status| {
@@ -371,6 +371,9 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
         client.close().await;
         let exit = told(&outcome, Some(node), output)?;
         if exit == Exit::Done {
+            if ip_of(address).is_none() {
+                save_name(connection, Member { node, address: address.clone() }, output);
+            }
             output.remark(format_args!(
                 "next, where node {node} shall run: blockraft join --token {} --data node-{node}, \
                  then blockraft serve --data node-{node}, then blockraft members promote {node}",
@@ -381,9 +384,20 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
     }
 }
 
+/// Adds an invited member to the client folder. Later commands couldn't learn the host name: nodes report IP addresses.
+fn save_name(connection: &ConnectionArguments, invited: Member, output: &Output) {
+    let mut members = connection.saved_members();
+    members.retain(|member| member.node != invited.node);
+    members.push(invited);
+    if let Err(failure) = connection.save_members(&members) {
+        output.remark(format_args!("the host name is missing in client.toml: {}", failure.message));
+    }
+}
+
 async fn change_members(
     connection: &ConnectionArguments,
     change: MembershipChange,
+    added: Option<Member>,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
@@ -391,7 +405,7 @@ async fn change_members(
     let exit = told(&outcome, None, output)?;
     // An earlier command may have made the change, and ended before it knew.
     if exit == Exit::Done {
-        keep_up(&client, connection, None, output).await;
+        keep_up(&client, connection, added, output).await;
     }
     client.close().await;
     Ok(exit)
@@ -487,7 +501,7 @@ before the change or of those after it: bring them back.
 Only the client called `admin`, which `init` makes, may change members. A change that says `not yet` goes on by itself as
 far as it can: ask again. Ids are never given twice.
 Clients learn from the nodes that answer them who the members are; client.toml only says where a client starts. Every change
-of members except `invite` updates client.toml in the client folder that it uses; `save` updates any other folder.
+of members updates client.toml in the client folder that it uses, `invite` only for a host name; `save` updates any other folder.
 
 `list` shows how many bytes of blocks each member lacks, as the leader knows it. Of one that lacks entries that the leader's
 log doesn't hold any more, all blocks are counted, although it may have most of them.
