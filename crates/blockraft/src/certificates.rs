@@ -361,6 +361,14 @@ impl AuthorityFolder {
     }
 }
 
+/// Whether trusting `authority_pem` would lead the holder of `shown` back to an authority that other members may have
+/// dropped.
+pub(crate) fn leads_back(shown: &Credentials, authority_pem: &str) -> Result<bool, CredentialsError> {
+    let offered = Credentials { authority_pem: authority_pem.to_owned(), ..shown.clone() };
+    let (there, here) = (offered.authority_validity()?.until, shown.authority_validity()?.until);
+    Ok(there < here || there == here && !shown.trusts_all(authority_pem))
+}
+
 /// Reads a text, which is empty without a file.
 fn read_if_present(path: &Path) -> Result<String, CertificateError> {
     match fs::read_to_string(path) {
@@ -373,7 +381,7 @@ fn read_if_present(path: &Path) -> Result<String, CertificateError> {
 /// Replaces a key, its certificate and the trusted authorities.
 ///
 /// The key file holds the new certificate too, so that key and certificate match after a power cut.
-fn replace_credentials(
+pub(crate) fn replace_credentials(
     folder: &Path,
     (key, certificate): (&str, &str),
     credentials: &Credentials,

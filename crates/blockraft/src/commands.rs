@@ -23,6 +23,7 @@ pub(crate) mod put;
 pub(crate) mod recover;
 pub(crate) mod reference;
 mod relocate;
+mod renew;
 pub(crate) mod rm;
 pub(crate) mod serve;
 pub(crate) mod stat;

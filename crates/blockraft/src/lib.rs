@@ -15,6 +15,7 @@ pub mod lost_keys;
 mod members;
 mod open_files;
 pub mod recover;
+pub mod renewal_token;
 mod rollback_verdict;
 pub mod serve;
 pub mod settings;

@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use crate::certificates::{AuthorityFolder, WARNING_DAYS};
+use crate::certificates::{AuthorityFolder, WARNING_DAYS, leads_back};
 use crate::data_dir::read_credentials;
 
 /// Reloads, renews and checks the certificate until the node ends.
@@ -73,9 +73,7 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
     let renewing = move || {
         let folder = AuthorityFolder::open(&folder)?;
         let is_due = is_needed || folder.authority().certificate_pem() != shown.authority_pem;
-        // An outdated copy of the folder would lead back to an authority that other members may have dropped.
-        let (there, here) = (folder.authority_validity()?.until, shown.authority_validity()?.until);
-        let is_behind = there < here || there == here && !shown.trusts_all(folder.authority().certificate_pem());
+        let is_behind = leads_back(&shown, folder.authority().certificate_pem())?;
         if is_due && is_behind {
             let advice = "replace it by a copy of the folder of today, or take the line out of blockraft.toml";
             warn!(advice, "renew_from_names_an_outdated_folder");

@@ -150,7 +150,7 @@ impl core::fmt::Debug for Token {
     }
 }
 
-fn since_1970(time: SystemTime) -> Duration {
+pub(crate) fn since_1970(time: SystemTime) -> Duration {
     time.duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 

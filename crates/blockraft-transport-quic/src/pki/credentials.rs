@@ -4,8 +4,13 @@ use core::fmt;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_transport::CertificateEnds;
+use rustls::RootCertStore;
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::crypto::ring::default_provider;
+use rustls::server::ParsedCertificate;
+use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem};
 use thiserror::Error;
 
 use crate::lost_keys::KeyFingerprint;
@@ -145,6 +150,29 @@ impl Credentials {
         if validity.until < now {
             return Err(CredentialsError::Ended { days: (-1 - validity.days_left()).unsigned_abs() });
         }
+        Ok(())
+    }
+
+    /// Checks that `node` can use the credentials now: the certificate names the node, belongs to the key, and has the
+    /// signature of a trusted authority.
+    ///
+    /// # Errors
+    ///
+    /// [`CredentialsError`].
+    pub fn check_for_node(&self, node: Subject) -> Result<(), CredentialsError> {
+        self.check_subject(node)?;
+        self.check_time()?;
+        let Parsed { certificates, key, authorities } = self.parse()?;
+        let mut trusted = RootCertStore::empty();
+        for authority in authorities {
+            trusted.add(authority)?;
+        }
+        let provider = default_provider();
+        let certified = CertifiedKey::from_der(certificates, key, &provider)?;
+        let own = ParsedCertificate::try_from(certified.end_entity_cert()?)?;
+        let vouchers = certified.cert.get(1..).unwrap_or_default();
+        let algorithms = provider.signature_verification_algorithms.all;
+        verify_server_cert_signed_by_trust_anchor(&own, &trusted, vouchers, UnixTime::now(), algorithms)?;
         Ok(())
     }
 

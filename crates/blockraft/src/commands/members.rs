@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::net::{SocketAddr, ToSocketAddrs};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use blockraft::address::{self, ip_of, is_dialable, listening_for};
@@ -23,12 +23,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::commands::listen_setting;
 use crate::commands::relocate::{self, RelocateArguments};
+use crate::commands::renew::{self, RenewArguments};
 use crate::commands::status::asked::of_leader;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::output::Output;
 use crate::size;
-use crate::validity;
 
 /// Show and change the members of the cluster. Every change is safe to repeat.
 #[derive(Debug, Subcommand)]
@@ -110,16 +110,6 @@ pub(crate) struct MoveArguments {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct RenewArguments {
-    /// The member's data directory, which may be in use
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
-    /// The folder that `init` made, with the authority's key
-    #[arg(long, value_name = "DIR", default_value = "blockraft-data")]
-    ca: PathBuf,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct PromoteArguments {
     /// The learner
     #[arg(value_name = "ID")]
@@ -176,7 +166,7 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         }
         MembersCommand::Move(arguments) => move_member(&arguments, output).await,
         MembersCommand::Relocate(arguments) => relocate::run(&arguments, output),
-        MembersCommand::Renew(RenewArguments { data, ca }) => renew(&data, &ca, output),
+        MembersCommand::Renew(arguments) => renew::run(&arguments, output).await,
         MembersCommand::Promote(PromoteArguments { id, connection }) => {
             change_members(&connection, reconfigure(Some(id), None), None, output).await
         }
@@ -298,17 +288,6 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
     }
     client.close().await;
     Ok(exit)
-}
-
-fn renew(data: &Path, ca: &Path, output: &mut Output) -> Result<Exit, Failure> {
-    let renewed = AuthorityFolder::open(ca).and_then(|folder| folder.renew_node(data));
-    let (node, validity) = renewed.map_err(|error| Failure::certificate(&error))?;
-    let days = validity.days_left();
-    output.line(
-        format_args!("node {node}: {}", validity::in_words(days)),
-        || json!({ "node": node.0, "certificate_days": days }),
-    )?;
-    Ok(Exit::Done)
 }
 
 /// Refuses addresses on which a node can listen, but which other machines can't reach.
@@ -487,9 +466,8 @@ attempt to connect. Nodes resolve host names for clients, and send them IP addre
 
 Certificates end after five years at most; `blockraft status` warns 90 days before. To renew one, with the authority's key:
   blockraft members renew --data node-3 --ca cluster
-A running member loads its new certificate within seconds. If the member is on another machine, copy its node.toml into an
-empty folder and name that folder with --data. Then copy ca.pem, node.key and node.pem back, in this order. For clients, see
-`blockraft client renew --help`.
+A running member loads its new certificate within seconds. If the member is on another machine, a token carries the
+certificate there: see `blockraft members renew --help`. For clients, see `blockraft client renew --help`.
 
 A node that is to become a voter stopped answering during the change, and `list` shows `joining` or `leaving`:
   blockraft members revert

@@ -1,0 +1,114 @@
+//! `blockraft members renew`.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use blockraft::certificates::AuthorityFolder;
+use blockraft::renewal_token::RenewalToken;
+use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::pki::files::write_secret;
+use blockraft_types::{Incarnation, NodeId};
+use clap::Args;
+use serde_json::json;
+
+use crate::connection::ConnectionArguments;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::validity;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct RenewArguments {
+    /// The member for which to write a token, with --out
+    #[arg(value_name = "ID")]
+    id: Option<u64>,
+    /// The member's data directory, which may be in use
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// The folder that `init` made, with the authority's key
+    #[arg(long, value_name = "DIR", default_value = "blockraft-data")]
+    ca: PathBuf,
+    /// The token file to write; as secret as the node's key
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// How many hours the token is accepted
+    #[arg(long, value_name = "HOURS", default_value_t = 24, conflicts_with = "data", value_parser = clap::value_parser!(u64).range(1..=8_760))]
+    valid: u64,
+    /// The incarnation in the member's node.toml; needed for a member that joined later and doesn't answer
+    #[arg(long, value_name = "HEX", conflicts_with = "data")]
+    incarnation: Option<Incarnation>,
+    /// The token with the new certificate, instead of --ca
+    #[arg(long, value_name = "FILE", conflicts_with = "ca")]
+    token: Option<PathBuf>,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let (node, validity) = match (arguments.id.map(NodeId), &arguments.out, &arguments.data, &arguments.token) {
+        (None, None, Some(data), None) => AuthorityFolder::open(&arguments.ca)
+            .and_then(|folder| folder.renew_node(data))
+            .map_err(|error| Failure::certificate(&error))?,
+        (None, None, Some(data), Some(path)) => RenewalToken::read(path)
+            .and_then(|token| token.renew(data))
+            .map_err(|error| Failure::failed(format_args!("renewing with {}", path.display()), &error))?,
+        (Some(node), Some(out), None, None) => (node, write_token(arguments, node, out).await?),
+        _ => return Err(Failure::usage("name `--data DIR`, or `ID --out FILE`, or `--data DIR --token FILE`")),
+    };
+    let days = validity.days_left();
+    let holder = if arguments.out.is_some() { "the token of node" } else { "node" };
+    output.line(
+        format_args!("{holder} {node}: {}", validity::in_words(days)),
+        || json!({ "node": node.0, "certificate_days": days }),
+    )?;
+    if let Some(out) = &arguments.out {
+        output.remark(format_args!(
+            "next, where node {node} runs: blockraft members renew --data DIR --token {}, then delete the token",
+            out.display()
+        ));
+    }
+    Ok(Exit::Done)
+}
+
+async fn write_token(arguments: &RenewArguments, node: NodeId, out: &Path) -> Result<Validity, Failure> {
+    let folder = AuthorityFolder::open(&arguments.ca).map_err(|error| Failure::certificate(&error))?;
+    let at_birth = folder.birth.members.iter().find(|member| member.node == node).map(|member| member.incarnation);
+    let incarnation = match arguments.incarnation.or(at_birth) {
+        Some(incarnation) => incarnation,
+        None => ask_incarnation(&arguments.connection, &folder, node).await.map_err(|failure| {
+            failure.hint(format!("use --incarnation to name the first incarnation in node.toml of node {node}"))
+        })?,
+    };
+    let issued = RenewalToken::issue(&folder, node, incarnation, Duration::from_secs(arguments.valid * 3_600));
+    let (token, validity) = issued.map_err(|error| Failure::certificate(&error))?;
+    write_secret(out, token.to_text().as_bytes())
+        .map_err(|error| Failure::failed(format_args!("writing {}", out.display()), &error))?;
+    Ok(validity)
+}
+
+/// Asks the member itself, since the authority's folder knows only the first members.
+async fn ask_incarnation(
+    connection: &ConnectionArguments,
+    folder: &AuthorityFolder,
+    node: NodeId,
+) -> Result<Incarnation, Failure> {
+    let client = connection.connect().await?;
+    let answers = client.status_all().await;
+    client.close().await;
+    let mut statuses = answers.into_iter().filter_map(|(_, status)| status.ok());
+    let found = statuses.find(|status| status.node == node && status.cluster == folder.birth.cluster);
+    let message = format!("node {node} doesn't answer, or is no member of the authority's cluster");
+    found.map(|status| status.incarnation).ok_or(Failure { exit: Exit::Failed, message, hint: None })
+}
+
+const AFTER_HELP: &str = "\
+With the authority's key on the member's machine:
+  blockraft members renew --data node-3 --ca cluster
+
+With the key on another machine:
+  blockraft members renew 3 --ca cluster --out node-3.token     (where ca.key is)
+  blockraft members renew --data node-3 --token node-3.token    (on the member's machine)
+Delete the token afterwards: it holds the node's key. A member that joined later is asked for its incarnation, unless
+--incarnation names it. Nothing else needs a running cluster.
+
+A running member loads its new certificate within seconds.";

@@ -1,0 +1,52 @@
+//! Tokens that a node refuses.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use blockraft_types::NodeId;
+
+use super::{RenewalError, RenewalToken};
+use crate::certificates::AuthorityFolder;
+use crate::init::{self, InitOptions};
+
+fn form(dir: &Path) -> (PathBuf, AuthorityFolder) {
+    let addresses = (1..=3).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect();
+    init::run(InitOptions { dir: dir.to_owned(), addresses }).unwrap();
+    (dir.join("node-1"), AuthorityFolder::open(dir).unwrap())
+}
+
+#[test]
+fn a_foreign_damaged_or_old_token_changes_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let (data, mut ours) = form(&folder.path().join("one"));
+    let (_, theirs) = form(&folder.path().join("two"));
+    let issue = |authority: &AuthorityFolder, node, incarnation| {
+        RenewalToken::issue(authority, NodeId(node), incarnation, Duration::from_secs(3_600)).unwrap().0
+    };
+    let (own, other) = (ours.birth.members[0].incarnation, ours.birth.members[1].incarnation);
+    let (good, foreign) = (issue(&ours, 1, own), issue(&theirs, 1, own));
+    let key = || fs::read(data.join("node.key")).unwrap();
+    let before = key();
+    for unfit in [
+        issue(&ours, 2, own),
+        issue(&ours, 1, other),
+        RenewalToken { key: foreign.key.clone(), ..good.clone() },
+        RenewalToken { authority: foreign.authority.clone(), ..good.clone() },
+        foreign,
+    ] {
+        assert!(matches!(unfit.renew(&data), Err(RenewalError::Unfit(_))));
+    }
+    let expired = RenewalToken { expires: 1, ..good.clone() };
+    assert!(matches!(expired.renew(&data), Err(RenewalError::Expired { .. })));
+    assert_eq!(key(), before);
+    good.renew(&data).unwrap();
+    assert_ne!(key(), before);
+
+    ours.renew_authority().unwrap();
+    ours.renew_client(&folder.path().join("one/client")).unwrap();
+    ours.drop_predecessor().unwrap();
+    ours.renew_node(&data).unwrap();
+    assert!(matches!(good.renew(&data), Err(RenewalError::Outdated)));
+}
