@@ -1,5 +1,6 @@
 //! Writes the files and folders of paths to the disk, or a file to standard output.
 
+mod free_name;
 mod tree;
 
 use std::path::{Path, PathBuf};

@@ -14,9 +14,8 @@ use blockraft_client::ClientAccess;
 use blockraft_files::{Content, cat, list, open};
 use blockraft_graph::entry::{UnsafeName, is_safe_name};
 use futures::StreamExt;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
-use rustix::io::Errno;
 
+use crate::commands::get::content::free_name::rename_if_free;
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure};
 use crate::file_failure::file_failure;
@@ -157,11 +156,9 @@ impl Saved {
 fn rename(copy: &Path, target: &Path, existing: Existing) -> Result<(), Failure> {
     let renamed = match existing {
         Existing::Replaced => replace(copy, target),
-        Existing::Kept => match renameat_with(CWD, copy, CWD, target, RenameFlags::NOREPLACE) {
-            Err(Errno::EXIST) => return Err(is_there(target, REPLACE)),
-            // Some file systems can't tell. The target was free at the beginning.
-            Err(Errno::INVAL | Errno::NOSYS) => fs::rename(copy, target),
-            renamed => renamed.map_err(io::Error::from),
+        Existing::Kept => match rename_if_free(copy, target) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Err(is_there(target, REPLACE)),
+            renamed => renamed,
         },
     };
     renamed.map_err(|error| Failure::failed(attempt(target), &error))

@@ -1,0 +1,57 @@
+//! Renames a file, link or folder without replacing anything.
+
+use std::path::Path;
+use std::{fs, io};
+
+/// Renames `copy`, or fails with [`io::ErrorKind::AlreadyExists`] if something is at `target`.
+pub(super) fn rename_if_free(copy: &Path, target: &Path) -> io::Result<()> {
+    #[cfg(any(target_os = "linux", target_os = "android", target_vendor = "apple"))]
+    {
+        use rustix::fs::{CWD, RenameFlags, renameat_with};
+        use rustix::io::Errno;
+
+        let renamed = renameat_with(CWD, copy, CWD, target, RenameFlags::NOREPLACE);
+        // Some file systems don't know the flag.
+        if !matches!(renamed, Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP)) {
+            return renamed.map_err(io::Error::from);
+        }
+    }
+    rename_portably(copy, target)
+}
+
+/// A hard link never replaces anything, and a renamed folder replaces an empty folder at most. Only a file system
+/// without hard links can lose a file that appears between the check and the renaming.
+fn rename_portably(copy: &Path, target: &Path) -> io::Result<()> {
+    if !fs::symlink_metadata(copy)?.is_dir() && fs::hard_link(copy, target).is_ok() {
+        return fs::remove_file(copy);
+    }
+    if fs::symlink_metadata(target).is_ok() {
+        return Err(io::ErrorKind::AlreadyExists.into());
+    }
+    fs::rename(copy, target)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, io};
+
+    use super::rename_portably;
+
+    #[test]
+    fn files_links_and_folders_get_only_a_free_name() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        fs::write(at("taken"), "kept").unwrap();
+        fs::write(at("file"), "new").unwrap();
+        fs::create_dir(at("folder")).unwrap();
+        std::os::unix::fs::symlink("taken", at("link")).unwrap();
+        for copy in ["file", "folder", "link"].map(at) {
+            let (kind, free) = (fs::symlink_metadata(&copy).unwrap().file_type(), copy.with_extension("free"));
+            assert_eq!(rename_portably(&copy, &at("taken")).unwrap_err().kind(), io::ErrorKind::AlreadyExists);
+            rename_portably(&copy, &free).unwrap();
+            assert_eq!(fs::symlink_metadata(&free).unwrap().file_type(), kind);
+            assert!(fs::symlink_metadata(&copy).is_err());
+        }
+        assert_eq!(fs::read_to_string(at("taken")).unwrap(), "kept");
+    }
+}
