@@ -307,3 +307,25 @@ fn a_running_node_takes_the_certificate_of_its_own_token_only() {
         assert_eq!(trio.run(&[&["members", "renew"][..], half].concat()).code, 2, "{half:?}");
     }
 }
+
+#[test]
+fn a_cluster_whose_authority_has_ended_works_and_gets_a_successor() {
+    let mut node = LoneNode::start();
+    let cid = node.put(b"before");
+    assert!(node.terminate().success());
+    let folder = node.folder().join("blockraft-data");
+    let cluster = NodeFile::read(&folder.join("node-1")).unwrap().cluster;
+    let ago = |days: u64| SystemTime::now() - Duration::from_secs(days * 86_400);
+    let authority = Authority::generate_for(cluster, Validity { from: ago(4_000), until: ago(350) }).unwrap();
+    fs::write(folder.join("ca.pem"), authority.certificate_pem()).unwrap();
+    fs::write(folder.join("ca.key"), authority.key_pem()).unwrap();
+    for next in ["renew", "retire"] {
+        assert_eq!(node.run(&["members", "renew", "--data", "blockraft-data/node-1"]).code, 0);
+        assert_eq!(node.run(&["client", "renew"]).code, 0);
+        node.start_again();
+        assert_eq!(node.run(&["get", &cid]).text(), "before");
+        let changed = node.run(&["authority", next]);
+        assert_eq!(changed.code, 0, "{next}: {}", changed.stderr);
+        assert!(node.terminate().success());
+    }
+}
