@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::net::{SocketAddr, ToSocketAddrs};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use blockraft::address::{self, ip_of, is_dialable, listening_for};
@@ -23,12 +23,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::commands::listen_setting;
 use crate::commands::relocate::{self, RelocateArguments};
+use crate::commands::renew::{self, RenewArguments};
 use crate::commands::status::asked::of_leader;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::output::Output;
 use crate::size;
-use crate::validity;
 
 /// Show and change the members of the cluster. Every change is safe to repeat.
 #[derive(Debug, Subcommand)]
@@ -110,16 +110,6 @@ pub(crate) struct MoveArguments {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct RenewArguments {
-    /// The member's data directory, which may be in use
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
-    /// The folder that `init` made, with the authority's key
-    #[arg(long, value_name = "DIR", default_value = "blockraft-data")]
-    ca: PathBuf,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct PromoteArguments {
     /// The learner
     #[arg(value_name = "ID")]
@@ -172,22 +162,22 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         MembersCommand::Add(AddArguments { id, incarnation, address, connection }) => {
             check_dialable(&address)?;
             let change = add(NodeId(id), incarnation, &address);
-            change_members(&connection, change, output).await
+            change_members(&connection, change, Some(Member { node: NodeId(id), address }), output).await
         }
         MembersCommand::Move(arguments) => move_member(&arguments, output).await,
         MembersCommand::Relocate(arguments) => relocate::run(&arguments, output),
-        MembersCommand::Renew(RenewArguments { data, ca }) => renew(&data, &ca, output),
+        MembersCommand::Renew(arguments) => renew::run(&arguments, output).await,
         MembersCommand::Promote(PromoteArguments { id, connection }) => {
-            change_members(&connection, reconfigure(Some(id), None), output).await
+            change_members(&connection, reconfigure(Some(id), None), None, output).await
         }
         MembersCommand::Remove(RemoveArguments { id, connection }) => {
-            change_members(&connection, reconfigure(None, Some(id)), output).await
+            change_members(&connection, reconfigure(None, Some(id)), None, output).await
         }
         MembersCommand::Replace(ReplaceArguments { old, with, connection }) => {
-            change_members(&connection, reconfigure(Some(with), Some(old)), output).await
+            change_members(&connection, reconfigure(Some(with), Some(old)), None, output).await
         }
         MembersCommand::Revert(RevertArguments { connection }) => {
-            change_members(&connection, MembershipChange::Revert, output).await
+            change_members(&connection, MembershipChange::Revert, None, output).await
         }
         MembersCommand::Save(SaveArguments { connection }) => save(&connection, output).await,
     }
@@ -300,17 +290,6 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
     Ok(exit)
 }
 
-fn renew(data: &Path, ca: &Path, output: &mut Output) -> Result<Exit, Failure> {
-    let renewed = AuthorityFolder::open(ca).and_then(|folder| folder.renew_node(data));
-    let (node, validity) = renewed.map_err(|error| Failure::certificate(&error))?;
-    let days = validity.days_left();
-    output.line(
-        format_args!("node {node}: {}", validity::in_words(days)),
-        || json!({ "node": node.0, "certificate_days": days }),
-    )?;
-    Ok(Exit::Done)
-}
-
 /// Refuses addresses on which a node can listen, but which other machines can't reach.
 fn check_dialable(address: &PeerAddress) -> Result<(), Failure> {
     if is_dialable(address) {
@@ -322,7 +301,7 @@ fn check_dialable(address: &PeerAddress) -> Result<(), Failure> {
 /// Updates the client folder after a change, because no client could start from a folder that names only removed
 /// members.
 ///
-/// `moved` is the member that was just given a new address.
+/// `moved` is the member that was just added or given a new address.
 async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Option<Member>, output: &Output) {
     let before = connection.saved_members();
     let saved = newest_status(client).await.and_then(|status| {
@@ -371,6 +350,9 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
         client.close().await;
         let exit = told(&outcome, Some(node), output)?;
         if exit == Exit::Done {
+            if ip_of(address).is_none() {
+                save_name(connection, Member { node, address: address.clone() }, output);
+            }
             output.remark(format_args!(
                 "next, where node {node} shall run: blockraft join --token {} --data node-{node}, \
                  then blockraft serve --data node-{node}, then blockraft members promote {node}",
@@ -381,9 +363,20 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
     }
 }
 
+/// Adds an invited member to the client folder. Later commands couldn't learn the host name: nodes report IP addresses.
+fn save_name(connection: &ConnectionArguments, invited: Member, output: &Output) {
+    let mut members = connection.saved_members();
+    members.retain(|member| member.node != invited.node);
+    members.push(invited);
+    if let Err(failure) = connection.save_members(&members) {
+        output.remark(format_args!("the host name is missing in client.toml: {}", failure.message));
+    }
+}
+
 async fn change_members(
     connection: &ConnectionArguments,
     change: MembershipChange,
+    added: Option<Member>,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
@@ -391,7 +384,7 @@ async fn change_members(
     let exit = told(&outcome, None, output)?;
     // An earlier command may have made the change, and ended before it knew.
     if exit == Exit::Done {
-        keep_up(&client, connection, None, output).await;
+        keep_up(&client, connection, added, output).await;
     }
     client.close().await;
     Ok(exit)
@@ -473,9 +466,8 @@ attempt to connect. Nodes resolve host names for clients, and send them IP addre
 
 Certificates end after five years at most; `blockraft status` warns 90 days before. To renew one, with the authority's key:
   blockraft members renew --data node-3 --ca cluster
-A running member loads its new certificate within seconds. If the member is on another machine, copy its node.toml into an
-empty folder and name that folder with --data. Then copy ca.pem, node.key and node.pem back, in this order. For clients, see
-`blockraft client renew --help`.
+A running member loads its new certificate within seconds. If the member is on another machine, a token carries the
+certificate there: see `blockraft members renew --help`. For clients, see `blockraft client renew --help`.
 
 A node that is to become a voter stopped answering during the change, and `list` shows `joining` or `leaving`:
   blockraft members revert
@@ -487,7 +479,7 @@ before the change or of those after it: bring them back.
 Only the client called `admin`, which `init` makes, may change members. A change that says `not yet` goes on by itself as
 far as it can: ask again. Ids are never given twice.
 Clients learn from the nodes that answer them who the members are; client.toml only says where a client starts. Every change
-of members except `invite` updates client.toml in the client folder that it uses; `save` updates any other folder.
+of members updates client.toml in the client folder that it uses, `invite` only for a host name; `save` updates any other folder.
 
 `list` shows how many bytes of blocks each member lacks, as the leader knows it. Of one that lacks entries that the leader's
 log doesn't hold any more, all blocks are counted, although it may have most of them.
