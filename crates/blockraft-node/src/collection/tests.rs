@@ -277,12 +277,13 @@ async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
 }
 
 #[tokio::test]
-async fn a_pin_that_waits_for_blocks_stops_a_collection_on_demand_for_a_while() {
+async fn a_pin_stops_no_collection_until_its_root_is_there() {
     let node = lone_node(HOUR).await;
     put(&node, [1]).await;
     let opened = node.open_pin(leaf(2), PinMode::Direct, Label::default(), Notes::default()).await.expect("opened");
+    assert_eq!(collect(&node).await, 1);
+    put(&node, [1, 2]).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
-    put(&node, [2]).await;
     node.advance_pin(opened.pin, HOUR).await.expect("complete");
     assert_eq!(collect(&node).await, 1);
     node.shutdown().await;

@@ -1,11 +1,12 @@
 //! Named references through the protocol.
 
-use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
+use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
+use blockraft_wire::client::graph::{PinExtent, Vertex};
 use blockraft_wire::client::reference::{REFERENCES_MAX, Reference, ReferenceChange};
 use blockraft_wire::client::{Consistency, GiveUpReason, GraphAnswer, GraphOperation, GraphResponse, Refusal};
 
 use super::graphs::{answered, ask};
-use super::service;
+use super::{put, service};
 
 fn cid(seed: u16) -> Cid {
     Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, &seed.to_le_bytes()))
@@ -67,6 +68,15 @@ async fn an_import_ends_with_the_change_of_a_reference_or_stays_open() {
         import,
         change: ReferenceChange { name: "site".to_owned(), expected, target: Some(cid(1)) },
     };
+    let block = Block::hash(HashCode::Sha2_256, 1_u16.to_le_bytes().to_vec());
+    let (root, extent) = (Vertex { multihash: *block.multihash(), codec: Codec::RAW }, PinExtent::Recursive);
+    put(&service, &[block]).await;
+    answered(&service, GraphOperation::Pin { root, extent }).await;
+    answered(&service, GraphOperation::Unpin { root, extent }).await;
+    assert!(matches!(answered(&service, publish(None)).await, GraphAnswer::PinRefused { .. }));
+    assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
+
+    answered(&service, GraphOperation::Pin { root, extent }).await;
     assert_eq!(answered(&service, publish(Some(cid(2)))).await, GraphAnswer::ReferenceDiffers);
     assert_eq!(answered(&service, GraphOperation::KeepImport { import }).await, GraphAnswer::ImportFound);
     assert_eq!(answered(&service, publish(None)).await, GraphAnswer::ReferenceChanged);

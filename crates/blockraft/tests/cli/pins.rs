@@ -1,3 +1,4 @@
+use blockraft_blocks::Cid;
 use serde_json::json;
 
 use crate::harness::LoneNode;
@@ -142,4 +143,58 @@ fn an_absent_block_leaves_the_file_behind_a_link_as_it_was() {
     assert_eq!(std::fs::read(node.folder().join("target")).unwrap(), b"older and longer");
     assert_eq!(node.run(&["get", &leaf, "--output", "link"]).code, 0);
     assert_eq!(std::fs::read(node.folder().join("target")).unwrap(), b"leaf");
+}
+
+/// An identity CID of a dag-cbor value that is a link to `below`.
+fn inline_above(below: &str) -> String {
+    let below = below.parse::<Cid>().unwrap().to_bytes();
+    let length = u8::try_from(below.len()).unwrap();
+    let mut bytes = vec![1, 0x71, 0, length + 5, 0xd8, 42, 0x58, length + 1, 0];
+    bytes.extend(below);
+    Cid::from_bytes(&bytes).unwrap().to_string()
+}
+
+#[test]
+fn a_pin_keeps_the_blocks_below_identity_cids() {
+    let node = LoneNode::start();
+    let (leaf, _) = graph(&node);
+    let root = format!(r#"[{{"/":"{}"}}]"#, inline_above(&inline_above(&leaf)));
+    let root = node.run_with(&["put", "--quiet", "--codec", "dag-json"], root.as_bytes()).text().trim().to_owned();
+    assert_eq!(node.run(&["pin", "add", &root]).code, 0);
+    assert_eq!(node.run(&["gc", "--remove"]).code, 0);
+    assert_eq!(node.run(&["has", &leaf]).code, 0);
+}
+
+#[test]
+fn an_identity_root_above_stored_blocks_is_refused() {
+    let node = LoneNode::start();
+    let root = inline_above(&graph(&node).0);
+    let refused = node.run(&["pin", "add", &root]);
+    assert_eq!(refused.code, 1);
+    assert!(refused.stderr.contains("identity CID"), "{}", refused.stderr);
+    assert_eq!(node.run(&["pin", "add", "--direct", &root]).code, 0);
+    assert_eq!(node.run(&["pin", "add", "bafkqaaa"]).code, 0);
+}
+
+#[test]
+fn a_direct_pin_is_removed_without_a_flag() {
+    let node = LoneNode::start();
+    let (leaf, _) = graph(&node);
+    node.run(&["pin", "add", "--direct", &leaf]);
+    let expected = json!({ "cid": leaf, "type": "direct", "outcome": "unpinned", "error": null });
+    assert_eq!(node.run(&["pin", "rm", "--json", &leaf]).objects(), [expected]);
+    assert_eq!(node.run(&["pin", "ls"]).text(), "");
+}
+
+#[test]
+fn pins_and_references_take_paths() {
+    let node = LoneNode::start();
+    let (leaf, _) = graph(&node);
+    std::fs::create_dir(node.folder().join("folder")).unwrap();
+    std::fs::write(node.folder().join("folder/sub"), "leaf").unwrap();
+    let path = format!("{}/sub", node.run(&["add", "--quiet", "--no-pin", "folder"]).text().trim());
+    assert_eq!(node.run(&["pin", "add", &path]).text(), format!("{leaf}  pinned\n"));
+    assert_eq!(node.run(&["ref", "set", "site", &path]).text(), format!("{leaf}  site  set, pinned\n"));
+    assert_eq!(node.run(&["pin", "rm", &path]).text(), format!("{leaf}  unpinned\n"));
+    assert_eq!(node.run(&["pin", "ls"]).text(), "");
 }
