@@ -48,7 +48,7 @@ impl Client {
     /// [`GraphError`].
     pub async fn pin_named(&self, root: &Cid, extent: PinExtent, name: &str) -> Result<PinOutcome, GraphError> {
         check(name)?;
-        self.pin_by(root, |root| GraphOperation::PinNamed { root, extent, name: name.to_owned() }).await
+        self.pin_by(root, extent, |root| GraphOperation::PinNamed { root, extent, name: name.to_owned() }).await
     }
 
     /// Removes the pin of `root` with this name, or the pins with any name; the answer tells whether there was one.

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use blockraft_blocks::{Cid, CidTarget, Multihash};
+use blockraft_files::{MissingError, MissingLimits};
 use blockraft_types::NodeId;
 use blockraft_wire::client::graph::{CollectPurpose, Pin, PinExtent, Survey, Vertex};
 use blockraft_wire::client::reference::NAME_BYTES_MAX;
@@ -109,22 +110,29 @@ pub enum GraphError {
 impl Client {
     /// Pins `root`, or all blocks below it, and waits until the pin is set.
     ///
-    /// Pinned blocks can't be deleted or collected. Bytes inside an identity CID need no pin.
+    /// Pinned blocks can't be deleted or collected. Bytes inside an identity CID need no pin. A recursive pin of an
+    /// identity CID that leads to stored blocks is [impossible](GraphError::Impossible).
     ///
     /// # Errors
     ///
     /// [`GraphError`].
     pub async fn pin(&self, root: &Cid, extent: PinExtent) -> Result<PinOutcome, GraphError> {
-        self.pin_by(root, |root| GraphOperation::Pin { root, extent }).await
+        self.pin_by(root, extent, |root| GraphOperation::Pin { root, extent }).await
     }
 
     /// Repeats a request for a pin until the pin is set.
     pub(crate) async fn pin_by(
         &self,
         root: &Cid,
+        extent: PinExtent,
         operation: impl Fn(Vertex) -> GraphOperation,
     ) -> Result<PinOutcome, GraphError> {
-        let Some(vertex) = vertex(root) else { return Ok(PinOutcome::AlreadyPinned) };
+        let Some(vertex) = vertex(root) else {
+            if extent == PinExtent::Recursive {
+                self.check_inline_root(root).await?;
+            }
+            return Ok(PinOutcome::AlreadyPinned);
+        };
         loop {
             let Answered { node, answer } = self.ask_graph(operation(vertex)).await?;
             return match answer {
@@ -138,6 +146,20 @@ impl Client {
                 _ => Err(GraphError::Unexpected { node }),
             };
         }
+    }
+
+    /// Refuses an identity CID that may lead to stored blocks: the root of a pin is a stored block.
+    pub(crate) async fn check_inline_root(&self, root: &Cid) -> Result<(), GraphError> {
+        // Without a budget, the search ends at the first link to a stored block, before any request.
+        let limits = MissingLimits { blocks_max: 0, ..MissingLimits::default() };
+        let reason = match blockraft_files::missing(self, std::slice::from_ref(root), limits).await {
+            Ok(_) => return Ok(()),
+            Err(MissingError::TooLarge { .. }) => {
+                "an identity CID can't be the root of a pin: pin the stored blocks that it links to".to_owned()
+            }
+            Err(error) => format!("the identity CID may lead to stored blocks: {error}"),
+        };
+        Err(GraphError::Impossible { reason })
     }
 
     /// Removes the pin without a name; the answer tells whether the pin existed.
