@@ -103,6 +103,26 @@ enum Stage {
     RestsUntil(Instant),
 }
 
+/// An unbroken time in which pins keep the collection waiting.
+#[derive(Debug, Default)]
+struct Pause {
+    since: Option<Instant>,
+    /// The length at the last warning.
+    warned: Duration,
+}
+
+impl Pause {
+    /// The length of the pause, once in each [`LONG_PAUSE`].
+    fn overdue(&mut self, now: Instant) -> Option<Duration> {
+        let length = now.saturating_duration_since(*self.since.get_or_insert(now));
+        if length < self.warned + LONG_PAUSE {
+            return None;
+        }
+        self.warned = length;
+        Some(length)
+    }
+}
+
 /// Why a walk didn't go on.
 #[derive(Debug, Error)]
 enum WalkError {
@@ -118,6 +138,7 @@ impl Collector {
         let mut looks = interval(LOOK_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut walk = Walk::default();
+        let mut pause = Pause::default();
         loop {
             tokio::select! {
                 _ = looks.tick() => {}
@@ -133,8 +154,13 @@ impl Collector {
             // Every node follows the pins: any node may be asked to collect.
             let is_pinning = self.is_pinning();
             if policy.mode == CollectionMode::Off || self.driver.roles().borrow().role != Role::Leader {
-                walk = Walk::default();
+                (walk, pause) = (Walk::default(), Pause::default());
                 continue;
+            }
+            if !is_pinning {
+                pause = Pause::default();
+            } else if let Some(length) = pause.overdue(Instant::now()) {
+                warn!(seconds = length.as_secs(), "collection_paused_by_pins");
             }
             // A graph that is being pinned may consist of old blocks.
             if self.writer.is_busy() || is_pinning {
@@ -234,6 +260,9 @@ impl Collector {
 
 /// How often a leader collects, and each node notes the age of entries.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
+
+/// A pause that is worth a warning.
+const LONG_PAUSE: Duration = Duration::from_secs(600);
 
 /// Pages that are read at a time, at most: few enough for the reads of clients beside.
 const PAGES_PER_LOOK: usize = 10;

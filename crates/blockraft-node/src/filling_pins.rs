@@ -5,6 +5,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::moment::RowError;
 use blockraft_catalog::table::Table;
@@ -40,10 +41,13 @@ struct Progress {
     /// The numbers of vertices that the pin holds, and that wait in the parts of the frontier.
     vertices: [u64; 3],
     since: Instant,
+    /// The root, while the pin holds no block.
+    awaited: Option<Multihash>,
 }
 
 impl FillingPins {
-    /// Whether a pin was opened or got further within [`PATIENCE`]. A pin that waits for missing blocks doesn't count.
+    /// Whether a pin was opened or got further within [`PATIENCE`]. A pin that waits for missing blocks doesn't count,
+    /// and neither does a pin whose root is absent: no block is known to belong to its graph.
     pub(crate) fn is_any_moving(
         &mut self,
         rows: &CatalogReader<Arc<dyn Table>>,
@@ -73,8 +77,18 @@ impl FillingPins {
             }
         }
         let is_recent = |moment: Instant| now.saturating_duration_since(moment) < PATIENCE;
-        let is_any_moving = self.known.values().any(|progress| is_recent(progress.since));
-        Ok(!is_list_read || self.missed.is_some_and(is_recent) || is_any_moving)
+        if !is_list_read || self.missed.is_some_and(is_recent) {
+            return Ok(true);
+        }
+        let mut roots = Vec::new();
+        for progress in self.known.values().filter(|progress| is_recent(progress.since)) {
+            match progress.awaited {
+                Some(root) if roots.len() < ROOTS_MAX => roots.push(root),
+                Some(_) | None => return Ok(true),
+            }
+        }
+        // The put of a root changes no pin, so each call looks anew.
+        Ok(!roots.is_empty() && rows.visible_many(&roots)?.value.iter().any(Option::is_some))
     }
 
     /// Pins behind `after` that haven't moved for [`IDLE_TIME`], at most `limit`.
@@ -117,9 +131,10 @@ impl FillingPins {
             return;
         }
         let vertices = [pin.vertices, pin.frontier.ahead, pin.frontier.lacking];
-        let known = self.known.entry(id).or_insert(Progress { vertices, since: now });
+        let awaited = (pin.vertices == 0).then_some(pin.root.multihash);
+        let known = self.known.entry(id).or_insert(Progress { vertices, since: now, awaited });
         if known.vertices != vertices {
-            *known = Progress { vertices, since: now };
+            *known = Progress { vertices, since: now, awaited };
         }
     }
 }
@@ -135,6 +150,9 @@ const PAGES_MAX: usize = 4;
 
 /// Pins whose progress a call reads in turn, besides those that changed. The next call goes on with others.
 const READS_MAX: usize = 256;
+
+/// The most roots of new pins that a call looks for. With more such pins, no block is collected.
+const ROOTS_MAX: usize = 4_096;
 
 /// The most incomplete pins that are remembered. With more pins, no block is collected.
 const KNOWN_MAX: usize = 100_000;

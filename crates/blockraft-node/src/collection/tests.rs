@@ -7,9 +7,9 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::{Completeness, Label, Links, Notes, Outcome, PinMode, PinPhase};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{Sequence, Turn};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use super::{Collector, Walk};
+use super::{Collector, LONG_PAUSE, Pause, Walk};
 use crate::collection_policy::{Collection, CollectionMode, CollectionPolicy};
 use crate::graph::CollectError;
 use crate::graph::tests::{HOUR, block, file, is_there, leaf, lone_node, root, until};
@@ -320,4 +320,11 @@ async fn a_graph_stays_whose_links_are_read_for_a_pin() {
         }
     }
     node.shutdown().await;
+}
+
+#[test]
+fn a_long_pause_is_reported_once_in_each_period() {
+    let (mut pause, begun) = (Pause::default(), Instant::now());
+    let reported = [0_u32, 1, 2, 3, 4].map(|halves| pause.overdue(begun + LONG_PAUSE / 2 * halves));
+    assert_eq!(reported, [None, None, Some(LONG_PAUSE), None, Some(LONG_PAUSE * 2)]);
 }

@@ -19,7 +19,10 @@ async fn a_pin_counts_until_it_is_complete_or_has_not_moved_for_a_while() {
         let name = Label::new(format!("{number}")).expect("short");
         node.open_pin(leaf(1), PinMode::Direct, name, Notes::default()).await.expect("opened");
     }
-    let last = node.open_pin(leaf(2), PinMode::Direct, Label::default(), Notes::default()).await.expect("opened");
+    assert!(!is_any_moving(begun), "their root is absent");
+    node.put(block(0)).await.expect("put");
+    node.link(root(), Links::new([leaf(2)]).expect("few")).await.expect("linked");
+    let last = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
     assert!(is_any_moving(begun));
     assert!(is_any_moving(begun + PATIENCE / 2));
     let later = begun + PATIENCE;
@@ -50,7 +53,7 @@ async fn a_pin_that_moves_again_counts_at_once_however_many_others_wait() {
     let last = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
     let later = begun + PATIENCE;
     let mut is_any_moving = |now| pins.is_any_moving(&node.shared.rows, now).expect("readable");
-    assert!(is_any_moving(begun));
+    assert!(!is_any_moving(begun), "their roots are absent");
     assert!(!is_any_moving(later), "all of them wait for a block");
     assert!(!is_any_moving(later), "the last pin was read in turn");
 
