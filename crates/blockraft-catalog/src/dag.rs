@@ -160,6 +160,11 @@ impl<'a> DagRun<'a> {
         Ok(Outcome::Unpinned)
     }
 
+    /// Whether any pin covers a block.
+    pub(crate) fn has_holder(&self, multihash: &Multihash) -> Result<bool, RowError> {
+        Ok(self.bond(multihash)?.is_held())
+    }
+
     /// One more gradual pin holds a visible block. Returns the length of the block.
     pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, RowError> {
         let mut bond = self.bond(&multihash)?;

@@ -226,7 +226,8 @@ impl GradualRun {
         };
         self.unwant(id, pin, part, vertex);
         pin.frontier.missed = 0;
-        if !self.holds_block(dag, id, &vertex.multihash)? {
+        // A look-up is cheaper than a scan, and most blocks have no holder yet.
+        if !dag.has_holder(&vertex.multihash)? || !self.holds_block(dag, id, &vertex.multihash)? {
             let length = dag.hold(vertex.multihash)?;
             pin.blocks += 1;
             pin.bytes = pin.bytes.saturating_add(length);
