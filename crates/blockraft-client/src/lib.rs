@@ -84,6 +84,7 @@ mod attempts;
 mod batches;
 pub mod client;
 pub mod config;
+pub mod cover;
 pub mod delete;
 mod dial;
 mod duplicates;
@@ -111,13 +112,14 @@ pub mod unavailable;
 mod write;
 
 pub use access::ClientAccess;
-pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, Survey};
+pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey};
 pub use blockraft_wire::client::{
     ChangeMembersOutcome, Consistency, Cursor, Histogram, ListedBlock, ListedReference, NodeStatus, PutOutcome,
     PutTimes, Reference, ReferenceChange, Setting, StageTimes,
 };
 pub use client::{Client, ConnectError};
 pub use config::{ClientConfig, ClientOptions, Member, Others};
+pub use cover::{CoverPage, CoveringPin};
 pub use delete::{DeleteError, DeleteOutcome};
 pub use folder::{LoadError, SaveError};
 pub use get::GetError;

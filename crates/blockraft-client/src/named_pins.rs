@@ -1,9 +1,9 @@
 //! Pins with names.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use blockraft_blocks::Cid;
-use blockraft_wire::client::graph::{self, PinExtent, PinId};
+use blockraft_wire::client::graph::{self, NOTES_MAX, Note, PinExtent, PinId};
 use blockraft_wire::client::{GraphAnswer, GraphOperation};
 
 use crate::client::Client;
@@ -49,6 +49,34 @@ impl Client {
     pub async fn pin_named(&self, root: &Cid, extent: PinExtent, name: &str) -> Result<PinOutcome, GraphError> {
         check(name)?;
         self.pin_by(root, extent, |root| GraphOperation::PinNamed { root, extent, name: name.to_owned() }).await
+    }
+
+    /// Pins like [`pin_named`](Self::pin_named), with metadata, which [`pinned_via`](Self::pinned_via) tells.
+    ///
+    /// A pin has at most 8 keys. A key or a value has at most 255 bytes, and all together 1,024.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`]; [`Impossible`](GraphError::Impossible) if the pin exists with other metadata.
+    pub async fn pin_with_meta(
+        &self,
+        root: &Cid,
+        extent: PinExtent,
+        name: &str,
+        meta: &BTreeMap<String, String>,
+    ) -> Result<PinOutcome, GraphError> {
+        check(name)?;
+        if NOTES_MAX < meta.len() {
+            return Err(GraphError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
+        }
+        let mut notes = Vec::new();
+        for (key, value) in meta {
+            check(key)?;
+            check(value)?;
+            notes.push(Note { key: key.clone(), value: value.clone() });
+        }
+        let operation = |root| GraphOperation::PinNoted { root, extent, name: name.to_owned(), notes: notes.clone() };
+        self.pin_by(root, extent, operation).await
     }
 
     /// Removes the pin of `root` with this name, or the pins with any name; the answer tells whether there was one.

@@ -69,6 +69,9 @@ pub enum PinError {
         /// The member.
         node: NodeId,
     },
+    /// A pin with the same root, mode and name has other notes, and stays as it is.
+    #[error("the pin exists with other metadata: remove the pin first, or choose another name")]
+    OtherNotes,
     /// The gradual pin doesn't exist, or is being released.
     #[error("pin {pin} doesn't exist any more")]
     Gone {

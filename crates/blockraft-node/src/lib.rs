@@ -126,6 +126,7 @@ mod abandoned_pins;
 mod addresses;
 mod answer_time;
 mod checked_copies;
+mod cover;
 mod deferred_stores;
 mod driver;
 mod exchange_frame;

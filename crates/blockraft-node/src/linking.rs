@@ -166,7 +166,7 @@ impl Node {
 
     /// Pins a graph that is too large for one command.
     async fn pin_large(&self, root: Vertex, deadline: Instant) -> Result<Pinning, PinError> {
-        let pinned = self.pin_in_steps(root, PinMode::Recursive, Label::default(), deadline).await;
+        let pinned = self.pin_in_steps(root, PinMode::Recursive, Label::default(), Notes::default(), deadline).await;
         pinned.map_err(|error| match error {
             PinError::Write(WriteError::MemberTooOld { node }) => PinError::MemberTooOld { node },
             error => error,
@@ -179,17 +179,23 @@ impl Node {
         root: Vertex,
         mode: PinMode,
         name: Label,
+        notes: Notes,
         deadline: Instant,
     ) -> Result<Pinning, PinError> {
-        let OpenedPin { pin, existed, position } = self.open_pin(root, mode, name, Notes::default()).await?;
+        let OpenedPin { pin, existed, position } = self.open_pin(root, mode, name, notes.clone()).await?;
         let mut is_ordered = false;
         if existed {
             let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?;
+            if let Some(found) = &found.value
+                && notes.as_map().iter().any(|(key, value)| found.notes.as_map().get(key) != Some(value))
+            {
+                return Err(PinError::OtherNotes);
+            }
             if found.value.as_ref().is_some_and(|found| found.phase == PinPhase::Complete) {
                 return Ok(Pinning::Done(Written { outcome: Outcome::AlreadyPinned, position: found.position }));
             }
-            // Pins of this function have no notes. A pin with notes may wait for its blocks.
-            is_ordered = found.value.is_some_and(|found| !found.notes.as_map().is_empty());
+            // A pin with the notes of somebody else may wait for its blocks.
+            is_ordered = found.value.is_some_and(|found| found.notes != notes);
         }
         match self.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
             Ok(PinProgress::Complete { position }) => Ok(Pinning::Done(Written { outcome: Outcome::Pinned, position })),

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{GradualPin, Label, PinId, PinMode, Vertex};
+use blockraft_catalog::{GradualPin, Label, Notes, PinId, PinMode, Vertex};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Position;
@@ -26,7 +26,22 @@ impl Node {
         name: Label,
         time_max: Duration,
     ) -> Result<Pinning, PinError> {
-        self.pin_in_steps(root, mode, name, Instant::now() + time_max).await
+        self.pin_noted(root, mode, name, Notes::default(), time_max).await
+    }
+
+    /// Pins `root` like [`pin_named`](Self::pin_named), with metadata.
+    ///
+    /// # Errors
+    /// See [`PinError`]. A pin that can't be completed is released, unless the pin has further notes.
+    pub async fn pin_noted(
+        &self,
+        root: Vertex,
+        mode: PinMode,
+        name: Label,
+        notes: Notes,
+        time_max: Duration,
+    ) -> Result<Pinning, PinError> {
+        self.pin_in_steps(root, mode, name, notes, Instant::now() + time_max).await
     }
 
     /// Releases the pins of `root` that have this name, or any name; whether there was one, and the position.

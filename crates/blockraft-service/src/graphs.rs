@@ -47,6 +47,10 @@ pub(crate) async fn perform(served: &Served, client: &ClientName, request: Graph
         GraphOperation::UnpinNamed { root, extent, name } => named_pins::unpin(served, root, extent, name).await,
         GraphOperation::NamedPins { after } => named_pins::list(served, after, position).await,
         GraphOperation::Survey { after, limit } => survey(served, after, limit).await,
+        GraphOperation::Cover { multihash, after } => named_pins::cover(served, multihash, after).await,
+        GraphOperation::PinNoted { root, extent, name, notes } => {
+            named_pins::pin_noted(served, root, extent, name, notes).await
+        }
         // Operations of later releases.
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     };
@@ -127,7 +131,7 @@ fn import_refused(served: &Served, error: &ImportError) -> Done {
 }
 
 async fn pin(served: &Served, root: Vertex, extent: PinExtent) -> Done {
-    pinned(served, served.node.pin_with_links(vertex(root), mode_of(extent), PIN_TIME_MAX).await)
+    pinned(served, served.node.pin_traceably(vertex(root), mode_of(extent), PIN_TIME_MAX).await)
 }
 
 async fn unpin(served: &Served, root: Vertex, extent: PinExtent) -> Done {

@@ -120,3 +120,26 @@ fn a_pin_of_200_000_blocks_is_filled_and_released() {
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinReleased));
     assert_eq!(super::history::pin_records(&catalog).len(), 1);
 }
+
+#[test]
+fn the_pins_of_a_block_and_a_page_cost_the_same_with_ten_times_the_pins() {
+    let costs = |pins: u64| {
+        let table = Counted::default();
+        let rows = Arc::clone(&table.rows);
+        let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+        two_floors(&mut catalog, &mut log, pins, 1);
+        for root in 1..=pins {
+            graph(&mut catalog, &mut log, open_pin(node(root), PinMode::Recursive, ""));
+            let pin = pin_id(log.position.index.0, 0);
+            assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+        }
+        let reader = catalog.reader();
+        rows.store(0, Ordering::Relaxed);
+        let cover = reader.cover(&leaf(pins + 2).multihash, None, 10).unwrap().value;
+        assert_eq!(cover.gradual.iter().map(|pin| pin.root).collect::<Vec<_>>(), [node(1)]);
+        let one = rows.swap(0, Ordering::Relaxed);
+        assert_eq!(reader.pins(None, 10).unwrap().value.items.len(), 10);
+        (one, rows.load(Ordering::Relaxed))
+    };
+    assert_eq!(costs(20), costs(200));
+}

@@ -131,3 +131,22 @@ async fn pages_of_pins_have_all_of_them() {
     }
     assert!(listed == all, "{} of {} pins were listed", listed.len(), all.len());
 }
+
+#[tokio::test]
+async fn a_deep_chain_is_pinned_to_its_end_by_either_kind_of_pin() {
+    let service = service(1 << 20).await;
+    let mut chain = vec![Block::hash(HashCode::Sha2_256, b"[]".to_vec())];
+    for below in 0..300 {
+        let text = format!(r#"[{{"/":"{}"}}]"#, chain[below].cid(Codec::DAG_JSON));
+        chain.push(Block::hash(HashCode::Sha2_256, text));
+    }
+    put(&service, &chain).await;
+    let (root, extent) = (Vertex { multihash: *chain[300].multihash(), codec: Codec::DAG_JSON }, PinExtent::Recursive);
+    for pin in [GraphOperation::Pin { root, extent }, GraphOperation::PinNamed { root, extent, name: "a".to_owned() }] {
+        while answered(&service, pin.clone()).await == GraphAnswer::PinGoesOn {}
+    }
+    let cover = GraphOperation::Cover { multihash: *chain[0].multihash(), after: None };
+    let GraphAnswer::Cover { pins, untraced, next } = answered(&service, cover).await else { panic!() };
+    assert_eq!((pins.len(), untraced, next), (1, 1, None));
+    assert_eq!((pins[0].pin.root, pins[0].progress.unwrap().blocks), (root, 301));
+}

@@ -120,6 +120,26 @@ pub enum GraphOperation {
         /// The most blocks of the page; the node may take fewer.
         limit: u32,
     },
+    /// List the pins that cover a block.
+    Cover {
+        /// The block.
+        multihash: Multihash,
+        /// The `next` of the page before; `None` for the first page.
+        after: Option<PinId>,
+    },
+    /// Pin with metadata; otherwise as [`PinNamed`](Self::PinNamed).
+    PinNoted {
+        /// The root.
+        root: Vertex,
+        /// How much the pin covers.
+        extent: PinExtent,
+        /// The name, at most [`NAME_BYTES_MAX`] bytes.
+        #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
+        name: String,
+        /// The metadata; at most [`NOTES_MAX`] notes.
+        #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
+        notes: Vec<Note>,
+    },
 }
 
 /// A block, read under one codec, as a CID names it.
@@ -271,6 +291,16 @@ pub enum GraphAnswer {
     },
     /// A page of unpinned blocks was counted.
     Surveyed(Survey),
+    /// A page of the pins that cover a block.
+    Cover {
+        /// The pins; at most [`COVER_MAX`].
+        #[serde(deserialize_with = "bounded::vec::<_, _, COVER_MAX>")]
+        pins: Vec<CoveringPin>,
+        /// The number of further pins whose roots only a walk can name. Counted only if one page has all pins.
+        untraced: u64,
+        /// The `after` for the next page; `None` at the end.
+        next: Option<PinId>,
+    },
 }
 
 /// A pin.
@@ -296,6 +326,40 @@ pub struct NamedPin {
     pub is_complete: bool,
 }
 
+/// A pin that covers a block.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CoveringPin {
+    /// The pin.
+    pub pin: NamedPin,
+    /// The metadata; at most [`NOTES_MAX`] notes.
+    #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
+    pub notes: Vec<Note>,
+    /// How far the pin has come; `None` for a pin that was set at once.
+    pub progress: Option<PinProgress>,
+}
+
+/// How far a pin has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PinProgress {
+    /// The number of covered blocks.
+    pub blocks: u64,
+    /// The length of these blocks in bytes.
+    pub bytes: u64,
+    /// The number of known blocks that the pin has yet to cover.
+    pub wanted: u64,
+}
+
+/// A part of the metadata of a pin.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Note {
+    /// The key, at most [`NAME_BYTES_MAX`] bytes.
+    #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
+    pub key: String,
+    /// The value, at most [`NAME_BYTES_MAX`] bytes.
+    #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
+    pub value: String,
+}
+
 /// A place in the listing of pins with names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PinId {
@@ -307,6 +371,12 @@ pub struct PinId {
 
 /// The most pins with names in an answer.
 pub const NAMED_PINS_MAX: usize = 100;
+
+/// The most pins in an answer about one block.
+pub const COVER_MAX: usize = 64;
+
+/// The most notes of a pin.
+pub const NOTES_MAX: usize = 8;
 
 /// The most absent blocks that an answer names.
 pub const MISSING_MAX: usize = 500;

@@ -6,7 +6,9 @@
 use blockraft_types::Position;
 use bytes::Bytes;
 
-use crate::client::graph::{GraphAnswer, GraphOperation, MISSING_MAX, NAMED_PINS_MAX, PINS_MAX, REASON_BYTES_MAX};
+use crate::client::graph::{
+    COVER_MAX, GraphAnswer, GraphOperation, MISSING_MAX, NAMED_PINS_MAX, NOTES_MAX, Note, PINS_MAX, REASON_BYTES_MAX,
+};
 use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::refusal::Refusal;
 use crate::client::request::{WireOperation, WireRequest};
@@ -48,6 +50,10 @@ impl GraphRequest {
             GraphOperation::UnpinNamed { name, .. } => name.as_ref().map_or(0, String::len),
             GraphOperation::References { prefix, after, .. } => prefix.len().max(after.as_ref().map_or(0, String::len)),
             GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => change.name.len(),
+            GraphOperation::PinNoted { name, notes, .. } => {
+                check_notes(notes)?;
+                name.len()
+            }
             _ => 0,
         };
         frame::at_most("bytes of a name", name_bytes, NAME_BYTES_MAX)?;
@@ -95,6 +101,13 @@ impl GraphResponse {
                         let longest = references.iter().map(|listed| listed.name.len()).max();
                         frame::at_most("bytes of a name", longest.unwrap_or(0), NAME_BYTES_MAX)?;
                     }
+                    GraphAnswer::Cover { pins, .. } => {
+                        frame::at_most("pins", pins.len(), COVER_MAX)?;
+                        for covering in pins {
+                            frame::at_most("bytes of a name", covering.pin.name.len(), NAME_BYTES_MAX)?;
+                            check_notes(&covering.notes)?;
+                        }
+                    }
                     _ => {}
                 }
                 WireResponse::Answered { position: *position, answer: WireAnswer::Graph(answer.clone()) }
@@ -118,6 +131,12 @@ impl GraphResponse {
             _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
         }
     }
+}
+
+fn check_notes(notes: &[Note]) -> Result<(), EncodeError> {
+    frame::at_most("notes", notes.len(), NOTES_MAX)?;
+    let longest = notes.iter().map(|note| note.key.len().max(note.value.len())).max();
+    frame::at_most("bytes of a note", longest.unwrap_or(0), NAME_BYTES_MAX)
 }
 
 #[cfg(test)]

@@ -1,0 +1,62 @@
+//! The pins that cover a block.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Cid;
+use blockraft_wire::client::graph::{self, PinId, PinProgress};
+use blockraft_wire::client::{GraphAnswer, GraphOperation};
+
+use crate::client::Client;
+use crate::named_pins::NamedPin;
+use crate::pins::{GraphError, cid};
+use crate::pool::Answered;
+
+/// A page of the pins that cover a block.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CoverPage {
+    /// The pins of the block itself, and of roots above the block.
+    pub pins: Vec<CoveringPin>,
+    /// The number of further pins that were set at once, and whose roots only a walk can name. Counted only if one page
+    /// has all pins.
+    pub untraced: u64,
+    /// The `after` for the next page; `None` at the end.
+    pub next: Option<PinId>,
+}
+
+/// A pin that covers a block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CoveringPin {
+    /// The pin.
+    pub pin: NamedPin,
+    /// The metadata.
+    pub meta: BTreeMap<String, String>,
+    /// How far the pin has come; `None` for a pin that was set at once.
+    pub progress: Option<PinProgress>,
+}
+
+impl Client {
+    /// Lists the pins that cover a block, without a walk through any graph. An identity CID has no pins.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn pinned_via(&self, block: &Cid, after: Option<PinId>) -> Result<CoverPage, GraphError> {
+        let Some(&multihash) = block.multihash() else { return Ok(CoverPage::default()) };
+        match self.ask_graph(GraphOperation::Cover { multihash, after }).await? {
+            // A listing that doesn't advance would never end.
+            Answered { answer: GraphAnswer::Cover { pins, untraced, next }, .. } if next.is_none() || after < next => {
+                Ok(CoverPage { pins: pins.into_iter().map(covering).collect(), untraced, next })
+            }
+            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        }
+    }
+}
+
+fn covering(told: graph::CoveringPin) -> CoveringPin {
+    let graph::NamedPin { root, extent, name, is_complete } = told.pin;
+    CoveringPin {
+        pin: NamedPin { root: cid(&root), extent, name, is_complete },
+        meta: told.notes.into_iter().map(|note| (note.key, note.value)).collect(),
+        progress: told.progress,
+    }
+}
