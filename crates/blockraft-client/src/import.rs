@@ -58,12 +58,27 @@ impl Import {
 
     /// Ends the import and changes a reference: both or neither. After an error, the import is still open.
     ///
+    /// The change is [impossible](GraphError::Impossible) unless the new target has a recursive pin at that moment.
+    ///
     /// # Errors
     ///
     /// [`GraphError`], as for [`change_reference`](Client::change_reference) and [`end`](Self::end).
     pub async fn publish(&self, change: ReferenceChange) -> Result<(), GraphError> {
         check(&change.name)?;
-        match self.client.ask_graph(GraphOperation::Publish { import: self.id, change }).await? {
+        if let Some(target) = &change.target
+            && target.multihash().is_none()
+        {
+            self.client.check_inline_root(target).await?;
+        }
+        let operation = GraphOperation::Publish { import: self.id, change };
+        let answered = loop {
+            let answered = self.client.ask_graph(operation.clone()).await?;
+            if answered.answer != GraphAnswer::PinGoesOn {
+                break answered;
+            }
+        };
+        match answered {
+            Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),
             Answered { answer: GraphAnswer::ReferenceChanged, .. } => {
                 self.keeper.abort();
                 Ok(())

@@ -12,8 +12,8 @@ use blockraft_wire::client::graph::{
 use blockraft_wire::client::{GraphAnswer, Refusal};
 
 use crate::operations::unread;
-use crate::pinning::{PIN_TIME_MAX, extent_of, mode_of, pinned, told, vertex};
-use crate::references::{label, undone};
+use crate::pinning::{PIN_TIME_MAX, extent_of, mode_of, pinned, told, undone, vertex};
+use crate::references::label;
 use crate::served::Served;
 
 type Done = Result<(Position, GraphAnswer), Refusal>;

@@ -4,13 +4,12 @@ use core::error::Error;
 use core::time::Duration;
 
 use blockraft_catalog::{self as catalog, Lack, PinMode};
-use blockraft_node::{Outcome, PinError, Pinning};
+use blockraft_node::{Outcome, PinError, Pinning, WriteError};
 use blockraft_types::Position;
 use blockraft_wire::client::graph::{MISSING_MAX, PinExtent, REASON_BYTES_MAX, Vertex};
 use blockraft_wire::client::{GraphAnswer, Refusal};
 
-use crate::operations::unread;
-use crate::references;
+use crate::operations::{unread, unwritten};
 use crate::served::Served;
 
 /// The answer to a request for a pin.
@@ -33,9 +32,19 @@ pub(crate) fn pinned(served: &Served, done: Result<Pinning, PinError>) -> Result
                 if missing.is_empty() { GraphAnswer::PinGoesOn } else { GraphAnswer::PinIncomplete { missing } };
             Ok((position, answer))
         }
-        PinError::Write(error) => references::undone(served, &error),
+        PinError::Write(error) => undone(served, &error),
         PinError::Read(error) => Err(unread(served, &error)),
         error => Ok((at(), GraphAnswer::PinRefused { reason: sentence(&error) })),
+    }
+}
+
+/// The answer to a write that needs all members to run a recent release.
+pub(crate) fn undone(served: &Served, error: &WriteError) -> Result<(Position, GraphAnswer), Refusal> {
+    match error {
+        WriteError::MemberTooOld { node } => {
+            Ok((served.node.status().last_applied(), GraphAnswer::MemberTooOld { node: *node }))
+        }
+        error => Err(unwritten(served, error)),
     }
 }
 

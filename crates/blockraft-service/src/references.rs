@@ -1,13 +1,14 @@
 //! Requests about named references.
 
 use blockraft_catalog as catalog;
-use blockraft_catalog::{Label, Target};
-use blockraft_node::{Publication, PublishError, ReferenceError, WriteError};
+use blockraft_catalog::{Label, PinId, PinMode, PinPhase, Target, Vertex};
+use blockraft_node::{Pinning, Publication, PublishError, ReferenceError};
 use blockraft_types::{ImportId, Position};
 use blockraft_wire::client::reference::{ListedReference, REFERENCES_MAX, Reference, ReferenceChange, Setting};
 use blockraft_wire::client::{Consistency, GiveUpReason, GraphAnswer, Refusal};
 
-use crate::operations::{at, unread, unwritten};
+use crate::operations::{at, unread};
+use crate::pinning::{PIN_TIME_MAX, pinned, undone};
 use crate::served::Served;
 
 type Done = Result<(Position, GraphAnswer), Refusal>;
@@ -52,25 +53,44 @@ pub(crate) async fn change(served: &Served, change: ReferenceChange) -> Done {
 }
 
 pub(crate) async fn publish(served: &Served, import: ImportId, change: ReferenceChange) -> Done {
+    let root = change.target.as_ref().and_then(Vertex::of);
     let reference = Some(change_of(change)?);
     let at = || served.node.status().last_applied();
-    match served.node.publish(Publication { import: Some(import), pin: None, reference }).await {
+    let mut pin = None;
+    if let Some(root) = root {
+        let (node, mode) = (&served.node, PinMode::Recursive);
+        pin = complete_pin(served, root).await?;
+        if pin.is_none() && node.has_immediate_pin(root, mode).await.map_err(|error| unread(served, &error))? {
+            // The command can depend on a gradual pin alone. Both pins have no name, and are listed and removed as one.
+            let done = node.pin_named(root, mode, Label::default(), PIN_TIME_MAX).await;
+            if !matches!(done, Ok(Pinning::Done(_))) {
+                return pinned(served, done);
+            }
+            pin = complete_pin(served, root).await?;
+        }
+        if pin.is_none() {
+            return Ok((at(), not_pinned()));
+        }
+    }
+    match served.node.publish(Publication { import: Some(import), pin, reference }).await {
         Ok(position) => Ok((position, GraphAnswer::ReferenceChanged)),
         Err(PublishError::ReferenceDiffers) => Ok((at(), GraphAnswer::ReferenceDiffers)),
         Err(PublishError::ImportExpired) => Ok((at(), GraphAnswer::ImportExpired)),
+        Err(PublishError::PinAbsent | PublishError::PinIncomplete) => Ok((at(), not_pinned())),
         Err(PublishError::Write(error)) => undone(served, &error),
         Err(_) => Err(Refusal::OutcomeUnknown),
     }
 }
 
-/// The answer to a write that needs all members to run a recent release.
-pub(crate) fn undone(served: &Served, error: &WriteError) -> Done {
-    match error {
-        WriteError::MemberTooOld { node } => {
-            Ok((served.node.status().last_applied(), GraphAnswer::MemberTooOld { node: *node }))
-        }
-        error => Err(unwritten(served, error)),
-    }
+/// A gradual pin that holds all blocks below `root`.
+async fn complete_pin(served: &Served, root: Vertex) -> Result<Option<PinId>, Refusal> {
+    let pins = served.node.gradual_pins_of(root).await.map_err(|error| unread(served, &error))?;
+    let found = pins.iter().find(|(_, pin)| pin.mode == PinMode::Recursive && pin.phase == PinPhase::Complete);
+    Ok(found.map(|(id, _)| *id))
+}
+
+fn not_pinned() -> GraphAnswer {
+    GraphAnswer::PinRefused { reason: "the root isn't pinned any more, so the reference wasn't changed".to_owned() }
 }
 
 pub(crate) fn change_of(change: ReferenceChange) -> Result<catalog::ReferenceChange, Refusal> {

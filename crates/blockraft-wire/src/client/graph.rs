@@ -82,7 +82,9 @@ pub enum GraphOperation {
     },
     /// Set, move or delete a reference.
     ChangeReference(ReferenceChange),
-    /// End an import and change a reference: both or neither.
+    /// End an import and change a reference: both or neither, and only while a recursive pin has the new target as its root.
+    ///
+    /// The answer may be [`GraphAnswer::PinGoesOn`], or [`GraphAnswer::PinRefused`] without such a pin.
     Publish {
         /// The import.
         import: ImportId,

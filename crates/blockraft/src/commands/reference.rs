@@ -155,7 +155,14 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
             ..failure(&error)
         })?;
     }
-    let before = change(&client, None, &name, expected, Some(&cid)).await?;
+    // A change that ends an import depends on the pin, which somebody may have removed meanwhile.
+    let import = if no_pin { None } else { Some(client.open_import().await.map_err(|error| failed(&name, &error))?) };
+    let before = change(&client, import.as_ref(), &name, expected, Some(&cid)).await;
+    if let Some(import) = import {
+        // The import has ended already if the reference was moved.
+        let _expires = import.end().await;
+    }
+    let before = before?;
     client.close().await;
     let word = match &before {
         None => "set",
