@@ -10,6 +10,7 @@ use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
 use crate::reach::Reach;
+use crate::tally::Tally;
 
 /// Blocks that are being put and will be pinned.
 #[derive(Debug)]
@@ -53,7 +54,8 @@ impl Keeping {
         let reach = Reach::default();
         let mut pinning = core::pin::pin!(reach.while_there(roots));
         while let Some(root) = pinning.next().await {
-            if let Err(error) = self.client.pin(root, PinExtent::Recursive).await {
+            let pin = self.client.pin(root, PinExtent::Recursive);
+            if let Err(error) = Tally::new(output.format()).of_pin(&self.client, root, pin).await {
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
                 exit = exit.max(exit_of(&error));
                 reach.heard(exit_of(&error));

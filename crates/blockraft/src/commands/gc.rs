@@ -1,14 +1,18 @@
 //! `blockraft gc`.
 
+use std::time::Duration;
+
 use blockraft_client::{Client, CollectPurpose, Collected, CollectionMode, GraphError, Survey};
 use clap::Args;
 use serde_json::json;
+use tokio::time::sleep;
 
 use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::size;
+use crate::tally::Tally;
 
 /// Count the blocks that no pin covers, or remove them.
 ///
@@ -21,6 +25,9 @@ pub(crate) struct GcArguments {
     /// Remove the blocks
     #[arg(long)]
     remove: bool,
+    /// How long a removal waits at a time for pins and imports that hold it up
+    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
+    wait: u64,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -28,16 +35,16 @@ pub(crate) struct GcArguments {
 pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
     if arguments.remove {
-        let Collected { blocks, bytes, .. } = collect(&client, CollectPurpose::Remove).await?;
+        let Collected { blocks, bytes, .. } = collect(&client, CollectPurpose::Remove, arguments.wait, output).await?;
         client.close().await;
         let object = || json!({ "blocks": blocks, "bytes": bytes, "removed": true });
         output.line(format!("removed: {blocks}  {}", size::human(bytes)), object)?;
         return Ok(Exit::Done);
     }
-    let (Collected { blocks, bytes, .. }, survey) = match survey(&client).await {
+    let (Collected { blocks, bytes, .. }, survey) = match survey(&client, Tally::new(output.format())).await {
         Ok(survey) => (Collected { blocks: survey.blocks, bytes: survey.bytes, next: None }, Some(survey)),
         // Such a node never collects by itself.
-        Err(GraphError::TooOld { .. }) => (collect(&client, CollectPurpose::Preview).await?, None),
+        Err(GraphError::TooOld { .. }) => (collect(&client, CollectPurpose::Preview, 0, output).await?, None),
         Err(error) => return Err(failure(&error)),
     };
     client.close().await;
@@ -58,10 +65,29 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
     Ok(Exit::Done)
 }
 
-async fn collect(client: &Client, purpose: CollectPurpose) -> Result<Collected, Failure> {
+async fn collect(
+    client: &Client,
+    purpose: CollectPurpose,
+    wait_seconds: u64,
+    output: &Output,
+) -> Result<Collected, Failure> {
     let mut all = Collected::default();
+    let (tally, mut waited_seconds) = (Tally::new(output.format()), 0);
+    let what = if purpose == CollectPurpose::Remove { "removed" } else { "without a pin" };
     loop {
-        let page = client.collect(all.next, purpose).await.map_err(|error| {
+        tally.show(what, all.blocks, all.bytes);
+        let page = client.collect(all.next, purpose).await;
+        if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds < wait_seconds {
+            if waited_seconds == 0 {
+                let remark = format!("Blocks are being imported or pinned: waiting up to {wait_seconds} s.");
+                tally.suspend(|| output.remark(remark));
+            }
+            sleep(Duration::from_secs(1)).await;
+            waited_seconds += 1;
+            continue;
+        }
+        waited_seconds = 0;
+        let page = page.map_err(|error| {
             let mut failure = failure(&error);
             let removed = purpose == CollectPurpose::Remove && 0 < all.blocks;
             failure.hint = removed.then(|| format!("{} blocks were removed before, and perhaps some more", all.blocks));
@@ -74,9 +100,10 @@ async fn collect(client: &Client, purpose: CollectPurpose) -> Result<Collected, 
     }
 }
 
-async fn survey(client: &Client) -> Result<Survey, GraphError> {
+async fn survey(client: &Client, tally: Tally) -> Result<Survey, GraphError> {
     let mut all = client.survey(None).await?;
     while all.next.is_some() {
+        tally.show("without a pin", all.blocks, all.bytes);
         let page = client.survey(all.next).await?;
         all = Survey {
             blocks: all.blocks + page.blocks,

@@ -1,34 +1,49 @@
 //! `blockraft pin`.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, GraphError, NamedPin, PinExtent, PinOutcome};
+use blockraft_client::{Client, CoveringPin, GraphError, NamedPin, PinExtent, PinOutcome};
+use blockraft_files::resolve;
+use blockraft_graph::path::ContentPath;
 use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::json;
 
-use crate::connection::{ConnectionArguments, parse_cid};
+use crate::connection::{ConnectionArguments, parse_path};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
+use crate::file_failure::file_failure;
 use crate::output::{Format, Output};
 use crate::reach::Reach;
+use crate::tally::Tally;
 
 /// Pinned blocks can be neither deleted nor collected. A recursive pin covers a block and all blocks below it.
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum PinCommand {
     /// Pin blocks with everything below them; all of it has to be in the cluster
-    Add(PinArguments),
+    Add(PinAddArguments),
     /// Remove pins; the blocks stay until they are deleted or collected
     Rm(PinArguments),
-    /// List all pins
+    /// List all pins, or the pins that cover certain blocks
     Ls(PinLsArguments),
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct PinAddArguments {
+    /// Metadata for the pins, up to 8 times; `pin ls CID` shows it
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_meta)]
+    meta: Vec<(String, String)>,
+    #[command(flatten)]
+    pins: PinArguments,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct PinArguments {
-    /// The roots
-    #[arg(value_name = "CID", required = true, value_parser = parse_cid)]
-    cids: Vec<Cid>,
+    /// The roots: CIDs, or paths such as CID/name
+    #[arg(value_name = "CID", required = true, value_parser = parse_path)]
+    cids: Vec<ContentPath>,
     /// Pin the blocks themselves, without the blocks below them
     #[arg(long)]
     direct: bool,
@@ -41,6 +56,9 @@ pub(crate) struct PinArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct PinLsArguments {
+    /// List only the pins that cover these blocks, with their metadata
+    #[arg(value_name = "CID", value_parser = parse_path)]
+    cids: Vec<ContentPath>,
     /// Print CIDs alone
     #[arg(short, long)]
     quiet: bool,
@@ -53,38 +71,50 @@ pub(crate) struct PinLsArguments {
 
 pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit, Failure> {
     match command {
-        PinCommand::Add(arguments) => change(arguments, Change::Add, output).await,
+        PinCommand::Add(PinAddArguments { meta, pins }) => {
+            change(pins, Change::Add(&meta.into_iter().collect()), output).await
+        }
         PinCommand::Rm(arguments) => change(arguments, Change::Remove, output).await,
-        PinCommand::Ls(arguments) => list(arguments, output).await,
+        PinCommand::Ls(arguments) if arguments.cids.is_empty() => list(arguments, output).await,
+        PinCommand::Ls(arguments) => list_covers(arguments, output).await,
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Change {
-    Add,
+enum Change<'a> {
+    /// With this metadata.
+    Add(&'a BTreeMap<String, String>),
     Remove,
 }
 
-async fn change(arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
+async fn change(arguments: PinArguments, change: Change<'_>, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
-    let extent = if arguments.direct { PinExtent::Direct } else { PinExtent::Recursive };
+    let mut roots = Vec::new();
+    for path in &arguments.cids {
+        roots.push(resolved(&client, path.clone()).await?);
+    }
     let mut exit = Exit::Done;
     let reach = Reach::default();
-    let mut cids = core::pin::pin!(reach.while_there(&arguments.cids));
+    let mut cids = core::pin::pin!(reach.while_there(&roots));
     while let Some(cid) = cids.next().await {
+        let mut extent = if arguments.direct { PinExtent::Direct } else { PinExtent::Recursive };
         let changed = match change {
-            Change::Add => {
-                let pinned = match &arguments.name {
-                    Some(name) => client.pin_named(cid, extent, name).await,
-                    None => client.pin(cid, extent).await,
-                };
+            Change::Add(meta) => {
+                let pin = add(&client, cid, extent, arguments.name.as_deref(), meta);
+                let pinned = Tally::new(output.format()).of_pin(&client, cid, pin).await;
                 pinned.map(|outcome| match outcome {
                     PinOutcome::Pinned => "pinned",
                     PinOutcome::AlreadyPinned => "already pinned",
                 })
             }
             Change::Remove => {
-                let removed = remove(&client, cid, extent, arguments.name.as_deref()).await;
+                let mut removed = remove(&client, cid, extent, arguments.name.as_deref()).await;
+                if extent == PinExtent::Recursive && matches!(removed, Ok(false)) {
+                    removed = remove(&client, cid, PinExtent::Direct, arguments.name.as_deref()).await;
+                    if matches!(removed, Ok(true)) {
+                        extent = PinExtent::Direct;
+                    }
+                }
                 removed.map(|existed| if existed { "unpinned" } else { "not pinned" })
             }
         };
@@ -110,6 +140,29 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
     reach.report(arguments.cids.len(), output);
     client.close().await;
     Ok(exit)
+}
+
+/// The CID at the end of a path. The block of a CID alone may be absent.
+pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, Failure> {
+    if path.names.is_empty() {
+        return Ok(path.root);
+    }
+    let attempt = format!("resolving {}", escaped(&path));
+    resolve(client, path).await.map_err(|error| file_failure(&attempt, &error))
+}
+
+async fn add(
+    client: &Client,
+    cid: &Cid,
+    extent: PinExtent,
+    name: Option<&str>,
+    meta: &BTreeMap<String, String>,
+) -> Result<PinOutcome, GraphError> {
+    match name {
+        _ if !meta.is_empty() => client.pin_with_meta(cid, extent, name.unwrap_or_default(), meta).await,
+        Some(name) => client.pin_named(cid, extent, name).await,
+        None => client.pin(cid, extent).await,
+    }
 }
 
 /// Removes the pin with this name, or all pins of the root; whether there was one.
@@ -167,6 +220,91 @@ fn print(pin: &NamedPin, quiet: bool, output: &mut Output) -> Result<(), Failure
     }
 }
 
+async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let client = arguments.connection.connect().await?;
+    let mut exit = Exit::Done;
+    for path in &arguments.cids {
+        let cid = resolved(&client, path.clone()).await?;
+        if !list_cover(&client, &cid, &arguments, output).await? {
+            let under = if arguments.name.is_some() { " under such a name" } else { "" };
+            output.complain(format_args!("{cid} is not pinned{under}"));
+            exit = Exit::Absent;
+        }
+    }
+    client.close().await;
+    Ok(exit)
+}
+
+/// Prints the pins that cover a block; whether there was one.
+async fn list_cover(
+    client: &Client,
+    cid: &Cid,
+    arguments: &PinLsArguments,
+    output: &mut Output,
+) -> Result<bool, Failure> {
+    let (mut after, mut is_found, mut nameless) = (None, false, BTreeSet::new());
+    loop {
+        let page = client.pinned_via(cid, after).await.map_err(|error| failure(&error))?;
+        for found in &page.pins {
+            let NamedPin { root, extent, name, .. } = &found.pin;
+            // A root may have two records for its pin without a name.
+            let is_plain = name.is_empty() && found.meta.is_empty() && root.multihash() == cid.multihash();
+            let is_repeated = is_plain && !nameless.insert((root.codec(), *extent));
+            if is_repeated || arguments.name.as_ref().is_some_and(|part| !name.contains(part.as_str())) {
+                continue;
+            }
+            print_cover(cid, Some(found), arguments.quiet, output)?;
+            if arguments.quiet {
+                return Ok(true);
+            }
+            is_found = true;
+        }
+        if !is_found && 0 < page.untraced && arguments.name.is_none() {
+            print_cover(cid, None, arguments.quiet, output)?;
+            is_found = true;
+        }
+        after = page.next;
+        if after.is_none() {
+            return Ok(is_found);
+        }
+    }
+}
+
+/// Prints a pin that covers a block; `None` stands for a pin with an unknown root.
+fn print_cover(cid: &Cid, found: Option<&CoveringPin>, quiet: bool, output: &mut Output) -> Result<(), Failure> {
+    let pin = found.map(|found| &found.pin);
+    let (word, via) = match pin {
+        Some(pin) if pin.root.multihash() == cid.multihash() && pin.root.codec() == cid.codec() => {
+            (extent_name(pin.extent), None)
+        }
+        _ => ("indirect", pin.map(|pin| pin.root.to_string())),
+    };
+    let name = pin.map(|pin| pin.name.as_str()).filter(|name| !name.is_empty());
+    let is_complete = pin.is_none_or(|pin| pin.is_complete);
+    let meta = found.map(|found| found.meta.clone()).unwrap_or_default();
+    let mut parts = vec![cid.to_string()];
+    if !quiet {
+        parts.push(via.as_ref().map_or_else(|| word.to_owned(), |via| format!("{word} through {via}")));
+        parts.extend(name.map(str::to_owned));
+        parts.extend(meta.iter().map(|(key, value)| format!("{key}={value}")));
+        parts.extend((!is_complete).then(|| "incomplete".to_owned()));
+    }
+    let cid = cid.to_string();
+    let object =
+        || json!({ "cid": cid, "type": word, "via": via, "name": name, "meta": meta, "complete": is_complete });
+    output.line(escaped(parts.join("  ")), object)
+}
+
+fn parse_meta(text: &str) -> Result<(String, String), String> {
+    match text.split_once('=') {
+        None | Some(("", _)) => Err("metadata has the form KEY=VALUE".to_owned()),
+        Some((key, value)) if NAME_BYTES_MAX < key.len().max(value.len()) => {
+            Err(format!("a key or a value has at most {NAME_BYTES_MAX} bytes"))
+        }
+        Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
+    }
+}
+
 /// Parses the name of a pin.
 fn parse_name(text: &str) -> Result<String, String> {
     match text.len() {
@@ -207,9 +345,12 @@ Examples:
   blockraft pin add --name backup bafybei…
   blockraft pin ls
   blockraft pin ls --name backup
+  blockraft pin ls bafkrei…                  the pins that cover this block; exit code 3 without any
   blockraft pin rm bafybei…                  also the pins of this CID that have names
 
 Prints `CID  pinned` or `CID  already pinned`, `CID  unpinned` or `CID  not pinned`, and for each listed
 pin `CID  recursive` or `CID  direct`, and the name, if any. `incomplete` marks a pin that lacks blocks, or
 doesn't cover them yet: they may still be collected. JSON: {\"cid\", \"type\", \"outcome\", \"error\"};
-ls: {\"cid\", \"type\", \"name\": null without a name, \"complete\"}";
+ls: {\"cid\", \"type\", \"name\": null without a name, \"complete\"}
+`ls CID` prints `CID  indirect through ROOT` for a block below a pin, and has \"via\" and \"meta\" in JSON.
+`rm` removes the direct pins of a CID that has no recursive pin.";

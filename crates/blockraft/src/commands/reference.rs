@@ -2,14 +2,16 @@
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, Consistency, GraphError, Import, PinExtent, Reference, ReferenceChange, Setting};
+use blockraft_graph::path::ContentPath;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::commands::pin::{NAME_BYTES_MAX, exit_of, failure};
-use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
+use crate::commands::pin::{NAME_BYTES_MAX, exit_of, failure, resolved};
+use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
+use crate::tally::Tally;
 
 /// References are names for CIDs, kept by the cluster. A name stays while its CID changes.
 #[derive(Debug, Subcommand)]
@@ -54,9 +56,9 @@ pub(crate) struct RefSetArguments {
     /// The name: 1 to 255 bytes, such as site or releases/latest
     #[arg(value_name = "NAME", value_parser = parse_name)]
     name: String,
-    /// The new CID
-    #[arg(value_name = "CID", value_parser = parse_cid)]
-    cid: Cid,
+    /// The new CID, or a path such as CID/name
+    #[arg(value_name = "CID", value_parser = parse_path)]
+    cid: ContentPath,
     /// Fail unless the reference has this CID now
     #[arg(long, value_name = "CID", value_parser = parse_cid)]
     expect: Option<Cid>,
@@ -137,6 +139,7 @@ async fn get(arguments: RefGetArguments, shown: Shown, output: &mut Output) -> R
 async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Failure> {
     let RefSetArguments { name, cid, expect, new, no_pin, connection } = arguments;
     let client = connection.connect().await?;
+    let cid = resolved(&client, cid).await?;
     let expected = match (new, expect) {
         (false, None) => Expected::Anything,
         (_, expect) => Expected::Exactly(expect),
@@ -148,7 +151,8 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
         return Err(differs(&client, &name).await?);
     }
     if !no_pin {
-        client.pin(&cid, PinExtent::Recursive).await.map_err(|error| Failure {
+        let pin = client.pin(&cid, PinExtent::Recursive);
+        Tally::new(output.format()).of_pin(&client, &cid, pin).await.map_err(|error| Failure {
             message: format!("{} wasn't set: pinning {cid}: {}", escaped(&name), causes(&error)),
             hint: (exit_of(&error) == Exit::Absent)
                 .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),

@@ -198,3 +198,16 @@ fn pins_and_references_take_paths() {
     assert_eq!(node.run(&["pin", "rm", &path]).text(), format!("{leaf}  unpinned\n"));
     assert_eq!(node.run(&["pin", "ls"]).text(), "");
 }
+
+#[test]
+fn the_pins_of_a_block_are_listed_with_root_and_metadata() {
+    let node = LoneNode::start();
+    let (leaf, root) = graph(&node);
+    assert_eq!(node.run(&["pin", "ls", &leaf]).code, 3);
+    let add = |meta: &str| node.run(&["pin", "add", "--name", "site", "--meta", meta, &root]).code;
+    assert_eq!(["by=me", "by=me", "by=you", "blockraft.order=1", "by"].map(add), [0, 0, 1, 1, 2]);
+    assert_eq!(node.run(&["pin", "ls", &root]).text(), format!("{root}  recursive  site  by=me\n"));
+    node.run(&["pin", "rm", &root]);
+    node.run(&["pin", "add", &root]);
+    assert_eq!(node.run(&["pin", "ls", &leaf]).text(), format!("{leaf}  indirect through {root}\n"));
+}

@@ -1,0 +1,72 @@
+//! A running count of blocks on standard error.
+
+use std::io::{self, IsTerminal};
+use std::time::Duration;
+
+use blockraft_blocks::Cid;
+use blockraft_client::{Client, PinProgress};
+use indicatif::ProgressBar;
+use tokio::time::timeout;
+
+use crate::output::Format;
+use crate::size;
+
+/// A line that is visible only on a terminal, never with JSON, and that goes with the value.
+#[derive(Debug)]
+pub(crate) struct Tally {
+    line: ProgressBar,
+}
+
+impl Tally {
+    pub(crate) fn new(format: Format) -> Self {
+        let watched = format == Format::Text && io::stderr().is_terminal();
+        Self { line: if watched { ProgressBar::new_spinner() } else { ProgressBar::hidden() } }
+    }
+
+    pub(crate) fn show(&self, what: &str, blocks: u64, bytes: u64) {
+        let seconds = self.line.elapsed().as_secs();
+        self.line.set_message(format!("{what}: {blocks} blocks, {}, after {seconds} s", size::human(bytes)));
+    }
+
+    /// Runs `print` while the line is hidden.
+    pub(crate) fn suspend(&self, print: impl FnOnce()) {
+        self.line.suspend(print);
+    }
+
+    /// Shows how far the pin of `root` has come until `pinning` ends.
+    pub(crate) async fn of_pin<T>(self, client: &Client, root: &Cid, pinning: impl Future<Output = T>) -> T {
+        let mut pinning = Box::pin(pinning);
+        loop {
+            if let Ok(done) = timeout(LOOK_PERIOD, &mut pinning).await {
+                return done;
+            }
+            if !self.line.is_hidden() {
+                tokio::select! {
+                    done = &mut pinning => return done,
+                    () = self.look(client, root) => {}
+                }
+            }
+        }
+    }
+
+    async fn look(&self, client: &Client, root: &Cid) {
+        // The request for the pin reports failures.
+        let pins = client.pinned_via(root, None).await.unwrap_or_default().pins;
+        let own = pins.iter().find(|found| !found.pin.is_complete && found.pin.root.multihash() == root.multihash());
+        match own.and_then(|found| found.progress) {
+            Some(PinProgress { blocks, bytes, wanted }) => {
+                self.show(&format!("at least {wanted} blocks to go; pinned"), blocks, bytes);
+            }
+            None => self.line.set_message(format!("pinning: reading links, {} s", self.line.elapsed().as_secs())),
+        }
+    }
+}
+
+impl Drop for Tally {
+    fn drop(&mut self) {
+        self.line.finish_and_clear();
+    }
+}
+
+/// How often the progress of a pin is read.
+const LOOK_PERIOD: Duration = Duration::from_secs(1);
