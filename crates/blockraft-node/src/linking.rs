@@ -3,10 +3,11 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
+use blockraft_blocks::{CidTarget, Codec};
 use blockraft_catalog::{
     Completeness, Label, Lack, Links, Missing, Notes, Outcome, PinLimits, PinMode, PinPhase, Vertex,
 };
-use blockraft_graph::links::{LinksLimits, links};
+use blockraft_graph::links::{LinksError, LinksLimits, links};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Position};
@@ -165,7 +166,7 @@ impl Node {
 
     /// Pins a graph that is too large for one command.
     async fn pin_large(&self, root: Vertex, deadline: Instant) -> Result<Pinning, PinError> {
-        let pinned = self.pin_in_steps(root, PinMode::Recursive, Label::default(), deadline).await;
+        let pinned = self.pin_in_steps(root, PinMode::Recursive, Label::default(), Notes::default(), deadline).await;
         pinned.map_err(|error| match error {
             PinError::Write(WriteError::MemberTooOld { node }) => PinError::MemberTooOld { node },
             error => error,
@@ -178,17 +179,23 @@ impl Node {
         root: Vertex,
         mode: PinMode,
         name: Label,
+        notes: Notes,
         deadline: Instant,
     ) -> Result<Pinning, PinError> {
-        let OpenedPin { pin, existed, position } = self.open_pin(root, mode, name, Notes::default()).await?;
+        let OpenedPin { pin, existed, position } = self.open_pin(root, mode, name, notes.clone()).await?;
         let mut is_ordered = false;
         if existed {
             let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?;
+            if let Some(found) = &found.value
+                && notes.as_map().iter().any(|(key, value)| found.notes.as_map().get(key) != Some(value))
+            {
+                return Err(PinError::OtherNotes);
+            }
             if found.value.as_ref().is_some_and(|found| found.phase == PinPhase::Complete) {
                 return Ok(Pinning::Done(Written { outcome: Outcome::AlreadyPinned, position: found.position }));
             }
-            // Pins of this function have no notes. A pin with notes may wait for its blocks.
-            is_ordered = found.value.is_some_and(|found| !found.notes.as_map().is_empty());
+            // A pin with the notes of somebody else may wait for its blocks.
+            is_ordered = found.value.is_some_and(|found| found.notes != notes);
         }
         match self.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
             Ok(PinProgress::Complete { position }) => Ok(Pinning::Done(Written { outcome: Outcome::Pinned, position })),
@@ -216,11 +223,11 @@ impl Node {
             // The blocks of all requests together take a bounded part of the memory.
             let _place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
             let Some(block) = self.get(vertex.multihash, Consistency::default()).await?.value else { return Ok(None) };
-            let read = move || links(vertex.codec, block.bytes(), LinksLimits::default());
+            let read = move || stored_links(vertex.codec, block.bytes());
             let read = spawn_blocking(read).await.map_err(|_| WriteError::Stopping)?;
             read.map_err(|source| PinError::Links { vertex, source })?
         };
-        let found = Links::new(found.iter().filter_map(Vertex::of)).map_err(|_| PinError::TooLarge)?;
+        let found = Links::new(found).map_err(|_| PinError::TooLarge)?;
         match self.link(vertex, found.clone()).await {
             Ok(written) => Ok(Some((written.position, found))),
             Err(LinkError::Absent) => Ok(None),
@@ -228,6 +235,21 @@ impl Node {
             Err(LinkError::Write(error)) => Err(error.into()),
         }
     }
+}
+
+/// The stored blocks that a block links to, itself or through identity CIDs, in the order of the block.
+fn stored_links(codec: Codec, bytes: &[u8]) -> Result<Vec<Vertex>, LinksError> {
+    let limits = LinksLimits::default();
+    let (mut stored, mut pending) = (Vec::new(), links(codec, bytes, limits)?);
+    pending.reverse();
+    // The links inside an identity CID are together shorter than the CID, so the length of the block bounds the work.
+    while let Some(cid) = pending.pop() {
+        match cid.target() {
+            CidTarget::Stored(multihash) => stored.push(Vertex { multihash: *multihash, codec: cid.codec() }),
+            CidTarget::Inline(inside) => pending.extend(links(cid.codec(), inside, limits)?.into_iter().rev()),
+        }
+    }
+    Ok(stored)
 }
 
 enum Progress {

@@ -7,9 +7,9 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::{Completeness, Label, Links, Notes, Outcome, PinMode, PinPhase};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{Sequence, Turn};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use super::{Collector, Walk};
+use super::{Collector, LONG_PAUSE, Pause, Walk};
 use crate::collection_policy::{Collection, CollectionMode, CollectionPolicy};
 use crate::graph::CollectError;
 use crate::graph::tests::{HOUR, block, file, is_there, leaf, lone_node, root, until};
@@ -277,12 +277,13 @@ async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
 }
 
 #[tokio::test]
-async fn a_pin_that_waits_for_blocks_stops_a_collection_on_demand_for_a_while() {
+async fn a_pin_stops_no_collection_until_its_root_is_there() {
     let node = lone_node(HOUR).await;
     put(&node, [1]).await;
     let opened = node.open_pin(leaf(2), PinMode::Direct, Label::default(), Notes::default()).await.expect("opened");
+    assert_eq!(collect(&node).await, 1);
+    put(&node, [1, 2]).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
-    put(&node, [2]).await;
     node.advance_pin(opened.pin, HOUR).await.expect("complete");
     assert_eq!(collect(&node).await, 1);
     node.shutdown().await;
@@ -319,4 +320,11 @@ async fn a_graph_stays_whose_links_are_read_for_a_pin() {
         }
     }
     node.shutdown().await;
+}
+
+#[test]
+fn a_long_pause_is_reported_once_in_each_period() {
+    let (mut pause, begun) = (Pause::default(), Instant::now());
+    let reported = [0_u32, 1, 2, 3, 4].map(|halves| pause.overdue(begun + LONG_PAUSE / 2 * halves));
+    assert_eq!(reported, [None, None, Some(LONG_PAUSE), None, Some(LONG_PAUSE * 2)]);
 }
