@@ -161,3 +161,43 @@ fn small_blocks_share_requests() {
         assert!(store.puts.load(Ordering::Relaxed) < 200, "{:?}", store.puts);
     });
 }
+
+/// A list of links in dag-json.
+fn node_of(children: &[Cid]) -> Block {
+    let children: Vec<String> = children.iter().map(|cid| format!(r#"{{"/":"{cid}"}}"#)).collect();
+    Block::hash(HashCode::Sha2_256, format!("[{}]", children.join(",")))
+}
+
+#[test]
+fn an_inner_root_is_put_before_the_outer_one_in_any_order_of_the_file() {
+    run(async {
+        let inner = node_of(&[]);
+        let middle = node_of(&[inner.cid(Codec::DAG_JSON)]);
+        let outer = node_of(&[middle.cid(Codec::DAG_JSON)]);
+        let roots = [outer.cid(Codec::DAG_JSON), inner.cid(Codec::DAG_JSON)];
+        let names = [*inner.multihash(), *outer.multihash()];
+        let blocks = [inner, middle, outer];
+        for order in [[0_usize, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+            let car = car_of(&roots, &order.map(|place| blocks[place].clone()));
+            let store = Counted { puts_max: 2, ..Counted::new() };
+            import(&store, &car[..], CarOptions::default(), &|_| {}).await.unwrap_err();
+            assert_eq!(store.has_blocks(&names).await.unwrap(), [true, false], "{order:?}");
+        }
+    });
+}
+
+#[test]
+fn raw_leaves_do_not_count_for_the_limit_of_a_search() {
+    run(async {
+        let store = Counted::new();
+        let leaves: Vec<Block> =
+            (0..3_000_u32).map(|n| Block::hash(HashCode::Sha2_256, n.to_le_bytes().to_vec())).collect();
+        let names: Vec<Cid> = leaves.iter().map(|leaf| leaf.cid(Codec::RAW)).collect();
+        let root = node_of(&names);
+        store.put(&root).await;
+        store.put_blocks(leaves[1..].to_vec()).await.unwrap();
+        let limits = MissingLimits { blocks_max: 1, ..MissingLimits::default() };
+        let found = missing(&store, &[root.cid(Codec::DAG_JSON)], limits).await.unwrap();
+        assert_eq!((found.present, found.missing), (3_000, vec![names[0].clone()]));
+    });
+}

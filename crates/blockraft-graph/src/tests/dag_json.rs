@@ -92,3 +92,15 @@ fn maps_that_would_read_as_links_or_bytes_are_refused() {
     assert_eq!(encode(&map("/", map("bytes", text()))), Err(EncodeValueError::Reserved));
     assert_eq!(encode(&map("/", map("a", text()))), Ok(br#"{"/":{"a":"x"}}"#.to_vec()));
 }
+
+#[test]
+fn every_power_of_two_and_its_neighbours_come_back() {
+    for power in (1..2047_u64).map(|exponent| exponent << 52).chain((0..52).map(|bit| 1_u64 << bit)) {
+        for float in [power - 1, power, power + 1].map(f64::from_bits) {
+            for value in [Value::Float(float), Value::Float(-float)] {
+                assert_eq!(decode(&encode(&value).unwrap()).unwrap(), value);
+            }
+        }
+    }
+    assert_eq!(encode(&Value::Float(1.0 / 16_777_216.0)).unwrap(), b"5.960464477539063e-8");
+}

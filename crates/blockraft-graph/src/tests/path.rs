@@ -115,3 +115,10 @@ proptest! {
         let _ = parse(&text);
     }
 }
+
+#[test]
+fn the_host_of_a_gateway_may_have_ipfs_as_its_second_label() {
+    assert_eq!(parse("https://gateway.ipfs.io/ipfs/CID/a"), parse("CID/a"));
+    assert_eq!(parse("https://gateway.ipfs.io/ipns/example.org"), Err(ParsePathError::Mutable));
+    assert_eq!(parse("https://CID.ipfs.example.org/ipfs/a"), parse("CID/ipfs/a"));
+}

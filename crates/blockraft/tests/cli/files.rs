@@ -238,3 +238,15 @@ fn values_are_put_and_found_by_path() {
     assert_eq!(get("/list/7").code, 3);
     assert_eq!(node.run_with(&["dag", "put"], b"{").code, 1);
 }
+
+#[test]
+fn add_takes_the_usual_flags_of_ipfs() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir(folder.path().join("empty")).unwrap();
+    let add = |flags: &[&str]| run_in(folder.path(), &[&["add", "-n", "empty"][..], flags].concat(), b"");
+    assert_eq!(add(&["-rQ", "--cid-version=1"]).text().trim(), EMPTY_FOLDER);
+    let old = add(&["--recursive", "--quieter", "--cid-version", "0"]);
+    assert_eq!(old.text().trim(), "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn");
+    assert_eq!(add(&["--cid-version=2"]).code, 2);
+    assert_eq!(add(&["--cid-version=0", "--profile", "kubo-v1"]).code, 2);
+}

@@ -5,6 +5,7 @@
 mod addresses;
 mod bad_input;
 mod blocks;
+mod cars;
 mod certificates;
 mod cut_imports;
 mod files;

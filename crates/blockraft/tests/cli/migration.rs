@@ -10,6 +10,7 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use multibase::Base;
 use serde_json::{Value, json};
 
+use crate::cars::{identity, list_of};
 use crate::harness::{LoneNode, Run};
 
 /// A lone node that answers Kubo's RPC, and the address.
@@ -200,4 +201,47 @@ fn a_wrong_source_is_explained() {
         assert!(refused.stderr.contains(reason), "{source}: {}", refused.stderr);
     }
     assert_eq!(node.run(&["import", "--from", "other", "x.car"]).code, 2);
+}
+
+/// Takes over from a Kubo with pins of one type, and with `blocks`.
+fn take_over(node: &LoneNode, kind: &'static str, pins: &[String], blocks: Vec<Block>) -> Run {
+    let lines: Vec<String> = pins.iter().map(|cid| json!({ "Cid": cid, "Type": kind }).to_string()).collect();
+    let mock = Mock::start(move |command| {
+        let Some(rest) = command.strip_prefix("block/get?arg=") else {
+            return (200, if command.contains(kind) { lines.join("\n").into_bytes() } else { Vec::new() });
+        };
+        let cid: Cid = rest.split('&').next().unwrap().parse().unwrap();
+        let found = blocks.iter().find(|block| cid.multihash() == Some(block.multihash()));
+        found.map_or((500, Vec::new()), |block| (200, block.bytes().to_vec()))
+    });
+    node.run(&["import", "--json", "--from", &format!("http://{}", mock.address)])
+}
+
+#[test]
+fn a_pin_with_an_unsupported_hash_fails_alone() {
+    let sha1 = multibase::encode(Base::Base32Lower, [&[1_u8, 0x55, 0x11, 20][..], &[7_u8; 20][..]].concat());
+    let pins = [sha1, raw(b"good").to_string()];
+    let moved = take_over(&LoneNode::start(), "recursive", &pins, vec![Block::hash(HashCode::Sha2_256, "good")]);
+    assert!(moved.stderr.contains(&format!("{} isn't pinned", pins[0])), "{}", moved.stderr);
+    let sums = sums(&moved, 1);
+    assert_eq!((&sums["pinned"], &sums["failed"]), (&json!(1), &json!(1)), "{sums}");
+}
+
+#[test]
+fn nothing_below_a_direct_pin_is_fetched() {
+    let root = list_of(&[raw(b"leaf"), raw(b"absent")]);
+    let pins = [root.cid(Codec::DAG_JSON).to_string()];
+    let moved = take_over(&LoneNode::start(), "direct", &pins, vec![root, Block::hash(HashCode::Sha2_256, "leaf")]);
+    assert_eq!(sums(&moved, 0)["blocks"], 1);
+}
+
+#[test]
+fn links_inside_of_identity_cids_are_followed() {
+    let node = LoneNode::start();
+    let [one, two] = ["one", "two"].map(|text| Block::hash(HashCode::Sha2_256, text));
+    let root = list_of(&[identity(list_of(&[raw(b"one")]).bytes())]);
+    let pins = [root.cid(Codec::DAG_JSON).to_string(), identity(list_of(&[raw(b"two")]).bytes()).to_string()];
+    let moved = take_over(&node, "recursive", &pins, vec![root, one, two]);
+    let found = node.run(&["has", &raw(b"one").to_string(), &raw(b"two").to_string()]);
+    assert_eq!(found.code, 0, "{}{}", found.text(), moved.stderr);
 }
