@@ -122,9 +122,11 @@ fn push_text(text: &mut String, value: &str) {
 /// The shortest digits of exactly the number, laid out as JavaScript lays out numbers, with ".0" behind whole ones.
 fn push_float(text: &mut String, number: f64) {
     // Between two equally near texts of the same length, JavaScript takes the even digit: as a fixed precision does.
-    let precision =
-        format!("{:e}", number.abs()).split_once('e').map_or(0, |(digits, _)| digits.len().saturating_sub(2));
-    let rounded = format!("{:.precision$e}", number.abs());
+    let shortest = format!("{:e}", number.abs());
+    let precision = shortest.split_once('e').map_or(0, |(digits, _)| digits.len().saturating_sub(2));
+    let nearest = format!("{:.precision$e}", number.abs());
+    // Floats lie twice as densely below a power of two, so the nearest text may mean the float below.
+    let rounded = if nearest.parse::<f64>() == Ok(number.abs()) { nearest } else { shortest };
     let (mantissa, exponent) = rounded.split_once('e').unwrap_or((&rounded, "0"));
     let exponent: i32 = exponent.parse().expect("a float's exponent is a small number");
     let digits = mantissa.replace('.', "");
