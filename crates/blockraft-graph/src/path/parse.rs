@@ -93,7 +93,14 @@ impl FromStr for ContentPath {
         match (labels.next(), labels.next()) {
             // Browsers write hosts in lower case, as CIDs in base32 are.
             (Some(cid), Some(space)) if space.eq_ignore_ascii_case("ipfs") => {
-                Ok(Self { root: root(&cid.to_ascii_lowercase())?, names: names(path, Writing::Percent)? })
+                match root(&cid.to_ascii_lowercase()) {
+                    Ok(root) => Ok(Self { root, names: names(path, Writing::Percent)? }),
+                    // A host such as `gateway.ipfs.io` has the root in the path.
+                    Err(_) if path.starts_with("/ipfs/") || path.starts_with("/ipns/") => {
+                        from_root(below_namespace(path)?, Writing::Percent)
+                    }
+                    Err(error) => Err(error),
+                }
             }
             (_, Some(space)) if space.eq_ignore_ascii_case("ipns") => Err(ParsePathError::Mutable),
             _ => from_root(below_namespace(path)?, Writing::Percent),
