@@ -12,7 +12,7 @@ use crate::access::{AccessError, BlockAccess};
 /// The blocks of a graph, present and missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Completeness {
-    /// Blocks that are present.
+    /// Blocks that are present. In a large graph, a leaf with several links to it may count several times.
     pub present: u64,
     /// Linked blocks that are absent, up to [`missing_max`](MissingLimits::missing_max). Without any, the graph is whole.
     pub missing: Vec<Cid>,
@@ -21,7 +21,7 @@ pub struct Completeness {
 /// Budgets of a search for missing blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MissingLimits {
-    /// The most blocks to look for. The search remembers each: about 100 bytes.
+    /// The most blocks to read. The search remembers each: about 100 bytes. Leaves (raw, cbor, json) don't count.
     pub blocks_max: usize,
     /// The search ends with so many missing blocks.
     pub missing_max: usize,
@@ -45,7 +45,7 @@ pub enum MissingError {
         source: LinksError,
     },
     /// The graph has too many blocks.
-    #[error("the graph has more than {blocks_max} blocks, the limit of this search")]
+    #[error("the graph has more than {blocks_max} blocks besides raw leaves, the limit of this search")]
     TooLarge {
         /// The limit.
         blocks_max: usize,
@@ -64,13 +64,16 @@ pub async fn missing<A: BlockAccess + ?Sized>(
     roots: &[Cid],
     limits: MissingLimits,
 ) -> Result<Completeness, MissingError> {
-    let mut search = Search { limits, seen: BTreeSet::new(), nodes: Vec::new(), leaves: Vec::new() };
+    let mut search =
+        Search { limits, seen: BTreeSet::new(), recent_leaves: BTreeSet::new(), nodes: Vec::new(), leaves: Vec::new() };
     for root in roots {
         search.add(root.clone())?;
     }
     let mut found = Completeness::default();
     while found.missing.len() < limits.missing_max {
-        let nodes = last(&mut search.nodes, NODES_AT_ONCE);
+        // Nodes give leaves faster than leaves are looked for, so nodes wait while leaves pile up.
+        let are_piled_up = 2 * LEAVES_AT_ONCE <= search.leaves.len();
+        let nodes = if are_piled_up { Vec::new() } else { last(&mut search.nodes, NODES_AT_ONCE) };
         // Leaves wait for company while nodes lead to more.
         let are_due = nodes.is_empty() || LEAVES_AT_ONCE <= search.leaves.len();
         let leaves = if are_due { last(&mut search.leaves, LEAVES_AT_ONCE) } else { Vec::new() };
@@ -93,7 +96,11 @@ pub async fn missing<A: BlockAccess + ?Sized>(
             }
         }
         for (cid, is_there) in leaves.into_iter().zip(are_there) {
-            if is_there { found.present += 1 } else { found.missing.push(cid) }
+            if is_there {
+                found.present += 1;
+            } else if !found.missing.contains(&cid) {
+                found.missing.push(cid);
+            }
         }
     }
     found.missing.truncate(limits.missing_max);
@@ -102,7 +109,10 @@ pub async fn missing<A: BlockAccess + ?Sized>(
 
 struct Search {
     limits: MissingLimits,
+    /// All nodes so far.
     seen: BTreeSet<(Multihash, Codec)>,
+    /// A forgotten leaf costs one more question, whereas a forgotten node would cost its whole graph.
+    recent_leaves: BTreeSet<(Multihash, Codec)>,
     /// Blocks with links.
     nodes: Vec<Cid>,
     /// Blocks without links.
@@ -121,6 +131,15 @@ impl Search {
                 }
                 CidTarget::Stored(multihash) => *multihash,
             };
+            if matches!(cid.codec(), Codec::RAW | Codec::CBOR | Codec::JSON) {
+                if RECENT_LEAVES_MAX <= self.recent_leaves.len() {
+                    self.recent_leaves.clear();
+                }
+                if self.recent_leaves.insert((multihash, cid.codec())) {
+                    self.leaves.push(cid);
+                }
+                continue;
+            }
             if !self.seen.insert((multihash, cid.codec())) {
                 continue;
             }
@@ -128,10 +147,7 @@ impl Search {
             if blocks_max < self.seen.len() {
                 return Err(MissingError::TooLarge { blocks_max });
             }
-            match cid.codec() {
-                Codec::RAW | Codec::CBOR | Codec::JSON => self.leaves.push(cid),
-                _ => self.nodes.push(cid),
-            }
+            self.nodes.push(cid);
         }
         Ok(())
     }
@@ -166,3 +182,6 @@ const NODES_AT_ONCE: usize = 32;
 
 /// The most blocks that are asked for by name at a time.
 const LEAVES_AT_ONCE: usize = 1_024;
+
+/// The most leaves that are remembered.
+const RECENT_LEAVES_MAX: usize = 16_384;
