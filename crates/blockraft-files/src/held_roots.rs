@@ -1,8 +1,12 @@
 //! The blocks of a CAR file's roots, held back until all other blocks are stored.
 
-use blockraft_blocks::{Block, Cid, Multihash};
+use std::collections::BTreeSet;
+
+use blockraft_blocks::{Block, Cid, Codec, Multihash};
+use blockraft_graph::links::links;
 
 use crate::access::{AccessError, BlockAccess};
+use crate::missing::{MissingError, MissingLimits, missing};
 use crate::writing::{Written, put};
 
 /// The blocks of the first [`ROOTS_MAX`] roots.
@@ -18,6 +22,8 @@ struct HeldRoot {
     block: Block,
     /// Further copies in the file.
     repeated: u64,
+    /// The absent blocks below, held roots among them; `None` if unknown.
+    lacks: Option<Vec<Multihash>>,
 }
 
 impl HeldRoots {
@@ -38,24 +44,68 @@ impl HeldRoots {
         }
         match self.held.iter_mut().find(|held| held.block.multihash() == block.multihash()) {
             Some(held) => held.repeated += 1,
-            None => self.held.push(HeldRoot { block, repeated: 0 }),
+            None => self.held.push(HeldRoot { block, repeated: 0, lacks: None }),
         }
         None
     }
 
-    /// Puts the blocks one after the other, from the end of the file to its beginning.
+    /// Puts the blocks one after the other, each behind the roots in its graph.
     ///
-    /// In a file that begins with the outermost root, the deeper ones stand behind it, and are put before it.
-    pub(crate) async fn put<A: BlockAccess + ?Sized>(self, access: &A) -> Result<Written, AccessError> {
+    /// A file may have its blocks in any order, so the stored graphs tell which root is below which.
+    pub(crate) async fn put<A: BlockAccess + ?Sized>(
+        mut self,
+        access: &A,
+        roots: &[Cid],
+    ) -> Result<Written, AccessError> {
+        if 1 < self.held.len() {
+            for held in &mut self.held {
+                held.lacks = absent_below(access, &held.block, roots).await?;
+            }
+        }
         let mut written = Written::default();
-        for HeldRoot { block, repeated } in self.held.into_iter().rev() {
+        while let Some(HeldRoot { block, repeated, .. }) = self.take_innermost() {
             let bytes = repeated * block.bytes().len() as u64;
             written += Written { created: 0, present: repeated, bytes };
             written += put(access, vec![block]).await?;
         }
         Ok(written)
     }
+
+    /// Takes a root without a held root below. Roots with unknown graphs follow, from the end of the file to its beginning.
+    fn take_innermost(&mut self) -> Option<HeldRoot> {
+        let is_held = |name: &Multihash| self.held.iter().any(|held| held.block.multihash() == name);
+        let is_ready = |held: &HeldRoot| held.lacks.as_ref().is_some_and(|lacks| !lacks.iter().any(is_held));
+        let ready = self.held.iter().rposition(is_ready);
+        match ready.or_else(|| self.held.iter().rposition(|held| held.lacks.is_none())) {
+            Some(place) => Some(self.held.remove(place)),
+            None => self.held.pop(),
+        }
+    }
 }
+
+/// The absent blocks below the block of a root; `None` if the graph is unreadable or too large for the search.
+async fn absent_below<A: BlockAccess + ?Sized>(
+    access: &A,
+    block: &Block,
+    roots: &[Cid],
+) -> Result<Option<Vec<Multihash>>, AccessError> {
+    let limits = MissingLimits { blocks_max: SEARCHED_MAX, ..MissingLimits::default() };
+    let codecs: BTreeSet<Codec> =
+        roots.iter().filter(|root| root.multihash() == Some(block.multihash())).map(Cid::codec).collect();
+    let mut below = Vec::new();
+    for codec in codecs {
+        let Ok(found) = links(codec, block.bytes(), limits.links) else { return Ok(None) };
+        below.extend(found);
+    }
+    match missing(access, &below, limits).await {
+        Ok(found) => Ok(Some(found.missing.iter().filter_map(Cid::multihash).copied().collect())),
+        Err(MissingError::Access(error)) => Err(error),
+        Err(MissingError::Links { .. } | MissingError::TooLarge { .. }) => Ok(None),
+    }
+}
+
+/// The most blocks that are read below a root: a bound on the memory.
+const SEARCHED_MAX: usize = 1 << 18;
 
 /// The most blocks held back: a bound on the memory.
 const ROOTS_MAX: usize = 16;

@@ -44,7 +44,7 @@ pub enum ImportError {
 /// Puts all blocks of `file`, in constant memory: many small blocks share a request, and blocks are hashed side by side.
 ///
 /// The blocks of the first 16 roots are put last, when all other blocks are stored. An import that breaks off before adds
-/// none of these roots.
+/// none of these roots. Of several roots, the inner ones are put first: their graphs are read back to find the order.
 ///
 /// An import that broke off is repeated as a whole. Whoever holds the blocks can then answer by name, without the bytes:
 /// `blockraft-client` asks a cluster so as soon as most blocks of a put were present.
@@ -61,7 +61,7 @@ pub async fn import<A: BlockAccess + ?Sized>(
     let produce = |sink: BlockSink| async move { read(&sink, file, options).await };
     let (read, mut written) = write(access, watch, produce).await?;
     let (roots, held) = read?;
-    written += held.put(access).await?;
+    written += held.put(access, &roots).await?;
     watch(written.progress());
     Ok(Imported { roots, written })
 }
