@@ -4,14 +4,14 @@ use std::io;
 
 use blockraft_blocks::Cid;
 use blockraft_graph::car::CarEncoder;
-use blockraft_graph::walk::{UnknownCodecs, Visit, WalkOptions};
-use futures::StreamExt;
+use blockraft_graph::links::LinksLimits;
+use blockraft_graph::walk::{UnknownCodecs, Visit, Walk, WalkOptions};
 use thiserror::Error;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use crate::access::BlockAccess;
 use crate::fetch::AbsentBlock;
-use crate::walk::{VisitError, visits};
+use crate::walk::{VisitError, Visits};
 use crate::writing::Progress;
 
 /// A finished file.
@@ -36,11 +36,27 @@ pub enum ExportError {
     /// The file can't be written.
     #[error("writing the CAR file")]
     Write(#[source] io::Error),
+    /// The [`BlockRecord`] failed.
+    #[error("recording the exported blocks")]
+    Record(#[source] io::Error),
+}
+
+/// The names of the blocks that [`export_large`] has written, for example in a temporary file.
+///
+/// The task of the export calls it for every block, so a call must be short.
+pub trait BlockRecord: Send {
+    /// Adds a block, and tells whether the block is new. A new block must never be taken for a known one.
+    ///
+    /// # Errors
+    ///
+    /// Any error ends the export.
+    fn insert(&mut self, cid: &Cid) -> io::Result<bool>;
 }
 
 /// Writes all that `roots` lead to, each block once. Equal graphs give equal files.
 ///
 /// `file` gets small pieces: a buffer helps. Blocks of codecs with unknown links count as blocks without links.
+/// The default limits of a walk hold: 4 million blocks, and 10,000 links in each. [`export_large`] has neither.
 ///
 /// # Errors
 ///
@@ -48,20 +64,60 @@ pub enum ExportError {
 pub async fn export<A: BlockAccess + Clone>(
     access: A,
     roots: Vec<Cid>,
+    file: impl AsyncWrite + Unpin,
+    watch: &(dyn Fn(Progress) + Send + Sync),
+) -> Result<Exported, ExportError> {
+    write_graph(access, roots, file, LinksLimits::default(), None, watch).await
+}
+
+/// Writes the same file as [`export()`], for any number of blocks: the empty `record` takes the place of memory.
+///
+/// At most 4 million links may wait for their turn at a time.
+///
+/// # Errors
+///
+/// [`ExportError`]; the bytes so far are no whole file.
+pub async fn export_large<A: BlockAccess + Clone>(
+    access: A,
+    roots: Vec<Cid>,
+    file: impl AsyncWrite + Unpin,
+    record: &mut dyn BlockRecord,
+    watch: &(dyn Fn(Progress) + Send + Sync),
+) -> Result<Exported, ExportError> {
+    write_graph(access, roots, file, LinksLimits::NONE, Some(record), watch).await
+}
+
+async fn write_graph<A: BlockAccess + Clone>(
+    access: A,
+    roots: Vec<Cid>,
     mut file: impl AsyncWrite + Unpin,
+    links: LinksLimits,
+    mut record: Option<&mut dyn BlockRecord>,
     watch: &(dyn Fn(Progress) + Send + Sync),
 ) -> Result<Exported, ExportError> {
     let (mut encoder, header) = CarEncoder::begin(&roots);
     file.write_all(&header).await.map_err(ExportError::Write)?;
     let options =
-        WalkOptions { unknown_codecs: UnknownCodecs::Leaves, parallel: BLOCKS_AHEAD, ..WalkOptions::default() };
-    let mut visits = visits(access, roots, options);
+        WalkOptions { unknown_codecs: UnknownCodecs::Leaves, links, parallel: BLOCKS_AHEAD, ..WalkOptions::default() };
+    let mut visits = Visits::new(access, Walk::new(roots, options));
+    let mut remembered = 0;
     let mut done = Progress::default();
-    while let Some(visit) = visits.next().await {
-        let (cid, block) = match visit? {
-            Visit::Block { cid, block, .. } => (cid, block),
+    while let Some(visit) = visits.next().await? {
+        let (cid, block, below) = match visit {
+            Visit::Block { cid, block, links, .. } => (cid, block, links),
             Visit::Missing { cid, .. } => return Err(ExportError::Absent(AbsentBlock { cid })),
         };
+        if let Some(record) = &mut record {
+            remembered += 1;
+            if remembered == REMEMBERED_MAX {
+                visits.walk.forget();
+                remembered = 0;
+            }
+            if !record.insert(&Cid::v1(cid.codec(), *block.multihash())).map_err(ExportError::Record)? {
+                visits.walk.prune(&below);
+                continue;
+            }
+        }
         done.blocks += 1;
         done.bytes += block.bytes().len() as u64;
         for piece in encoder.section(&cid, block.into_bytes()) {
@@ -75,3 +131,6 @@ pub async fn export<A: BlockAccess + Clone>(
 
 /// The most blocks in flight.
 const BLOCKS_AHEAD: usize = 64;
+
+/// The most visits in memory beside a [`BlockRecord`]. A link to a forgotten block costs one more read.
+const REMEMBERED_MAX: usize = 8_192;

@@ -62,7 +62,7 @@ pub mod writing;
 pub use access::{AccessError, BlockAccess, HashOnly, StoreAccess};
 pub use add::{AddError, AddedFile, add, add_file};
 pub use cat::{CatError, cat};
-pub use export::{ExportError, Exported, export};
+pub use export::{BlockRecord, ExportError, Exported, export, export_large};
 pub use fetch::{AbsentBlock, FetchError};
 pub use import::{ImportError, Imported, import};
 pub use list::{ListError, list};

@@ -29,7 +29,7 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     roots: Vec<Cid>,
     options: WalkOptions,
 ) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'a {
-    let visits = Visits { access, walk: Walk::new(roots, options), fetching: FuturesUnordered::new() };
+    let visits = Visits::new(access, Walk::new(roots, options));
     Box::pin(
         stream::unfold(Some(visits), |visits| async move {
             let mut visits = visits?;
@@ -42,16 +42,21 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     )
 }
 
-struct Visits<'a, A> {
+/// A walk and its requests.
+pub(crate) struct Visits<'a, A> {
     access: A,
-    walk: Walk,
+    pub(crate) walk: Walk,
     fetching: FuturesUnordered<BoxFuture<'a, Fetched>>,
 }
 
 type Fetched = Result<Vec<(Multihash, Option<Block>)>, AccessError>;
 
 impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
-    async fn next(&mut self) -> Result<Option<Visit>, VisitError> {
+    pub(crate) fn new(access: A, walk: Walk) -> Self {
+        Self { access, walk, fetching: FuturesUnordered::new() }
+    }
+
+    pub(crate) async fn next(&mut self) -> Result<Option<Visit>, VisitError> {
         loop {
             // Requests move only when polled: all of them go on while the caller uses the visits.
             while let Poll::Ready(Some(fetched)) = poll!(self.fetching.next()) {

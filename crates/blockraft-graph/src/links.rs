@@ -145,6 +145,11 @@ fn name_bytes(cid: &Cid) -> usize {
     1 + unsigned_varint::encode::u64(cid.codec().0, &mut unsigned_varint::encode::u64_buffer()).len() + target
 }
 
+impl LinksLimits {
+    /// Only the length of the block limits its links.
+    pub const NONE: Self = Self { links_max: usize::MAX, bytes_max: usize::MAX };
+}
+
 impl Default for LinksLimits {
     /// 10,000 links and 512 KiB: the most that a cluster records of a block.
     fn default() -> Self {

@@ -255,6 +255,17 @@ impl Walk {
         }
     }
 
+    /// Forgets the visits so far, which frees their memory. For callers that keep a record of their own, and
+    /// [`prune`](Self::prune) repeated visits.
+    pub fn forget(&mut self) {
+        self.seen.clear();
+    }
+
+    /// Leaves out `links`, the links of the latest visit. To be called directly after that visit.
+    pub fn prune(&mut self, links: &[Cid]) {
+        self.pending.truncate(self.pending.len().saturating_sub(links.len()));
+    }
+
     /// The next stop, or `None` while the walk waits for a block or is done.
     ///
     /// # Errors

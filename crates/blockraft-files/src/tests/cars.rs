@@ -1,3 +1,4 @@
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
@@ -7,7 +8,7 @@ use blockraft_graph::links::{LinksLimits, links};
 use proptest::prelude::*;
 
 use crate::access::BlockAccess;
-use crate::export::{ExportError, export};
+use crate::export::{BlockRecord, ExportError, export, export_large};
 use crate::import::{ImportError, Imported, import};
 use crate::missing::{MissingError, MissingLimits, missing};
 use crate::tests::store::{Counted, SMALL, run};
@@ -199,5 +200,38 @@ fn raw_leaves_do_not_count_for_the_limit_of_a_search() {
         let limits = MissingLimits { blocks_max: 1, ..MissingLimits::default() };
         let found = missing(&store, &[root.cid(Codec::DAG_JSON)], limits).await.unwrap();
         assert_eq!((found.present, found.missing), (3_000, vec![names[0].clone()]));
+    });
+}
+
+#[derive(Default)]
+struct Record {
+    names: BTreeSet<Vec<u8>>,
+    asked: u64,
+}
+
+impl BlockRecord for Record {
+    fn insert(&mut self, cid: &Cid) -> std::io::Result<bool> {
+        self.asked += 1;
+        Ok(self.names.insert(cid.to_bytes()))
+    }
+}
+
+#[test]
+fn a_large_export_forgets_blocks_and_still_writes_each_once() {
+    run(async {
+        let mut blocks: Vec<Block> =
+            (0..9_000_u32).map(|n| Block::hash(HashCode::Sha2_256, n.to_le_bytes().to_vec())).collect();
+        let names: Vec<Cid> = blocks.iter().map(|leaf| leaf.cid(Codec::RAW)).collect();
+        let (shared, last) = (node_of(&names), node_of(&[]));
+        let roots = [&shared, &shared, &last].map(|node| node.cid(Codec::DAG_JSON));
+        blocks.extend([shared, last]);
+        let store = Counted::new();
+        store.put_blocks(blocks).await.unwrap();
+
+        let (mut expected, mut car, mut record) = (Vec::<u8>::new(), Vec::<u8>::new(), Record::default());
+        export(&store, roots.to_vec(), &mut expected, &|_| {}).await.unwrap();
+        let exported = export_large(&store, roots.to_vec(), &mut car, &mut record, &|_| {}).await.unwrap();
+        assert!(car == expected);
+        assert_eq!((exported.blocks, record.asked), (9_002, 9_003), "the shared node comes again, without its leaves");
     });
 }

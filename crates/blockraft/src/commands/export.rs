@@ -1,8 +1,10 @@
 //! `blockraft export`.
 
+mod record;
+
 use std::io::{self, IsTerminal};
 
-use blockraft_files::{ExportError, export, resolve};
+use blockraft_files::{ExportError, export_large, resolve};
 use blockraft_graph::path::ContentPath;
 use clap::Args;
 use tokio::io::BufWriter;
@@ -14,6 +16,8 @@ use crate::file_failure::file_failure;
 use crate::output::{Format, Output};
 use crate::progress::Progress;
 use crate::size;
+
+use self::record::Record;
 
 /// Write a file, a folder or another graph as a CAR file to standard output.
 ///
@@ -43,18 +47,24 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     let root = resolve(&access, arguments.path).await.map_err(|error| file_failure(&attempt, &error))?;
     let progress = Progress::new(None, output.format());
     let file = BufWriter::with_capacity(BUFFER_BYTES, tokio::io::stdout());
-    let exported = export(&access, vec![root], file, &|done| progress.reach(done.bytes)).await;
+    let mut record = Record::new(NAMES_IN_MEMORY);
+    let exported = export_large(&access, vec![root], file, &mut record, &|done| progress.reach(done.bytes)).await;
     progress.finish();
     let exported = exported.map_err(|error| match &error {
         ExportError::Write(cause) if cause.kind() == io::ErrorKind::BrokenPipe => {
             Failure { exit: Exit::ClosedPipe, message: "the output is closed".to_owned(), hint: None }
         }
+        ExportError::Record(_) => file_failure(&attempt, &error)
+            .hint("what was written is no whole CAR file; set TMPDIR to a folder with free space"),
         _ => file_failure(&attempt, &error).hint("what was written is no whole CAR file"),
     })?;
     client.close().await;
     output.remark(format_args!("{} in {} blocks", size::human(exported.bytes), exported.blocks));
     Ok(Exit::Done)
 }
+
+/// Graphs with more blocks need temporary files.
+const NAMES_IN_MEMORY: usize = 1 << 18;
 
 /// Small blocks share a write.
 const BUFFER_BYTES: usize = 1 << 20;
@@ -64,4 +74,5 @@ Examples:
   blockraft export bafybei… > site.car
   blockraft export bafybei…/photos | ipfs dag import
 
+Above 262144 blocks, the names of the written blocks are kept in temporary files, in TMPDIR.
 Exit code 3: there is no such path, or a block of the graph is absent.";
