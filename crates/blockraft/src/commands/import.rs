@@ -6,6 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_client::Client;
 use blockraft_files::{Imported, MissingError, MissingLimits, import, missing};
 use blockraft_graph::car::CarOptions;
+use blockraft_graph::links::LinksLimits;
 use clap::Args;
 use serde_json::json;
 use tokio::io::AsyncRead;
@@ -60,7 +61,7 @@ pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Resu
     let mut whole = Vec::new();
     let mut imported = import_all(&client, &arguments, &mut whole, output).await;
     if let Some(mut keeping) = keeping {
-        if imported.is_err() {
+        if !matches!(imported, Ok(Exit::Done)) {
             keeping.leave_reference(output);
         }
         // A failed file doesn't take the pins from the files before.
@@ -131,7 +132,20 @@ async fn report(
 ) -> Result<Exit, Failure> {
     let Imported { roots, written } = imported;
     let source = path.display().to_string();
-    let (missing, error, exit) = match missing(client, roots, MissingLimits::default()).await {
+    let limits = if arguments.no_pin {
+        MissingLimits { links: LinksLimits::NONE, ..MissingLimits::default() }
+    } else {
+        MissingLimits { blocks_max: SEARCHED_BEFORE_PIN_MAX, ..MissingLimits::default() }
+    };
+    let searched = missing(client, roots, limits).await;
+    let has_faulty_root = match &searched {
+        Ok(found) => !found.missing.is_empty(),
+        Err(error) => matches!(error, MissingError::Links { .. }),
+    };
+    if has_faulty_root && 1 < roots.len() && !arguments.no_pin {
+        add_whole_roots(client, roots, limits, whole, output).await?;
+    }
+    let (missing, error, exit) = match searched {
         Ok(found) if found.missing.is_empty() => {
             whole.extend(roots.iter().cloned());
             (Some(found.missing), None, Exit::Done)
@@ -182,6 +196,31 @@ async fn report(
     Ok(exit)
 }
 
+/// Searches the graph of each root alone, adds the roots to pin to `whole`, and names the others.
+async fn add_whole_roots(
+    client: &Client,
+    roots: &[Cid],
+    limits: MissingLimits,
+    whole: &mut Vec<Cid>,
+    output: &Output,
+) -> Result<(), Failure> {
+    for root in roots {
+        match missing(client, std::slice::from_ref(root), MissingLimits { missing_max: 1, ..limits }).await {
+            Ok(found) => match found.missing.first() {
+                None => whole.push(root.clone()),
+                Some(first) => output.complain(format_args!("{root} isn't pinned: its graph lacks {first}")),
+            },
+            Err(MissingError::TooLarge { .. }) => whole.push(root.clone()),
+            Err(error @ MissingError::Links { .. }) => output.complain(format_args!("{root} isn't pinned: {error}")),
+            Err(error) => return Err(file_failure(format_args!("looking for missing blocks of {root}"), &error)),
+        }
+    }
+    Ok(())
+}
+
+/// The most blocks, besides raw leaves, that are searched before a pin: a bound on the memory.
+const SEARCHED_BEFORE_PIN_MAX: usize = 1 << 18;
+
 const AFTER_HELP: &str = "\
 Examples:
   blockraft import site.car
@@ -195,7 +234,8 @@ data stays as it is. Only a running Kubo can tell its pins. Without it, pin each
 Blocks over the limit are named and left out; the exit code is then 1.
 
 Prints `CID  file` for each root. Exit code 3: all blocks of the file were put, and the graph below a root lacks others.
+The complete roots are pinned all the same, and a reference stays as it is.
 JSON: {\"source\", \"roots\", \"blocks\", \"created\", \"bytes\", \"missing\", \"error\"}, an object per file.
-In graphs of more than 4194304 blocks, the pin alone looks for missing ones: \"missing\" is null, and the exit code tells.
+In graphs of more than 262144 blocks besides raw leaves, the pin alone looks for missing ones: \"missing\" is null, and the exit code tells.
 From a running Kubo: {\"cid\", \"type\", \"name\", \"outcome\", \"error\"} per pin, with the outcome pinned, present or failed. The
 last object has the sums: {\"source\", \"blocks\", \"bytes\", \"present\", \"left_out\"}, and from a running Kubo \"pinned\" and \"failed\"";
