@@ -35,6 +35,12 @@ pub(crate) struct AddArguments {
     /// How files become blocks; equal files have equal CIDs only with the same profile
     #[arg(long, value_enum, default_value = "kubo-v1")]
     profile: ProfileName,
+    /// As for `ipfs add`: 1 is the profile kubo-v1, and 0 is unixfs-v0-2015
+    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(u8).range(0..=1), conflicts_with = "profile")]
+    cid_version: Option<u8>,
+    /// As for `ipfs add`, and without effect: folders are always added with their content
+    #[arg(short = 'r', long = "recursive")]
+    _recursive: bool,
     /// Put a folder around all paths, which keeps the names
     #[arg(short, long)]
     wrap_with_directory: bool,
@@ -51,7 +57,7 @@ pub(crate) struct AddArguments {
     #[arg(long = "ref", value_name = "NAME", value_parser = parse_name, conflicts_with_all = ["only_hash", "no_pin"])]
     reference: Option<String>,
     /// Print the last CID alone
-    #[arg(short, long)]
+    #[arg(short, long, visible_short_alias = 'Q', visible_alias = "quieter")]
     quiet: bool,
     #[command(flatten)]
     connection: ConnectionArguments,
@@ -109,7 +115,8 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
 }
 
 async fn add(sink: BlockSink, paths: &[PathBuf], arguments: &AddArguments) -> Result<(Vec<Added>, Vec<Cid>), Failure> {
-    let mut tree = Tree::new(sink, arguments.profile.profile(), arguments.hidden);
+    let name = if arguments.cid_version == Some(0) { ProfileName::UnixfsV0 } else { arguments.profile };
+    let mut tree = Tree::new(sink, name.profile(), arguments.hidden);
     for path in paths {
         if path == Path::new("-") {
             tree.add_stdin().await?;
