@@ -34,6 +34,6 @@ impl Write for Escaping<'_, '_> {
 }
 
 /// Whether a character other than a control character ends the line or changes the text direction.
-const fn misleads(letter: char) -> bool {
-    matches!(letter, '\u{2028}' | '\u{2029}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+pub(crate) const fn misleads(letter: char) -> bool {
+    matches!(letter, '\u{61c}' | '\u{2028}' | '\u{2029}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

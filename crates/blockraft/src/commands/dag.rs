@@ -1,6 +1,6 @@
 //! `blockraft dag`.
 
-use std::io::Read;
+use std::io::{IsTerminal, Read};
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
@@ -13,7 +13,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_codec, parse_path};
-use crate::escaped::escaped;
+use crate::escaped::{escaped, misleads};
 use crate::exit::{Exit, Failure, causes};
 use crate::file_failure::file_failure;
 use crate::output::Output;
@@ -71,11 +71,26 @@ async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<Exit, Fa
     let attempt = format!("getting {}", escaped(&arguments.path));
     let value = find(&arguments.consistency.access(&client), arguments.path, &attempt).await?;
     let json = dag_json::encode(&value).map_err(|error| Failure::failed(&attempt, &error))?;
+    // Programs get the canonical bytes, since a CID depends on them.
+    let json = if std::io::stdout().is_terminal() { for_terminal(&json).into_bytes() } else { json };
     // With and without --json: dag-json is a JSON value in one line.
     output.bytes(&json)?;
     output.bytes(b"\n")?;
     client.close().await;
     Ok(Exit::Done)
+}
+
+/// The same value, with JSON escapes for control characters and misleading characters. Only strings can hold them.
+fn for_terminal(json: &[u8]) -> String {
+    let mut text = String::with_capacity(json.len());
+    for letter in String::from_utf8_lossy(json).chars() {
+        if letter.is_control() || misleads(letter) {
+            text.extend(letter.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+        } else {
+            text.push(letter);
+        }
+    }
+    text
 }
 
 async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result<Value, Failure> {
@@ -165,3 +180,6 @@ Examples:
   blockraft dag put --input-codec raw --store-codec raw notes.txt
 
 Prints the CID. JSON: {\"cid\", \"bytes\"}";
+
+#[cfg(test)]
+mod tests;
