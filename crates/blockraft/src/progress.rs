@@ -19,8 +19,8 @@ impl Progress {
         let target = if watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(bytes, target);
         let template = match bytes {
-            Some(_) => "{bar:32} {binary_bytes} of {binary_total_bytes}, {binary_bytes_per_sec}, {eta} to go",
-            None => "{spinner} {binary_bytes}, {binary_bytes_per_sec}",
+            Some(_) => "{wide_bar} {msg}{binary_bytes} of {binary_total_bytes}, {binary_bytes_per_sec}, {eta} to go",
+            None => "{spinner} {msg}{binary_bytes}, {binary_bytes_per_sec}",
         };
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
@@ -35,6 +35,14 @@ impl Progress {
     /// Shows `bytes` in all.
     pub(crate) fn reach(&self, bytes: u64) {
         self.bar.set_position(bytes);
+    }
+
+    /// Shows the blocks and the bytes of `done` in all.
+    pub(crate) fn show(&self, done: blockraft_files::Progress) {
+        if !self.bar.is_hidden() {
+            self.bar.set_message(format!("{} blocks, ", done.blocks));
+        }
+        self.reach(done.bytes);
     }
 
     /// Runs `print` while the bar is hidden.

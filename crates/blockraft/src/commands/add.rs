@@ -90,7 +90,7 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
     };
     let progress = Progress::new(bytes, output.format());
     let adding = |sink: BlockSink| add(sink, &paths, &arguments);
-    let written = write(access, &|done| progress.reach(done.bytes), adding).await;
+    let written = write(access, &|done| progress.show(done), adding).await;
     progress.finish();
     let (added, written) = written.map_err(|error| file_failure("adding", &error))?;
     let (added, roots) = added?;

@@ -48,7 +48,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     let progress = Progress::new(None, output.format());
     let file = BufWriter::with_capacity(BUFFER_BYTES, tokio::io::stdout());
     let mut record = Record::new(NAMES_IN_MEMORY);
-    let exported = export_large(&access, vec![root], file, &mut record, &|done| progress.reach(done.bytes)).await;
+    let exported = export_large(&access, vec![root], file, &mut record, &|done| progress.show(done)).await;
     progress.finish();
     let exported = exported.map_err(|error| match &error {
         ExportError::Write(cause) if cause.kind() == io::ErrorKind::BrokenPipe => {

@@ -115,7 +115,7 @@ async fn put(
     output: &Output,
 ) -> Result<Imported, Failure> {
     let progress = Progress::new(bytes, output.format());
-    let imported = import(client, file, options, &|done| progress.reach(done.bytes)).await;
+    let imported = import(client, file, options, &|done| progress.show(done)).await;
     progress.finish();
     imported.map_err(|error| file_failure(attempt, &error))
 }

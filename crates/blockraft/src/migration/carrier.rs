@@ -47,7 +47,7 @@ impl<'a> Carrier<'a> {
                 Ok(_) => {
                     self.blocks += 1;
                     self.bytes += bytes;
-                    self.progress.advance(bytes);
+                    self.progress.show(blockraft_files::Progress { blocks: self.blocks, bytes: self.bytes });
                 }
                 Err(error @ PutError::BlockTooLong { .. }) => self.leave_out(name, &name, causes(&error), output),
                 Err(error) => return Err(file_failure("putting blocks", &error)),
