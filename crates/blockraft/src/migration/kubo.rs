@@ -3,8 +3,8 @@
 //! The cluster is first asked to pin each root. The answer names missing blocks, and only missing blocks are fetched. So an
 //! interrupted import continues, and shared blocks are fetched once.
 
-use blockraft_blocks::{Block, Cid};
-use blockraft_client::{Client, GraphError, PinOutcome};
+use blockraft_blocks::{Block, Cid, CidTarget};
+use blockraft_client::{Client, GraphError, PinExtent, PinOutcome};
 use blockraft_graph::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use serde_json::json;
@@ -89,7 +89,8 @@ impl Move<'_> {
                 Ok(PinOutcome::AlreadyPinned) => ("present", None),
                 Err(error) => ("failed", Some(error)),
             };
-            let KuboPin { root, extent, name } = &pin;
+            let KuboPin { cid, extent, name } = &pin;
+            let root = escaped(cid);
             match outcome {
                 "pinned" => counts.pinned += 1,
                 "present" => counts.present += 1,
@@ -106,7 +107,7 @@ impl Move<'_> {
                 }
                 output.line(text, || {
                     json!({
-                        "cid": root.to_string(), "type": extent_name(*extent), "name": name, "outcome": outcome,
+                        "cid": cid, "type": extent_name(*extent), "name": name, "outcome": outcome,
                         "error": error,
                     })
                 })
@@ -118,8 +119,15 @@ impl Move<'_> {
 
     /// Pins a root, and fetches missing blocks before. The inner error concerns only the pin.
     async fn take_over(&mut self, pin: &KuboPin, output: &Output) -> Result<Result<PinOutcome, String>, Failure> {
+        let root = match pin.cid.parse::<Cid>() {
+            Ok(root) => root,
+            Err(error) => return Ok(Err(escaped(causes(&error)).to_string())),
+        };
+        if root.multihash().is_none() && pin.extent == PinExtent::Recursive {
+            self.fetch(stored(vec![root.clone()]), pin.extent, output).await?;
+        }
         loop {
-            let missing = match self.pin(pin).await {
+            let missing = match self.pin(&root, pin).await {
                 Ok(outcome) => return Ok(Ok(outcome)),
                 Err(GraphError::Incomplete { missing, .. }) => missing,
                 Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })) => return Err(failure(&error)),
@@ -129,7 +137,7 @@ impl Move<'_> {
             let is_wanted = |cid: &Cid| cid.multihash().is_some_and(|name| !self.carrier.is_left_out(name));
             let wanted: Vec<Cid> = missing.iter().filter(|cid| is_wanted(cid)).cloned().collect();
             let before = (self.carrier.blocks, self.carrier.left_out());
-            self.fetch(wanted, output).await?;
+            self.fetch(wanted, pin.extent, output).await?;
             if before == (self.carrier.blocks, self.carrier.left_out()) {
                 let first = missing.first().map_or_else(|| "some".to_owned(), Cid::to_string);
                 return Ok(Err(format!("blocks are missing, such as {first}")));
@@ -137,22 +145,22 @@ impl Move<'_> {
         }
     }
 
-    async fn pin(&self, KuboPin { root, extent, name }: &KuboPin) -> Result<PinOutcome, GraphError> {
+    async fn pin(&self, root: &Cid, KuboPin { extent, name, .. }: &KuboPin) -> Result<PinOutcome, GraphError> {
         match name.as_str() {
             "" => self.client.pin(root, *extent).await,
             name => self.client.pin_named(root, *extent, name).await,
         }
     }
 
-    /// Fetches blocks, and all blocks below that the cluster lacks. Few blocks are in memory at a time.
-    async fn fetch(&mut self, mut wanted: Vec<Cid>, output: &Output) -> Result<(), Failure> {
+    /// Fetches blocks, and for a recursive pin all blocks below that the cluster lacks. Few blocks are in memory at a time.
+    async fn fetch(&mut self, mut wanted: Vec<Cid>, extent: PinExtent, output: &Output) -> Result<(), Failure> {
         while !wanted.is_empty() {
             let mut batch = wanted.split_off(wanted.len().saturating_sub(BATCH));
             batch.sort_unstable();
             batch.dedup_by(|one, other| one.multihash() == other.multihash());
             let names: Vec<_> = batch.iter().filter_map(|cid| cid.multihash().copied()).collect();
-            let stored = batch.into_iter().filter(|cid| cid.multihash().is_some());
-            let absent = stored.zip(self.carrier.has(&names).await?).filter(|(_, is_present)| !is_present);
+            let named = batch.into_iter().filter(|cid| cid.multihash().is_some());
+            let absent = named.zip(self.carrier.has(&names).await?).filter(|(_, is_present)| !is_present);
             let absent: Vec<Cid> = absent.map(|(cid, _)| cid).collect();
             let (rpc, block_max) = (&self.rpc, self.block_max);
             let fetched = stream::iter(absent).map(|cid| async move {
@@ -170,9 +178,9 @@ impl Move<'_> {
                 };
                 match block {
                     Ok(block) => {
-                        // The cluster reports unreadable links when the root is pinned.
-                        let below = links(cid.codec(), block.bytes(), LinksLimits::default()).unwrap_or_default();
-                        wanted.extend(below);
+                        if extent == PinExtent::Recursive {
+                            wanted.extend(stored(readable_links(&cid, block.bytes())));
+                        }
                         blocks.push(block);
                     }
                     Err(reason) => self.carrier.leave_out(name, &cid, reason, output),
@@ -182,6 +190,23 @@ impl Move<'_> {
         }
         Ok(())
     }
+}
+
+/// Replaces identity CIDs by the links inside of them, each shorter than its CID.
+fn stored(mut cids: Vec<Cid>) -> Vec<Cid> {
+    let mut found = Vec::new();
+    while let Some(cid) = cids.pop() {
+        match cid.target() {
+            CidTarget::Inline(bytes) => cids.extend(readable_links(&cid, bytes)),
+            CidTarget::Stored(_) => found.push(cid),
+        }
+    }
+    found
+}
+
+/// The cluster reports unreadable links when the root is pinned.
+fn readable_links(cid: &Cid, bytes: &[u8]) -> Vec<Cid> {
+    links(cid.codec(), bytes, LinksLimits::default()).unwrap_or_default()
 }
 
 /// Blocks that are fetched at a time.

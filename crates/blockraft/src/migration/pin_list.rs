@@ -4,7 +4,6 @@
 
 use std::io::SeekFrom;
 
-use blockraft_blocks::Cid;
 use blockraft_client::PinExtent;
 use serde::Deserialize;
 use tokio::fs::File;
@@ -22,7 +21,8 @@ pub(crate) struct PinList {
 /// A pin of Kubo.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KuboPin {
-    pub(crate) root: Cid,
+    /// The root as Kubo writes it, perhaps with a hash function that is unknown here.
+    pub(crate) cid: String,
     pub(crate) extent: PinExtent,
     /// Empty without a name.
     pub(crate) name: String,
@@ -65,10 +65,8 @@ impl PinList {
         let attempt = "reading the pins, as Kubo lists them";
         let Line { cid, kind, name } =
             serde_json::from_slice(&line).map_err(|error| Failure::failed(attempt, &error))?;
-        let root =
-            cid.parse().map_err(|error: blockraft_blocks::cid::ParseCidError| Failure::failed(attempt, &error))?;
         let extent = if kind == "direct" { PinExtent::Direct } else { PinExtent::Recursive };
-        Ok(Some(KuboPin { root, extent, name }))
+        Ok(Some(KuboPin { cid, extent, name }))
     }
 }
 
