@@ -15,7 +15,7 @@ use crate::access::{AccessError, BlockAccess};
 /// The receiver of a producer's blocks; made by [`write()`].
 #[derive(Clone, Debug)]
 pub struct BlockSink {
-    batch: Arc<Mutex<Batch>>,
+    batch: Arc<Mutex<PendingBlocks>>,
     batches: mpsc::Sender<Vec<Block>>,
 }
 
@@ -40,7 +40,7 @@ pub struct Progress {
 }
 
 #[derive(Debug, Default)]
-struct Batch {
+struct PendingBlocks {
     blocks: Vec<Block>,
     bytes: usize,
 }
@@ -66,7 +66,7 @@ where
     P: FnOnce(BlockSink) -> F,
 {
     let (sender, receiver) = mpsc::channel(1);
-    let batch = Arc::new(Mutex::new(Batch::default()));
+    let batch = Arc::new(Mutex::new(PendingBlocks::default()));
     let producing = produce(BlockSink { batch: Arc::clone(&batch), batches: sender.clone() });
     let producing = async move {
         let produced = producing.await;
@@ -122,7 +122,7 @@ impl AddAssign for Written {
     }
 }
 
-fn take(batch: &Mutex<Batch>) -> Vec<Block> {
+fn take(batch: &Mutex<PendingBlocks>) -> Vec<Block> {
     mem::take(&mut *batch.lock()).blocks
 }
 

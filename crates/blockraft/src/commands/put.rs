@@ -20,7 +20,7 @@ use crate::output::Output;
 use crate::progress::Progress;
 use crate::size;
 
-use self::batches::{Batch, Batches};
+use self::batches::{Batches, Pieces};
 use self::pieces::{Piece, PieceError};
 
 /// Put files, or standard input, as blocks and print their CIDs.
@@ -112,7 +112,7 @@ struct Total {
 }
 
 /// Puts the pieces of a batch with a single request, or with a few if the pieces are long.
-async fn put(client: &Client, batch: Batch, progress: &Progress) -> Vec<Put> {
+async fn put(client: &Client, batch: Pieces, progress: &Progress) -> Vec<Put> {
     let blocks = batch.iter().filter_map(|piece| piece.as_ref().ok()).map(|piece| piece.block.clone()).collect();
     let mut outcomes = client.put_many(blocks, OnUnknown::Resolve).await.into_iter();
     let mut put = |piece: Result<Piece, PieceError>| match piece {

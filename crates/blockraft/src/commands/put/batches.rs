@@ -9,12 +9,12 @@ use tokio::sync::mpsc;
 use super::pieces::{self, Files, Piece, PieceError, Unwanted};
 
 /// Pieces and read errors, in the order of the files.
-pub(super) type Batch = Vec<Result<Piece, PieceError>>;
+pub(super) type Pieces = Vec<Result<Piece, PieceError>>;
 
 /// A stream of batches: while one waits to be taken, the next is gathered.
 #[derive(Debug)]
 pub(super) struct Batches {
-    batches: mpsc::Receiver<Batch>,
+    batches: mpsc::Receiver<Pieces>,
 }
 
 impl Batches {
@@ -22,7 +22,7 @@ impl Batches {
     pub(super) fn read(files: Files, chunk: Option<u64>, hash: HashCode) -> Self {
         let (sender, batches) = mpsc::channel(1);
         tokio::task::spawn_blocking(move || {
-            let mut gathering = Gathering { sender, batch: Batch::new(), bytes: 0 };
+            let mut gathering = Gathering { sender, batch: Pieces::new(), bytes: 0 };
             let read = pieces::read(files, chunk, hash, |piece| gathering.add(piece));
             // An error means that the receiver is gone, so no error needs to be reported.
             let _ = read.and_then(|()| gathering.finish());
@@ -31,14 +31,14 @@ impl Batches {
     }
 
     /// The next batch, never empty; `None` after the last.
-    pub(super) async fn next(&mut self) -> Option<Batch> {
+    pub(super) async fn next(&mut self) -> Option<Pieces> {
         self.batches.recv().await
     }
 }
 
 struct Gathering {
-    sender: mpsc::Sender<Batch>,
-    batch: Batch,
+    sender: mpsc::Sender<Pieces>,
+    batch: Pieces,
     bytes: usize,
 }
 

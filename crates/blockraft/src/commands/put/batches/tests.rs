@@ -37,7 +37,7 @@ fn pieces_keep_their_order_and_batches_their_bounds() {
 #[test]
 fn a_piece_leaves_at_once_when_it_is_wanted_and_gathers_others_when_not() {
     let (sender, mut batches) = mpsc::channel(1);
-    let mut gathering = Gathering { sender, batch: Batch::new(), bytes: 0 };
+    let mut gathering = Gathering { sender, batch: Pieces::new(), bytes: 0 };
     let piece = |offset| {
         let block = blockraft_blocks::Block::hash(HashCode::Blake3, vec![1; 10]);
         Ok(Piece { source: "file".to_owned(), offset, block })
