@@ -7,6 +7,7 @@ mod directory;
 mod file;
 mod hostile;
 mod javascript;
+mod libipld;
 mod links;
 mod path;
 mod store;
