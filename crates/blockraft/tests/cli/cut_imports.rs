@@ -1,6 +1,15 @@
-use std::fs;
+//! Imports that break off: by a cut file, a killed leader or a killed command.
 
-use crate::harness::LoneNode;
+use std::fs;
+use std::io::Write;
+use std::process::Stdio;
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+
+use crate::harness::{LoneNode, program, run_in};
+use crate::trio::Trio;
 
 #[test]
 fn a_cut_car_file_leaves_no_root_and_the_whole_file_completes_the_graph() {
@@ -25,3 +34,74 @@ fn a_cut_car_file_leaves_no_root_and_the_whole_file_completes_the_graph() {
     assert!(node.run(&["cat", root]).stdout == bytes);
     assert!(node.run(&["export", root]).stdout == car);
 }
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Victim {
+    Leader,
+    Command,
+    Both,
+    /// Behind the end of the file, while the root is put and pinned.
+    BothAtTheEnd,
+}
+
+#[test]
+fn kills_during_an_import_leave_all_or_nothing_and_the_same_command_resumes() {
+    let (source, mut trio) = (LoneNode::start(), Trio::start());
+    for (seed, victim) in [(1_u32, Victim::Leader), (2, Victim::Command), (3, Victim::Both), (4, Victim::BothAtTheEnd)]
+    {
+        let bytes: Vec<u8> = (0..900_000_u32).flat_map(|number| (number + (seed << 24)).to_le_bytes()).collect();
+        let root = source.run_with(&["add", "--quiet"], &bytes).text().trim().to_owned();
+        let car = source.run(&["export", &root]).stdout;
+        let first_leaf = Block::hash(HashCode::Sha2_256, bytes[..1 << 18].to_vec()).cid(Codec::RAW).to_string();
+        let offset: usize = StdRng::seed_from_u64(u64::from(seed)).random_range(START_BYTES..car.len());
+        let offset = if victim == Victim::BothAtTheEnd { car.len() } else { offset };
+        let (case, name) = (format!("{victim:?} at byte {offset}"), format!("site-{seed}"));
+        let arguments = ["import", "--json", "--ref", name.as_str()];
+
+        let mut command = program(trio.folder());
+        command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        let mut importing = command.spawn().unwrap();
+        importing.stdin.as_mut().unwrap().write_all(&car[..START_BYTES]).unwrap();
+        trio.wait_until("the first put", |trio| trio.run(&["has", &first_leaf]).code == 0);
+        let status = trio.done(&["status", "--wait", "60"]);
+        let leader = status.iter().find_map(|node| node["leader"].as_u64()).unwrap();
+        importing.stdin.as_mut().unwrap().write_all(&car[START_BYTES..offset]).unwrap();
+        if victim == Victim::BothAtTheEnd {
+            drop(importing.stdin.take());
+        }
+        if victim != Victim::Command {
+            trio.kill(leader);
+        }
+        if victim == Victim::Leader {
+            let _may_have_failed = importing.stdin.take().unwrap().write_all(&car[offset..]);
+        } else {
+            importing.kill().unwrap();
+        }
+        let has_succeeded = importing.wait().unwrap().success();
+        if victim != Victim::Command {
+            trio.serve(leader);
+            trio.done(&["status", "--wait", "60"]);
+        }
+
+        // From the last step of an import to the first, since a step may still be under way.
+        let is_named = trio.run(&["ref", "get", &name]).code == 0;
+        let is_pinned = trio.run(&["pin", "ls", "--quiet"]).text().contains(&root);
+        let found = trio.run(&["has", &root]);
+        if found.code == 0 {
+            assert!(trio.run(&["export", &root]).stdout == car, "{case}: a root without its graph");
+        } else {
+            assert_eq!((found.code, is_named, is_pinned), (3, false, false), "{case}: {}", found.stderr);
+        }
+        assert!(is_named || !has_succeeded, "{case}: success without the reference");
+
+        let resumed = run_in(trio.folder(), &arguments, &car);
+        assert_eq!(resumed.code, 0, "{case}: {}", resumed.stderr);
+        let sums = resumed.objects().remove(0);
+        assert!(sums["created"].as_u64().unwrap() < sums["blocks"].as_u64().unwrap(), "{case}: {sums}");
+        assert_eq!(trio.run(&["ref", "get", &name]).text().trim(), root, "{case}");
+        assert!(trio.run(&["cat", &root]).stdout == bytes, "{case}");
+    }
+}
+
+/// An import reads so much before its first put.
+const START_BYTES: usize = 1 << 20;
