@@ -6,24 +6,45 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use blockraft_blocks::{Block, Codec, HashCode};
+use multibase::Base;
+
+use crate::harness::LoneNode;
+use crate::migration::serve_rpc;
 use crate::trio::free_addresses;
 
 /// The shell commands of a page, from the first fence with `blockraft` commands.
 fn commands(page: &str) -> Vec<String> {
+    fences(page, "sh").into_iter().filter(|fence| fence.lines().any(|line| line.starts_with("blockraft "))).collect()
+}
+
+/// The contents of a page's fences in one language.
+fn fences(page: &str, language: &str) -> Vec<String> {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(page)).unwrap();
-    let fences = text.split("\n```sh\n").skip(1).filter_map(|rest| rest.split("\n```").next());
-    fences.filter(|fence| fence.lines().any(|line| line.starts_with("blockraft "))).map(str::to_owned).collect()
+    let start = format!("\n```{language}\n");
+    text.split(start.as_str()).skip(1).filter_map(|rest| rest.split("\n```").next()).map(str::to_owned).collect()
 }
 
 /// Runs a script that stops at the first failed command, and its nodes with it.
 fn run(script: &str) {
-    let folder = tempfile::tempdir().unwrap();
+    run_at_home(tempfile::tempdir().unwrap().path(), script);
+}
+
+/// Runs a script in `folder`, which is also its home directory.
+fn run_at_home(folder: &Path, script: &str) {
     let program = Path::new(env!("CARGO_BIN_EXE_blockraft")).parent().unwrap();
     let path = format!("{}:{}", program.display(), std::env::var("PATH").unwrap());
     // With job control, each node is a job, as in a terminal.
-    let script = format!("set -emo pipefail\ntrap 'kill $(jobs -p) 2> jobs' EXIT\n{script}\n");
-    let ran =
-        Command::new("bash").arg("-xc").arg(script).current_dir(folder.path()).env("PATH", path).output().unwrap();
+    let script = format!("set -emo pipefail\ntrap 'kill $(jobs -p) 2> jobs || true' EXIT\n{script}\n");
+    let ran = Command::new("bash")
+        .arg("-xc")
+        .arg(script)
+        .current_dir(folder)
+        .env("HOME", folder)
+        .env_remove("BLOCKRAFT_CLIENT")
+        .env("PATH", path)
+        .output()
+        .unwrap();
     let said = String::from_utf8_lossy(&ran.stderr);
     let last: Vec<&str> = said.lines().rev().take(30).collect();
     assert!(ran.status.success(), "{}: {}", ran.status, last.into_iter().rev().collect::<Vec<_>>().join("\n"));
@@ -58,6 +79,36 @@ fn the_manual_for_operators_works_from_start_to_end() {
     }
     run(&script);
 }
+
+#[test]
+fn the_commands_that_take_data_from_kubo_work() {
+    let fences = fences("docs/operating.md", "console");
+    let typed = fences.iter().flat_map(|fence| fence.lines()).filter_map(|line| line.strip_prefix("$ "));
+    let script = typed.filter(|line| line.contains("blockraft ")).collect::<Vec<_>>().join("\n");
+    assert_eq!(script.matches("://").count(), script.matches(KUBO).count(), "an unknown address in {script}");
+
+    // Another node stands in for Kubo. Each command is the only way for one block.
+    let ((kubo, address), node) = (serve_rpc(), LoneNode::start());
+    let (pinned, exported) = (kubo.put(b"pinned"), kubo.put(b"exported"));
+    assert_eq!(kubo.run(&["pin", "add", &pinned]).code, 0);
+    fs::write(node.folder().join(format!("dag-export-{exported}")), kubo.run(&["export", &exported]).stdout).unwrap();
+    let on_disk = Block::hash(HashCode::Sha2_256, "on the disk");
+    let name = Base::Base32Upper.encode(on_disk.multihash().as_bytes());
+    let blocks = node.folder().join(".ipfs/blocks");
+    let shard = blocks.join(&name[name.len() - 3..name.len() - 1]);
+    fs::create_dir_all(&shard).unwrap();
+    fs::write(shard.join(format!("{name}.data")), on_disk.bytes()).unwrap();
+    fs::write(blocks.join("SHARDING"), "/repo/flatfs/shard/v1/next-to-last/2\n").unwrap();
+
+    let ipfs = r#"ipfs() { cat "$1-$2-$3"; }"#;
+    run_at_home(node.folder(), &format!("{ipfs}\ncid={exported}\n{}", script.replace(KUBO, &address)));
+    let found = node.run(&["has", &pinned, &exported, &on_disk.cid(Codec::RAW).to_string()]);
+    assert_eq!(found.code, 0, "{}", found.text());
+    assert_eq!(node.run(&["pin", "ls", "--quiet"]).text().trim(), pinned);
+}
+
+/// The address of Kubo in the manual.
+const KUBO: &str = "http://127.0.0.1:5001";
 
 const ADDRESSES: &[&str] =
     &["127.0.0.1:4004", "127.0.0.1:4005", "127.0.0.1:4102", "127.0.0.1:4201", "127.0.0.1:4202", "127.0.0.1:4205"];

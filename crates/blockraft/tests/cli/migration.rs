@@ -14,7 +14,7 @@ use crate::cars::{identity, list_of};
 use crate::harness::{LoneNode, Run};
 
 /// A lone node that answers Kubo's RPC, and the address.
-fn serve_rpc() -> (LoneNode, String) {
+pub(crate) fn serve_rpc() -> (LoneNode, String) {
     let mut node = LoneNode::start();
     node.terminate();
     fs::write(node.folder().join("blockraft-data/blockraft.toml"), "http_api = \"127.0.0.1:0\"\n").unwrap();
