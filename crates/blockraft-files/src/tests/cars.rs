@@ -1,3 +1,4 @@
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
@@ -7,7 +8,7 @@ use blockraft_graph::links::{LinksLimits, links};
 use proptest::prelude::*;
 
 use crate::access::BlockAccess;
-use crate::export::{ExportError, export};
+use crate::export::{BlockRecord, ExportError, export, export_large};
 use crate::import::{ImportError, Imported, import};
 use crate::missing::{MissingError, MissingLimits, missing};
 use crate::tests::store::{Counted, SMALL, run};
@@ -159,5 +160,78 @@ fn small_blocks_share_requests() {
         let imported = import(&store, &car[..], CarOptions::default(), &|_| {}).await.unwrap();
         assert_eq!(imported.written.created, 20_000);
         assert!(store.puts.load(Ordering::Relaxed) < 200, "{:?}", store.puts);
+    });
+}
+
+/// A list of links in dag-json.
+fn node_of(children: &[Cid]) -> Block {
+    let children: Vec<String> = children.iter().map(|cid| format!(r#"{{"/":"{cid}"}}"#)).collect();
+    Block::hash(HashCode::Sha2_256, format!("[{}]", children.join(",")))
+}
+
+#[test]
+fn an_inner_root_is_put_before_the_outer_one_in_any_order_of_the_file() {
+    run(async {
+        let inner = node_of(&[]);
+        let middle = node_of(&[inner.cid(Codec::DAG_JSON)]);
+        let outer = node_of(&[middle.cid(Codec::DAG_JSON)]);
+        let roots = [outer.cid(Codec::DAG_JSON), inner.cid(Codec::DAG_JSON)];
+        let names = [*inner.multihash(), *outer.multihash()];
+        let blocks = [inner, middle, outer];
+        for order in [[0_usize, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+            let car = car_of(&roots, &order.map(|place| blocks[place].clone()));
+            let store = Counted { puts_max: 2, ..Counted::new() };
+            import(&store, &car[..], CarOptions::default(), &|_| {}).await.unwrap_err();
+            assert_eq!(store.has_blocks(&names).await.unwrap(), [true, false], "{order:?}");
+        }
+    });
+}
+
+#[test]
+fn raw_leaves_do_not_count_for_the_limit_of_a_search() {
+    run(async {
+        let store = Counted::new();
+        let leaves: Vec<Block> =
+            (0..3_000_u32).map(|n| Block::hash(HashCode::Sha2_256, n.to_le_bytes().to_vec())).collect();
+        let names: Vec<Cid> = leaves.iter().map(|leaf| leaf.cid(Codec::RAW)).collect();
+        let root = node_of(&names);
+        store.put(&root).await;
+        store.put_blocks(leaves[1..].to_vec()).await.unwrap();
+        let limits = MissingLimits { blocks_max: 1, ..MissingLimits::default() };
+        let found = missing(&store, &[root.cid(Codec::DAG_JSON)], limits).await.unwrap();
+        assert_eq!((found.present, found.missing), (3_000, vec![names[0].clone()]));
+    });
+}
+
+#[derive(Default)]
+struct Record {
+    names: BTreeSet<Vec<u8>>,
+    asked: u64,
+}
+
+impl BlockRecord for Record {
+    fn insert(&mut self, cid: &Cid) -> std::io::Result<bool> {
+        self.asked += 1;
+        Ok(self.names.insert(cid.to_bytes()))
+    }
+}
+
+#[test]
+fn a_large_export_forgets_blocks_and_still_writes_each_once() {
+    run(async {
+        let mut blocks: Vec<Block> =
+            (0..9_000_u32).map(|n| Block::hash(HashCode::Sha2_256, n.to_le_bytes().to_vec())).collect();
+        let names: Vec<Cid> = blocks.iter().map(|leaf| leaf.cid(Codec::RAW)).collect();
+        let (shared, last) = (node_of(&names), node_of(&[]));
+        let roots = [&shared, &shared, &last].map(|node| node.cid(Codec::DAG_JSON));
+        blocks.extend([shared, last]);
+        let store = Counted::new();
+        store.put_blocks(blocks).await.unwrap();
+
+        let (mut expected, mut car, mut record) = (Vec::<u8>::new(), Vec::<u8>::new(), Record::default());
+        export(&store, roots.to_vec(), &mut expected, &|_| {}).await.unwrap();
+        let exported = export_large(&store, roots.to_vec(), &mut car, &mut record, &|_| {}).await.unwrap();
+        assert!(car == expected);
+        assert_eq!((exported.blocks, record.asked), (9_002, 9_003), "the shared node comes again, without its leaves");
     });
 }
