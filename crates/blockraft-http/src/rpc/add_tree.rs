@@ -126,6 +126,13 @@ mod tests {
     use super::{DEPTH_MAX, DIRECTORIES_MAX, Tree};
 
     #[test]
+    fn the_paths_of_implied_directories_are_bounded() {
+        let mut tree = Tree::default();
+        let below = format!("{}{}", "x".repeat(3_800), "/a".repeat(DEPTH_MAX - 1));
+        assert!((0..200).any(|number| tree.add_directory(&format!("{number}{below}")).is_err()));
+    }
+
+    #[test]
     fn directories_are_bounded_however_deep() {
         let mut tree = Tree::default();
         let added = |number: usize| format!("{number}{}", "/a".repeat(DEPTH_MAX - 1));

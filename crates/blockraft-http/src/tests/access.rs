@@ -17,13 +17,17 @@ use crate::tests::tls;
 use crate::{HttpConfig, Scope, Server, TokenName};
 
 /// Statuses for: no token, a wrong one, an ended one, and the scopes read, write, pin and admin.
-const COMMANDS: [(&str, [u16; 7]); 12] = [
+const COMMANDS: [(&str, [u16; 7]); 15] = [
     ("cat?arg=bafkqaaa", [401, 401, 401, 200, 200, 200, 200]),
     ("pin/ls", [401, 401, 401, 200, 200, 200, 200]),
     ("block/put", [401, 401, 401, 403, 200, 200, 200]),
     ("add", [401, 401, 401, 403, 200, 200, 200]),
     ("dag/put?input-codec=raw&store-codec=raw", [401, 401, 401, 403, 200, 200, 200]),
     ("pin/add?arg=bafkqaaa", [401, 401, 401, 403, 403, 200, 200]),
+    // With the right scope, these three fail for their arguments.
+    ("dag/import?stats=x", [401, 401, 401, 403, 400, 400, 400]),
+    ("pin/rm", [401, 401, 401, 403, 403, 400, 400]),
+    ("pin/update", [401, 401, 401, 403, 403, 400, 400]),
     ("block/rm?arg=bafkqaaa", [401, 401, 401, 403, 403, 403, 200]),
     ("repo/verify", [401, 401, 401, 403, 403, 403, 200]),
     ("repo/gc", [401, 401, 401, 403, 403, 403, 200]),
@@ -233,4 +237,41 @@ async fn a_refused_client_that_asks_first_is_not_told_to_upload() {
     let stream = TcpStream::connect(site.api).await.unwrap();
     let refused = exchange(stream, "POST", request("POST", "/api/v0/add", &headers).as_bytes()).await;
     assert_eq!(refused.status, 403);
+}
+
+#[tokio::test]
+async fn the_scope_write_pins_only_roots_that_it_uploads() {
+    let secure = Secure::new(|_| {}).await;
+    let node = &secure.site.access.node;
+    let cid = secure.site.add_block(Codec::RAW, "present").await;
+    let writer = token(node, "writer", Scope::Write, None, None).await;
+    let pinner = token(node, "pinner", Scope::Pin, None, None).await;
+    let whole = secure.post(&writer, &format!("dag/export?arg={cid}"), b"").await.body;
+    let header = &whole[..=usize::from(whole[0])];
+    for (token, car, is_pinned) in [(&writer, header, false), (&writer, &whole[..], true), (&pinner, header, true)] {
+        let answer = secure.post(token, "dag/import", car).await;
+        assert_eq!(answer.text().contains("scope pin"), !is_pinned, "{}", answer.text());
+        assert_eq!(secure.post(&pinner, &format!("pin/rm?arg={cid}"), b"").await.status == 200, is_pinned);
+    }
+}
+
+#[tokio::test]
+async fn a_gateway_on_loopback_answers_other_names_only_if_it_is_open() {
+    for (public_reads, insecure, status) in [(false, false, 403), (true, false, 200), (false, true, 200)] {
+        let mut config = HttpConfig::new("1.2.3");
+        (config.public_reads, config.insecure) = (public_reads, insecure);
+        let answer = Site::of(1, config).await.get("/ipfs/bafkqaaa", &["Host: node.example"]).await;
+        assert_eq!(answer.status, status);
+        assert!(status == 200 || answer.text().contains("http_public_reads"));
+    }
+}
+
+#[tokio::test]
+async fn operators_see_the_insecure_mode_the_certificate_and_refusals() {
+    let secure = Secure::new(|config| config.insecure = true).await;
+    let metrics = secure.ask(secure.site.api, "GET", "/metrics", &[]).await;
+    for sample in ["\nblockraft_http_insecure 1\n", "\nblockraft_http_overloads_total 0\n", "{owner=\"https\"} "] {
+        assert!(metrics.text().contains(sample), "{sample}");
+    }
+    assert!(secure.ask(secure.site.api, "GET", "/overview", &[]).await.text().contains("\"insecure\":true"));
 }

@@ -13,7 +13,8 @@ use crate::HttpConfig;
 use crate::caller::Reach;
 use crate::connections::{ADDRESS_CONNECTIONS_MAX, CONNECTIONS_MAX};
 use crate::patience::HEADER_PATIENCE;
-use crate::tests::secure::Secure;
+use crate::tests::client::{exchange, request};
+use crate::tests::secure::{Secure, upload};
 use crate::tests::site::Site;
 use crate::tests::tls::{self, asked, converse};
 
@@ -61,6 +62,25 @@ async fn a_client_with_its_share_of_idle_connections_gets_new_ones() {
         assert_eq!(tls::ask(&client, asked("/ipfs/bafkqaaa")).await.unwrap().status(), 200);
         clients.push((client, connection));
     }
+}
+
+#[tokio::test]
+async fn slow_uploads_of_two_addresses_crowd_out_no_honest_client() {
+    let mut config = HttpConfig::new("1.2.3");
+    (config.insecure, config.requests_max) = (true, 16);
+    let site = Site::reached_from(Reach::Elsewhere, 1, config).await;
+    let form = ["Content-Length: 99", "Content-Type: multipart/form-data; boundary=line", "Expect: 100-continue"];
+    let mut slow = Vec::new();
+    for number in 0..16_u8 {
+        let mut client = TcpStream::from_std(connect_from([127, 0, 1, number % 2 + 1].into(), site.api).await).unwrap();
+        client.write_all(request("POST", "/api/v0/block/put", &form).as_bytes()).await.unwrap();
+        // The server asks for the upload, or refuses the request.
+        timeout(Duration::from_secs(30), client.read_u8()).await.unwrap().unwrap();
+        slow.push(client);
+    }
+    let honest = TcpStream::connect(site.api).await.unwrap();
+    assert_eq!(exchange(honest, "POST", &upload("block/put", &[], b"x")).await.status, 200);
+    assert!(site.ask_api("/metrics", &[]).await.text().contains("\nblockraft_http_overloads_total 4\n"));
 }
 
 /// Asks for a file, and leaves the connection open.

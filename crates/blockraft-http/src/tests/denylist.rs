@@ -71,3 +71,10 @@ fn lines_without_a_rule_are_named() {
     let wrong = "# a comment\n\n/ipns/example.org\n/ipfs/nonsense\n".parse::<Denylist>().unwrap_err();
     assert_eq!((wrong.line, wrong.text.as_str()), (4, "/ipfs/nonsense"));
 }
+
+#[test]
+fn a_legacy_hash_denies_its_block_under_any_codec() {
+    let list: Denylist = "//d9d295bde21f422d471a90f2a37ec53049fdf3e5fa3ee2e8f20e10003da429e7".parse().unwrap();
+    let file: Cid = "bafybeiefwqslmf6zyyrxodaxx4vwqircuxpza5ri45ws3y5a62ypxti42e".parse().unwrap();
+    assert_eq!(list.of_block(file.multihash().unwrap()), Some(Reason::Choice));
+}

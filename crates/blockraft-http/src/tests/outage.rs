@@ -16,6 +16,7 @@ async fn without_a_majority_the_gateway_serves_the_blocks_of_its_node() {
         [first.start(&network, 1).await, second.start(&network, 1).await, third.start(&network, 1).await];
     let file = first.add(b"a file of several blocks").await.into_entry("").cid;
     let block = first.add_block(Codec::RAW, "a block").await;
+    let providers = format!("/routing/v1/providers/{block}");
     let absent = Block::hash(HashCode::Sha2_256, "absent").cid(Codec::RAW);
     let [file, block, absent] =
         [format!("/ipfs/{file}"), format!("/ipfs/{block}?format=raw"), format!("/ipfs/{absent}")];
@@ -33,6 +34,7 @@ async fn without_a_majority_the_gateway_serves_the_blocks_of_its_node() {
     assert_eq!((served.status, served.body.as_slice()), (200, &b"a file of several blocks"[..]), "{}", served.text());
     assert_eq!(third.head(&block, &[]).await.status, 200);
     assert_eq!(third.get(&block, &["Cache-Control: only-if-cached"]).await.status, 200);
+    assert!(third.get(&providers, &[]).await.text().contains("transport-ipfs-gateway-http"));
     // Both answers take as long as a node looks for a leader.
     let (absent, demanding) = tokio::join!(third.get(&absent, &[]), third.get(&block, &["Blockraft-Position: 0.0"]));
     assert_eq!((absent.status, demanding.status), (503, 503));

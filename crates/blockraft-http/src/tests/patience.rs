@@ -85,3 +85,14 @@ async fn a_client_that_takes_no_bytes_loses_its_connection() {
     let _ended = client.read_to_end(&mut got).await;
     assert!(got.len() < LENGTH);
 }
+
+#[tokio::test(start_paused = true)]
+async fn arguments_that_dont_come_are_given_up() {
+    let site = Site::new().await;
+    let mut client = TcpStream::connect(site.api).await.unwrap();
+    let form = ["Content-Length: 99", "Content-Type: multipart/form-data; boundary=line"];
+    client.write_all(request("POST", "/api/v0/cat", &form).as_bytes()).await.unwrap();
+    let mut answer = Vec::new();
+    let _ended = timeout(Duration::from_secs(60), client.read_to_end(&mut answer)).await.expect("an answer");
+    assert!(answer.starts_with(b"HTTP/1.1 408"), "{}", String::from_utf8_lossy(&answer));
+}

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{Label, PinMode, Vertex};
+use blockraft_catalog::{Label, Notes, PinMode, Vertex};
 use blockraft_transport::Network;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -366,4 +366,52 @@ async fn an_order_outlasts_a_failed_pin_of_the_same_root() {
     let ordered = order(&site, json!({ "cid": absent })).await;
     assert_eq!(send(&site, "POST", &format!("/api/v0/pin/add?arg={absent}"), &Value::Null).await.status, 500);
     assert_eq!(get(&site, &format!("/pins/{}", ordered["requestid"].as_str().unwrap())).await, ordered);
+}
+
+fn address_of(pin: &Value) -> String {
+    format!("/pins/{}", pin["requestid"].as_str().unwrap())
+}
+
+#[tokio::test]
+async fn an_order_without_a_name_leaves_the_pin_of_the_operator_alone() {
+    let site = Site::new().await;
+    let cid = site.add_block(Codec::RAW, "x").await;
+    let (node, root) = (&site.access.node, Vertex::of(&cid).unwrap());
+    let own = node.open_pin(root, PinMode::Recursive, Label::default(), Notes::default()).await.unwrap().pin;
+    node.advance_pin(own, Duration::from_secs(10)).await.unwrap();
+    let ordered = order(&site, json!({ "cid": cid.to_string() })).await;
+    assert!(ordered["pin"]["name"].is_null());
+    assert_eq!(get(&site, "/pins?status=queued,pinning,pinned").await["count"], 1);
+    assert_eq!(send(&site, "DELETE", &address_of(&ordered), &Value::Null).await.status, 202);
+    assert_eq!(send(&site, "DELETE", &format!("/pins/{own}"), &Value::Null).await.status, 404);
+    assert!(node.gradual_pins_of(root).await.unwrap().iter().any(|(id, _)| *id == own));
+}
+
+#[tokio::test]
+async fn replaced_pins_go_when_the_blocks_of_the_last_replacement_come() {
+    let site = Site::new().await;
+    let old = order(&site, json!({ "cid": site.add_block(Codec::RAW, "old").await.to_string() })).await;
+    let mut pins = vec![address_of(&old)];
+    for bytes in ["never", "later"] {
+        let pin = json!({ "cid": Block::hash(HashCode::Sha2_256, bytes).cid(Codec::RAW).to_string() });
+        let new = read(&send(&site, "POST", pins.last().unwrap(), &pin).await, 202);
+        pins.push(address_of(&new));
+    }
+    site.add_block(Codec::RAW, "later").await;
+    let pinned = async { while get(&site, &pins[2]).await["status"] != "pinned" {} };
+    timeout(Duration::from_secs(30), pinned).await.unwrap();
+    for replaced in &pins[..2] {
+        outlast(&site, "GET", replaced, &Value::Null, 200).await;
+    }
+}
+
+#[tokio::test]
+async fn a_failed_pin_gets_other_metadata() {
+    let site = Site::new().await;
+    let cid = Block::hash(HashCode::Sha2_256, "absent").cid(Codec::RAW).to_string();
+    let old = order(&site, json!({ "cid": cid, "name": "x" })).await;
+    let pin = json!({ "cid": cid, "name": "x", "meta": { "version": "2" } });
+    assert_eq!(read(&send(&site, "POST", &address_of(&old), &pin).await, 202)["pin"], pin);
+    let alone = async { while names(&site, "status=queued,pinning,failed").await.0 != ["x"] {} };
+    timeout(Duration::from_secs(30), alone).await.unwrap();
 }

@@ -51,7 +51,12 @@ async fn a_follower_answers_as_of_the_position_that_a_client_saw() {
     // Writes through a follower count as well.
     let through_follower = put(follower, "0.0", b"three").await;
     assert!(position(&written) < position(&through_follower));
-    assert_eq!(leader.get("/ipfs/bafkqaaa", &[]).await.header("blockraft-position"), None, "nobody asked");
+    // No client has to ask for a position.
+    let stream = TcpStream::connect(follower.api).await.unwrap();
+    let unasked = position(&exchange(stream, "POST", &upload("block/put", &[], b"four")).await);
+    assert!(position(&through_follower) < unasked);
+    assert!(unasked <= position(&follower.get("/ipfs/bafkqaaa", &[]).await));
+    assert!(unasked <= position(&follower.ask_api("/overview", &[]).await));
 }
 
 #[tokio::test]

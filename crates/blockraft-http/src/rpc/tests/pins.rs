@@ -144,3 +144,56 @@ async fn an_upload_names_its_pin() {
     let listed = served.post("pin/ls?names=true").await.json();
     assert_eq!(listed, json!({ "Keys": { root: { "Type": "recursive", "Name": "photos" } } }));
 }
+
+#[tokio::test]
+async fn an_identity_root_with_links_to_stored_blocks_is_refused() {
+    let served = serve().await;
+    let (root, _) = add(&served, b"a file of more than ten bytes").await;
+    served.post(&format!("pin/add?arg={root}")).await.json();
+    // A CID of DAG-CBOR that holds one link.
+    let around = |cid: &Cid| {
+        let link = cid.to_bytes();
+        let length = u8::try_from(link.len()).unwrap();
+        Cid::from_bytes(&[vec![1, 0x71, 0, length + 5, 0xd8, 42, 0x58, length + 1, 0], link].concat()).unwrap()
+    };
+    let inline = around(&root.parse().unwrap());
+    for cid in [around(&inline), inline] {
+        for command in [format!("pin/add?arg={cid}"), format!("pin/update?arg={root}&arg={cid}")] {
+            assert!(served.post(&command).await.failure().contains("identity CID"), "{command}");
+        }
+    }
+    assert_eq!(served.post("pin/ls").await.json()["Keys"][&root]["Type"], "recursive");
+}
+
+#[tokio::test]
+async fn a_recursive_pin_leaves_direct_pins_with_names() {
+    let served = serve().await;
+    let (root, _) = add(&served, b"a file of more than ten bytes").await;
+    served.post(&format!("pin/add?arg={root}&recursive=false&name=mine")).await.json();
+    served.post(&format!("pin/add?arg={root}")).await.json();
+    assert_eq!(served.post("pin/ls?type=direct&names=true").await.json()["Keys"][&root]["Name"], "mine");
+    assert_eq!(served.post("pin/ls").await.text().matches(root.as_str()).count(), 1);
+}
+
+#[tokio::test]
+async fn names_move_with_their_pins() {
+    let served = serve().await;
+    let (old, new) = (add(&served, b"the old file, long").await.0, add(&served, b"the new file, long").await.0);
+    for name in ["b", "", "a"] {
+        served.post(&format!("pin/add?arg={old}&name={name}")).await.json();
+    }
+    served.post(&format!("pin/update?arg={old}&arg={new}")).await.json();
+    assert_eq!(served.node.named_pins_of(vertex(&new)).await.unwrap().len(), 2);
+    let lines = served.post("pin/ls?type=recursive&stream=true&names=true").await.lines();
+    assert_eq!(lines, [json!({ "Cid": new, "Type": "recursive", "Name": "a" })]);
+}
+
+#[tokio::test]
+async fn progress_counts_blocks() {
+    for name in ["", "x"] {
+        let served = serve().await;
+        let (root, _) = add(&served, b"a file of more than ten bytes").await;
+        let lines = served.post(&format!("pin/add?arg={root}&progress=true&name={name}")).await.lines();
+        assert_eq!(lines.last().unwrap()["Progress"], 4, "{name:?}");
+    }
+}

@@ -154,3 +154,23 @@ async fn a_client_chooses_how_long_to_wait() {
                    Content-Type: multipart/form-data; boundary=line\r\n\r\n--line\r\n";
     assert_eq!(served.exchange(request.as_bytes()).await.failure(), "context deadline exceeded");
 }
+
+#[tokio::test]
+async fn links_and_paths_of_an_upload_are_bounded() {
+    let served = serve().await;
+    for (links, status) in [(1, 400), (2, 200), (10_000, 200), (10_001, 400)] {
+        let answer = served.upload(&format!("add?max-file-links={links}"), &[("", b"x")]).await;
+        assert_eq!(answer.status, status, "{links}");
+    }
+    let path = format!("{}/a", "x".repeat(4095));
+    assert!(served.upload("add", &[(path.as_str(), b"x")]).await.failure().contains("4096 bytes"));
+}
+
+#[tokio::test]
+async fn options_that_would_change_the_result_are_not_ignored() {
+    let served = serve().await;
+    for command in ["dag/export?arg=bafkqaaa&local-only=true", "add?mtime=7", "dag/import?local-only&pin-roots"] {
+        assert!(served.upload(command, &[("", b"x")]).await.failure().contains("not supported"), "{command}");
+    }
+    assert_eq!(served.upload("add?preserve-mode=false", &[("", b"x")]).await.status, 200);
+}
