@@ -115,7 +115,7 @@ impl Adding {
         let Uploaded { added, roots } = uploaded?;
         if self.keep && !self.only_hash {
             let pin = |root: Added| async move {
-                pins::pin_as(&self.node, &root.cid, PinMode::Recursive, &self.pin_name, || {}).await
+                pins::pin_as(&self.node, &root.cid, PinMode::Recursive, &self.pin_name, |_| {}).await
             };
             stream::iter(roots).map(pin).buffer_unordered(PINS_AT_ONCE).try_collect::<()>().await?;
         }

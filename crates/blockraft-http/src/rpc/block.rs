@@ -50,7 +50,7 @@ pub(crate) async fn store(access: &PaidAccess, block: Block, cid: &Cid, keep: bo
     let node = &access.access.node;
     let put_and_pin = async {
         access.put(block).await?;
-        pins::pin(node, cid, PinMode::Recursive, || {}).await
+        pins::pin(node, cid, PinMode::Recursive).await
     };
     pins::held(node, put_and_pin).await
 }

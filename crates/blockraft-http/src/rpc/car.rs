@@ -64,7 +64,7 @@ impl Importing {
             }
         }
         for root in roots.iter().filter(|_| self.pin_roots) {
-            let pinned = pins::pin(&self.access.access.node, root, PinMode::Recursive, || {}).await;
+            let pinned = pins::pin(&self.access.access.node, root, PinMode::Recursive).await;
             let error = pinned.as_ref().err().map_or("", Failure::message);
             if !self.silent || !error.is_empty() {
                 let root = json!({ "Cid": { "/": self.text.text(root) }, "PinErrorMsg": error });

@@ -26,19 +26,22 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     let name = pins::label(call.query.text("name"))?;
     let (paths, progress) = (call.query.some_arguments()?, call.query.flag("progress", false)?);
     call.stream(Form::Lines, |output| async move {
-        let mut pinned = Vec::new();
+        let (mut pinned, mut blocks) = (Vec::new(), 0_u64);
         for path in paths {
             let cid = block_at(&access, &path).await?;
-            let watch = || {
+            let watch = |held: u64| {
                 if progress {
-                    output.line_if_room(&json!({ "Progress": pinned.len() }));
+                    output.line_if_room(&json!({ "Progress": blocks + held }));
                 }
             };
             pins::pin_as(&access.node, &cid, mode, &name, watch).await?;
+            if progress {
+                blocks += pins::kept_blocks(&access.node, &cid, mode, &name).await.unwrap_or(0);
+            }
             pinned.push(text.text(&cid));
         }
         if progress {
-            return output.line(&json!({ "Pins": pinned, "Progress": pinned.len() })).await;
+            return output.line(&json!({ "Pins": pinned, "Progress": blocks })).await;
         }
         output.line(&json!({ "Pins": pinned })).await
     })
@@ -82,7 +85,9 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
     let Some(vertex) = vertex.filter(|_| modes.contains(&PinMode::Recursive)) else {
         return Err(Failure::new("'from' cid was not recursively pinned already"));
     };
-    pins::pin(&access.node, &new, PinMode::Recursive, || {}).await?;
+    for name in pins::recursive_names(&access.node, &vertex).await? {
+        pins::pin_as(&access.node, &new, PinMode::Recursive, &name, |_| {}).await?;
+    }
     if call.query.flag("unpin", true)? && Vertex::of(&new) != Some(vertex) {
         pins::unpin(&access.node, vertex, PinMode::Recursive).await?;
     }
@@ -214,6 +219,13 @@ impl Listing {
         while let Some(page) = pins.next_page().await? {
             for KeptPin { root, mode, name } in page {
                 if finds_indirect {
+                    // A CID has one type in a listing of all types.
+                    if mode == PinMode::Direct
+                        && !name.is_empty()
+                        && pins::modes(&self.node, &root, pins::KEPT).await?.contains(&PinMode::Recursive)
+                    {
+                        continue;
+                    }
                     told.insert(root);
                     roots.extend((mode == PinMode::Recursive).then(|| cid_of(&root)));
                 }

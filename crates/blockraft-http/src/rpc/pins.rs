@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use blockraft_blocks::Cid;
+use blockraft_blocks::{Cid, CidTarget};
 use blockraft_catalog::label::LABEL_BYTES_MAX;
-use blockraft_catalog::{Label, Lack, PinMode, PinPhase, UnpinOutcome, Vertex};
+use blockraft_catalog::{Completeness, Label, Lack, PinMode, PinPhase, UnpinOutcome, Vertex};
+use blockraft_graph::links::{LinksLimits, links};
 use blockraft_node::{Consistency, Import, Node, PinError, Pinning};
 use tokio::sync::Semaphore;
 
@@ -52,9 +53,9 @@ async fn end(import: Import) {
     }
 }
 
-/// Pins `cid`. `watch` hears of each stretch of work on a large graph.
-pub(crate) async fn pin(node: &Node, cid: &Cid, mode: PinMode, watch: impl Fn()) -> Result<(), Failure> {
-    pin_as(node, cid, mode, &Label::default(), watch).await
+/// Pins `cid` without a name.
+pub(crate) async fn pin(node: &Node, cid: &Cid, mode: PinMode) -> Result<(), Failure> {
+    pin_as(node, cid, mode, &Label::default(), |_| {}).await
 }
 
 /// The name of a pin in a request; empty without a name.
@@ -64,15 +65,19 @@ pub(crate) fn label(name: Option<&str>) -> Result<Label, Failure> {
 }
 
 /// Pins `cid` under a name, unless the name is empty. Pins of the same root with other names stay.
+///
+/// `watch` hears the number of held blocks after each stretch of work on a large graph.
 pub(crate) async fn pin_as(
     node: &Node,
     cid: &Cid,
     mode: PinMode,
     name: &Label,
-    watch: impl Fn(),
+    watch: impl Fn(u64),
 ) -> Result<(), Failure> {
-    // The bytes inside of an identity CID can't be lost.
-    let Some(vertex) = Vertex::of(cid) else { return Ok(()) };
+    let Some(vertex) = Vertex::of(cid) else {
+        // The bytes inside of an identity CID can't be lost.
+        return if mode == PinMode::Recursive { check_self_contained(cid) } else { Ok(()) };
+    };
     let modes = modes(node, &vertex, KEPT).await?;
     if mode == PinMode::Direct && modes.contains(&PinMode::Recursive) {
         return Err(Failure::new(format!("pin: {cid} already pinned recursively")));
@@ -84,22 +89,69 @@ pub(crate) async fn pin_as(
         };
         match pinned {
             Ok(Pinning::Done(_)) => break,
-            Ok(Pinning::GoesOn { .. }) => watch(),
+            Ok(Pinning::GoesOn { .. }) => watch(held_blocks(node, vertex, mode, name).await.unwrap_or(0)),
             Err(PinError::Incomplete { missing, .. }) => {
                 match missing.iter().find(|missing| missing.lack == Lack::Block) {
                     Some(missing) if missing.vertex == vertex => return Err(Failure::absent(cid)),
                     Some(missing) => return Err(Failure::absent(&cid_of(&missing.vertex))),
                     // Everything came in the meantime.
-                    None => watch(),
+                    None => {}
                 }
             }
             Err(error) => return Err(error.into()),
         }
     }
     if mode == PinMode::Recursive && modes.contains(&PinMode::Direct) {
-        unpin(node, vertex, PinMode::Direct).await?;
+        // Direct pins with names belong to others, and have to outlast this pin.
+        node.unpin(vertex, PinMode::Direct).await?;
     }
     Ok(())
+}
+
+/// Refuses an identity CID that leads to stored blocks: the catalog has no pin with such a root.
+fn check_self_contained(root: &Cid) -> Result<(), Failure> {
+    // Each link is shorter than the CID around the link.
+    let mut pending = vec![root.clone()];
+    while let Some(cid) = pending.pop() {
+        let CidTarget::Inline(bytes) = cid.target() else {
+            return Err(Failure::new(format!(
+                "pin: {root} is an identity CID and can't keep {cid}; store the root as a block, and pin that block"
+            )));
+        };
+        pending.extend(links(cid.codec(), bytes, LinksLimits::default())?);
+    }
+    Ok(())
+}
+
+/// The number of blocks that a gradual pin holds so far, if known.
+async fn held_blocks(node: &Node, vertex: Vertex, mode: PinMode, name: &Label) -> Option<u64> {
+    let pins = node.gradual_pins_of(vertex).await.ok()?;
+    pins.into_iter().find(|(_, pin)| pin.mode == mode && pin.name == *name).map(|(_, pin)| pin.blocks)
+}
+
+/// The number of blocks that a complete pin keeps, if known.
+pub(crate) async fn kept_blocks(node: &Node, cid: &Cid, mode: PinMode, name: &Label) -> Option<u64> {
+    let vertex = Vertex::of(cid)?;
+    if mode == PinMode::Direct {
+        return Some(1);
+    }
+    if let Some(blocks) = held_blocks(node, vertex, mode, name).await {
+        return Some(blocks);
+    }
+    match node.reach(vertex, Consistency::default()).await.ok()?.value {
+        Completeness::Complete { blocks } => Some(blocks as u64),
+        Completeness::Incomplete { .. } | Completeness::TooLarge => None,
+    }
+}
+
+/// The names of the recursive pins of `vertex`, the newest last. A pin without a name has an empty one.
+pub(crate) async fn recursive_names(node: &Node, vertex: &Vertex) -> Result<Vec<Label>, Failure> {
+    let mut gradual = node.gradual_pins_of(*vertex).await?;
+    gradual.retain(|(_, pin)| pin.mode == PinMode::Recursive && SET.contains(&pin.phase));
+    gradual.sort_by_key(|(id, _)| *id);
+    let is_immediate = immediate_modes(node, vertex).await?.contains(&PinMode::Recursive);
+    let nameless = (is_immediate || gradual.is_empty()).then(Label::default);
+    Ok(nameless.into_iter().chain(gradual.into_iter().map(|(_, pin)| pin.name)).collect())
 }
 
 /// Takes a pin away, under each of its names; whether there was one.
