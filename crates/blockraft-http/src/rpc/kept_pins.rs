@@ -1,18 +1,19 @@
 //! The pins that keep all their blocks. A pin that still lacks blocks is left out: its graph has gaps.
 
-use std::collections::BTreeMap;
+use std::collections::HashSet;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{ListedPin, PinCursor, PinMode, PinPhase, Vertex};
+use blockraft_catalog::{ListedPin, PinCursor, PinId, PinMode, PinPhase, Vertex};
 use blockraft_node::{Consistency, Node};
+use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::rpc::failure::Failure;
 
 /// A listing, page by page. Each root is told once for each mode.
 pub(crate) struct KeptPins {
     node: Node,
-    /// Complete pins with a name, each with the newest one.
-    named: BTreeMap<(Vertex, PinMode), String>,
+    /// The [`mark`] of each root with a name. Roots with other marks need no look for names.
+    marks: HashSet<u32>,
     place: Place,
 }
 
@@ -26,54 +27,76 @@ pub(crate) struct KeptPin {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
-    Named,
+    Named(Option<PinCursor>),
     Nameless(Option<Multihash>),
     End,
 }
 
 impl KeptPins {
     pub(crate) fn new(node: Node) -> Self {
-        Self { node, named: BTreeMap::new(), place: Place::Named }
+        Self { node, marks: HashSet::new(), place: Place::Named(None) }
     }
 
     /// The next page, which may be empty; `None` behind the last.
     pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<KeptPin>>, Failure> {
-        let after = match self.place {
-            Place::Named => {
-                self.read_names().await?;
-                self.place = Place::Nameless(None);
-                let pin = |(&(root, mode), name): (&_, &String)| KeptPin { root, mode, name: name.clone() };
-                return Ok(Some(self.named.iter().map(pin).collect()));
-            }
-            Place::Nameless(after) => after,
-            Place::End => return Ok(None),
-        };
-        let page = self.node.pins(after, PAGE, Consistency::default()).await?.value;
-        self.place = page.next.map_or(Place::End, |next| Place::Nameless(Some(next)));
-        let nameless = page.pins.into_iter().filter(|pin| !self.named.contains_key(pin));
-        Ok(Some(nameless.map(|(root, mode)| KeptPin { root, mode, name: String::new() }).collect()))
-    }
-
-    async fn read_names(&mut self) -> Result<(), Failure> {
-        let mut after = None;
-        loop {
-            let page = self.node.all_pins(after, PAGE, Consistency::default()).await?.value;
-            for listed in page.items {
-                if let ListedPin::Gradual { pin, .. } = listed
-                    && pin.phase == PinPhase::Complete
-                    && !pin.name.as_str().is_empty()
-                {
-                    self.named.insert((pin.root, pin.mode), pin.name.into());
+        let mut looks = Vec::new();
+        match self.place {
+            Place::Named(after) => {
+                let page = self.node.all_pins(after, PAGE, Consistency::default()).await?.value;
+                // Immediate pins follow the gradual ones.
+                let goes_on = matches!(page.next, Some(PinCursor::Gradual(_)));
+                self.place = if goes_on { Place::Named(page.next) } else { Place::Nameless(None) };
+                for listed in page.items {
+                    if let ListedPin::Gradual { id, pin } = listed
+                        && pin.phase == PinPhase::Complete
+                        && !pin.name.as_str().is_empty()
+                    {
+                        self.marks.insert(mark(&pin.root));
+                        looks.push(told(self.node.clone(), pin.root, pin.mode, Met::Named(id)));
+                    }
                 }
             }
-            if ROOTS_MAX < self.named.len() {
-                return Err(Failure::new(format!("more than {ROOTS_MAX} pins with names; ask for one CID")));
+            Place::Nameless(after) => {
+                let page = self.node.pins(after, PAGE, Consistency::default()).await?.value;
+                self.place = page.next.map_or(Place::End, |next| Place::Nameless(Some(next)));
+                for (root, mode) in page.pins {
+                    let met = if self.marks.contains(&mark(&root)) { Met::Marked } else { Met::Unmarked };
+                    looks.push(told(self.node.clone(), root, mode, met));
+                }
             }
-            // Immediate pins follow.
-            let Some(next @ PinCursor::Gradual(_)) = page.next else { return Ok(()) };
-            after = Some(next);
+            Place::End => return Ok(None),
         }
+        let pins: Vec<Option<KeptPin>> = stream::iter(looks).buffered(LOOKS_AT_ONCE).try_collect().await?;
+        Ok(Some(pins.into_iter().flatten().collect()))
     }
+}
+
+/// The pin at which a listing meets a root.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Met {
+    Named(PinId),
+    /// A pin without a name, of a root that may have pins with names.
+    Marked,
+    /// A pin without a name, of a root without other pins.
+    Unmarked,
+}
+
+/// The pin with the newest name of its root; `None` if the listing has told the root at an earlier pin.
+async fn told(node: Node, root: Vertex, mode: PinMode, met: Met) -> Result<Option<KeptPin>, Failure> {
+    let mut named = if met == Met::Unmarked { Vec::new() } else { node.named_pins_of(root).await? };
+    named.retain(|(_, pin)| pin.mode == mode && pin.phase == PinPhase::Complete);
+    named.sort_by_key(|(id, _)| *id);
+    let is_first = match met {
+        Met::Named(id) => named.first().is_some_and(|(oldest, _)| *oldest == id),
+        Met::Marked | Met::Unmarked => named.is_empty(),
+    };
+    let name = named.pop().map(|(_, pin)| String::from(pin.name)).unwrap_or_default();
+    Ok(is_first.then_some(KeptPin { root, mode, name }))
+}
+
+/// A few bits of a root.
+fn mark(root: &Vertex) -> u32 {
+    root.multihash.digest().iter().take(3).fold(0_u32, |mark, byte| (mark << 8) | u32::from(*byte)) % MARKS
 }
 
 /// The roots of all recursive pins.
@@ -120,6 +143,12 @@ pub(crate) fn before(multihash: &Multihash) -> Option<Multihash> {
 
 /// Pins of one look at the catalog.
 const PAGE: usize = 1_000;
+
+/// Looks for names at a time. Looks that run together share a question to the leader.
+const LOOKS_AT_ONCE: usize = 32;
+
+/// The number of different marks.
+const MARKS: u32 = 1 << 20;
 
 /// The most roots that a listing remembers.
 const ROOTS_MAX: usize = 1 << 18;
