@@ -50,11 +50,8 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
 
 /// The choices behind the CIDs, with Kubo's defaults.
 fn profile(query: &Query, block_bytes_max: usize) -> Result<Profile, Failure> {
-    for refused in ["trickle", "nocopy", "inline"] {
-        if query.flag(refused, false)? {
-            return Err(Failure::bad_request(format!("option {refused} is not supported here")));
-        }
-    }
+    query.refuse(&["trickle", "nocopy", "inline", "preserve-mode", "preserve-mtime"])?;
+    query.refuse(&["mode", "mtime", "mtime-nsecs", "max-directory-links", "max-hamt-fanout"])?;
     if query.text("to-files").is_some_and(|path| !path.is_empty()) {
         return Err(Failure::bad_request("option to-files is not supported here: there are no mutable files"));
     }
@@ -77,8 +74,10 @@ fn profile(query: &Query, block_bytes_max: usize) -> Result<Profile, Failure> {
             Failure::bad_request(format!("chunker {chunker:?} is not supported, only size-1 to size-{bytes_max}"))
         })?;
     }
-    if let Some(links) = query.number("max-file-links")?.and_then(|links| usize::try_from(links).ok()) {
-        profile.links_per_node = links;
+    if let Some(links) = query.number("max-file-links")? {
+        let links = usize::try_from(links).ok().filter(|links| (2..=LINKS_MAX).contains(links));
+        profile.links_per_node =
+            links.ok_or_else(|| Failure::bad_request(format!("option max-file-links is 2 to {LINKS_MAX}")))?;
     }
     Ok(profile)
 }
@@ -220,6 +219,9 @@ impl BlockAccess for Nowhere {
 
 /// Bytes of a leaf beside the bytes of the file.
 const NODE_BYTES_MAX: usize = 64;
+
+/// The most links of a node of a file. They stay in memory until the node is full.
+const LINKS_MAX: usize = 10_000;
 
 /// The most parts of an upload. Their names and CIDs stay in memory until the answer.
 const PARTS_MAX: usize = 1 << 20;

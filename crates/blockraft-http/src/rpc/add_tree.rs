@@ -14,6 +14,8 @@ use crate::rpc::failure::Failure;
 pub(crate) struct Tree {
     root: Directory,
     directories: usize,
+    /// The bytes of the paths of all directories, also of those without a part. The answer names each.
+    path_bytes: usize,
 }
 
 #[derive(Debug, Default)]
@@ -37,6 +39,9 @@ pub(crate) struct Added {
 
 /// The names of a path.
 pub(crate) fn names_of(path: &str) -> Result<Vec<&str>, Failure> {
+    if PATH_BYTES_MAX < path.len() {
+        return Err(Failure::bad_request(format!("a path of an upload has at most {PATH_BYTES_MAX} bytes")));
+    }
     let names: Vec<&str> = path.split('/').filter(|name| !matches!(*name, "" | ".")).collect();
     if names.contains(&"..") || DEPTH_MAX < names.len() {
         return Err(Failure::bad_request(format!("{path:?} can't be the path of an upload")));
@@ -60,16 +65,23 @@ impl Tree {
     }
 
     fn directory(&mut self, names: &[&str]) -> Result<&mut Directory, Failure> {
-        let Self { root, directories } = self;
+        let Self { root, directories, path_bytes } = self;
         let mut directory = root;
+        let mut length = 0;
         for name in names {
+            length += name.len() + 1;
             let branch = directory.names.entry((*name).to_owned()).or_insert_with(|| {
                 *directories += 1;
+                *path_bytes += length;
                 Branch::Directory(Directory::default())
             });
             // The memory of a directory is a hundred times that of its name.
             if DIRECTORIES_MAX < *directories {
                 return Err(Failure::bad_request(format!("more than {DIRECTORIES_MAX} directories in one upload")));
+            }
+            if ALL_PATH_BYTES_MAX < *path_bytes {
+                let refusal = format!("more than {ALL_PATH_BYTES_MAX} bytes of paths of directories in one upload");
+                return Err(Failure::bad_request(refusal));
             }
             let Branch::Directory(next) = branch else { return Err(twice(name)) };
             directory = next;
@@ -117,6 +129,10 @@ fn twice(path: &str) -> Failure {
 }
 
 const DIRECTORIES_MAX: usize = 1 << 17;
+
+const PATH_BYTES_MAX: usize = 4096;
+
+const ALL_PATH_BYTES_MAX: usize = 32 << 20;
 
 /// The most names of a path.
 const DEPTH_MAX: usize = 128;

@@ -20,10 +20,16 @@ use crate::rpc::pins;
 use crate::rpc::upload::Upload;
 
 pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
+    // The option announces graphs with gaps, which can't be pinned.
+    let is_partial = call.query.flag("local-only", false)?;
+    let pin_roots = call.query.flag("pin-roots", !is_partial)?;
+    if is_partial && pin_roots {
+        return Err(Failure::bad_request("option pin-roots is not supported together with local-only"));
+    }
     let importing = Importing {
         access: call.paid_access(),
         text: call.cid_text()?,
-        pin_roots: call.query.flag("pin-roots", true)?,
+        pin_roots,
         silent: call.query.flag("silent", false)?,
         stats: call.query.flag("stats", false)?,
     };
@@ -79,6 +85,7 @@ impl Importing {
 }
 
 pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
+    call.query.refuse(&["local-only"])?;
     let access = call.access();
     let root = block_at(&access, call.query.argument()?).await?;
     // An absent root is reported before the first byte of the file.

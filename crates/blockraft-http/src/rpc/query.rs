@@ -55,6 +55,14 @@ impl Query {
         }
     }
 
+    /// Refuses options of Kubo that would change the result, unless they are false or 0.
+    pub(crate) fn refuse(&self, names: &[&str]) -> Result<(), Failure> {
+        match names.iter().find(|name| self.flag(name, false).unwrap_or(true)) {
+            Some(name) => Err(Failure::bad_request(format!("option {name} is not supported here"))),
+            None => Ok(()),
+        }
+    }
+
     pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, Failure> {
         let Some(text) = self.text(name) else { return Ok(None) };
         let number = text.parse().map_err(|_| Failure::bad_request(format!("option {name} is no number: {text:?}")))?;
