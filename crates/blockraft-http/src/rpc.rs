@@ -46,6 +46,7 @@ mod query;
 mod refs;
 mod repo;
 pub(crate) mod upload;
+mod uploaded_names;
 
 #[cfg(test)]
 mod tests;

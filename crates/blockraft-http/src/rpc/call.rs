@@ -27,7 +27,7 @@ use crate::served::Served;
 pub(crate) struct Call {
     pub(crate) served: Arc<Served>,
     pub(crate) query: Query,
-    caller: Caller,
+    pub(crate) caller: Caller,
     headers: HeaderMap,
     pub(crate) body: Pieces,
 }

@@ -1,5 +1,7 @@
 //! Graphs as CAR files: `dag/import` and `dag/export`.
 
+use std::collections::HashSet;
+
 use axum::response::Response;
 use blockraft_catalog::PinMode;
 use blockraft_files::{export as write_car, import as read_car};
@@ -18,6 +20,8 @@ use crate::rpc::output::{Form, Output};
 use crate::rpc::paid_access::PaidAccess;
 use crate::rpc::pins;
 use crate::rpc::upload::Upload;
+use crate::rpc::uploaded_names::UploadedNames;
+use crate::token::Scope;
 
 pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
     // The option announces graphs with gaps, which can't be pinned.
@@ -30,6 +34,7 @@ pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
         access: call.paid_access(),
         text: call.cid_text()?,
         pin_roots,
+        may_pin_any: call.caller.may(Scope::Pin),
         silent: call.query.flag("silent", false)?,
         stats: call.query.flag("stats", false)?,
     };
@@ -47,6 +52,8 @@ struct Importing {
     access: PaidAccess,
     text: CidText,
     pin_roots: bool,
+    /// Whether the caller may pin roots whose blocks aren't in the upload.
+    may_pin_any: bool,
     silent: bool,
     stats: bool,
 }
@@ -55,12 +62,16 @@ impl Importing {
     async fn run(&self, upload: &mut Upload, output: &Output) -> Result<(), Failure> {
         let (mut roots, mut blocks, mut bytes) = (Vec::new(), 0, 0);
         let block_bytes_max = self.access.access.node.block_limits().block_bytes_max() as usize;
+        let (uploaded, mut own) = (UploadedNames::new(self.access.clone()), HashSet::new());
         while let Some(part) = upload.next().await? {
             let options = CarOptions { block_bytes_max, ..CarOptions::default() };
-            let imported = read_car(&self.access, part.into_read(|_| {}), options, &|_| {}).await?;
+            let imported = read_car(&uploaded, part.into_read(|_| {}), options, &|_| {}).await?;
             blocks += imported.written.blocks();
             bytes += imported.written.bytes;
             for root in imported.roots {
+                if uploaded.contains(&root) {
+                    own.insert(root.to_bytes());
+                }
                 if !roots.contains(&root) {
                     roots.push(root);
                 }
@@ -70,7 +81,11 @@ impl Importing {
             }
         }
         for root in roots.iter().filter(|_| self.pin_roots) {
-            let pinned = pins::pin(&self.access.access.node, root, PinMode::Recursive).await;
+            let pinned = if self.may_pin_any || own.contains(&root.to_bytes()) || uploaded.contains(root) {
+                pins::pin(&self.access.access.node, root, PinMode::Recursive).await
+            } else {
+                Err(Failure::new("pinning a root without its block in the upload needs a token with the scope pin"))
+            };
             let error = pinned.as_ref().err().map_or("", Failure::message);
             if !self.silent || !error.is_empty() {
                 let root = json!({ "Cid": { "/": self.text.text(root) }, "PinErrorMsg": error });

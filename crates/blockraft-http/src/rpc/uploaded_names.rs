@@ -1,0 +1,62 @@
+//! The names of the last blocks of an upload.
+
+use std::collections::HashSet;
+use std::mem::take;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
+use blockraft_files::{AccessError, BlockAccess};
+use parking_lot::Mutex;
+
+use crate::rpc::paid_access::PaidAccess;
+
+/// An access that remembers the last [`NAMES_MIN`] blocks at least. An import puts the first 16 roots of a file last.
+pub(crate) struct UploadedNames {
+    access: PaidAccess,
+    names: Mutex<Names>,
+}
+
+#[derive(Default)]
+struct Names {
+    newer: HashSet<Multihash>,
+    older: HashSet<Multihash>,
+}
+
+impl UploadedNames {
+    pub(crate) fn new(access: PaidAccess) -> Self {
+        Self { access, names: Mutex::default() }
+    }
+
+    /// Whether the bytes of `cid` came lately, or are inside of the CID.
+    pub(crate) fn contains(&self, cid: &Cid) -> bool {
+        let names = self.names.lock();
+        cid.multihash().is_none_or(|name| names.newer.contains(name) || names.older.contains(name))
+    }
+
+    fn remember(&self, blocks: &[Block]) {
+        let mut names = self.names.lock();
+        if NAMES_MIN <= names.newer.len() {
+            let full = take(&mut names.newer);
+            names.older = full;
+        }
+        names.newer.extend(blocks.iter().map(|block| *block.multihash()));
+    }
+}
+
+#[async_trait]
+impl BlockAccess for UploadedNames {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        self.remember(&blocks);
+        self.access.put_blocks(blocks).await
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        self.access.get_blocks(names).await
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        self.access.has_blocks(names).await
+    }
+}
+
+const NAMES_MIN: usize = 1 << 14;
