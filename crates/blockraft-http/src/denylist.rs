@@ -108,7 +108,12 @@ impl Denylist {
             Reach::Beginning => path.starts_with(&rule.path),
         });
         let slash: &[u8] = if path.is_empty() { b"" } else { b"/" };
-        let texts = [[name.to_string().as_bytes(), slash, &path].concat(), legacy_text(root, &path)];
+        let mut texts = vec![[name.to_string().as_bytes(), slash, &path].concat()];
+        if !self.hashed.is_empty() {
+            // Older lists hash a CID with its codec, and every other codec leads to the same bytes.
+            let others = CODECS.into_iter().filter(|codec| *codec != root.codec());
+            texts.extend(others.chain([root.codec()]).map(|codec| legacy_text(&Cid::v1(codec, *name), &path)));
+        }
         let hashed = texts.iter().flat_map(|text| self.functions.iter().map(|function| Multihash::of(*function, text)));
         let hashed = hashed.filter_map(|hash| self.hashed.get(&hash));
         let verdicts = matching.map(|rule| &rule.verdict).chain(hashed);
@@ -197,6 +202,8 @@ fn hash_of(text: &str) -> Option<Multihash> {
 
 /// The text that older lists hash: the CID with the codec, and a slash in any case.
 fn legacy_text(root: &Cid, path: &[u8]) -> Vec<u8> {
-    let root = root.multihash().map(|name| Cid::v1(root.codec(), *name).to_string()).unwrap_or_default();
-    [root.as_bytes(), b"/", path].concat()
+    [root.to_string().as_bytes(), b"/", path].concat()
 }
+
+/// The codecs that are tried for older lists.
+const CODECS: [Codec; 6] = [Codec::RAW, Codec::DAG_PB, Codec::DAG_CBOR, Codec::DAG_JSON, Codec::CBOR, Codec::JSON];
