@@ -71,9 +71,12 @@ async fn caller(
     let headers = &request.headers;
     if reach == Reach::Loopback && !is_forwarded(headers) {
         // A web page can point a domain name at this machine (DNS rebinding), and the browser would let the page read all
-        // answers. The gateway's content has no secrets from programs on this machine.
-        return if audience == Audience::Readers || is_local(headers) {
+        // answers.
+        let is_open = audience == Audience::Readers && (served.config.public_reads || served.config.insecure);
+        return if is_open || is_local(headers) {
             Ok(Caller::Local)
+        } else if audience == Audience::Readers {
+            Err((StatusCode::FORBIDDEN, FOREIGN_NAME))
         } else {
             Err((StatusCode::FORBIDDEN, "this address answers requests to localhost and loopback addresses only\n"))
         };
@@ -124,3 +127,6 @@ async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'
     }
     response
 }
+
+const FOREIGN_NAME: &str = "this gateway answers requests to localhost and loopback addresses only: use such an address, \
+    or write http_public_reads = true into blockraft.toml if everybody may read\n";
