@@ -39,6 +39,7 @@ mod status;
 mod when;
 
 pub(crate) use refusal::explained;
+pub(crate) use replacement::sweep;
 
 use entry::{Entry, parse_id};
 use filter::Filter;
@@ -82,7 +83,7 @@ async fn list(State(served): State<Arc<Served>>, request: Request) -> Result<Res
 
 async fn add(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
     let order = read(request.into_body()).await?;
-    let id = order.open(&served.node).await?;
+    let id = order.open(&served.node, None).await?;
     answer(&served, id, StatusCode::ACCEPTED).await
 }
 
@@ -127,6 +128,7 @@ async fn answer(served: &Served, id: PinId, code: StatusCode) -> Result<Response
             entry.status = Status::Unfit { reason: format!("{error}{source}") };
         }
     }
+    replacement::finish(&served.node, id, &entry.pin).await;
     Ok(json(code, &entry.to_json()))
 }
 

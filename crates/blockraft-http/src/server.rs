@@ -95,7 +95,9 @@ impl Server {
             }
             None => std::future::pending().await,
         };
+        let has_api = self.api.is_some();
         tokio::select! {
+            _ = pinning::sweep(&self.served.node), if has_api => {}
             _ = self.served.node.stopped() => {}
             () = serve(self.api, api) => {}
             () = serve(self.gateway, gateway) => {}

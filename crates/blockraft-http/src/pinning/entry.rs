@@ -6,7 +6,7 @@ use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
-use crate::pinning::order::Noted;
+use crate::pinning::order::{Noted, name_of};
 use crate::pinning::refusal::Refusal;
 use crate::pinning::status::{MISSING_MAX, Status};
 use crate::pinning::when::When;
@@ -23,7 +23,9 @@ pub(crate) struct Entry {
 
 /// The API knows recursive pins alone. A pin that is being released is gone for clients.
 pub(crate) fn is_told(pin: &GradualPin) -> bool {
-    pin.mode == PinMode::Recursive && pin.phase != PinPhase::Releasing
+    // `blockraft pin` makes some pins without a name in steps, and others at once. The API knows none of them.
+    let has_face = !pin.name.as_str().is_empty() || Noted::of(pin).milliseconds.is_some();
+    has_face && pin.mode == PinMode::Recursive && pin.phase != PinPhase::Releasing
 }
 
 /// Reads a `requestid`, such as `123.0`.
@@ -58,8 +60,8 @@ impl Entry {
     pub(crate) fn to_json(&self) -> Value {
         let cid = self.noted.cid.clone().unwrap_or_else(|| cid_of(&self.pin.root).to_string());
         let mut pin = json!({ "cid": cid, "meta": self.noted.meta });
-        if !self.pin.name.as_str().is_empty() {
-            pin["name"] = json!(self.pin.name.as_str());
+        if !name_of(&self.pin).is_empty() {
+            pin["name"] = json!(name_of(&self.pin));
         }
         json!({
             "requestid": self.id.to_string(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::{GradualPin, Vertex};
 
-use crate::pinning::order::{Noted, parse_cid};
+use crate::pinning::order::{Noted, name_of, parse_cid};
 use crate::pinning::refusal::Refusal;
 use crate::pinning::status::NAMES;
 use crate::pinning::when::When;
@@ -94,7 +94,7 @@ impl Filter {
 
     /// Whether a pin passes all filters but those of root and status.
     pub(crate) fn takes(&self, pin: &GradualPin, noted: &Noted, created: When) -> bool {
-        self.name.as_ref().is_none_or(|name| self.matching.is_match(name, pin.name.as_str()))
+        self.name.as_ref().is_none_or(|name| self.matching.is_match(name, name_of(pin)))
             && self.before.is_none_or(|before| created < before)
             && self.after.is_none_or(|after| after < created)
             && self.meta.iter().all(|(key, value)| noted.meta.get(key) == Some(value))

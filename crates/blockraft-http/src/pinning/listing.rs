@@ -63,10 +63,8 @@ pub(crate) async fn list(node: &Node, filter: &Filter) -> Result<Listing, Refusa
 impl Newest<'_> {
     async fn look_at(&mut self, id: PinId, pin: GradualPin) -> Result<(), Refusal> {
         let noted = Noted::of(&pin);
-        // `blockraft pin` makes some pins without a name in steps, and others at once. None of them is listed.
-        let has_face = noted.milliseconds.is_some() || !pin.name.as_str().is_empty();
         let created = When::of(id, noted.milliseconds);
-        if !has_face || !is_told(&pin) || !self.filter.takes(&pin, &noted, created) {
+        if !is_told(&pin) || !self.filter.takes(&pin, &noted, created) {
             return Ok(());
         }
         let wants = |status: &str| self.filter.statuses.iter().any(|wanted| wanted == status);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
-use blockraft_catalog::{GradualPin, Label, Notes, PinId, PinMode, Vertex};
+use blockraft_catalog::{GradualPin, Label, Notes, PinId, PinMode, PinPhase, Vertex};
 use blockraft_node::Node;
 use serde::Deserialize;
 
@@ -28,6 +28,8 @@ pub(crate) struct Noted {
     pub(crate) cid: Option<String>,
     /// When the pin was ordered, in milliseconds since 1970.
     pub(crate) milliseconds: Option<u64>,
+    /// The `requestid` of a pin that goes once this pin is complete.
+    pub(crate) replaces: Option<String>,
     pub(crate) meta: BTreeMap<String, String>,
 }
 
@@ -44,13 +46,18 @@ impl Order {
         let body: Body = serde_json::from_slice(bytes)
             .map_err(|error| Refusal::bad_request(format!("this is no pin such as {{\"cid\":\"…\"}}: {error}")))?;
         let cid = parse_cid(&body.cid)?;
-        let root = Vertex::of(&cid)
-            .ok_or_else(|| Refusal::bad_request(format!("{cid} holds its bytes itself, so there is nothing to pin")))?;
+        let root = Vertex::of(&cid).ok_or_else(|| {
+            let advice = "if it has links, store its bytes as a block, and pin that block";
+            Refusal::bad_request(format!("{cid} holds its bytes itself, so there is nothing to pin; {advice}"))
+        })?;
         let label = |what: &str, text: String| {
             let refusal = format!("{what} has at most {LABEL_BYTES_MAX} bytes");
             Label::new(text).map_err(|_| Refusal::bad_request(refusal))
         };
         let name = label("a name", body.name.unwrap_or_default())?;
+        if name.as_str() == NAMELESS {
+            return Err(Refusal::bad_request(format!("the name {NAMELESS} is taken; use another")));
+        }
         let mut meta = BTreeMap::new();
         for (key, value) in body.meta.unwrap_or_default() {
             if key == OWN_NOTE {
@@ -59,13 +66,15 @@ impl Order {
             meta.insert(label("a key of `meta`", key)?, label("a value of `meta`", value)?);
         }
         let order = Self { cid, root, name, meta };
-        order.notes()?;
+        // Any order has room for the id of a replaced pin.
+        order.notes(Some("0".repeat(ID_BYTES_MAX)))?;
         Ok(order)
     }
 
     /// Opens the pin. The same order once more finds the same pin.
-    pub(crate) async fn open(&self, node: &Node) -> Result<PinId, Refusal> {
-        let opened = node.open_pin(self.root, PinMode::Recursive, self.name.clone(), self.notes()?).await?;
+    pub(crate) async fn open(&self, node: &Node, replaces: Option<String>) -> Result<PinId, Refusal> {
+        let name = self.stored_name(node).await?;
+        let opened = node.open_pin(self.root, PinMode::Recursive, name, self.notes(replaces)?).await?;
         if opened.existed {
             let known = node.gradual_pin(opened.pin, blockraft_node::Consistency::Linearizable).await?.value;
             if known.is_some_and(|pin| Noted::of(&pin).meta != self.meta_texts()) {
@@ -78,6 +87,18 @@ impl Order {
         Ok(opened.pin)
     }
 
+    /// The name in the catalog. The pin without a name there is the operator's, unless an order has opened that pin.
+    async fn stored_name(&self, node: &Node) -> Result<Label, Refusal> {
+        if !self.name.as_str().is_empty() {
+            return Ok(self.name.clone());
+        }
+        let pins = node.gradual_pins_of(self.root).await?;
+        let is_ordered = pins.iter().any(|(_, pin)| {
+            pin.name.as_str().is_empty() && pin.phase != PinPhase::Releasing && Noted::of(pin).milliseconds.is_some()
+        });
+        Ok(Label::new(if is_ordered { "" } else { NAMELESS })?)
+    }
+
     /// Whether a pin has the metadata of this order.
     pub(crate) fn has_meta(&self, noted: &Noted) -> bool {
         noted.meta == self.meta_texts()
@@ -87,14 +108,15 @@ impl Order {
         self.meta.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect()
     }
 
-    fn notes(&self) -> Result<Notes, Refusal> {
+    fn notes(&self, replaces: Option<String>) -> Result<Notes, Refusal> {
         let too_many = || {
             let (notes, bytes) = (NOTES_MAX - 1, NOTES_BYTES_MAX - OWN_BYTES_MAX);
             Refusal::bad_request(format!("`meta` has at most {notes} keys, and {bytes} bytes in all"))
         };
         let label = |text: String| Label::new(text).map_err(|_| too_many());
         let mut notes = self.meta.clone();
-        notes.insert(label(OWN_NOTE.to_owned())?, label(format!("{} {}", when::now(), self.cid))?);
+        let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
+        notes.insert(label(OWN_NOTE.to_owned())?, label(format!("{} {}{replaces}", when::now(), self.cid))?);
         Notes::new(notes).map_err(|_| too_many())
     }
 }
@@ -104,8 +126,10 @@ impl Noted {
         let mut noted = Self::default();
         for (key, value) in pin.notes.as_map() {
             if key.as_str() == OWN_NOTE {
-                let (milliseconds, cid) = value.as_str().split_once(' ').unwrap_or_default();
-                (noted.milliseconds, noted.cid) = (milliseconds.parse().ok(), Some(cid.to_owned()));
+                let mut words = value.as_str().split(' ');
+                noted.milliseconds = words.next().and_then(|word| word.parse().ok());
+                noted.cid = words.next().map(str::to_owned);
+                noted.replaces = words.next().map(str::to_owned);
             } else {
                 noted.meta.insert(key.to_string(), value.to_string());
             }
@@ -114,11 +138,22 @@ impl Noted {
     }
 }
 
+/// The name of a pin as the client gave it; empty without a name.
+pub(crate) fn name_of(pin: &GradualPin) -> &str {
+    if pin.name.as_str() == NAMELESS { "" } else { pin.name.as_str() }
+}
+
 pub(crate) fn parse_cid(text: &str) -> Result<Cid, Refusal> {
     text.parse().map_err(|_| Refusal::bad_request(format!("{text:?} is no CID")))
 }
 
-/// The note with the time and the CID of the order.
+/// The name in the catalog for orders without a name.
+const NAMELESS: &str = "blockraft.order";
+
+/// The longest `requestid`.
+const ID_BYTES_MAX: usize = 41;
+
+/// The note with the time and the CID of the order, and the id of a replaced pin.
 const OWN_NOTE: &str = "blockraft.order";
 
 /// The most bytes of that note: nearly all CIDs are much shorter.

@@ -1,45 +1,50 @@
 //! Replaces a pin, without a moment in which the blocks of both pins could be collected.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use blockraft_catalog::{Label, PinId, PinMode};
-use blockraft_node::Node;
+use blockraft_catalog::{GradualPin, Label, ListedPin, PinCursor, PinId, PinMode, PinPhase};
+use blockraft_node::{Consistency, Node, PinError};
 use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
 
-use crate::pinning::entry::Entry;
+use crate::pinning::entry::{Entry, is_told, parse_id};
 use crate::pinning::filling::fill;
-use crate::pinning::order::Order;
+use crate::pinning::order::{Noted, Order, name_of};
 use crate::pinning::refusal::Refusal;
 use crate::rpc::failure::Failure;
 use crate::rpc::pins::held;
 
-/// Opens the new pin, and takes the old one away once the new pin holds all present blocks.
+/// Opens the new pin, and takes the old one away once the new pin is complete.
 ///
-/// The work goes on behind the answer. If the node ends meanwhile, a pin holds the old blocks, and the client can repeat
-/// the call.
+/// The work goes on behind the answer. The notes of the new pin name the old one, so any node can [`finish`] the work.
 pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<PinId, Refusal> {
     let (tell, told) = oneshot::channel();
     let node = node.clone();
     tokio::spawn(async move {
         let work = async {
             // The catalog knows a pin by root and name, so another pin holds the blocks while the old one goes.
-            let is_same = old.pin.root == order.root && old.pin.name == order.name;
-            let mut releasing = old.id;
+            let is_same = old.pin.root == order.root && name_of(&old.pin) == order.name.as_str();
+            let (mut replaces, mut interim) = (Some(old.id.to_string()), None);
             if is_same && !order.has_meta(&old.noted) {
-                let name = Label::new(format!("replacing {}", old.id)).unwrap_or_default();
-                let opened = node.open_pin(order.root, PinMode::Recursive, name, old.pin.notes.clone()).await?;
-                fill(&node, opened.pin).await?;
-                node.release_pin(old.id, Duration::ZERO).await?;
-                releasing = opened.pin;
+                finish(&node, old.id, &old.pin).await;
+                let pin = set_aside(&node, &old).await?;
+                let is_complete = old.pin.phase == PinPhase::Complete;
+                replaces = if is_complete { Some(pin.to_string()) } else { old.noted.replaces.clone() };
+                interim = Some(pin);
             }
-            let opened = order.open(&node).await;
+            let opened = order.open(&node, replaces).await;
             let new = opened.as_ref().ok().copied();
             let _client_is_gone = tell.send(opened);
-            if let Some(new) = new.filter(|new| *new != releasing) {
-                // A pin without all its blocks replaces none: clients may order it before they upload.
-                fill(&node, new).await?;
-                node.release_pin(releasing, Duration::ZERO).await?;
+            if let Some(new) = new {
+                let is_complete = hold_present(&node, new).await?;
+                if let Some(interim) = interim {
+                    node.release_pin(interim, Duration::ZERO).await?;
+                } else if is_complete {
+                    // A pin without all its blocks replaces none: clients may order it before they upload.
+                    release_replaced(&node, old.id, new).await?;
+                }
             }
             Ok::<_, Failure>(())
         };
@@ -50,3 +55,80 @@ pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<Pin
     let failed = "the pin wasn't replaced, since the cluster couldn't hold its blocks meanwhile; ask again later";
     told.await.unwrap_or_else(|_| Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, failed)))
 }
+
+/// Moves the blocks of a pin to a pin with another name.
+async fn set_aside(node: &Node, old: &Entry) -> Result<PinId, Failure> {
+    let name = Label::new(format!("replacing {}", old.id))?;
+    let interim = node.open_pin(old.pin.root, PinMode::Recursive, name, old.pin.notes.clone()).await?.pin;
+    if let Err(failure) = hold_present(node, interim).await {
+        node.release_pin(interim, Duration::ZERO).await?;
+        return Err(failure);
+    }
+    node.release_pin(old.id, Duration::ZERO).await?;
+    Ok(interim)
+}
+
+/// Lets a pin hold as many blocks as possible; whether the pin is complete.
+async fn hold_present(node: &Node, pin: PinId) -> Result<bool, Failure> {
+    match fill(node, pin).await {
+        Ok(()) => Ok(true),
+        Err(PinError::Incomplete { .. } | PinError::Links { .. } | PinError::TooLarge | PinError::TooManyCodecs) => {
+            Ok(false)
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Takes away the pins that a pin replaces, if the pin is complete. After a failure, [`sweep`] tries again.
+pub(crate) async fn finish(node: &Node, id: PinId, pin: &GradualPin) {
+    if pin.phase == PinPhase::Complete
+        && let Some(old) = replaced_by(pin)
+        && let Ok(Err(failure)) = timeout(FINISH_PATIENCE, release_replaced(node, old, id)).await
+    {
+        tracing::debug!(pin = %old, reason = failure.message(), "pin_not_replaced");
+    }
+}
+
+/// Releases `old` and the pins that `old` was to replace, up to `new`: a client may go back to an earlier pin.
+async fn release_replaced(node: &Node, old: PinId, new: PinId) -> Result<(), Failure> {
+    let (mut chain, mut next) = (Vec::new(), Some(old));
+    while let Some(id) = next.filter(|id| *id != new && chain.len() < CHAIN_MAX) {
+        let Some(pin) = node.gradual_pin(id, Consistency::Local).await?.value.filter(is_told) else { break };
+        chain.push(id);
+        next = replaced_by(&pin);
+    }
+    // The oldest first, so that the rest is found after a failure.
+    while let Some(id) = chain.pop() {
+        node.release_pin(id, Duration::ZERO).await?;
+    }
+    Ok(())
+}
+
+fn replaced_by(pin: &GradualPin) -> Option<PinId> {
+    parse_id(&Noted::of(pin).replaces?).ok()
+}
+
+/// Finishes the replacements that no client asks about: the leader completes a pin when its blocks have come.
+pub(crate) async fn sweep(node: &Node) -> Infallible {
+    let mut after: Option<PinCursor> = None;
+    loop {
+        sleep(if after.is_some() { PAGE_PAUSE } else { SWEEP_PAUSE }).await;
+        let Ok(page) = node.all_pins(after, PAGE, Consistency::Local).await else { continue };
+        after = page.value.next.filter(|next| matches!(next, PinCursor::Gradual(_)));
+        for listed in page.value.items {
+            if let ListedPin::Gradual { id, pin } = listed {
+                finish(node, id, &pin).await;
+            }
+        }
+    }
+}
+
+/// The most unfinished replacements in a row that go with the last one.
+const CHAIN_MAX: usize = 10_000;
+
+/// How long an answer waits for the release of replaced pins.
+const FINISH_PATIENCE: Duration = Duration::from_secs(2);
+
+const PAGE: usize = 1_000;
+const PAGE_PAUSE: Duration = Duration::from_secs(1);
+const SWEEP_PAUSE: Duration = Duration::from_secs(60);
