@@ -1,6 +1,8 @@
 //! Admission of requests: a limit on concurrent requests, and a check of the header `Host`.
 
+use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use axum::Router;
 use axum::body::Body;
@@ -12,6 +14,7 @@ use axum::response::IntoResponse;
 use tokio::sync::Semaphore;
 
 use crate::caller::is_loopback;
+use crate::crowd::Crowd;
 use crate::held::Held;
 use crate::rpc::upload::drain_refused;
 
@@ -19,16 +22,25 @@ use crate::rpc::upload::drain_refused;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Crowded;
 
-/// Refuses requests beyond `requests_max` at a time, and [`Crowded`] ones.
+/// The address of a client on another machine.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Remote(pub(crate) IpAddr);
+
+/// Refuses requests beyond `requests_max` at a time, and [`Crowded`] ones, and counts them in `overloads`.
 ///
-/// A request ends with the last byte of its answer.
-pub(crate) fn bounded(router: Router, requests_max: usize) -> Router {
+/// A request ends with the last byte of its answer. The last quarter of the places is for addresses with few requests.
+pub(crate) fn bounded(router: Router, requests_max: usize, overloads: Arc<AtomicU64>) -> Router {
+    let crowd = Crowd::default();
     let room = Arc::new(Semaphore::new(requests_max));
     router.layer(from_fn(move |request: Request, next: Next| {
-        let place = match request.extensions().get::<Crowded>() {
-            Some(Crowded) => None,
-            None => Arc::clone(&room).try_acquire_owned().ok(),
-        };
+        let most = if room.available_permits() <= requests_max / 4 { FEW_REQUESTS } else { usize::MAX };
+        let counted = request.extensions().get::<Remote>().map(|remote| crowd.admit(remote.0, most));
+        let is_crowded = request.extensions().get::<Crowded>().is_some() || matches!(counted, Some(None));
+        let place = if is_crowded { None } else { Arc::clone(&room).try_acquire_owned().ok() };
+        let place = place.map(|place| (place, counted));
+        if place.is_none() {
+            overloads.fetch_add(1, Ordering::Relaxed);
+        }
         async move {
             let Some(place) = place else {
                 let (parts, body) = request.into_parts();
@@ -48,3 +60,6 @@ pub(crate) fn is_local(headers: &HeaderMap) -> bool {
         .iter()
         .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| is_loopback(&host)))
 }
+
+/// The requests that an address may have under way when places are short.
+const FEW_REQUESTS: usize = 4;

@@ -23,6 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
+use crate::admission::Remote;
 use crate::caller::Reach;
 use crate::crowd::Crowd;
 use crate::held::Held;
@@ -85,12 +86,13 @@ async fn converse(
         Reach::Loopback => LOCAL_HEADER_BYTES_MAX,
         Reach::Elsewhere => HEADER_BYTES_MAX,
     };
-    let Some(tls) = door.tls else { return Ok(one_by_one(stream, router, guest, header_bytes_max).await?) };
+    let remote = (door.reach == Reach::Elsewhere).then_some(Remote(client.1));
+    let Some(tls) = door.tls else { return Ok(one_by_one(stream, router, guest, remote, header_bytes_max).await?) };
     let stream = timeout(HEADER_PATIENCE, TlsAcceptor::from(tls.config()).accept(stream)).await??;
     if stream.get_ref().1.alpn_protocol() == Some(HTTP_2) {
         Ok(http2::converse(stream, router, guest, client).await?)
     } else {
-        Ok(one_by_one(stream, router, guest, header_bytes_max).await?)
+        Ok(one_by_one(stream, router, guest, remote, header_bytes_max).await?)
     }
 }
 
@@ -99,13 +101,17 @@ async fn one_by_one<S>(
     stream: S,
     router: Router,
     guest: Arc<Guest>,
+    remote: Option<Remote>,
     header_bytes_max: usize,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let service = TowerToHyperService::new(router);
-    let answer = service_fn(move |request: Request<Incoming>| {
+    let answer = service_fn(move |mut request: Request<Incoming>| {
+        if let Some(remote) = remote {
+            request.extensions_mut().insert(remote);
+        }
         let answered = guest.begin().map(|running| (service.call(request), running));
         async move {
             // The connection is about to be closed.

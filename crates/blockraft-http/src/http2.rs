@@ -24,7 +24,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::admission::Crowded;
+use crate::admission::{Crowded, Remote};
 use crate::crowd::{Counted, Crowd};
 use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, WRITE_PATIENCE};
 use crate::room::{Guest, Running};
@@ -45,6 +45,7 @@ where
     let service = TowerToHyperService::new(router);
     let answer = service_fn(move |mut request: Request<Incoming>| {
         let running = guest.begin();
+        request.extensions_mut().insert(Remote(address));
         let counted = requests.admit(address, ADDRESS_REQUESTS_MAX);
         if counted.is_none() {
             request.extensions_mut().insert(Crowded);

@@ -22,3 +22,6 @@ pub(crate) const UPLOAD_PATIENCE: Duration = Duration::from_secs(600);
 
 /// The bytes that restore a second of [`UPLOAD_PATIENCE`]. Slower uploads end with status 408.
 pub(crate) const UPLOAD_RATE_MIN: u32 = 1 << 10;
+
+/// The time for the arguments in the body of a command that stores nothing.
+pub(crate) const ARGUMENT_PATIENCE: Duration = Duration::from_secs(20);

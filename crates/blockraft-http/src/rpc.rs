@@ -17,6 +17,7 @@ use tokio::time::timeout;
 
 use crate::caller::Caller;
 use crate::gateway::headers::disposition;
+use crate::patience::ARGUMENT_PATIENCE;
 use crate::served::Served;
 
 mod about;
@@ -94,7 +95,12 @@ async fn in_time(command: &str, call: Call) -> Result<Response, Failure> {
 
 async fn run(command: &str, call: Call) -> Result<Response, Failure> {
     let command = command.trim_end_matches('/');
-    let call = if takes_list(command) { call.with_sent_arguments().await? } else { call };
+    let call = if takes_list(command) {
+        let late = |_| Failure::too_slow(format!("the arguments didn't come within {ARGUMENT_PATIENCE:?}"));
+        timeout(ARGUMENT_PATIENCE, call.with_sent_arguments()).await.map_err(late)??
+    } else {
+        call
+    };
     match command {
         "add" => add::add(call).await,
         "block/get" => block::get(call).await,

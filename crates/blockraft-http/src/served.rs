@@ -1,6 +1,8 @@
 //! The state that all handlers share.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_node::{Identity, Node};
@@ -42,6 +44,8 @@ pub(crate) struct Served {
     pub(crate) charging: [Mutex<()>; 16],
     /// The pins of the Pinning Service API that this node works on.
     pub(crate) filling: Filling,
+    /// The number of answers with status 429.
+    pub(crate) overloads: Arc<AtomicU64>,
 }
 
 impl Served {

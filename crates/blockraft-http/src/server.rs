@@ -66,7 +66,13 @@ impl Server {
         // Clients are told of the bound port.
         config.gateway = gateway.as_ref().map(|gateway| gateway.socket.local_addr()).transpose()?;
         Ok(Self {
-            served: Arc::new(Served { node, config, charging: Default::default(), filling: Default::default() }),
+            served: Arc::new(Served {
+                node,
+                config,
+                charging: Default::default(),
+                filling: Default::default(),
+                overloads: Arc::default(),
+            }),
             api,
             gateway,
         })
@@ -127,6 +133,10 @@ impl Server {
 
     /// Gives routes the shared state, and a separate bound on concurrent requests.
     fn ready(&self, routes: Router<Arc<Served>>) -> Router {
-        admission::bounded(routes.with_state(Arc::clone(&self.served)), self.served.config.requests_max)
+        admission::bounded(
+            routes.with_state(Arc::clone(&self.served)),
+            self.served.config.requests_max,
+            Arc::clone(&self.served.overloads),
+        )
     }
 }

@@ -42,6 +42,10 @@ impl Failure {
         Self { fault: Fault::Request, message: message.into() }
     }
 
+    pub(crate) fn too_slow(message: impl Into<String>) -> Self {
+        Self { fault: Fault::Pace, message: message.into() }
+    }
+
     /// An absent block. Clients look for the words of Kubo.
     pub(crate) fn absent(cid: &Cid) -> Self {
         Self::new(format!("ipld: could not find {cid}"))

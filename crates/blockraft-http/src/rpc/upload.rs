@@ -17,7 +17,7 @@ use multer::{Field, Multipart};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use tokio::io::AsyncRead;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_util::io::StreamReader;
 
 use crate::rpc::failure::Failure;
@@ -117,12 +117,13 @@ impl Pieces {
 
     /// Reads what is left after a failure, since many clients read the answer only behind the whole upload.
     pub(crate) async fn drain(mut self) {
-        let mut bytes = 0;
+        let (mut bytes, began) = (0_usize, Instant::now());
         self.unread.store(0, Ordering::Relaxed);
         while let Ok(Some(Ok(piece))) = timeout(DRAINED_PAUSE_MAX, self.next()).await {
             self.unread.store(0, Ordering::Relaxed);
             bytes += piece.len();
-            if DRAINED_BYTES_MAX < bytes {
+            let patience = REFUSED_PATIENCE + Duration::from_secs((bytes / DRAINED_RATE_MIN) as u64);
+            if DRAINED_BYTES_MAX < bytes || patience < began.elapsed() {
                 return;
             }
         }
@@ -165,6 +166,9 @@ const UNREAD_BYTES_MAX: usize = 1 << 20;
 /// How much of an upload is read after a failure, and how long the client may pause.
 const DRAINED_BYTES_MAX: usize = 256 << 20;
 const DRAINED_PAUSE_MAX: Duration = Duration::from_millis(500);
+
+/// The bytes that earn an upload a further second after a failure.
+const DRAINED_RATE_MIN: usize = 64 << 10;
 
 /// The time for an upload that is refused as a whole.
 const REFUSED_PATIENCE: Duration = Duration::from_secs(10);
