@@ -1,6 +1,7 @@
 //! The position in the log that an answer reflects. Clients carry positions from node to node, and never go back in time.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::Request;
@@ -9,14 +10,45 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use blockraft_node::{Consistency, Node};
 use blockraft_types::{LogIndex, Position, Term};
+use tokio::time::timeout;
 
 use crate::rpc::failure::Failure;
+use crate::rpc::guard::scope_of;
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
+use crate::token::Scope;
+
+/// Tells the position in every answer, except to clients without access. A read costs a look at the node's memory.
+pub(crate) fn told(router: Router, node: Node) -> Router {
+    router.layer(from_fn(move |request: Request, next: Next| {
+        let (node, may_write) = (node.clone(), may_write(&request));
+        async move {
+            let mut response = next.run(request).await;
+            let status = response.status();
+            if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)
+                || response.headers().contains_key(POSITION)
+            {
+                return response;
+            }
+            // A write can be answered before this node has applied the entry. No position is better than an older one.
+            let consistency =
+                if may_write && status.is_success() { Consistency::default() } else { Consistency::Local };
+            if let Ok(Ok(reflected)) = timeout(PATIENCE, node.count(consistency)).await
+                && let Ok(position) = HeaderValue::try_from(reflected.position.to_string())
+            {
+                response.headers_mut().insert(POSITION, position);
+            }
+            response
+        }
+    }))
+}
+
+fn may_write(request: &Request) -> bool {
+    let command = request.uri().path().strip_prefix("/api/v0/");
+    !request.method().is_safe() && command.is_none_or(|command| scope_of(command) != Scope::Read)
+}
 
 /// Lets a request demand a position. The node catches up first, and the answer tells a new position.
-///
-/// Other requests neither wait nor ask the leader.
 pub(crate) fn carried(router: Router<Arc<Served>>, served: &Arc<Served>) -> Router<Arc<Served>> {
     let node = served.node.clone();
     router.layer(from_fn(move |request: Request, next: Next| {
@@ -67,3 +99,6 @@ fn parse(text: &str) -> Option<Position> {
 
 /// The header of requests and of answers.
 const POSITION: HeaderName = HeaderName::from_static("blockraft-position");
+
+/// How long the answer to a write waits for a position that the client didn't ask for.
+const PATIENCE: Duration = Duration::from_secs(2);

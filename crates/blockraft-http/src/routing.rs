@@ -9,8 +9,8 @@ use axum::http::{HeaderMap, HeaderName, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use blockraft_blocks::{Cid, CidTarget};
-use blockraft_node::Consistency;
+use blockraft_blocks::{Cid, CidTarget, Multihash};
+use blockraft_node::{Consistency, Node, ReadError};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
@@ -35,8 +35,8 @@ async fn providers(
     let is_here = match cid.target() {
         CidTarget::Inline(_) => true,
         CidTarget::Stored(name) if served.config.denylist.of_block(name).is_some() => false,
-        CidTarget::Stored(name) => match served.node.has(*name, Consistency::default()).await {
-            Ok(answer) => answer.value,
+        CidTarget::Stored(name) => match has(&served.node, *name).await {
+            Ok(is_here) => is_here,
             Err(error) => {
                 let retry = [(header::RETRY_AFTER, "1")];
                 return (StatusCode::SERVICE_UNAVAILABLE, retry, format!("{error}\n")).into_response();
@@ -59,6 +59,14 @@ async fn providers(
     };
     let age = if is_here { "public, max-age=300" } else { "public, max-age=15" };
     ([(header::CONTENT_TYPE, media_type), (header::VARY, "Accept"), (header::CACHE_CONTROL, age)], body).into_response()
+}
+
+/// Whether the gateway serves a block. Only absence needs a leader.
+async fn has(node: &Node, name: Multihash) -> Result<bool, ReadError> {
+    if node.current_leader().is_none() && node.has(name, Consistency::Local).await?.value {
+        return Ok(true);
+    }
+    Ok(node.has(name, Consistency::default()).await?.value)
 }
 
 /// Where a client reaches the gateway.

@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 use crate::access::{Audience, guarded};
 use crate::caller::Reach;
 use crate::connections::Door;
-use crate::position::carried;
+use crate::position::{carried, told};
 use crate::served::{HttpConfig, Served};
 use crate::{admission, connections, cors, gateway, health, metrics, overview, page, pinning, routing, rpc};
 
@@ -92,7 +92,8 @@ impl Server {
 
     /// Serves until the node stops.
     pub async fn run(self) {
-        let (api, gateway) = (self.api_routes(), self.gateway_routes());
+        let [api, gateway] =
+            [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, self.served.node.clone()));
         let tls = self.served.config.tls.clone();
         let serve = async |listener: Option<Listener>, router: Router| match listener {
             Some(Listener { socket, reach }) => {

@@ -34,7 +34,7 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str) -> Option
 }
 
 /// The scope that a command needs.
-fn scope_of(command: &str) -> Scope {
+pub(crate) fn scope_of(command: &str) -> Scope {
     match command.trim_end_matches('/') {
         "block/get" | "block/stat" | "cat" | "dag/export" | "dag/get" | "dag/resolve" | "dag/stat" | "get" | "id"
         | "ls" | "pin/ls" | "pin/verify" | "refs" | "refs/local" | "repo/stat" | "repo/version" | "resolve"
