@@ -101,6 +101,28 @@ groups:
           summary: The certificate of node {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.
           action: Renew it with `blockraft members renew`.
 
+      - alert: BlockraftHttpsCertificateEnds
+        expr: blockraft_certificate_end_timestamp_seconds{owner="https"} - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: The HTTPS certificate of node {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.
+          action: Replace the files that `http_certificate` and `http_key` name. The node needs no restart.
+
+      - alert: BlockraftHttpInsecure
+        expr: blockraft_http_insecure == 1
+        labels: { severity: warning }
+        annotations:
+          summary: Everybody who reaches node {{ $labels.instance }} over HTTP may read, write and delete.
+          action: Use a certificate and tokens, and remove `http_insecure` from blockraft.toml.
+
+      - alert: BlockraftHttpOverloaded
+        expr: rate(blockraft_http_overloads_total[5m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} keeps refusing HTTP requests with status 429.
+          action: Spread the clients over more nodes, or let them send fewer requests at a time.
+
       - alert: BlockraftAuthorityEnds
         expr: min by (job) (blockraft_certificate_end_timestamp_seconds{owner="authority"}) - time() < 90 * 86400
         labels: { severity: warning }

@@ -40,6 +40,7 @@ async fn overview(State(served): State<Arc<Served>>) -> Response {
         "spare_voter": status.reserve().map(|reserve| !matches!(reserve, Reserve::Short { .. })),
         "certificate_ends": ends.map(|ends| ends.node.as_secs()),
         "authority_ends": ends.map(|ends| ends.authority.as_secs()),
+        "insecure": served.config.insecure,
         "members": members(&status),
     });
     ([(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")], body.to_string())

@@ -10,11 +10,17 @@ use rustls::version::TLS13;
 use rustls_pki_types::pem::{self, PemObject};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use thiserror::Error;
+use x509_parser::parse_x509_certificate;
 
 /// A certificate with its key. Clones share the newest certificate.
 #[derive(Clone)]
 pub struct Tls {
-    newest: Arc<RwLock<Arc<ServerConfig>>>,
+    newest: Arc<RwLock<Shown>>,
+}
+
+struct Shown {
+    config: Arc<ServerConfig>,
+    end: Option<i64>,
 }
 
 /// Why a certificate can't be used.
@@ -39,7 +45,7 @@ impl Tls {
     ///
     /// See [`TlsError`].
     pub fn new(certificate: &str, key: &str) -> Result<Self, TlsError> {
-        Ok(Self { newest: Arc::new(RwLock::new(config(certificate, key)?)) })
+        Ok(Self { newest: Arc::new(RwLock::new(read(certificate, key)?)) })
     }
 
     /// Shows another certificate to all clients from now on. Open connections go on.
@@ -48,13 +54,18 @@ impl Tls {
     ///
     /// See [`TlsError`]; the old certificate stays.
     pub fn renew(&self, certificate: &str, key: &str) -> Result<(), TlsError> {
-        let config = config(certificate, key)?;
-        *self.newest.write() = config;
+        let shown = read(certificate, key)?;
+        *self.newest.write() = shown;
         Ok(())
     }
 
     pub(crate) fn config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.newest.read())
+        Arc::clone(&self.newest.read().config)
+    }
+
+    /// When the certificate ends, in seconds since 1970.
+    pub(crate) fn end(&self) -> Option<i64> {
+        self.newest.read().end
     }
 }
 
@@ -64,19 +75,23 @@ impl fmt::Debug for Tls {
     }
 }
 
-fn config(certificate: &str, key: &str) -> Result<Arc<ServerConfig>, TlsError> {
+fn read(certificate: &str, key: &str) -> Result<Shown, TlsError> {
     let chain: Result<Vec<CertificateDer<'static>>, pem::Error> =
         CertificateDer::pem_slice_iter(certificate.as_bytes()).collect();
     let chain = chain.map_err(TlsError::Certificate)?;
     if chain.is_empty() {
         return Err(TlsError::Certificate(pem::Error::NoItemsFound));
     }
+    let end = chain.first().and_then(|own| {
+        let (_, parsed) = parse_x509_certificate(own).ok()?;
+        Some(parsed.validity().not_after.timestamp())
+    });
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(TlsError::Key)?;
     let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
     let builder = builder.with_protocol_versions(&[&TLS13])?.with_no_client_auth();
     let mut config = builder.with_single_cert(chain, key)?;
     config.alpn_protocols = vec![HTTP_2.to_vec(), b"http/1.1".to_vec()];
-    Ok(Arc::new(config))
+    Ok(Shown { config: Arc::new(config), end })
 }
 
 /// The name of HTTP/2 in a handshake.

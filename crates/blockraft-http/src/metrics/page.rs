@@ -15,6 +15,9 @@ pub(crate) struct Measured {
     pub(crate) gets: u64,
     pub(crate) free_bytes: Option<u64>,
     pub(crate) certificate_ends: Option<CertificateEnds>,
+    pub(crate) https_end: Option<i64>,
+    pub(crate) is_insecure: bool,
+    pub(crate) overloads: u64,
 }
 
 /// Writes all metrics of a node.
@@ -45,9 +48,12 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.counter("blockraft_log_write_stalls_total", help, driver.persist_stalls);
     let help = "Blocks that clients and the HTTP server asked this node for, found or not.";
     page.counter("blockraft_gets_total", help, measured.gets);
+    let help = "1 if clients of HTTP on other machines need no token, else 0.";
+    page.gauge("blockraft_http_insecure", help, u8::from(measured.is_insecure));
+    page.counter("blockraft_http_overloads_total", "HTTP requests refused with status 429.", measured.overloads);
     page.troubles(status);
     page.space(status, measured.free_bytes);
-    page.certificates(measured.certificate_ends);
+    page.certificates(measured.certificate_ends, measured.https_end);
     page.members(status);
     page.put_times(&measured.put_times);
     page.0
@@ -99,11 +105,14 @@ impl Page {
         }
     }
 
-    fn certificates(&mut self, ends: Option<CertificateEnds>) {
+    fn certificates(&mut self, ends: Option<CertificateEnds>, https_end: Option<i64>) {
         const END: &str = "blockraft_certificate_end_timestamp_seconds";
-        self.family(END, Kind::Gauge, "When the certificates of the node and of the cluster's authority end.");
+        self.family(END, Kind::Gauge, "When the certificates of the node, the cluster's authority and HTTPS end.");
         for (owner, end) in ends.iter().flat_map(|ends| [("node", ends.node), ("authority", ends.authority)]) {
             self.sample(END, &[("owner", &owner)], end.as_secs());
+        }
+        if let Some(end) = https_end {
+            self.sample(END, &[("owner", &"https")], end);
         }
     }
 

@@ -88,6 +88,9 @@ function problemsOf (state, away) {
   if (state.spare_voter === false) {
     problems.push(['One more failure would stop writes until a member has caught up.', 'Start members that are away, and stop none.'])
   }
+  if (state.insecure) {
+    problems.push(['Everybody who reaches this node may read, write and delete.', 'Use a certificate and tokens, and remove http_insecure from blockraft.toml.'])
+  }
   if (state.lost_tail) {
     problems.push(['The log of this node lost its end.', 'Keep the other members running until the node has it again, and check the disk.'])
   }
