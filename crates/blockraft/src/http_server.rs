@@ -17,7 +17,7 @@ use crate::settings::Beside;
 
 /// Binds the addresses for HTTP that the settings name.
 pub(crate) async fn bind(node: &Node, beside: &Beside) -> Result<(Server, Option<Certificate>), anyhow::Error> {
-    let mut config = HttpConfig::new(KUBO_VERSION);
+    let mut config = HttpConfig::new(kubo_version(beside));
     let certificate = Certificate::of(beside)?;
     check(beside, certificate.is_some())?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
@@ -38,8 +38,12 @@ pub(crate) async fn bind(node: &Node, beside: &Beside) -> Result<(Server, Option
 }
 
 /// Serves a lone node at the default addresses, except at those that another program has.
-pub(crate) async fn bind_by_default(node: &Node) -> Result<Server, anyhow::Error> {
-    bind_free(node, KUBO_ADDRESSES).await
+pub(crate) async fn bind_by_default(node: &Node, beside: &Beside) -> Result<Server, anyhow::Error> {
+    bind_free(node, KUBO_ADDRESSES, kubo_version(beside)).await
+}
+
+fn kubo_version(beside: &Beside) -> &str {
+    beside.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION)
 }
 
 /// The addresses of a server.
@@ -49,8 +53,8 @@ struct Addresses {
     gateway: SocketAddr,
 }
 
-async fn bind_free(node: &Node, Addresses { api, gateway }: Addresses) -> Result<Server, anyhow::Error> {
-    let mut config = HttpConfig::new(KUBO_VERSION);
+async fn bind_free(node: &Node, Addresses { api, gateway }: Addresses, version: &str) -> Result<Server, anyhow::Error> {
+    let mut config = HttpConfig::new(version);
     let mut server = Server::bind(node.clone(), config.clone()).await?;
     let mut failure = None;
     for choice in [(Some(api), Some(gateway)), (Some(api), None), (None, Some(gateway))] {
@@ -182,7 +186,7 @@ const KUBO_ADDRESSES: Addresses = Addresses {
 /// How often the files are read.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The version of Kubo that IPFS clients are told. Some compare it: `ipfshttpclient` accepts 0.4.23 to 0.8.0.
+/// The version of Kubo that IPFS clients are told by default. Some compare it: `ipfshttpclient` accepts 0.4.23 to 0.8.0.
 const KUBO_VERSION: &str = "0.7.0";
 
 #[cfg(test)]

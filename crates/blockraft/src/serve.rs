@@ -141,7 +141,7 @@ async fn serve_directory(
         assemble(directory, &settings, started).await?;
     node.set_collection_policy(beside.collection);
     let (http, http_certificate) = if !beside.names_http && address == LONE_ADDRESS && is_lone(path) {
-        (http_server::bind_by_default(&node).await?, None)
+        (http_server::bind_by_default(&node, &beside).await?, None)
     } else {
         http_server::bind(&node, &beside).await?
     };

@@ -80,6 +80,8 @@ pub(crate) struct Beside {
     pub(crate) http_insecure: bool,
     /// The list of content that the gateway refuses.
     pub(crate) http_denylist: Option<PathBuf>,
+    /// The version of Kubo that IPFS clients are told.
+    pub(crate) http_kubo_version: Option<String>,
     /// Whether and how fast blocks without a pin are collected.
     pub(crate) collection: CollectionPolicy,
 }
@@ -157,7 +159,7 @@ impl Settings {
             // Parses the text again instead of the table, so that an error names the line.
             return Ok((toml::from_str(&text).map_err(malformed)?, Beside::default()));
         }
-        let names_http = later.keys().any(|key| key.starts_with("http_"));
+        let names_http = later.keys().any(|key| key.starts_with("http_") && key != HTTP_KUBO_VERSION);
         if later.contains_key(HTTP_DENYLIST) && !later.contains_key(HTTP_GATEWAY) {
             // Any setting for HTTP ends the default addresses of a lone node, so the list alone would end the gateway.
             let unused = "http_denylist needs http_gateway, for example http_gateway = \"127.0.0.1:8080\"";
@@ -184,6 +186,7 @@ impl Settings {
             http_public_reads: flag(take(HTTP_PUBLIC_READS))?,
             http_insecure: flag(take(HTTP_INSECURE))?,
             http_denylist: beside_file(take(HTTP_DENYLIST))?,
+            http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose().map_err(malformed)?,
             collection: later.try_into().map(Collect::policy).map_err(malformed)?,
         };
         Ok((table.try_into().map_err(malformed)?, beside))
@@ -310,10 +313,20 @@ const HTTP_KEY: &str = "http_key";
 const HTTP_PUBLIC_READS: &str = "http_public_reads";
 const HTTP_INSECURE: &str = "http_insecure";
 const HTTP_DENYLIST: &str = "http_denylist";
+const HTTP_KUBO_VERSION: &str = "http_kubo_version";
 
 /// The settings of [`Beside`].
-const BESIDE: [&str; 8] =
-    [RENEW_FROM, HTTP_API, HTTP_GATEWAY, HTTP_CERTIFICATE, HTTP_KEY, HTTP_PUBLIC_READS, HTTP_INSECURE, HTTP_DENYLIST];
+const BESIDE: [&str; 9] = [
+    RENEW_FROM,
+    HTTP_API,
+    HTTP_GATEWAY,
+    HTTP_CERTIFICATE,
+    HTTP_KEY,
+    HTTP_PUBLIC_READS,
+    HTTP_INSECURE,
+    HTTP_DENYLIST,
+    HTTP_KUBO_VERSION,
+];
 const COLLECT: [&str; 3] = ["collect", "collect_after_seconds", "collect_blocks_per_second"];
 
 /// The default limit of inline bytes, and the greatest allowed one.
