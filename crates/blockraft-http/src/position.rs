@@ -32,7 +32,7 @@ pub(crate) fn told(router: Router, node: Node) -> Router {
             }
             // A write can be answered before this node has applied the entry. No position is better than an older one.
             let consistency =
-                if may_write && status.is_success() { Consistency::default() } else { Consistency::Local };
+                if may_write && status.is_success() { Consistency::Linearizable } else { Consistency::Local };
             if let Ok(Ok(reflected)) = timeout(PATIENCE, node.count(consistency)).await
                 && let Ok(position) = HeaderValue::try_from(reflected.position.to_string())
             {
