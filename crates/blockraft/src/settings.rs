@@ -64,7 +64,7 @@ pub struct Settings {
 pub(crate) struct Beside {
     /// The folder with the authority's key, from which the node renews its certificate.
     pub(crate) renew_from: Option<PathBuf>,
-    /// Whether the file has any setting for HTTP. Otherwise a lone node serves HTTP at the default addresses.
+    /// Whether the file has a setting for HTTP beside the version. Otherwise a lone node uses the default addresses.
     pub(crate) names_http: bool,
     /// The address of the HTTP API, with the RPC of Kubo, health and metrics.
     pub(crate) http_api: Option<SocketAddr>,

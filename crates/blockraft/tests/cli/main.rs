@@ -10,6 +10,7 @@ mod cut_imports;
 mod files;
 mod gateway;
 mod harness;
+mod https;
 mod lost_keys;
 mod manual;
 mod members;

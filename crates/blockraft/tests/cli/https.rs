@@ -1,0 +1,64 @@
+//! The RPC of a node over TLS, with tokens from the command line.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rcgen::{CertifiedKey, generate_simple_self_signed};
+use rustls::crypto::ring;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+
+use crate::harness::LoneNode;
+
+/// The whole answer to a command.
+fn post(port: u16, trusted: &CertificateDer<'static>, command: &str, token: Option<&str>) -> String {
+    let mut roots = RootCertStore::empty();
+    roots.add(trusted.clone()).unwrap();
+    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let config =
+        builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
+    let connection = ClientConnection::new(Arc::new(config), ServerName::try_from("localhost").unwrap()).unwrap();
+    let socket = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    socket.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    let mut stream = StreamOwned::new(connection, socket);
+    let token = token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default();
+    write!(stream, "POST /api/v0/{command} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{token}\r\n").unwrap();
+    let mut answer = Vec::new();
+    // A reset connection is an end as well.
+    let _ended = stream.read_to_end(&mut answer);
+    String::from_utf8(answer).unwrap()
+}
+
+#[test]
+fn a_token_opens_its_scope_over_tls_until_it_is_removed() {
+    let mut node = LoneNode::start();
+    node.terminate();
+    let data = node.folder().join("blockraft-data");
+    let CertifiedKey { cert, signing_key } = generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    fs::write(data.join("https.pem"), cert.pem()).unwrap();
+    fs::write(data.join("https.key"), signing_key.serialize_pem()).unwrap();
+    fs::set_permissions(data.join("https.key"), fs::Permissions::from_mode(0o600)).unwrap();
+    // A loopback address would have neither TLS nor tokens.
+    let settings = "http_api = '0.0.0.0:0'\nhttp_certificate = 'https.pem'\nhttp_key = 'https.key'\n";
+    fs::write(data.join("blockraft.toml"), format!("{settings}http_kubo_version = '0.40.1'\n")).unwrap();
+    let log = node.folder().join("node.log");
+    node.start_again_with(Stdio::from(fs::File::create(&log).unwrap()));
+    let log = fs::read_to_string(log).unwrap();
+    let line = log.lines().find(|line| line.contains("serving_http")).expect("the node tells its address");
+    let port: String = line.rsplit("0.0.0.0:").next().unwrap().chars().take_while(char::is_ascii_digit).collect();
+    let ask = |command: &str, token: Option<&str>| post(port.parse().unwrap(), cert.der(), command, token);
+
+    let added = node.run(&["token", "add", "ci", "--scope", "read"]);
+    let token = Some(added.text().trim());
+    assert!(ask("version", None).starts_with("HTTP/1.1 401"));
+    let version = ask("version", token);
+    assert!(version.starts_with("HTTP/1.1 200") && version.contains("\"0.40.1\""), "{version}");
+    assert!(ask("repo/gc", token).starts_with("HTTP/1.1 403"));
+    assert_eq!(node.run(&["token", "rm", "ci"]).code, 0);
+    assert!(ask("version", token).starts_with("HTTP/1.1 401"));
+}
