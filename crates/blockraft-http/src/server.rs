@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 use crate::access::{Audience, guarded};
 use crate::caller::Reach;
 use crate::connections::Door;
-use crate::position::carried;
+use crate::position::{carried, told};
 use crate::served::{HttpConfig, Served};
 use crate::{admission, connections, cors, gateway, health, metrics, overview, page, pinning, routing, rpc};
 
@@ -66,7 +66,13 @@ impl Server {
         // Clients are told of the bound port.
         config.gateway = gateway.as_ref().map(|gateway| gateway.socket.local_addr()).transpose()?;
         Ok(Self {
-            served: Arc::new(Served { node, config, charging: Default::default(), filling: Default::default() }),
+            served: Arc::new(Served {
+                node,
+                config,
+                charging: Default::default(),
+                filling: Default::default(),
+                overloads: Arc::default(),
+            }),
             api,
             gateway,
         })
@@ -86,7 +92,8 @@ impl Server {
 
     /// Serves until the node stops.
     pub async fn run(self) {
-        let (api, gateway) = (self.api_routes(), self.gateway_routes());
+        let [api, gateway] =
+            [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, self.served.node.clone()));
         let tls = self.served.config.tls.clone();
         let serve = async |listener: Option<Listener>, router: Router| match listener {
             Some(Listener { socket, reach }) => {
@@ -95,7 +102,9 @@ impl Server {
             }
             None => std::future::pending().await,
         };
+        let has_api = self.api.is_some();
         tokio::select! {
+            _ = pinning::sweep(&self.served.node), if has_api => {}
             _ = self.served.node.stopped() => {}
             () = serve(self.api, api) => {}
             () = serve(self.gateway, gateway) => {}
@@ -125,6 +134,10 @@ impl Server {
 
     /// Gives routes the shared state, and a separate bound on concurrent requests.
     fn ready(&self, routes: Router<Arc<Served>>) -> Router {
-        admission::bounded(routes.with_state(Arc::clone(&self.served)), self.served.config.requests_max)
+        admission::bounded(
+            routes.with_state(Arc::clone(&self.served)),
+            self.served.config.requests_max,
+            Arc::clone(&self.served.overloads),
+        )
     }
 }

@@ -11,6 +11,7 @@ mod cut_imports;
 mod files;
 mod gateway;
 mod harness;
+mod https;
 mod leader_copy;
 mod lost_keys;
 mod manual;
