@@ -120,8 +120,8 @@ enum At {
     /// Waits for a good copy from a peer.
     Repairing(ReadCourse),
     /// Reads the blocks of a batch.
-    ReadingBatch(Batch),
-    MendingBatch(Batch),
+    ReadingBatch(ReadBatch),
+    MendingBatch(ReadBatch),
 }
 
 /// The step after a pause or a read index.
@@ -132,7 +132,7 @@ enum Next {
     /// A page is listed, or blocks are counted, once the given index is applied too.
     Survey(LogIndex),
     /// A batch continues once the given index is applied too.
-    Batch(Batch, LogIndex),
+    Batch(ReadBatch, LogIndex),
     /// Checks whether the block of a put is present.
     Confirm,
     /// The write's course decides.
@@ -141,7 +141,7 @@ enum Next {
 
 /// Blocks requested together.
 #[derive(Clone, Debug)]
-struct Batch {
+struct ReadBatch {
     course: BatchCourse,
     /// How many blocks were read.
     read: usize,

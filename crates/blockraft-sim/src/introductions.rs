@@ -12,7 +12,7 @@ use blockraft_types::{Membership, NodeId};
 #[derive(Debug)]
 pub(crate) struct Introductions {
     pub(crate) recollection: RollbackCheck,
-    pub(crate) witness: HighWaterMarks,
+    pub(crate) high_water: HighWaterMarks,
     /// The configuration in force on the node.
     pub(crate) members: Membership,
     pub(crate) course: Course,

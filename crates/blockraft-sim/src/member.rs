@@ -206,7 +206,7 @@ impl Member {
                     self.ticks += count;
                     if KEEP_TICKS <= self.ticks {
                         self.ticks = 0;
-                        self.kept = life.introductions.witness.encode();
+                        self.kept = life.introductions.high_water.encode();
                         stage.testimony.kept(self.place);
                     }
                 }
@@ -481,7 +481,7 @@ impl Member {
         let ticks = u64::from(stage.weather.replica.core.options().election_ticks_max);
         let introductions = Introductions {
             recollection,
-            witness: HighWaterMarks::decode(&self.kept).map_err(broken)?,
+            high_water: HighWaterMarks::decode(&self.kept).map_err(broken)?,
             members,
             course: Course::Starting { ticks, connected: BTreeSet::new(), lost },
         };

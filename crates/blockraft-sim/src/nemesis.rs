@@ -225,17 +225,17 @@ impl Nemesis {
             let is_near = !stage.network.is_cut(node, other) && !stage.network.is_cut(other, node);
             is_near && !forgets && own.lacks(stage.testimony.past(Memory::Seen, other, node))
         };
-        let witnesses: Vec<usize> =
+        let observers: Vec<usize> =
             (0..members.len()).filter(|other| *other != node && members[*other].is_up() && remembers(*other)).collect();
-        if !members[node].is_up() || !members[node].is_living() || !is_whole || witnesses.is_empty() {
+        if !members[node].is_up() || !members[node].is_living() || !is_whole || observers.is_empty() {
             return;
         }
         stage.strike(Fault::Copy);
         let recall = |other: &usize| Some((node_at(*other), members[*other].remembers(node_at(node))?));
-        let remembered: Vec<(NodeId, HighWaterMark)> = witnesses.iter().filter_map(recall).collect();
+        let remembered: Vec<(NodeId, HighWaterMark)> = observers.iter().filter_map(recall).collect();
         members[node].start_copy(stage, &remembered);
         // A member keeps only the newest connection with an id, so the original node has to reconnect.
-        witnesses.iter().for_each(|other| stage.network.disconnect(node, *other));
+        observers.iter().for_each(|other| stage.network.disconnect(node, *other));
         stage.review_sessions(node, &mut self.chance);
     }
 

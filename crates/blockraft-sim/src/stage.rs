@@ -299,9 +299,9 @@ impl Stage {
     /// A node with rolled-back disks meets only peers that can prove the rollback: without them, detection isn't
     /// guaranteed.
     pub(crate) fn may_meet(&self, a: usize, b: usize) -> bool {
-        let meets = |witness: usize, other: usize| {
-            !self.shadows.configuration(witness).is_removed(node_at(other))
-                && self.testimony.may_meet(self.now, witness, other)
+        let meets = |observer: usize, other: usize| {
+            !self.shadows.configuration(observer).is_removed(node_at(other))
+                && self.testimony.may_meet(self.now, observer, other)
         };
         !self.is_apart(a, b)
             && !self.is_apart(b, a)

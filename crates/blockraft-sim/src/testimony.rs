@@ -13,7 +13,7 @@ use crate::time::Time;
 /// The memory of all nodes.
 #[derive(Debug)]
 pub(crate) struct Testimony {
-    /// High-water marks, by witness and by remembered node.
+    /// High-water marks, by observer and by remembered node.
     seen: Vec<Vec<HighWaterMark>>,
     /// The high-water marks that survive a restart.
     kept: Vec<Vec<HighWaterMark>>,
@@ -61,41 +61,41 @@ impl Testimony {
         Self { seen: nothing.clone(), kept: nothing, trial: None }
     }
 
-    /// Notes that `witness` has seen the mark `past` of `other`.
-    pub(crate) fn heard(&mut self, witness: usize, other: usize, past: HighWaterMark) {
-        self.seen[witness][other].raise(past);
+    /// Notes that `observer` has seen the mark `past` of `other`.
+    pub(crate) fn heard(&mut self, observer: usize, other: usize, past: HighWaterMark) {
+        self.seen[observer][other].raise(past);
     }
 
-    /// Notes that `witness` has persisted its memory.
-    pub(crate) fn kept(&mut self, witness: usize) {
+    /// Notes that `observer` has persisted its memory.
+    pub(crate) fn kept(&mut self, observer: usize) {
         let Self { seen, kept, .. } = self;
-        kept[witness].clone_from(&seen[witness]);
+        kept[observer].clone_from(&seen[observer]);
     }
 
-    /// Drops the unpersisted memory of `witness`, after the end of its process.
-    pub(crate) fn cut(&mut self, witness: usize) {
+    /// Drops the unpersisted memory of `observer`, after the end of its process.
+    pub(crate) fn cut(&mut self, observer: usize) {
         let Self { seen, kept, .. } = self;
-        seen[witness].clone_from(&kept[witness]);
+        seen[observer].clone_from(&kept[observer]);
     }
 
-    /// Drops the whole memory of `witness`, after a change of its disks.
-    pub(crate) fn forget(&mut self, witness: usize) {
-        self.kept[witness].fill(HighWaterMark::default());
-        self.cut(witness);
+    /// Drops the whole memory of `observer`, after a change of its disks.
+    pub(crate) fn forget(&mut self, observer: usize) {
+        self.kept[observer].fill(HighWaterMark::default());
+        self.cut(observer);
     }
 
-    /// The high-water mark of `other` in the memory of `witness`.
-    pub(crate) fn past(&self, memory: Memory, witness: usize, other: usize) -> HighWaterMark {
+    /// The high-water mark of `other` in the memory of `observer`.
+    pub(crate) fn past(&self, memory: Memory, observer: usize, other: usize) -> HighWaterMark {
         match memory {
-            Memory::Seen => self.seen[witness][other],
-            Memory::Kept => self.kept[witness][other],
+            Memory::Seen => self.seen[observer][other],
+            Memory::Kept => self.kept[observer][other],
         }
     }
 
-    /// Whether `witness` may meet the node on trial: it can prove the rollback, or the node has detected it already.
-    pub(crate) fn may_meet(&self, now: Time, witness: usize, accused: usize) -> bool {
+    /// Whether `observer` may meet the node on trial: it can prove the rollback, or the node has detected it already.
+    pub(crate) fn may_meet(&self, now: Time, observer: usize, accused: usize) -> bool {
         self.trial.is_some_and(|trial| {
-            let tells = trial.alone_until <= now && trial.own.lacks(self.seen[witness][accused]);
+            let tells = trial.alone_until <= now && trial.own.lacks(self.seen[observer][accused]);
             trial.place == accused && (tells || trial.course == Course::FoundOut)
         })
     }

@@ -8,7 +8,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_types::Position;
 
 use crate::desk::reads::judge_read;
-use crate::desk::{At, Batch, Desk, Next, Repair, Wanted, sight};
+use crate::desk::{At, Desk, Next, ReadBatch, Repair, Wanted, sight};
 use crate::happening::{Poke, What};
 use crate::history::{Survey, SurveyAnswer};
 use crate::law::Law;
@@ -52,10 +52,17 @@ impl Desk {
 
     pub(super) fn batch(&mut self, stage: &mut Stage, life: &mut Life, id: u64, consistency: Consistency) {
         let (course, step) = BatchCourse::begin(consistency, sight(stage, life));
-        self.follow_batch(stage, life, id, Batch { course, read: 0 }, step);
+        self.follow_batch(stage, life, id, ReadBatch { course, read: 0 }, step);
     }
 
-    pub(super) fn follow_batch(&mut self, stage: &mut Stage, life: &mut Life, id: u64, mut batch: Batch, step: Step) {
+    pub(super) fn follow_batch(
+        &mut self,
+        stage: &mut Stage,
+        life: &mut Life,
+        id: u64,
+        mut batch: ReadBatch,
+        step: Step,
+    ) {
         let Some(request) = self.requests.get_mut(&id) else { return };
         let Wanted::Batch(names, consistency) = &request.wanted else { return };
         let (count, consistency) = (names.len(), *consistency);

@@ -77,9 +77,9 @@ impl Life {
 
     /// Raises the high-water mark of the sender of a consensus message.
     pub(crate) fn heard(&mut self, stage: &mut Stage, from: NodeId, message: &Message) {
-        let Introductions { witness, members, .. } = &mut self.introductions;
+        let Introductions { high_water, members, .. } = &mut self.introductions;
         let peer = peer(from);
-        witness.heard(self.identity.node, peer, message, members);
+        high_water.heard(self.identity.node, peer, message, members);
         if members.incarnation(from) == Some(peer.incarnation) {
             stage.testimony.heard(self.place, place_of(from), HighWaterMark::shown(from, message, self.identity.node));
         }
@@ -87,7 +87,7 @@ impl Life {
 
     /// The high-water mark of `node` in this node's memory.
     pub(crate) fn remembers(&self, node: NodeId) -> HighWaterMark {
-        self.introductions.witness.recall(peer(node))
+        self.introductions.high_water.recall(peer(node))
     }
 
     /// Answers a peer's question for its own high-water mark.
