@@ -2,6 +2,7 @@
 
 mod copy;
 mod damage;
+mod picture;
 mod recovery;
 mod verdict;
 
@@ -9,8 +10,7 @@ use core::fmt::Display;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_blocks::Multihash;
-use blockraft_catalog::{CarriedBond, CatalogReader, MemoryTable, Table, Vertex};
+use blockraft_catalog::MemoryTable;
 use blockraft_core::RestoreError;
 use blockraft_driver::state_machine::StateMachine;
 use blockraft_driver::{Event, Remains, Replica, restore};
@@ -36,9 +36,7 @@ use crate::introductions::{Course, Introductions, rollback_check};
 use crate::law::Law;
 use crate::life::{Death, GROUP, Life, Parts};
 use crate::marks::Mark;
-use crate::oracle::Picture;
 use crate::place::{incarnation, node_at};
-use crate::references::References;
 use crate::stage::Stage;
 use crate::time::Time;
 
@@ -533,31 +531,6 @@ impl Member {
         self.awake = Some(Awake { life, desk: Desk::default() });
         Ok(())
     }
-
-    /// The content of the node's catalog.
-    pub(crate) fn catalog(&self) -> Picture {
-        let Some(Awake { life, .. }) = &self.awake else { return Picture::default() };
-        let (mut rows, mut after) = (Vec::new(), None);
-        while let Ok(page) = life.rows.list(after, 1_000) {
-            rows.extend(page.value.rows);
-            after = page.value.next;
-            if after.is_none() {
-                break;
-            }
-        }
-        let sessions = life.machine.sessions().iter().map(|(id, session)| (*id, session.clone())).collect();
-        let bonds = rows.iter().filter_map(|(name, _)| Some((*name, bond_of(&life.rows, name)?))).collect();
-        let imports = life.machine.imports().iter().collect();
-        let references = References::of(&life.rows);
-        Picture { state: Some(life.rows.state()), rows, bonds, sessions, imports, references }
-    }
-}
-
-fn bond_of(rows: &CatalogReader<Arc<dyn Table>>, name: &Multihash) -> Option<CarriedBond> {
-    let bond = rows.bond(name).ok()?.value?;
-    let links = |&codec| rows.links(&Vertex { multihash: *name, codec }).ok()?.value;
-    let links = bond.linked.iter().filter_map(links).collect();
-    Some(CarriedBond { bond, links })
 }
 
 /// Why a node doesn't start.
