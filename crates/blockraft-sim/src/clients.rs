@@ -15,6 +15,7 @@ use crate::listing::{Course, Listing};
 use crate::marks::Mark;
 use crate::member::Member;
 use crate::oracle::Oracle;
+use crate::pinner::Pinner;
 use crate::place::place_of;
 use crate::session::Session;
 use crate::stage::{End, Heard, Stage};
@@ -54,6 +55,8 @@ struct Client {
     listing: Option<Listing>,
     /// The state of an importing client.
     importer: Option<Importer>,
+    /// The state of the client of gradual pins.
+    pinner: Option<Pinner>,
 }
 
 /// How a client writes.
@@ -107,12 +110,28 @@ impl Clients {
         clients
     }
 
+    /// Adds a client of gradual pins to some worlds with clients. Pins keep blocks from deletes, which many mistakes
+    /// need in order to show, so most worlds have no such client.
+    pub(crate) fn draw_pinner(&mut self, stage: &mut Stage, mut chance: Chance) {
+        let client = self.clients.len();
+        if 0 < client && chance.permille(300) {
+            self.clients.push(Client { pinner: Some(Pinner::new(chance)), ..Client::default() });
+            self.think(stage, client);
+        }
+    }
+
+    fn is_pinner(&self, client: usize) -> bool {
+        self.clients.get(client).is_some_and(|client| client.pinner.is_some())
+    }
+
     pub(crate) fn is_idle(&self) -> bool {
         self.clients.iter().all(|client| !client.is_busy && !client.is_open())
     }
 
     fn think(&mut self, stage: &mut Stage, client: usize) {
         let delay = stage.weather.think.draw(&mut self.chance);
+        // A pin takes many requests.
+        let delay = if self.is_pinner(client) { delay / 2 } else { delay };
         stage.after(delay, 0, None, What::Client { client });
     }
 
@@ -162,12 +181,12 @@ impl Clients {
                 self.heard = self.heard.filter(|heard| heard.is_answer()).or(Some(end));
             }
             if let End::Written(Done { settled, graph: Some(outcome), number }) = end {
-                let verdict = stage.oracle.references.judge(settled.position, number, outcome);
+                let verdict = stage.oracle.judge_graph_answer(settled.position, number, outcome);
                 stage.judge(verdict);
                 match outcome {
                     GraphOutcome::ReferenceMoved => stage.meet(Mark::ReferenceMoved),
                     GraphOutcome::ReferenceDiffers => stage.meet(Mark::ReferenceDiffers),
-                    GraphOutcome::Published => stage.meet(Mark::Published),
+                    GraphOutcome::Published if !self.is_pinner(client) => stage.meet(Mark::Published),
                     _ => {}
                 }
             }
@@ -224,6 +243,11 @@ impl Clients {
     }
 
     fn choose(&mut self, stage: &Stage, client: usize) -> Wanted {
+        if let Some(pinner) = &mut self.clients[client].pinner
+            && let Some(wanted) = pinner.ask(&stage.oracle, &self.blocks)
+        {
+            return wanted;
+        }
         if let Some(wanted) = self.choose_survey(stage, client) {
             return wanted;
         }

@@ -1,13 +1,17 @@
 //! A simple model of imports, links and pins, derived from committed entries.
 //!
-//! The model keeps no counters: every pin is walked again.
+//! The model keeps no counters: every immediate pin is walked again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::bond::CODECS_MAX;
-use blockraft_catalog::{Bond, CarriedBond, ImportLimits, Links, Outcome, PinLimits, PinMode, Row, Vertex};
+use blockraft_catalog::{
+    Bond, CarriedBond, GraphOutcome, ImportLimits, Links, Outcome, PinId, PinLimits, PinMode, Row, StepLimits, Vertex,
+};
 use blockraft_types::{ImportId, LogIndex};
+
+use crate::pins::Pins;
 
 /// The state that every catalog must have besides rows and sessions.
 #[derive(Clone, Debug)]
@@ -15,14 +19,15 @@ pub(crate) struct Dag {
     imports: BTreeMap<ImportId, LogIndex>,
     links: BTreeMap<Vertex, Links>,
     pins: BTreeSet<(Vertex, PinMode)>,
+    pub(crate) gradual: Pins,
 }
 
 /// The present blocks.
 type Rows = BTreeMap<Multihash, Row>;
 
 impl Dag {
-    pub(crate) const fn new() -> Self {
-        Self { imports: BTreeMap::new(), links: BTreeMap::new(), pins: BTreeSet::new() }
+    pub(crate) const fn new(steps: StepLimits) -> Self {
+        Self { imports: BTreeMap::new(), links: BTreeMap::new(), pins: BTreeSet::new(), gradual: Pins::new(steps) }
     }
 
     /// The open imports, with the last entry that kept each.
@@ -94,10 +99,21 @@ impl Dag {
         Outcome::Pinned
     }
 
+    /// Does a step of a gradual pin.
+    pub(crate) fn advance(&mut self, rows: &Rows, id: PinId) -> GraphOutcome {
+        let Self { gradual, links, .. } = self;
+        gradual.advance(id, |vertex, mode| below(rows, links, vertex, mode))
+    }
+
+    /// Whether a pin would miss the block or the links of a vertex.
+    pub(crate) fn lacks(&self, rows: &Rows, vertex: Vertex, mode: PinMode) -> bool {
+        below(rows, &self.links, vertex, mode).is_none()
+    }
+
     /// All blocks that a pin covers.
     pub(crate) fn held(&self) -> BTreeSet<Multihash> {
         let met = self.pins.iter().flat_map(|&(root, mode)| self.met(root, mode));
-        met.map(|vertex| vertex.multihash).collect()
+        met.map(|vertex| vertex.multihash).chain(self.gradual.held()).collect()
     }
 
     pub(crate) fn unpin(&mut self, root: Vertex, mode: PinMode) -> Outcome {
@@ -106,7 +122,7 @@ impl Dag {
 
     /// Whether a pin covers the block.
     pub(crate) fn holds(&self, name: &Multihash) -> bool {
-        self.pins.iter().any(|&(root, mode)| self.met(root, mode).iter().any(|vertex| vertex.multihash == *name))
+        self.held().contains(name)
     }
 
     /// Drops the links of a deleted block.
@@ -127,6 +143,7 @@ impl Dag {
             let covered: BTreeSet<Multihash> = self.met(root, mode).iter().map(|vertex| vertex.multihash).collect();
             covered.into_iter().for_each(|name| bonds.entry(name).or_default().0.holders += 1);
         }
+        self.gradual.held().for_each(|name| bonds.entry(name).or_default().0.holders += 1);
         bonds.into_iter().map(|(name, (bond, links))| (name, CarriedBond { bond, links })).collect()
     }
 
@@ -147,4 +164,12 @@ impl Dag {
         let codecs: BTreeSet<Codec> = linked.chain(pinned).chain([vertex]).map(|vertex| vertex.codec).collect();
         codecs.len() <= CODECS_MAX
     }
+}
+
+/// The links that a pin follows from a vertex; `None` if the block or its links are missing.
+fn below(rows: &Rows, links: &BTreeMap<Vertex, Links>, vertex: Vertex, mode: PinMode) -> Option<Links> {
+    if !rows.contains_key(&vertex.multihash) {
+        return None;
+    }
+    if vertex.is_raw() || mode == PinMode::Direct { Some(Links::default()) } else { links.get(&vertex).cloned() }
 }

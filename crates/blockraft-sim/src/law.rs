@@ -46,6 +46,10 @@ pub enum Law {
     Convergence,
     /// No block that was acknowledged and not deleted is lost.
     NothingLost,
+    /// Everything below a complete gradual pin is present, and held by the pin.
+    CompletePinHoldsAll,
+    /// A gradual pin holds nothing after the last step of its release.
+    ReleasedPinHoldsNothing,
     /// No code panics.
     NoPanic,
     /// A member can start again from its own disks.

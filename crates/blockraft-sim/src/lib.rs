@@ -25,7 +25,7 @@
 //! ```text
 //!   run ─► world ─► nemesis    strikes: partitions, power cuts, pauses, disks
 //!            │        └─► admin  changes the members, and knows how many disks may be lost
-//!            │ ├──► clients    ask one thing after the other; some write in a session
+//!            │ ├──► clients    ask one thing after the other; some write in a session, import, or pin step by step
 //!            │ └──► member     a node with its disks, over all its lives
 //!            │        ├─► desk  the requests at a node: what its writer and reader do
 //!            │        └─► life  replica, gate, catalog, with virtual threads around them
@@ -34,6 +34,7 @@
 //!                     testimony  what each node must remember of the others
 //!                     fork     the judges that a node has for itself once it went on alone
 //!                     oracle   the committed entries and what follows from them
+//!                     pins     the steps of gradual pins, and pin_audit their laws in a node's catalog
 //!                     ledger   which commands of sessions were carried out, and which sessions expired
 //!                     history  what an answer to a read must say, and listing what all its pages together
 //! ```
@@ -83,6 +84,9 @@
 //! real stores. Logs don't rot. Changes of members are requested at the leader itself, not through an operator's
 //! commands. Bounds are checked every 20 ticks of a node. After a link is cut in one direction, its two ends notice and
 //! close the connection, so lasting one-way links are left to the tests of the core.
+//!
+//! Gradual pins: a client asks for the steps, in place of a node's own task. Steps have production's limits, so each
+//! step covers one level of a graph.
 //!
 //! Rollbacks: a node with rolled-back or empty disks first meets only peers that remember more than its disks hold.
 //! Without a reachable peer of that kind, a real node would go on with the others, and no law could be demanded of it;
@@ -140,6 +144,9 @@ mod member;
 mod nemesis;
 mod network;
 mod oracle;
+mod pin_audit;
+mod pinner;
+mod pins;
 mod place;
 mod references;
 mod session;

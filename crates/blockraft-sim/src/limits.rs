@@ -9,7 +9,7 @@ use crate::fault::Faults;
 pub struct Limits {
     /// The most members that the group is born with.
     pub nodes: Option<usize>,
-    /// The most clients.
+    /// The most clients, besides the client of gradual pins.
     pub clients: Option<usize>,
     /// How long faults last, in microseconds.
     pub trouble: Option<u64>,

@@ -1,5 +1,7 @@
 //! Situations that a campaign must have met: a run without trouble proves nothing.
 
+use blockraft_catalog::{GraphCommand, GraphOutcome};
+
 /// Declares every mark with its name in reports.
 macro_rules! marks {
     ($($(#[$doc:meta])* $mark:ident = $name:literal,)+) => {
@@ -73,6 +75,26 @@ marks! {
     Renewed = "a present block was renewed for an import",
     /// A pin kept a block.
     HeldByPin = "a pin kept a block",
+    /// A step left a gradual pin with all its blocks.
+    PinCompleted = "a gradual pin was complete",
+    /// A gradual pin examined all its wanted vertices without success.
+    PinStuck = "a gradual pin waited for blocks or links",
+    /// A gradual pin with the same root, mode and name existed.
+    PinExisted = "a gradual pin was opened again",
+    /// The release of a gradual pin began while the pin held a part of its blocks.
+    PinAbandoned = "a gradual pin was released before it was complete",
+    /// The last step of a release was done.
+    PinReleased = "a gradual pin gave all its blocks back",
+    /// A reference moved on the condition that a gradual pin is complete.
+    PublishedWithPin = "a complete pin was published",
+    /// A reference stayed, since its gradual pin wasn't complete.
+    PublishedTooEarly = "a publish was refused for an incomplete pin",
+    /// A collection met a block of a gradual pin with steps left.
+    HeldByHalfDonePin = "a half-done pin kept a block from a collection",
+    /// An installed snapshot had a gradual pin with blocks, and with steps left.
+    InstalledAmidPin = "a snapshot carried a half-done pin",
+    /// The power went while the node's catalog had a gradual pin with blocks, and with steps left.
+    CutAmidPin = "the power went while a pin was half done",
     /// A client moved a reference.
     ReferenceMoved = "a reference was moved",
     /// A change was refused, since the reference was not as expected.
@@ -173,6 +195,21 @@ marks! {
     WentOnAlone = "a node went on alone beside a majority that lived",
     /// A majority went on while all other nodes were down.
     QuorumAlone = "a quorum went on alone",
+}
+
+impl Mark {
+    /// The situation of a gradual pin behind the outcome of a command.
+    pub(crate) const fn of_pin(command: &GraphCommand, outcome: GraphOutcome) -> Option<Self> {
+        match (command, outcome) {
+            (_, GraphOutcome::PinComplete) => Some(Self::PinCompleted),
+            (_, GraphOutcome::PinStuck { .. }) => Some(Self::PinStuck),
+            (_, GraphOutcome::PinExists { .. }) => Some(Self::PinExisted),
+            (_, GraphOutcome::PinReleased) => Some(Self::PinReleased),
+            (_, GraphOutcome::PinIncomplete) => Some(Self::PublishedTooEarly),
+            (GraphCommand::Publish { pin: Some(_), .. }, GraphOutcome::Published) => Some(Self::PublishedWithPin),
+            _ => None,
+        }
+    }
 }
 
 /// How often each situation was met.

@@ -356,6 +356,7 @@ impl Member {
         if stage.shadows.is_recovering(self.place) {
             stage.meet(Mark::CutAmidRecovery);
         }
+        life.audit_pins(stage, Some(Mark::CutAmidPin));
         life.cut_log(stage);
         life.cut_store(stage);
         let unflushed = self.table.unflushed() as u64;

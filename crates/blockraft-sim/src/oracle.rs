@@ -5,14 +5,17 @@ use std::ops::Bound;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    AnyCommand, AnyRequest, CarriedBond, CatalogState, Command, GraphCommand, GraphOutcome, Label, Outcome, PinMode,
-    ReferenceChange, Row, Session, SessionLimits, Settled, Vertex, batch,
+    AnyCommand, AnyOutcome, AnyRequest, CarriedBond, CatalogState, Command, GraphCommand, GraphOutcome, Label, Names,
+    Outcome, PinId, PinMode, PinPhase, ReferenceChange, Row, Session, SessionLimits, Settled, StepLimits, Vertex,
+    batch,
 };
 use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, SessionId, Term, Turn};
 
 use crate::dag::Dag;
 use crate::law::{Law, Verdict, demand};
 use crate::ledger::{Ledger, is_refusal};
+use crate::marks::Mark;
+use crate::pins::{Pin, PinPicture, PinRequest, Pins};
 use crate::references::{Named, References};
 use crate::time::Time;
 
@@ -29,6 +32,10 @@ pub(crate) struct Oracle {
     ledger: Ledger,
     dag: Dag,
     pub(crate) references: References,
+    /// The outcomes of graph commands, by the entry and the number in the entry.
+    graph_outcomes: BTreeMap<(LogIndex, u32), GraphOutcome>,
+    /// The situations of gradual pins that are not counted yet.
+    marks: Vec<Mark>,
     /// The first collection by age: from then on, rows are renewed for imports.
     collects_since: Option<LogIndex>,
     /// The blocks that were put by the client of an import.
@@ -60,6 +67,7 @@ pub(crate) struct Picture {
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) imports: BTreeMap<ImportId, LogIndex>,
     pub(crate) references: BTreeMap<Label, Named>,
+    pub(crate) pins: BTreeMap<PinId, PinPicture>,
 }
 
 /// Whether a block is present.
@@ -94,16 +102,18 @@ impl Picture {
 }
 
 impl Oracle {
-    /// The empty history of a group with the members `genesis` and the limits `sessions`.
-    pub(crate) const fn new(genesis: Membership, sessions: SessionLimits) -> Self {
+    /// The empty history of a group with the members `genesis` and the limits `sessions` and `steps`.
+    pub(crate) const fn new(genesis: Membership, sessions: SessionLimits, steps: StepLimits) -> Self {
         Self {
             committed: Vec::new(),
             membership: genesis,
             rows: BTreeMap::new(),
             catalog: BTreeMap::new(),
             ledger: Ledger::new(sessions),
-            dag: Dag::new(),
+            dag: Dag::new(steps),
             references: References::new(),
+            graph_outcomes: BTreeMap::new(),
+            marks: Vec::new(),
             collects_since: None,
             relied_on: BTreeSet::new(),
             attempts: BTreeMap::new(),
@@ -198,49 +208,82 @@ impl Oracle {
     }
 
     fn obey_graph(&mut self, position: Position, number: u32, command: &GraphCommand) -> Verdict {
-        match command {
-            GraphCommand::MoveReference(change) => {
-                let outcome = self.references.change(position, change);
-                self.references.note(position, number, outcome);
+        let outcome = match command {
+            GraphCommand::OpenPin { root, mode, name, notes } => {
+                let request = PinRequest { root: *root, mode: *mode, name: name.clone(), notes: notes.clone() };
+                self.dag.gradual.open(PinId { opened: position.index, number }, request)
             }
-            GraphCommand::Publish { import, pin: None, reference } => {
-                let outcome = self.publish(position, *import, reference.as_ref());
-                self.references.note(position, number, outcome);
+            GraphCommand::AdvancePin { pin } => {
+                let before = self.dag.held();
+                let outcome = self.dag.advance(&self.catalog, *pin);
+                self.renew_unheld(&before, position);
+                outcome
             }
-            GraphCommand::Renew { names } => names.as_slice().iter().for_each(|name| self.renew(name, position)),
-            GraphCommand::CollectOlder { names, before } => {
-                let since = *self.collects_since.get_or_insert(position.index);
-                let oldest = self.oldest_import().map_or(position.index, |(import, _)| import.opened);
-                if oldest < since {
-                    return Ok(());
+            GraphCommand::ReleasePin { pin } => {
+                if self.pins().all().get(pin).is_some_and(|pin| pin.phase == PinPhase::Filling && !pin.held.is_empty())
+                {
+                    self.marks.push(Mark::PinAbandoned);
                 }
-                for name in names.as_slice() {
-                    let is_old = |row: &Row| row.created.index < oldest && row.created.index < *before;
-                    if self.catalog.get(name).is_some_and(is_old)
-                        && self.remove(name, position.index, Outcome::Collected) == Outcome::Collected
-                    {
-                        let lost = |import: &&ImportId| self.relied_on.contains(&(**import, *name));
-                        let import = self.dag.imports().keys().find(lost);
-                        demand(import.is_none(), Law::NothingLost, || {
-                            format!("{name}, which {import:?} put, is collected at {position}")
-                        })?;
-                    }
-                }
+                self.dag.gradual.release(*pin)
             }
+            GraphCommand::MoveReference(change) => self.references.change(position, change),
+            GraphCommand::Publish { import, pin, reference } => {
+                self.publish(position, *import, *pin, reference.as_ref())
+            }
+            GraphCommand::Renew { names } => {
+                names.as_slice().iter().for_each(|name| self.renew(name, position));
+                GraphOutcome::Renewed
+            }
+            GraphCommand::CollectOlder { names, before } => self.collect(position, names, *before)?,
             _ => return Err((Law::StateMachineSafety, format!("{position} has a command that no client sent"))),
-        }
+        };
+        self.marks.extend(Mark::of_pin(command, outcome));
+        self.graph_outcomes.insert((position.index, number), outcome);
         Ok(())
     }
 
-    /// Ends an import and moves a reference, or does neither.
+    /// Removes those of the blocks that are old and that nothing holds.
+    fn collect(&mut self, position: Position, names: &Names, before: LogIndex) -> Result<GraphOutcome, (Law, String)> {
+        let since = *self.collects_since.get_or_insert(position.index);
+        let oldest = self.oldest_import().map_or(position.index, |(import, _)| import.opened);
+        if oldest < since {
+            return Ok(GraphOutcome::CollectionHeld);
+        }
+        let (mut blocks, mut bytes) = (0, 0);
+        for name in names.as_slice() {
+            let is_old = |row: &Row| row.created.index < oldest && row.created.index < before;
+            let Some(row) = self.catalog.get(name).copied().filter(is_old) else { continue };
+            let keeps = |pin: &Pin| pin.phase != PinPhase::Complete && pin.blocks().contains(name);
+            if self.remove(name, position.index, Outcome::Collected) == Outcome::Collected {
+                blocks += 1;
+                bytes += u64::from(row.length);
+                let lost = |import: &&ImportId| self.relied_on.contains(&(**import, *name));
+                let import = self.dag.imports().keys().find(lost);
+                demand(import.is_none(), Law::NothingLost, || {
+                    format!("{name}, which {import:?} put, is collected at {position}")
+                })?;
+            } else if self.pins().all().values().any(keeps) {
+                self.marks.push(Mark::HeldByHalfDonePin);
+            }
+        }
+        Ok(GraphOutcome::Collected { blocks, bytes })
+    }
+
+    /// Ends an import and moves a reference if the pin is complete, or does neither.
     fn publish(
         &mut self,
         position: Position,
         import: Option<ImportId>,
+        pin: Option<PinId>,
         change: Option<&ReferenceChange>,
     ) -> GraphOutcome {
         if import.is_some_and(|import| !self.dag.imports().contains_key(&import)) {
             return GraphOutcome::ImportExpired;
+        }
+        match pin.map(|id| self.pins().all().get(&id).map(|pin| pin.phase)) {
+            Some(None) => return GraphOutcome::PinAbsent,
+            Some(Some(PinPhase::Filling | PinPhase::Releasing)) => return GraphOutcome::PinIncomplete,
+            Some(Some(PinPhase::Complete)) | None => {}
         }
         if change.map(|change| self.references.change(position, change)) == Some(GraphOutcome::ReferenceDiffers) {
             return GraphOutcome::ReferenceDiffers;
@@ -269,14 +312,14 @@ impl Oracle {
     fn unpin(&mut self, position: Position, root: Vertex, mode: PinMode) -> Outcome {
         let before = self.dag.held();
         let outcome = self.dag.unpin(root, mode);
-        if self.collects_since.is_some() {
-            for name in before.difference(&self.dag.held()) {
-                if let Some(row) = self.catalog.get_mut(name) {
-                    row.created = position;
-                }
-            }
-        }
+        self.renew_unheld(&before, position);
         outcome
+    }
+
+    /// Renews the blocks that were held `before`, and have lost their last pin.
+    fn renew_unheld(&mut self, before: &BTreeSet<Multihash>, position: Position) {
+        let held = self.dag.held();
+        before.difference(&held).for_each(|name| self.renew(name, position));
     }
 
     fn obey(&mut self, position: Position, number: u32, command: &Command) -> Result<Outcome, (Law, String)> {
@@ -337,7 +380,41 @@ impl Oracle {
         done
     }
 
-    fn presence(&self, name: &Multihash) -> Presence {
+    /// The gradual pins after the last entry.
+    pub(crate) const fn pins(&self) -> &Pins {
+        &self.dag.gradual
+    }
+
+    /// Whether a pin would miss the block or the links of a vertex.
+    pub(crate) fn lacks(&self, vertex: Vertex, mode: PinMode) -> bool {
+        self.dag.lacks(&self.catalog, vertex, mode)
+    }
+
+    /// The situations of gradual pins since the last call.
+    pub(crate) fn take_marks(&mut self) -> Vec<Mark> {
+        core::mem::take(&mut self.marks)
+    }
+
+    /// Judges the answer about the graph command `number` of the entry at `position`.
+    pub(crate) fn judge_graph_answer(&self, position: Position, number: u32, said: GraphOutcome) -> Verdict {
+        let Some(known) = self.graph_outcomes.get(&(position.index, number)) else { return Ok(()) };
+        demand(*known == said, Law::WritesAreTrue, || {
+            format!("command {number} at {position} came to {said:?}, not {known:?}")
+        })
+    }
+
+    /// Judges a member's outcomes of the graph commands in an applied entry.
+    pub(crate) fn judge_graph_outcomes(&self, node: usize, position: Position, outcomes: &[AnyOutcome]) -> Verdict {
+        for (number, outcome) in (0..).zip(outcomes) {
+            if let AnyOutcome::Graph(said) = outcome {
+                self.judge_graph_answer(position, number, *said)
+                    .map_err(|(_, what)| (Law::StateMachineSafety, format!("node {}: {what}", node + 1)))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn presence(&self, name: &Multihash) -> Presence {
         self.presence_at(name, LogIndex(u64::MAX))
     }
 
@@ -408,7 +485,8 @@ impl Oracle {
         let state = last.map(|last| CatalogState { position: last.position, chain: last.chain, blocks, bytes });
         let (bonds, imports) = (self.dag.bonds(), self.dag.imports().clone());
         let references = self.references.named().clone();
-        Picture { state, rows, bonds, sessions: self.ledger.sessions().clone(), imports, references }
+        let pins = self.pins().pictures(&self.catalog);
+        Picture { state, rows, bonds, sessions: self.ledger.sessions().clone(), imports, references, pins }
     }
 
     /// The last entry certainly committed before `term`.

@@ -6,17 +6,14 @@ use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::reference::HISTORY_MAX;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, GraphOutcome, Label, Reference, ReferenceChange, Target};
-use blockraft_types::{LogIndex, Position};
+use blockraft_types::Position;
 
 use crate::chance::Chance;
-use crate::law::{Law, Verdict, demand};
 
-/// The references after the last entry, and the outcome of each change.
+/// The references after the last entry.
 #[derive(Clone, Debug)]
 pub(crate) struct References {
     named: BTreeMap<Label, Named>,
-    /// By the entry of the change, and its number in the entry.
-    outcomes: BTreeMap<(LogIndex, u32), GraphOutcome>,
 }
 
 /// A reference: its targets with the entries that set them, the newest first.
@@ -24,7 +21,7 @@ pub(crate) type Named = Vec<(Target, Position)>;
 
 impl References {
     pub(crate) const fn new() -> Self {
-        Self { named: BTreeMap::new(), outcomes: BTreeMap::new() }
+        Self { named: BTreeMap::new() }
     }
 
     /// The references of a replica.
@@ -63,19 +60,6 @@ impl References {
             None => drop(self.named.remove(name)),
         }
         GraphOutcome::ReferenceMoved
-    }
-
-    /// Notes the true outcome of the command `number` of the entry at `position`.
-    pub(crate) fn note(&mut self, position: Position, number: u32, outcome: GraphOutcome) {
-        self.outcomes.insert((position.index, number), outcome);
-    }
-
-    /// Judges the answer to a client about the command `number` of the entry at `position`.
-    pub(crate) fn judge(&self, position: Position, number: u32, said: GraphOutcome) -> Verdict {
-        let Some(true_outcome) = self.outcomes.get(&(position.index, number)) else { return Ok(()) };
-        demand(*true_outcome == said, Law::WritesAreTrue, || {
-            format!("a change of a reference at {position} was answered with {said:?}, not {true_outcome:?}")
-        })
     }
 }
 

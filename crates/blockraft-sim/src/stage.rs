@@ -2,7 +2,7 @@
 
 mod fork;
 
-use blockraft_catalog::{Outcome, RowPage};
+use blockraft_catalog::{Outcome, RowPage, StepLimits};
 use blockraft_exchange::message::Message as Exchange;
 use blockraft_log::Anchor;
 use blockraft_member::write_course::Done;
@@ -126,7 +126,7 @@ impl Stage {
             queue: Queue::new(Chance::new(seed, 2)),
             network: Network::new(places, Chance::new(seed, 3)),
             shadows: Shadows::new(places, genesis(weather.nodes)),
-            oracle: Oracle::new(genesis(weather.nodes), weather.sessions),
+            oracle: Oracle::new(genesis(weather.nodes), weather.sessions, StepLimits::FORMAT),
             testimony: Testimony::new(places),
             marks: Marks::default(),
             trace: Trace::new(lines),

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::{self, BatchLimits};
-use blockraft_catalog::{Command, Outcome, Request, Row, RowPage, SessionLimits, Settled};
+use blockraft_catalog::{Command, Outcome, Request, Row, RowPage, SessionLimits, Settled, StepLimits};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_course::Done;
 use blockraft_types::{
@@ -126,7 +126,11 @@ impl HighWaterMark {
     }
 
     fn keeping(sessions: SessionLimits) -> Self {
-        Self { oracle: Oracle::new(genesis(1), sessions), chain: ChainDigest::from_bytes([0; 16]), next: 1 }
+        Self {
+            oracle: Oracle::new(genesis(1), sessions, StepLimits::FORMAT),
+            chain: ChainDigest::from_bytes([0; 16]),
+            next: 1,
+        }
     }
 
     fn entry(&mut self, requests: Vec<impl Into<Request>>) -> Entry {

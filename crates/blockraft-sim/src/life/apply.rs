@@ -1,6 +1,6 @@
 //! Takes the place of the thread `apply`, and of the task that tells the data plane of applied entries.
 
-use blockraft_catalog::{AnyOutcome, Settled};
+use blockraft_catalog::{AnyOutcome, GraphOutcome, Settled};
 use blockraft_driver::proposal::{NotProposed, ProposeError};
 use blockraft_driver::state_machine::StateMachine;
 use blockraft_driver::{ApplyRange, Event};
@@ -11,6 +11,7 @@ use crate::law::Law;
 use crate::life::{Clockwork, Death, GROUP, Job, Life, Said};
 use crate::marks::Mark;
 use crate::oracle::News;
+use crate::pin_audit::PinAudit;
 use crate::stage::Stage;
 
 impl Life {
@@ -44,6 +45,7 @@ impl Life {
                         stage.meet(Mark::Installed);
                         let verdict = stage.oracle.judge_installed(self.place, anchor.position, anchor.chain);
                         stage.judge(verdict);
+                        self.audit_pins(stage, Some(Mark::InstalledAmidPin));
                         stage.shadows.installed(self.place, anchor.position.index);
                         (self.applied, self.installed) = (anchor.position.index, anchor.position.index);
                         for (waiter, error) in self.proposals.skip(anchor.position.index) {
@@ -106,10 +108,16 @@ impl Life {
                 return Err(Death::Broken);
             }
         };
-        for (entry, outcomes) in entries.iter().zip(&outputs) {
+        let ends_pin = |outcome: &AnyOutcome| {
+            matches!(outcome, AnyOutcome::Graph(GraphOutcome::PinComplete | GraphOutcome::PinReleased))
+        };
+        if outputs.iter().flatten().any(ends_pin) {
+            self.audit_pins(stage, None);
+        }
+        for (entry, output) in entries.iter().zip(&outputs) {
             let position = entry.head.position;
             let Position { term, index } = position;
-            let outcomes: Vec<Settled> = outcomes.iter().map(|outcome| outcome.settled(position)).collect();
+            let outcomes: Vec<Settled> = output.iter().map(|outcome| outcome.settled(position)).collect();
             stage.trace.take(&[42, self.place as u64, index.0, term.0]);
             if outcomes.iter().any(|settled| settled.position.index <= self.installed) {
                 stage.meet(Mark::SessionCarried);
@@ -126,6 +134,11 @@ impl Life {
                 Ok(News::Known) => {}
                 Err((law, what)) => stage.breach(law, what),
             }
+            let verdict = stage.oracle.judge_graph_outcomes(self.place, position, output);
+            stage.judge(verdict);
+            for mark in stage.oracle.take_marks() {
+                stage.meet(mark);
+            }
         }
         self.applied = last;
         let positions = entries.iter().map(|entry| entry.head.position);
@@ -140,6 +153,18 @@ impl Life {
         self.event(stage, Event::Applied { index: last });
         self.schedule_tell(stage);
         Ok(())
+    }
+
+    /// Judges the gradual pins of the catalog, and meets `half_done` if a pin is half done.
+    pub(crate) fn audit_pins(&self, stage: &mut Stage, half_done: Option<Mark>) {
+        if !stage.oracle.pins().is_used() {
+            return;
+        }
+        match (PinAudit::judged(&self.rows), half_done) {
+            (Ok(audit), Some(mark)) if audit.is_half_done() => stage.meet(mark),
+            (Ok(_), _) => {}
+            (Err((law, what)), _) => stage.breach(law, format!("node {}: {what}", self.place + 1)),
+        }
     }
 
     pub(super) fn schedule_tell(&mut self, stage: &mut Stage) {

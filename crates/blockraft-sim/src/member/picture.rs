@@ -7,6 +7,7 @@ use blockraft_catalog::{CarriedBond, CatalogReader, Table, Vertex};
 
 use crate::member::{Awake, Member};
 use crate::oracle::Picture;
+use crate::pin_audit::PinAudit;
 use crate::references::References;
 
 impl Member {
@@ -25,7 +26,8 @@ impl Member {
         let bonds = rows.iter().filter_map(|(name, _)| Some((*name, bond_of(&life.rows, name)?))).collect();
         let imports = life.machine.imports().iter().collect();
         let references = References::of(&life.rows);
-        Picture { state: Some(life.rows.state()), rows, bonds, sessions, imports, references }
+        let pins = PinAudit::of(&life.rows).unwrap_or_default().pictures();
+        Picture { state: Some(life.rows.state()), rows, bonds, sessions, imports, references, pins }
     }
 }
 

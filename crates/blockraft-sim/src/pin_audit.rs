@@ -1,0 +1,94 @@
+//! The gradual pins of a replica, and the laws that they obey whatever the order of their steps.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::{CatalogReader, GradualPin, ListedPin, PinId, PinMode, PinPhase, RowError, Table, Vertex};
+
+use crate::law::{Law, Verdict, demand};
+use crate::pins::{PinPicture, PinRequest};
+
+/// The records of gradual pins in a catalog. The few pins of a world fit into one page.
+#[derive(Debug, Default)]
+pub(crate) struct PinAudit {
+    pins: BTreeMap<PinId, GradualPin>,
+    /// The holds on present blocks.
+    holds: BTreeMap<PinId, BTreeSet<Vertex>>,
+}
+
+impl PinAudit {
+    pub(crate) fn of<T: Table>(rows: &CatalogReader<T>) -> Result<Self, RowError> {
+        let mut audit = Self::default();
+        for listed in rows.pins(None, LIST_LIMIT_MAX)?.value.items {
+            if let ListedPin::Gradual { id, pin } = listed {
+                audit.pins.insert(id, *pin);
+            }
+        }
+        let mut after = None;
+        loop {
+            let page = rows.list(after, LIST_LIMIT_MAX)?.value;
+            for (multihash, _) in page.rows {
+                for (id, codec) in rows.holders(&multihash, None, LIST_LIMIT_MAX)?.value.items {
+                    audit.holds.entry(id).or_default().insert(Vertex { multihash, codec });
+                }
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(audit);
+            }
+        }
+    }
+
+    /// Reads the pins of a catalog, and judges them.
+    pub(crate) fn judged<T: Table>(rows: &CatalogReader<T>) -> Result<Self, (Law, String)> {
+        let audit = Self::of(rows).map_err(unreadable)?;
+        for (id, held) in &audit.holds {
+            demand(audit.pins.contains_key(id), Law::ReleasedPinHoldsNothing, || {
+                format!("{id:?} is gone, and holds {held:?}")
+            })?;
+        }
+        for (id, pin) in audit.pins.iter().filter(|(_, pin)| pin.phase == PinPhase::Complete) {
+            audit.judge_complete(rows, *id, pin)?;
+        }
+        Ok(audit)
+    }
+
+    /// Whether a pin holds blocks, and has steps left.
+    pub(crate) fn is_half_done(&self) -> bool {
+        self.pins.values().any(|pin| pin.phase != PinPhase::Complete && 0 < pin.vertices)
+    }
+
+    pub(crate) fn pictures(&self) -> BTreeMap<PinId, PinPicture> {
+        let picture = |id: &PinId, pin: &GradualPin| PinPicture {
+            request: PinRequest { root: pin.root, mode: pin.mode, name: pin.name.clone(), notes: pin.notes.clone() },
+            phase: pin.phase,
+            held: self.holds.get(id).cloned().unwrap_or_default(),
+            counts: (pin.vertices, pin.blocks, pin.bytes),
+            frontier: (pin.frontier.ahead, pin.frontier.lacking),
+        };
+        self.pins.iter().map(|(id, pin)| (*id, picture(id, pin))).collect()
+    }
+
+    /// Walks the graph below a complete pin.
+    fn judge_complete<T: Table>(&self, rows: &CatalogReader<T>, id: PinId, pin: &GradualPin) -> Verdict {
+        let (mut met, mut ahead) = (BTreeSet::from([pin.root]), vec![pin.root]);
+        while let Some(vertex) = ahead.pop() {
+            let is_held = self.holds.get(&id).is_some_and(|held| held.contains(&vertex));
+            let is_counted = rows.bond(&vertex.multihash).map_err(unreadable)?.value.is_some_and(|bond| bond.is_held());
+            demand(is_held && is_counted, Law::CompletePinHoldsAll, || {
+                format!("{id:?} is complete, and {vertex:?} is absent or not held")
+            })?;
+            if pin.mode == PinMode::Recursive && !vertex.is_raw() {
+                let Some(links) = rows.links(&vertex).map_err(unreadable)?.value else {
+                    return Err((Law::CompletePinHoldsAll, format!("{id:?} is complete without links of {vertex:?}")));
+                };
+                ahead.extend(links.as_slice().iter().copied().filter(|link| met.insert(*link)));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn unreadable(error: RowError) -> (Law, String) {
+    (Law::NoAlarm, format!("the pins can't be read: {error}"))
+}
