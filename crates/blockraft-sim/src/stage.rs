@@ -2,7 +2,7 @@
 
 mod fork;
 
-use blockraft_catalog::{Outcome, RowPage};
+use blockraft_catalog::{Outcome, RowPage, StepLimits};
 use blockraft_exchange::message::Message as Exchange;
 use blockraft_log::Anchor;
 use blockraft_member::write_course::Done;
@@ -126,7 +126,7 @@ impl Stage {
             queue: Queue::new(Chance::new(seed, 2)),
             network: Network::new(places, Chance::new(seed, 3)),
             shadows: Shadows::new(places, genesis(weather.nodes)),
-            oracle: Oracle::new(genesis(weather.nodes), weather.sessions),
+            oracle: Oracle::new(genesis(weather.nodes), weather.sessions, StepLimits::FORMAT),
             testimony: Testimony::new(places),
             marks: Marks::default(),
             trace: Trace::new(lines),
@@ -299,9 +299,9 @@ impl Stage {
     /// A node with rolled-back disks meets only peers that can prove the rollback: without them, detection isn't
     /// guaranteed.
     pub(crate) fn may_meet(&self, a: usize, b: usize) -> bool {
-        let meets = |witness: usize, other: usize| {
-            !self.shadows.configuration(witness).is_removed(node_at(other))
-                && self.testimony.may_meet(self.now, witness, other)
+        let meets = |observer: usize, other: usize| {
+            !self.shadows.configuration(observer).is_removed(node_at(other))
+                && self.testimony.may_meet(self.now, observer, other)
         };
         !self.is_apart(a, b)
             && !self.is_apart(b, a)
