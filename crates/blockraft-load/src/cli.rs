@@ -16,7 +16,7 @@ use blockraft_load::store::{CompareOptions, StoreOptions};
 use blockraft_load::target::Target;
 use blockraft_load::verify::VerifyOptions;
 use blockraft_load::workload::WorkloadOptions;
-use blockraft_load::{floors, history, judge, measure, session, status, store, verify, workload, writes};
+use blockraft_load::{floors, history, judge, measure, recorded_client, status, store, verify, workload, writes};
 use clap::{Args, Parser, Subcommand};
 
 /// Drive a blockraft cluster, record its answers, and judge them.
@@ -199,7 +199,7 @@ struct TreeArguments {
 impl Whom {
     fn target(self) -> Result<Target> {
         Ok(match self.cluster {
-            Some(folder) => Target::Cluster(Box::new(session::load(&folder)?)),
+            Some(folder) => Target::Cluster(Box::new(recorded_client::load(&folder)?)),
             None => Target::Etcd(self.etcd),
         })
     }
@@ -231,10 +231,10 @@ impl Cli {
             Command::Workload { cluster, seed, clients, seconds, fresh_bytes_max, history } => {
                 let time = Duration::from_secs(seconds);
                 let options = WorkloadOptions { seed, clients, time, fresh_bytes_max, history };
-                workload::run(session::load(&cluster.dir)?, options).await
+                workload::run(recorded_client::load(&cluster.dir)?, options).await
             }
             Command::Verify { cluster, history, nodes } => {
-                let config = session::with_present_members(session::load(&cluster.dir)?).await?;
+                let config = recorded_client::with_present_members(recorded_client::load(&cluster.dir)?).await?;
                 verify::run(config, VerifyOptions { history, nodes }).await
             }
             Command::Check { history } => {
@@ -243,10 +243,10 @@ impl Cli {
             }
             Command::Store { cluster, tree: TreeArguments { tree, bytes_max }, clients, history } => {
                 let options = StoreOptions { tree, bytes_max, clients, history };
-                store::store(session::load(&cluster.dir)?, options).await
+                store::store(recorded_client::load(&cluster.dir)?, options).await
             }
             Command::Compare { cluster, tree: TreeArguments { tree, bytes_max }, node } => {
-                store::compare(session::load(&cluster.dir)?, CompareOptions { tree, bytes_max, node }).await
+                store::compare(recorded_client::load(&cluster.dir)?, CompareOptions { tree, bytes_max, node }).await
             }
             Command::Writes { whom, load } => writes::run(whom.target()?, load.options()).await,
             Command::Measure { kind, whom, load } => measure::run(whom.target()?, kind, load.options()).await,
@@ -264,7 +264,7 @@ impl Cli {
                 relay.run().await;
                 Ok(())
             }
-            Command::Status { cluster } => status::run(session::load(&cluster.dir)?).await,
+            Command::Status { cluster } => status::run(recorded_client::load(&cluster.dir)?).await,
         }
     }
 }

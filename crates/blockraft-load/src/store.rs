@@ -17,8 +17,8 @@ use tokio::time::{Instant, sleep};
 use crate::clock::Clock;
 use crate::gaps::Gaps;
 use crate::history::{Action, Continuation, HistoryWriter, Operation};
+use crate::recorded_client::{Reach, RecordedClient};
 use crate::report::Event;
-use crate::session::{Reach, Session};
 use crate::tree::{Tree, blocks};
 use crate::workload::{GAP_NS_MIN, Tally, is_acknowledged_write};
 
@@ -49,8 +49,8 @@ pub async fn store(config: ClientConfig, options: StoreOptions) -> Result<()> {
     let mut clients = JoinSet::new();
     for number in 0..options.clients {
         let reach = Reach::Any { first: number as usize };
-        let session = Session::connect(config.clone(), first_client + number, reach, clock).await?;
-        clients.spawn(store_files(session, Arc::clone(&tree), Arc::clone(&next_file), ended.clone()));
+        let client = RecordedClient::connect(config.clone(), first_client + number, reach, clock).await?;
+        clients.spawn(store_files(client, Arc::clone(&tree), Arc::clone(&next_file), ended.clone()));
     }
     drop(ended);
     Event::Started { bytes: tree.bytes }.tell();
@@ -64,7 +64,7 @@ pub async fn store(config: ClientConfig, options: StoreOptions) -> Result<()> {
 }
 
 async fn store_files(
-    session: Session,
+    client: RecordedClient,
     tree: Arc<Tree>,
     next_file: Arc<AtomicUsize>,
     ended: mpsc::Sender<Operation>,
@@ -76,9 +76,9 @@ async fn store_files(
         if batch.is_empty() {
             break;
         }
-        put(&session, batch, &ended).await?;
+        put(&client, batch, &ended).await?;
     }
-    session.client().close().await;
+    client.client().close().await;
     Ok(())
 }
 
@@ -98,10 +98,10 @@ fn next_batch(tree: &Tree, next_file: &AtomicUsize) -> Result<Vec<Block>> {
 }
 
 /// Repeats a put without an answer, which is safe because no client deletes blocks while a tree is stored.
-async fn put(session: &Session, mut batch: Vec<Block>, ended: &mpsc::Sender<Operation>) -> Result<()> {
+async fn put(client: &RecordedClient, mut batch: Vec<Block>, ended: &mpsc::Sender<Operation>) -> Result<()> {
     let begun = Instant::now();
     while !batch.is_empty() {
-        let operations = session.put_many(&batch).await;
+        let operations = client.put_many(&batch).await;
         let is_acknowledged: Vec<bool> = operations.iter().map(is_acknowledged_write).collect();
         let mut acknowledged = is_acknowledged.iter();
         batch.retain(|_| acknowledged.next() == Some(&false));
@@ -163,7 +163,7 @@ pub struct CompareOptions {
 pub async fn compare(config: ClientConfig, options: CompareOptions) -> Result<()> {
     let clock = Clock::start();
     let tree = Tree::walk(&options.tree, options.bytes_max)?;
-    let session = Session::connect(config, 0, Reach::Only(NodeId(options.node)), clock).await?;
+    let client = RecordedClient::connect(config, 0, Reach::Only(NodeId(options.node)), clock).await?;
     Event::Started { bytes: tree.bytes }.tell();
     let (mut blocks_read, mut bytes) = (0, 0);
     let (tree, next_file) = (Arc::new(tree), Arc::new(AtomicUsize::new(0)));
@@ -175,7 +175,7 @@ pub async fn compare(config: ClientConfig, options: CompareOptions) -> Result<()
             break;
         }
         let names: Vec<_> = expected.iter().map(|block| *block.multihash()).collect();
-        let found = session.client().get_many(&names, Consistency::Confirmed).await;
+        let found = client.client().get_many(&names, Consistency::Confirmed).await;
         for (expected, found) in expected.iter().zip(found) {
             let name = expected.multihash();
             match found.with_context(|| format!("can't read block {name} from node {}", options.node))? {
@@ -188,7 +188,7 @@ pub async fn compare(config: ClientConfig, options: CompareOptions) -> Result<()
         }
         Event::Progress { blocks: blocks_read, bytes }.tell();
     }
-    session.client().close().await;
+    client.client().close().await;
     Event::Done { done: blocks_read, refused: 0, unknown: 0, bytes, ms: clock.now_ns() / 1_000_000 }.tell();
     Ok(())
 }

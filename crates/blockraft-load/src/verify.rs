@@ -40,7 +40,7 @@ pub async fn run(config: ClientConfig, options: VerifyOptions) -> Result<()> {
     let writer = HistoryWriter::append(&options.history)?;
     let members = config.members.iter().map(|member| member.node).zip(0..);
     for (node, place) in members.filter(|(node, _)| options.nodes.is_empty() || options.nodes.contains(&node.0)) {
-        let first_client = first_client + place * SESSIONS;
+        let first_client = first_client + place * CLIENTS;
         let clients = connect(&config, node, first_client, clock).await?;
         look(node, clients, &ends, &writer).await?;
     }
@@ -59,7 +59,7 @@ fn ends(history: &[Operation]) -> BTreeMap<Key, FinalState> {
 
 async fn connect(config: &ClientConfig, node: NodeId, first_client: u32, clock: Clock) -> Result<Vec<RecordedClient>> {
     let mut clients = Vec::new();
-    for number in first_client..first_client + SESSIONS {
+    for number in first_client..first_client + CLIENTS {
         let client = RecordedClient::connect(config.clone(), number, Reach::Only(node), clock).await;
         clients.push(client.with_context(|| format!("node {node} can't be verified"))?);
     }
@@ -151,7 +151,7 @@ impl Found {
 }
 
 /// The number of concurrent clients per node.
-const SESSIONS: u32 = 8;
+const CLIENTS: u32 = 8;
 
 /// After more unreadable blocks than this, the remaining blocks of the node are not read, and count as unreadable.
 const UNREADABLE_MAX: u64 = 64;

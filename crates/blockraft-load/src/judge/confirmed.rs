@@ -99,11 +99,11 @@ fn taken_back(history: &[Operation]) -> Vec<Finding> {
             let seen = highest.filter(|(seen, _)| position < *seen);
             let is_judged = operation.action.consistency() != Some(Consistency::Local);
             match seen {
-                Some((seen, witness)) if is_judged => findings.push(Finding {
+                Some((seen, earlier)) if is_judged => findings.push(Finding {
                     fault: Fault::Confirmed,
                     key: operation.action.key().cloned(),
                     what: format!("answered as of {position} to client {}, who had seen {seen}", operation.client),
-                    evidence: vec![witness.clone(), (*operation).clone()],
+                    evidence: vec![earlier.clone(), (*operation).clone()],
                 }),
                 Some(_) => {}
                 None => highest = Some((position, operation)),
@@ -135,7 +135,7 @@ fn restarted_in_the_past(history: &[Operation]) -> Vec<Finding> {
                     highest = Some((position, said));
                 }
             }
-            let (Some((highest, witness)), Some((position, _))) = (highest, operation.done()) else { continue };
+            let (Some((highest, earlier)), Some((position, _))) = (highest, operation.done()) else { continue };
             let is_judged =
                 matches!(operation.action.consistency(), Some(Consistency::Confirmed | Consistency::Linearizable));
             if is_judged && position < highest {
@@ -143,7 +143,7 @@ fn restarted_in_the_past(history: &[Operation]) -> Vec<Finding> {
                     fault: Fault::Confirmed,
                     key: operation.action.key().cloned(),
                     what: format!("node {node} answered as of {position}, and had said {highest} before it was asked"),
-                    evidence: vec![witness.clone(), operation.clone()],
+                    evidence: vec![earlier.clone(), operation.clone()],
                 });
             }
         }

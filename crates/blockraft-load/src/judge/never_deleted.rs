@@ -31,17 +31,17 @@ pub fn scan(history: &[Operation]) -> Vec<Finding> {
         match (&operation.action, operation.done()) {
             (action, Some((_, Observation::Absent))) => {
                 let Some(key) = action.key() else { continue };
-                let there = seen.get(key).filter(|witness| witness.returned < operation.invoked);
-                findings.extend(there.map(|witness| lost(key, witness, operation)));
+                let there = seen.get(key).filter(|earlier| earlier.returned < operation.invoked);
+                findings.extend(there.map(|earlier| lost(key, earlier, operation)));
             }
             (Action::List { after, .. }, Some((_, Observation::Listed { keys, last }))) => {
                 let listed: BTreeSet<&Key> = keys.iter().collect();
                 let begins = |key: &Key| after.as_ref().is_none_or(|after| after < key);
                 let ends = |key: &Key| *last || keys.last().is_some_and(|end| key <= end);
-                let missing = seen.iter().filter(|(key, witness)| {
-                    witness.returned < operation.invoked && begins(key) && ends(key) && !listed.contains(*key)
+                let missing = seen.iter().filter(|(key, earlier)| {
+                    earlier.returned < operation.invoked && begins(key) && ends(key) && !listed.contains(*key)
                 });
-                findings.extend(missing.map(|(key, witness)| lost(key, witness, operation)));
+                findings.extend(missing.map(|(key, earlier)| lost(key, earlier, operation)));
             }
             _ => {}
         }
@@ -60,15 +60,15 @@ fn shown_present(operation: &Operation) -> Vec<&Key> {
     }
 }
 
-fn lost(key: &Key, witness: &Operation, absent: &Operation) -> Finding {
+fn lost(key: &Key, earlier: &Operation, absent: &Operation) -> Finding {
     Finding {
         fault: Fault::Lost,
         key: Some(key.clone()),
         what: format!(
             "client {} was told absent at {} ns, though client {} knew it present at {} ns and nobody deleted it",
-            absent.client, absent.returned, witness.client, witness.returned
+            absent.client, absent.returned, earlier.client, earlier.returned
         ),
-        evidence: vec![witness.clone(), absent.clone()],
+        evidence: vec![earlier.clone(), absent.clone()],
     }
 }
 
