@@ -1,14 +1,19 @@
 //! The arguments and commands of the command line.
 
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
+use blockraft_load::car::Leaves;
+use blockraft_load::crowd::Manner;
 use blockraft_load::disks::Storage;
 use blockraft_load::kind::Kind;
 use blockraft_load::line::LineOptions;
 use blockraft_load::measure::LoadOptions;
+use blockraft_load::pins::PinOptions;
 use blockraft_load::pipe::Pipe;
 use blockraft_load::relay::{Relay, Route};
 use blockraft_load::report::Event;
@@ -16,7 +21,10 @@ use blockraft_load::store::{CompareOptions, StoreOptions};
 use blockraft_load::target::Target;
 use blockraft_load::verify::VerifyOptions;
 use blockraft_load::workload::WorkloadOptions;
-use blockraft_load::{floors, history, judge, measure, recorded_client, status, store, verify, workload, writes};
+use blockraft_load::{
+    car, crowd, floors, history, judge, measure, pins, recorded_client, status, store, turnover, verify, workload,
+    writes,
+};
 use clap::{Args, Parser, Subcommand};
 
 /// Drive a blockraft cluster, record its answers, and judge them.
@@ -90,10 +98,42 @@ enum Command {
     /// Measure one kind of operation; all except puts begin by putting up to 64 MiB
     Measure {
         kind: Kind,
+        /// Get blocks over HTTP from these gateways of the cluster
+        #[arg(long = "gateway", value_name = "ADDRESS", conflicts_with = "etcd")]
+        gateways: Vec<SocketAddr>,
         #[command(flatten)]
         whom: Whom,
         #[command(flatten)]
         load: LoadArguments,
+    },
+    /// Put new blocks, and count the blocks that the cluster removes meanwhile
+    Turnover {
+        #[command(flatten)]
+        cluster: Cluster,
+        #[command(flatten)]
+        load: LoadArguments,
+    },
+    /// Write a CAR file, and print the CIDs of the root and of a leaf
+    Car {
+        file: PathBuf,
+        #[command(flatten)]
+        leaves: Leaves,
+    },
+    /// Set many pins, and time look-ups over HTTP
+    Pins {
+        #[command(flatten)]
+        cluster: Cluster,
+        #[command(flatten)]
+        options: PinOptions,
+    },
+    /// Occupy the HTTP server of a node on loopback, until killed
+    #[command(hide = true)]
+    Crowd {
+        manner: Manner,
+        #[arg(long)]
+        address: SocketAddr,
+        #[arg(long)]
+        connections: u32,
     },
     /// Measure the limits of the machine without a cluster
     Floors {
@@ -249,7 +289,25 @@ impl Cli {
                 store::compare(recorded_client::load(&cluster.dir)?, CompareOptions { tree, bytes_max, node }).await
             }
             Command::Writes { whom, load } => writes::run(whom.target()?, load.options()).await,
-            Command::Measure { kind, whom, load } => measure::run(whom.target()?, kind, load.options()).await,
+            Command::Measure { kind, gateways, whom, load } => {
+                let target = match whom.target()? {
+                    Target::Cluster(config) if !gateways.is_empty() => Target::Gateways(config, gateways),
+                    target => target,
+                };
+                measure::run(target, kind, load.options()).await
+            }
+            Command::Turnover { cluster, load } => {
+                turnover::run(recorded_client::load(&cluster.dir)?, load.options()).await
+            }
+            Command::Car { file, leaves } => {
+                let file = File::create(&file).with_context(|| format!("can't create {}", file.display()))?;
+                let [root, leaf] = car::write(&mut BufWriter::with_capacity(1 << 20, &file), leaves)?;
+                // Late writes would slow down the measurement that follows.
+                file.sync_all()?;
+                Ok(writeln!(io::stdout(), r#"["{root}","{leaf}"]"#)?)
+            }
+            Command::Pins { cluster, options } => pins::run(recorded_client::load(&cluster.dir)?, options).await,
+            Command::Crowd { manner, address, connections } => crowd::run(address, manner, connections).await,
             Command::Floors { dir, seconds } => floors::run(&dir, Duration::from_secs(seconds)).await,
             Command::Pipe { dir, receivers, naive } => {
                 let storage = if naive { Storage::Naive } else { Storage::Segments };

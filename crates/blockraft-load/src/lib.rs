@@ -49,17 +49,21 @@
 //! A history is held in memory while it is judged. Blocks with more than 64 concurrent operations are not judged and
 //! are counted as undecided; the workload stays far below this limit.
 
+pub mod car;
 pub mod clock;
+pub mod crowd;
 pub mod disks;
 pub mod etcd;
 pub mod floors;
 pub mod gaps;
 pub mod history;
+pub mod http_client;
 pub mod judge;
 pub mod kind;
 pub mod line;
 pub mod material;
 pub mod measure;
+pub mod pins;
 pub mod pipe;
 mod protobuf;
 pub mod recorded_client;
@@ -72,6 +76,7 @@ pub mod status;
 pub mod store;
 pub mod target;
 pub mod tree;
+pub mod turnover;
 pub mod verify;
 pub mod workload;
 pub mod writes;

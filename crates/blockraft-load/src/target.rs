@@ -7,6 +7,7 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_client::{Client, ClientConfig, Consistency, DeleteOutcome};
 
 use crate::etcd::Etcd;
+use crate::http_client::HttpClient;
 
 /// A system that accepts puts.
 #[derive(Clone, Debug)]
@@ -15,6 +16,8 @@ pub enum Target {
     Cluster(Box<ClientConfig>),
     /// An etcd, with the client addresses of its members.
     Etcd(Vec<SocketAddr>),
+    /// A cluster, with the addresses of the gateways that answer gets.
+    Gateways(Box<ClientConfig>, Vec<SocketAddr>),
 }
 
 /// A connection to a member.
@@ -24,6 +27,8 @@ pub enum Connection {
     Cluster(Client),
     /// To a member of an etcd.
     Etcd(Etcd),
+    /// To a node for writes, and to a gateway for gets.
+    Gateway(Client, Box<HttpClient>),
 }
 
 impl From<ClientConfig> for Target {
@@ -44,6 +49,11 @@ impl Target {
                 let config = ClientConfig { prefer, ..ClientConfig::clone(config) };
                 Ok(Connection::Cluster(Client::connect(config).await?))
             }
+            Self::Gateways(config, gateways) => {
+                let gateway = gateways.get(number % gateways.len().max(1)).context("no gateway is named")?;
+                let client = Client::connect(ClientConfig::clone(config)).await?;
+                Ok(Connection::Gateway(client, Box::new(HttpClient::new(*gateway))))
+            }
             Self::Etcd(members) => {
                 let member = members.get(number % members.len().max(1)).context("an etcd has at least one member")?;
                 Ok(Connection::Etcd(Etcd::connect(*member).await?))
@@ -59,7 +69,7 @@ impl Connection {
     /// The put was refused, or the answer was lost.
     pub async fn put(&self, block: Block) -> Result<()> {
         match self {
-            Self::Cluster(client) => client.put(block).await.map(drop).map_err(Into::into),
+            Self::Cluster(client) | Self::Gateway(client, _) => client.put(block).await.map(drop).map_err(Into::into),
             Self::Etcd(etcd) => etcd.put(&block).await,
         }
     }
@@ -71,6 +81,7 @@ impl Connection {
     pub async fn get(&self, multihash: Multihash) -> Result<Option<Block>> {
         match self {
             Self::Cluster(client) => Ok(client.get(multihash, Consistency::default()).await?),
+            Self::Gateway(_, gateway) => gateway.block(multihash).await,
             Self::Etcd(etcd) => {
                 let bytes = etcd.get(&multihash).await?;
                 bytes.map(|bytes| Block::verify(multihash, bytes).map_err(Into::into)).transpose()
@@ -84,7 +95,9 @@ impl Connection {
     /// The delete was refused, or the answer was lost.
     pub async fn delete(&self, multihash: Multihash) -> Result<bool> {
         match self {
-            Self::Cluster(client) => Ok(client.delete(multihash).await? == DeleteOutcome::Deleted),
+            Self::Cluster(client) | Self::Gateway(client, _) => {
+                Ok(client.delete(multihash).await? == DeleteOutcome::Deleted)
+            }
             Self::Etcd(etcd) => etcd.delete(&multihash).await,
         }
     }
@@ -92,7 +105,7 @@ impl Connection {
     /// Closes the connection.
     pub async fn close(self) {
         match self {
-            Self::Cluster(client) => client.close().await,
+            Self::Cluster(client) | Self::Gateway(client, _) => client.close().await,
             Self::Etcd(etcd) => drop(etcd),
         }
     }
