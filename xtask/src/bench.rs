@@ -6,17 +6,22 @@
 //! compares puts with those of other systems.
 
 mod catch_up;
+mod collection;
 mod compare;
 mod floors;
+mod http;
+mod imports;
 mod kind;
 mod leader_kills;
 mod memory;
+mod pairs;
 mod process_table;
 mod puts;
 mod rafts;
 mod restarts;
 mod row;
 mod samples;
+mod site;
 mod stage;
 mod stall;
 
@@ -27,6 +32,7 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
 
 use crate::bench::compare::Compare;
+use crate::bench::imports::Imports;
 use crate::bench::row::{Row, table};
 use crate::bench::stage::Stage;
 use crate::live::disk;
@@ -37,7 +43,7 @@ use crate::workspace::Workspace;
 /// Measure a cluster beside the machine's own limits
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
-    /// Write the rows to this file too; unless a part or a comparison is chosen, measure all parts but the comparison
+    /// Write the rows to this file too; unless a part or a comparison is chosen, measure the parts from puts to stall
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
 
@@ -45,11 +51,11 @@ pub(crate) struct Bench {
     #[arg(long = "only", value_enum, value_name = "PART")]
     only: Vec<Part>,
 
-    /// How long each measurement of puts takes, in seconds; in a comparison, at most
+    /// How long each measurement of puts or gets takes, in seconds; in a comparison, at most
     #[arg(long, default_value_t = 5)]
     seconds: u64,
 
-    /// How often each measurement of puts is made
+    /// How often each measurement of puts, gets or a large import is made
     #[arg(long, default_value_t = 3)]
     repeats: u32,
 
@@ -73,6 +79,14 @@ pub(crate) struct Bench {
     #[arg(long, default_value_t = 60)]
     stall_seconds: u64,
 
+    /// How many blocks a second are collected at most
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
+    collect_rate: u32,
+
+    /// How many idle connections are opened to a gateway; a twentieth as many send slow bodies, and giant headers
+    #[arg(long, default_value_t = 10_000)]
+    connections: u32,
+
     /// Create the run's folder here instead of in the system's folder for temporary files; it takes up to 30 GB
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -86,6 +100,9 @@ pub(crate) struct Bench {
 
     #[command(flatten)]
     compare: Compare,
+
+    #[command(flatten)]
+    imports: Imports,
 }
 
 /// A part of the benchmark.
@@ -105,6 +122,12 @@ enum Part {
     CatchUp,
     /// The cost of a frozen segment disk, a follower's and the leader's (as root, on Linux)
     Stall,
+    /// Imports beside puts, a large pin, and look-ups among many pins (only if named)
+    Imports,
+    /// The latency of puts with continuous collection and without (only if named)
+    Collection,
+    /// Gets over the gateway beside the native client, and beside idle and slow connections (only if named)
+    Http,
 }
 
 impl Bench {
@@ -140,11 +163,11 @@ impl Bench {
         Ok(())
     }
 
-    /// The comparison is measured if no part is chosen, or if an option asks for a comparison. With a file alone, all
-    /// other parts are measured: programs read their rows.
+    /// The comparison is measured if no part is chosen, or if an option asks for a comparison. With a file alone, the
+    /// parts from puts to stall are measured: programs read their rows.
     fn wants(&self, part: Part) -> bool {
         if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
-            return part != Part::Compare;
+            return !matches!(part, Part::Compare | Part::Imports | Part::Collection | Part::Http);
         }
         let is_implied = part == Part::Compare && (self.only.is_empty() || self.compare.is_wanted());
         is_implied || self.only.contains(&part)
@@ -163,6 +186,15 @@ impl Bench {
             Part::Restarts => restarts::measure(stage, self.restarts),
             Part::Memory => memory::measure(stage, self.memory_mib),
             Part::CatchUp => catch_up::measure(stage, self.catch_up_mib),
+            Part::Imports => {
+                let mut rows = Vec::new();
+                if let Err(error) = self.imports.measure(stage, self.repeats, &mut rows) {
+                    failed.push(format!("{part:?}: {error:#}"));
+                }
+                Ok(rows)
+            }
+            Part::Collection => collection::measure(stage, self.seconds, self.repeats, self.collect_rate),
+            Part::Http => http::measure(stage, self.seconds, self.repeats, self.connections),
             Part::Stall => match disk::lacking() {
                 None => stall::measure(stage, self.stall_seconds),
                 Some(lacking) => {
@@ -193,10 +225,10 @@ mod tests {
     }
 
     #[test]
-    fn a_file_alone_gets_the_rows_of_all_other_parts() {
+    fn a_file_alone_gets_the_rows_of_the_parts_from_puts_to_stall() {
         let all = parts("--json rows.json").unwrap();
-        assert_eq!(all.len() + 1, Part::value_variants().len());
-        assert!(!all.contains(&Part::Compare));
+        assert_eq!(all, [Part::Puts, Part::Kills, Part::Restarts, Part::Memory, Part::CatchUp, Part::Stall]);
+        assert_eq!(parts("--json rows.json --only http --only imports"), Some(vec![Part::Imports, Part::Http]));
         assert_eq!(parts("--json rows.json --peers"), Some(vec![Part::Compare]));
     }
 
@@ -208,7 +240,7 @@ mod tests {
         assert_eq!(parts("--only puts --peers"), Some(vec![Part::Compare, Part::Puts]));
         assert_eq!(parts("--operations get,delete --json rows.json"), Some(vec![Part::Compare]));
         assert_eq!(parts("--only puts --block-bytes 256,1000"), Some(vec![Part::Compare, Part::Puts]));
-        assert_eq!(parts("--beside ../older --clients 1,64 --block-kib 256 --minutes 2"), Some(vec![Part::Compare]));
+        assert_eq!(parts("--beside ../older --clients 1,64 --block-kib 4096 --minutes 2"), Some(vec![Part::Compare]));
     }
 
     #[test]
@@ -217,7 +249,7 @@ mod tests {
             "--minutes 0",
             "--clients 0",
             "--clients 1,,2",
-            "--block-kib 4096",
+            "--block-kib 4097",
             "--block-bytes 0",
             "--block-bytes 256 --block-kib 1",
             "--beside",

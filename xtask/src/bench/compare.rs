@@ -56,11 +56,11 @@ pub(crate) struct Compare {
     operations: Vec<Kind>,
 
     /// The lengths of the blocks, in KiB
-    #[arg(long, value_delimiter = ',', default_value = "1,256,1024", value_parser = clap::value_parser!(u64).range(1..=2_048))]
+    #[arg(long, value_delimiter = ',', default_value = "1,256,1024", value_parser = clap::value_parser!(u64).range(1..=4_096))]
     block_kib: Vec<u64>,
 
     /// The lengths of the blocks in bytes, instead of --block-kib
-    #[arg(long, value_delimiter = ',', conflicts_with = "block_kib", value_parser = clap::value_parser!(u64).range(16..=2 << 20))]
+    #[arg(long, value_delimiter = ',', conflicts_with = "block_kib", value_parser = clap::value_parser!(u64).range(16..=4 << 20))]
     block_bytes: Vec<u64>,
 
     /// How many clients work at once

@@ -16,6 +16,11 @@ pub(crate) fn resident_bytes_max(id: u32) -> Result<u64> {
     Ok(number(id, "status", "VmHWM:")? * 1024)
 }
 
+/// The peak memory of a process, in MiB.
+pub(crate) fn resident_mib_max(id: u32) -> Result<f64> {
+    Ok(resident_bytes_max(id)? as f64 / 1_048_576.0)
+}
+
 /// Resets the peak memory of a process.
 pub(crate) fn forget_resident_bytes_max(id: u32) -> Result<()> {
     let path = format!("/proc/{id}/clear_refs");

@@ -43,7 +43,12 @@ impl Stage {
 
     /// Three nodes that don't run yet.
     pub(crate) fn form(&self) -> Result<Members> {
-        Members::form(&self.programs, &self.folder.join("cluster"), 3, Lifetime::Ours)
+        let folder = self.folder.join("cluster");
+        // A failed part leaves the folder behind.
+        if folder.exists() {
+            fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
+        }
+        Members::form(&self.programs, &folder, 3, Lifetime::Ours)
     }
 
     /// Ends the cluster and makes room for the next.

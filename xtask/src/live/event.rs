@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{Context, Result};
 use serde::Deserialize;
 
 /// An event.
@@ -20,6 +21,19 @@ pub(crate) enum Event {
     Judged(Judged),
     Node(NodeReport),
     Measured { name: String, value: f64, unit: String },
+}
+
+/// All measurements with the name `wanted`.
+pub(crate) fn values_of(events: &[Event], wanted: &str) -> impl Iterator<Item = f64> {
+    events.iter().filter_map(move |event| match event {
+        Event::Measured { name, value, .. } if name == wanted => Some(*value),
+        _ => None,
+    })
+}
+
+/// The first measurement with the name `wanted`.
+pub(crate) fn value_of(events: &[Event], wanted: &str) -> Result<f64> {
+    values_of(events, wanted).next().with_context(|| format!("the load generator told no {wanted}"))
 }
 
 /// The blocks that a node held at the end.

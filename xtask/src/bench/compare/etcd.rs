@@ -106,8 +106,8 @@ fn name(said: &str) -> String {
 const PROGRAM: &str = "etcd";
 const MEMBERS: usize = 3;
 
-/// Room for a block of 2 MiB and its name; etcd's own limit is 1.5 MiB.
-const REQUEST_BYTES_MAX: &str = "4194304";
+/// Room for a block of 4 MiB and its name; etcd's own limit is 1.5 MiB.
+const REQUEST_BYTES_MAX: &str = "8388608";
 
 /// 16 GiB; etcd's own limit of 2 GiB ends a run of large blocks.
 const STORE_BYTES_MAX: &str = "17179869184";

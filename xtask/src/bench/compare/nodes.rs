@@ -42,6 +42,7 @@ impl Contestant for Nodes {
 
     fn start(&self, folder: &Path) -> Result<Started> {
         let mut members = Members::form(&self.programs, folder, 3, Lifetime::Ours)?;
+        members.settings("block_bytes_max = 4194304\n")?;
         members.start_all()?;
         let ids = members.ids().into_iter().flatten().collect();
         Ok(Started::new(["--cluster".into(), folder.into()], ids, members))

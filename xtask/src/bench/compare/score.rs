@@ -66,6 +66,12 @@ impl Score {
         self.spent.iter().filter_map(cost.of).collect()
     }
 
+    /// Bytes on the network for a byte of payload, round by round; empty for operations without payload.
+    fn wire_bytes(&self, cell: Cell) -> Samples {
+        let kib = self.spent.iter().filter_map(|spent| spent.network_kib).filter(|_| cell.kind.has_payload());
+        kib.map(|kib| kib * 1_024.0 / cell.block_bytes as f64).collect()
+    }
+
     /// The throughput as a share of the floor's in the same round: if the machine is slow for a while, both are.
     fn shares(&self, floor: &Self) -> Samples {
         self.throughput.iter().zip(&floor.throughput).map(|(own, floor)| own / floor).collect()
@@ -86,7 +92,8 @@ pub(crate) fn rows(cell: Cell, scores: &[Score]) -> Vec<Row> {
         let costs = COSTS
             .iter()
             .map(|cost| Row::of(format!("{} for each {kind}, {title}", cost.name), &score.costs(cost), cost.unit));
-        [share, throughput, latency, Some(failed)].into_iter().chain(costs).flatten().collect::<Vec<Row>>()
+        let wire = Row::of(format!("{WIRE_BYTES} of a {kind}, {title}"), &score.wire_bytes(cell), "bytes");
+        [share, throughput, latency, Some(failed), wire].into_iter().chain(costs).flatten().collect::<Vec<Row>>()
     };
     scores.iter().flat_map(of).collect()
 }
@@ -109,6 +116,7 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
     for Cost { name, unit, .. } in &COSTS {
         write!(text, "  {:<COST_WIDTH$}", format!("{name}, {unit}")).expect("a string takes any text");
     }
+    write!(text, "  {WIRE_BYTES}").expect("a string takes any text");
     for score in scores {
         write!(text, "\n{:<width$}", score.name).expect("a string takes any text");
         for cost in &COSTS {
@@ -116,11 +124,13 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
                 score.costs(cost).spread().map_or_else(|| "-".to_owned(), |spread| format!("{:.2}", spread.median));
             write!(text, "  {cost:<COST_WIDTH$}").expect("a string takes any text");
         }
+        write!(text, "  {}", spread(&score.wire_bytes(cell), 2)).expect("a string takes any text");
     }
     text.push('\n');
     text
 }
 
+const WIRE_BYTES: &str = "bytes on the wire per byte";
 const COST_WIDTH: usize = 30;
 
 fn floor(scores: &[Score]) -> Score {
