@@ -7,7 +7,7 @@ use blockraft_catalog::applied::PayloadChange;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, AnyRequest, AppliedAny, Catalog, CatalogFlusher, Command, Imports, Outcome, Sessions,
-    Settled,
+    Settled, StepLimits,
 };
 use blockraft_driver::state_machine::{ApplyError, FlushError, InstallError, StateMachine};
 use blockraft_exchange::Input;
@@ -61,6 +61,11 @@ impl<P> CatalogMachine<P> {
     #[must_use]
     pub const fn imports(&self) -> &Imports {
         self.catalog.imports()
+    }
+
+    /// As [`Catalog::limit_steps`], for simulations: all members need the same limits from the first entry on.
+    pub fn limit_steps(&mut self, limits: StepLimits) {
+        self.catalog.limit_steps(limits);
     }
 
     fn anchor(&self) -> Anchor {

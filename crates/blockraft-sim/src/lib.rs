@@ -85,8 +85,7 @@
 //! commands. Bounds are checked every 20 ticks of a node. After a link is cut in one direction, its two ends notice and
 //! close the connection, so lasting one-way links are left to the tests of the core.
 //!
-//! Gradual pins: a client asks for the steps, in place of a node's own task. Steps have production's limits, so each
-//! step covers one level of a graph.
+//! Gradual pins: a client asks for the steps, in place of a node's own task. A step has one to three vertices.
 //!
 //! Rollbacks: a node with rolled-back or empty disks first meets only peers that remember more than its disks hold.
 //! Without a reachable peer of that kind, a real node would go on with the others, and no law could be demanded of it;

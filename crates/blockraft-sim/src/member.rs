@@ -438,7 +438,7 @@ impl Member {
             membership: (membership_index, membership),
             log_sizes,
             importer,
-            machine,
+            mut machine,
             gate,
             rows,
             inline,
@@ -449,6 +449,7 @@ impl Member {
             named,
             is_in_doubt,
         } = assembly;
+        machine.limit_steps(stage.steps);
         let is_on_trial = stage.testimony.is_on_trial(self.place);
         if !is_on_trial && stage.shadows.anchor(self.place) < state.anchor.position.index {
             // The start completed a snapshot installation after a power cut, or the log ended before the applied index.

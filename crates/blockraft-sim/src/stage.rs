@@ -27,6 +27,8 @@ use crate::weather::Weather;
 pub(crate) struct Stage {
     pub(crate) now: Time,
     pub(crate) weather: Weather,
+    /// The limits for a step of a gradual pin, on all nodes.
+    pub(crate) steps: StepLimits,
     pub(crate) queue: Queue,
     pub(crate) network: Network,
     pub(crate) shadows: Shadows,
@@ -121,12 +123,16 @@ impl End {
 impl Stage {
     pub(crate) fn new(seed: u64, weather: Weather, lines: Lines) -> Self {
         let places = weather.places();
+        let mut chance = Chance::new(seed, 13);
+        let (vertices_max, links_max) = (chance.between(1, 3) as usize, chance.between(1, 4) as usize);
+        let steps = StepLimits { vertices_max, links_max };
         Self {
             now: Time::default(),
+            steps,
             queue: Queue::new(Chance::new(seed, 2)),
             network: Network::new(places, Chance::new(seed, 3)),
             shadows: Shadows::new(places, genesis(weather.nodes)),
-            oracle: Oracle::new(genesis(weather.nodes), weather.sessions, StepLimits::FORMAT),
+            oracle: Oracle::new(genesis(weather.nodes), weather.sessions, steps),
             testimony: Testimony::new(places),
             marks: Marks::default(),
             trace: Trace::new(lines),
