@@ -276,6 +276,14 @@ impl Transport for QuicTransport {
         self.shared.connections.route(peer).map_or(1, |route| route.wire_version_max.min(*ours))
     }
 
+    fn bulk_bytes_delivered(&self, peer: NodeId) -> u64 {
+        // QUIC continues to send only while earlier data arrives.
+        self.shared.connections.route(peer).map_or(0, |route| {
+            let stats = route.bulk.stats();
+            stats.udp_tx.bytes.saturating_sub(stats.path.lost_bytes)
+        })
+    }
+
     fn certificate_ends(&self) -> Option<CertificateEnds> {
         *self.shared.certificate_ends.lock()
     }

@@ -123,6 +123,10 @@ impl Transport for Faulty {
         self.inner.wire_version(peer)
     }
 
+    fn bulk_bytes_delivered(&self, peer: NodeId) -> u64 {
+        self.inner.bulk_bytes_delivered(peer)
+    }
+
     fn certificate_ends(&self) -> Option<CertificateEnds> {
         self.inner.certificate_ends()
     }

@@ -88,6 +88,14 @@ pub trait Transport: Send + Sync + Debug + 'static {
         1
     }
 
+    /// About how many bytes have reached `peer` on the bulk lane, including parts of unfinished transfers.
+    ///
+    /// Only growth has a meaning: the count may start anew with each connection. With the default of 0, clients don't
+    /// wait beyond their time limit for a slow transfer between nodes.
+    fn bulk_bytes_delivered(&self, _peer: NodeId) -> u64 {
+        0
+    }
+
     /// The last moments of the certificates by which peers know this node; `None` for a transport without certificates.
     fn certificate_ends(&self) -> Option<CertificateEnds> {
         None
