@@ -133,6 +133,7 @@ mod exchange_frame;
 mod filling_pins;
 mod inbox;
 mod inlining;
+mod late_puts;
 mod paused_imports;
 mod pin_watch;
 mod plane;

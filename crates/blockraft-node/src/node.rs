@@ -326,6 +326,17 @@ impl Node {
         self.shared.put_timer.times()
     }
 
+    /// About how many bytes of any blocks the peers have received from this node; only growth has a meaning.
+    ///
+    /// `None` unless a put of one of these blocks still waits for transfers to peers after the time of a request.
+    #[must_use]
+    pub fn put_progress(&self, multihashes: &[Multihash]) -> Option<u64> {
+        let transport = &self.shared.transport;
+        self.shared.writer.late_puts.has_any(multihashes).then(|| {
+            transport.peers().iter().map(|peer| transport.bulk_bytes_delivered(peer.node)).fold(0, u64::saturating_add)
+        })
+    }
+
     /// The number of blocks that callers asked this node for since the start, found or not.
     #[must_use]
     pub fn gets(&self) -> u64 {

@@ -27,6 +27,7 @@ use crate::answer::Written;
 use crate::driver::NodeDriver;
 use crate::exchange_frame::GROUPS_SINCE;
 use crate::inlining::Inlining;
+use crate::late_puts::LatePuts;
 use crate::put_timer::{Counts, PutTimer};
 use crate::read_error::ReadError;
 use crate::reader::Reader;
@@ -52,6 +53,7 @@ pub(crate) struct Writer {
     started: Instant,
     put_timer: Arc<PutTimer>,
     inlining: Arc<Inlining>,
+    pub(crate) late_puts: Arc<LatePuts>,
     transport: Arc<dyn Transport>,
 }
 
@@ -90,6 +92,7 @@ impl Writer {
             started: Instant::now(),
             put_timer,
             inlining: Arc::default(),
+            late_puts: Arc::default(),
             transport,
         };
         (writer, queue)
@@ -248,6 +251,7 @@ impl Writer {
     ///
     /// The data plane ends every put: after the time of a request, or later while bytes are on their way.
     async fn spread(&self, op: PutId, block: Block) -> (Option<Result<(), PutFailure>>, View) {
+        let name = *block.multihash();
         let mut place = self.waiting.puts.wait(op);
         if self.driver.gate(Input::Put { op, payload: block.into() }).is_err() {
             return (None, self.stopping());
@@ -256,6 +260,7 @@ impl Writer {
             biased;
             answered = place.answer() => answered,
             () = self.closed() => return (None, self.stopping()),
+            never = self.late_puts.list_after(self.limits.request_timeout, op, name) => match never {},
         };
         match answered {
             Some(outcome) => (Some(outcome), self.view()),

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use blockraft_node::Node;
 use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
-use blockraft_wire::client::{GiveUpReason, GraphRequest, PutTimesRequest, Refusal, Request, Response};
+use blockraft_wire::client::{
+    GiveUpReason, GraphRequest, PutProgress, PutProgressRequest, PutTimesRequest, Refusal, Request, Response,
+};
 use blockraft_wire::frame::{DecodeError, EncodeError, Frame};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
@@ -83,12 +85,16 @@ impl Service {
             Err(_) if PutTimesRequest::decode_parts(head.clone(), tail.clone()).is_ok() => {
                 return Answering::of(self.served.node.put_times().encode(), share);
             }
-            Err(error) => match GraphRequest::decode_parts(head, tail) {
+            Err(error) => match GraphRequest::decode_parts(head.clone(), tail.clone()) {
                 Ok(request) => {
                     let response = graphs::perform(&self.served, client, request).await;
                     return Answering::of(response.encode(), share);
                 }
                 Err(_) => {
+                    if let Ok(request) = PutProgressRequest::decode_parts(head, tail) {
+                        let delivered_bytes = self.served.node.put_progress(&request.multihashes);
+                        return Answering::of(PutProgress { delivered_bytes }.encode(), share);
+                    }
                     debug!(error = &error as &dyn std::error::Error, "refused_request");
                     refused(GiveUpReason::Malformed)
                 }

@@ -18,8 +18,8 @@ use blockraft_transport::{Network, Peer, Transport};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId, Position};
 use blockraft_wire::client::{
-    Answer, Consistency, Found, GiveUpReason, GroupStatus, Operation, Presence, PutOutcome, Refusal, Request, Reserve,
-    Response,
+    Answer, Consistency, Found, GiveUpReason, GroupStatus, Operation, Presence, PutOutcome, PutProgress,
+    PutProgressRequest, Refusal, Request, Reserve, Response,
 };
 use bytes::Bytes;
 use futures::future::join_all;
@@ -137,6 +137,16 @@ async fn the_empty_block_is_a_block_like_any_other() {
     assert_eq!(answer(get), Answer::Get { blocks: vec![Found::Present(empty.into_bytes())] });
     let stat = ask(&service, Operation::Stat { multihashes, consistency }).await;
     assert_eq!(answer(stat), Answer::Stat { presences: vec![Presence::Present { length: 0 }] });
+}
+
+#[tokio::test]
+async fn a_finished_put_has_no_progress() {
+    let service = service(1 << 20).await;
+    let block = Block::hash(HashCode::Blake3, vec![1; 100_000]);
+    answer(put(&service, std::slice::from_ref(&block)).await);
+    let (head, tail) = PutProgressRequest { multihashes: vec![*block.multihash()] }.encode().unwrap().into_parts();
+    let Answering { head, tail, .. } = service.answer(&client("alice"), head, tail).await;
+    assert_eq!(PutProgress::decode_parts(head, tail).unwrap(), PutProgress { delivered_bytes: None });
 }
 
 fn get(multihashes: Vec<Multihash>) -> (Bytes, Bytes) {

@@ -215,6 +215,11 @@ pub(super) enum WireOperation {
     PutTimes,
     /// See [`GraphRequest`](crate::client::GraphRequest).
     Graph(GraphOperation),
+    /// See [`PutProgressRequest`](crate::client::PutProgressRequest).
+    PutProgress {
+        #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
+        multihashes: Vec<Multihash>,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -269,7 +274,7 @@ impl WireOperation {
             Self::ChangeMembers(change) => Operation::ChangeMembers(change.change()),
             Self::OpenSession => Operation::OpenSession,
             Self::DeleteInSession { turn, multihashes } => Operation::DeleteInSession { turn, multihashes },
-            Self::PutTimes | Self::Graph(_) => return None,
+            Self::PutTimes | Self::Graph(_) | Self::PutProgress { .. } => return None,
         })
     }
 
@@ -279,6 +284,7 @@ impl WireOperation {
             Self::Get { multihashes, .. }
             | Self::Stat { multihashes, .. }
             | Self::Delete { multihashes }
+            | Self::PutProgress { multihashes }
             | Self::DeleteInSession { multihashes, .. } => multihashes.len(),
             Self::List { .. }
             | Self::Status

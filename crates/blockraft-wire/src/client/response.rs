@@ -241,6 +241,10 @@ pub(super) enum WireAnswer {
     PutTimes(PutTimes),
     /// An answer with a type of its own.
     Graph(GraphAnswer),
+    /// An answer with a type of its own.
+    PutProgress {
+        delivered_bytes: Option<u64>,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -290,7 +294,7 @@ impl WireAnswer {
             Self::Status(status) => Answer::Status(status),
             Self::ChangeMembers { outcome } => Answer::ChangeMembers { outcome },
             Self::SessionOpened { session } => Answer::SessionOpened { session },
-            Self::PutTimes(_) | Self::Graph(_) => return None,
+            Self::PutTimes(_) | Self::Graph(_) | Self::PutProgress { .. } => return None,
         })
     }
 }

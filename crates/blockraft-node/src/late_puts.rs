@@ -1,0 +1,51 @@
+//! Puts whose blocks are still on their way to a quorum after the time of a request.
+//!
+//! The exchange keeps a put open beyond that time only if the unfinished transfers would complete a quorum. So a late
+//! put waits for a transfer, and not for a peer that is gone or for this node's disk.
+
+use core::convert::Infallible;
+use core::future::pending;
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_exchange::ticket::PutId;
+use parking_lot::Mutex;
+use tokio::time::sleep;
+
+/// The block of each late put; bounded like the puts under way.
+#[derive(Debug, Default)]
+pub(crate) struct LatePuts {
+    names: Mutex<BTreeMap<PutId, Multihash>>,
+}
+
+impl LatePuts {
+    /// Lists a put from the end of `usual_time` until the future is dropped.
+    pub(crate) async fn list_after(&self, usual_time: Duration, op: PutId, name: Multihash) -> Infallible {
+        sleep(usual_time).await;
+        self.names.lock().insert(op, name);
+        let _listed = Listed { puts: self, op };
+        pending().await
+    }
+
+    /// Whether a put of one of the blocks is late.
+    pub(crate) fn has_any(&self, names: &[Multihash]) -> bool {
+        let asked: BTreeSet<&Multihash> = names.iter().collect();
+        self.names.lock().values().any(|name| asked.contains(name))
+    }
+}
+
+/// Takes a put off the list when dropped.
+struct Listed<'a> {
+    puts: &'a LatePuts,
+    op: PutId,
+}
+
+impl Drop for Listed<'_> {
+    fn drop(&mut self) {
+        self.puts.names.lock().remove(&self.op);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,77 @@
+//! The request for the progress of a slow put, and the answer.
+//!
+//! A node of an older release refuses the request as malformed.
+
+use blockraft_blocks::Multihash;
+use blockraft_types::Position;
+use bytes::Bytes;
+
+use crate::client::limits::BLOCKS_MAX;
+use crate::client::request::{WireOperation, WireRequest};
+use crate::client::response::{WireAnswer, WireResponse};
+use crate::frame::{self, DecodeError, EncodeError, Frame};
+use crate::kind::Kind;
+
+/// Asks a node whether blocks of an unanswered put are still on their way to other members.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PutProgressRequest {
+    /// At most [`BLOCKS_MAX`].
+    pub multihashes: Vec<Multihash>,
+}
+
+/// The answer to a [`PutProgressRequest`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PutProgress {
+    /// About how many bytes of any blocks the node's peers have received from the node; only growth has a meaning.
+    /// `None` unless a put of one of the named blocks waits for a slow transfer.
+    pub delivered_bytes: Option<u64>,
+}
+
+impl PutProgressRequest {
+    /// Writes a frame.
+    ///
+    /// # Errors
+    /// More than [`BLOCKS_MAX`] blocks.
+    pub fn encode(self) -> Result<Frame, EncodeError> {
+        frame::at_most("blocks", self.multihashes.len(), BLOCKS_MAX)?;
+        let operation = WireOperation::PutProgress { multihashes: self.multihashes };
+        frame::encode(Kind::ClientRequest, &WireRequest { position: Position::ZERO, operation }, Vec::new())
+    }
+
+    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    ///
+    /// # Errors
+    /// The frame has other content.
+    pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
+        let (request, tail): (WireRequest, Bytes) = frame::decode_parts(Kind::ClientRequest, head, tail)?;
+        match request.operation {
+            WireOperation::PutProgress { multihashes } if tail.is_empty() => Ok(Self { multihashes }),
+            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+        }
+    }
+}
+
+impl PutProgress {
+    /// Writes a frame.
+    ///
+    /// # Errors
+    /// None: the answer always fits.
+    pub fn encode(self) -> Result<Frame, EncodeError> {
+        let answer = WireAnswer::PutProgress { delivered_bytes: self.delivered_bytes };
+        frame::encode(Kind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
+    }
+
+    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    ///
+    /// # Errors
+    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
+        let (response, tail): (WireResponse, Bytes) = frame::decode_parts(Kind::ClientResponse, head, tail)?;
+        match response {
+            WireResponse::Answered { answer: WireAnswer::PutProgress { delivered_bytes }, .. } if tail.is_empty() => {
+                Ok(Self { delivered_bytes })
+            }
+            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+        }
+    }
+}
