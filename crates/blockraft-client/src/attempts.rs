@@ -15,6 +15,8 @@ use crate::unavailable::{MemberTrouble, Trouble, Unavailable};
 #[derive(Debug)]
 pub(crate) struct Attempts {
     deadline: Instant,
+    /// The deadline before any extension.
+    first_deadline: Instant,
     /// Members that failed in the current round.
     failed: BTreeSet<NodeId>,
     /// The most informative failure of each member.
@@ -32,12 +34,24 @@ impl Attempts {
 
     /// For an operation with a deadline.
     pub(crate) fn until(deadline: Instant) -> Self {
-        Self { deadline, failed: BTreeSet::new(), troubles: BTreeMap::new(), unknown: None, pause: PAUSE_MIN }
+        Self {
+            deadline,
+            first_deadline: deadline,
+            failed: BTreeSet::new(),
+            troubles: BTreeMap::new(),
+            unknown: None,
+            pause: PAUSE_MIN,
+        }
     }
 
     /// When the operation ends.
     pub(crate) const fn deadline(&self) -> Instant {
         self.deadline
+    }
+
+    /// Lets the operation go on until `until`, but at most `delay_max` beyond its first deadline.
+    pub(crate) fn extend(&mut self, until: Instant, delay_max: Duration) {
+        self.deadline = self.deadline.max(until.min(self.first_deadline + delay_max));
     }
 
     /// The next member to ask, from `current` on: a healthy member if possible, otherwise an avoided one. `None` when

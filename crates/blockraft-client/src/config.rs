@@ -39,6 +39,9 @@ pub struct ClientOptions {
     ///
     /// An attempt with blocks on a narrow line goes on beyond the limit while 16 KiB a second move, for as long as its
     /// blocks need at that pace.
+    ///
+    /// A put of at least 64 KiB also goes on while its node reports that the blocks are moving to other members: at
+    /// most a second longer for every 4 KiB, and at most ten minutes. A node reports this from 10 s after their arrival.
     pub request_time_max: Duration,
     /// How long a node may be silent, during a request or before a write, until the client checks whether the node is
     /// alive. Default: 100 ms.

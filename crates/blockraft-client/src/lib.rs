@@ -99,6 +99,7 @@ pub mod named_pins;
 pub mod pins;
 mod pool;
 mod present;
+mod progress;
 pub mod put;
 mod question;
 pub mod references;

@@ -18,6 +18,7 @@ use crate::config::ClientOptions;
 use crate::delete::outcome::{DeleteError, DeleteOutcome};
 use crate::duplicates::Duplicates;
 use crate::gathering::Gathering;
+use crate::progress::until_stalled;
 use crate::put::error::PutError;
 use crate::question::{Question, Reply};
 use crate::roster::Roster;
@@ -189,7 +190,7 @@ impl Pool {
                 continue;
             };
             let node = slot.member.node;
-            match self.attempt(&slot, operation, kind, attempts.deadline()).await {
+            match self.attempt_among(&slot, operation, kind, attempts).await {
                 Ok(answer) => {
                     self.current.store(node.0, Ordering::Relaxed);
                     if self.roster.is_due() {
@@ -229,6 +230,18 @@ impl Pool {
         kind: RequestKind,
         deadline: Instant,
     ) -> Result<Q::Answer, AttemptError> {
+        self.attempt_among(slot, operation, kind, &mut Attempts::until(deadline)).await
+    }
+
+    /// Sends a request to a member, as one of `attempts`. The progress of a put moves the deadline for all of them.
+    async fn attempt_among<Q: Question>(
+        &self,
+        slot: &Slot,
+        operation: &Q,
+        kind: RequestKind,
+        attempts: &mut Attempts,
+    ) -> Result<Q::Answer, AttemptError> {
+        let deadline = attempts.deadline();
         let _turn = tokio::select! {
             turn = self.turns.acquire() => turn,
             () = sleep_until(deadline) => return Err(AttemptError::Later(Trouble::Busy)),
@@ -256,7 +269,9 @@ impl Pool {
                 tracing::info!(node = %slot.member.node, "member_found_dead");
                 Err(RequestError::Unknown)
             }
-            () = slot.until_overdue(deadline, bytes) => return Err(AttemptError::Unknown(Trouble::NoAnswer)),
+            () = until_stalled(&*link, operation.blocks(), attempts, slot.until_overdue(deadline, bytes)) => {
+                return Err(AttemptError::Unknown(Trouble::NoAnswer));
+            }
         };
         let response = match answered {
             Ok((header, body)) => operation.read(header, body),

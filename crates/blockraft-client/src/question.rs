@@ -4,6 +4,7 @@ use blockraft_types::Position;
 use blockraft_wire::EncodeError;
 use blockraft_wire::client::{
     Answer, GraphAnswer, GraphOperation, GraphRequest, GraphResponse, Operation, Refusal, Request, Response,
+    UnverifiedBlock,
 };
 use blockraft_wire::frame::Frame;
 use bytes::Bytes;
@@ -16,6 +17,11 @@ pub(crate) trait Question: Sync {
 
     /// The approximate number of bytes of blocks in the answer.
     fn answer_bytes(&self) -> u64;
+
+    /// The blocks that the node has to pass on to its peers.
+    fn blocks(&self) -> &[UnverifiedBlock] {
+        &[]
+    }
 
     /// Reads a response; `None` if the response doesn't match the request.
     fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<Self::Answer>>;
@@ -45,6 +51,13 @@ impl Question for Operation {
         match self {
             Self::Get { multihashes, .. } => (multihashes.len() as u64 * GOT_BLOCK_BYTES).min(ANSWER_BYTES),
             _ => 0,
+        }
+    }
+
+    fn blocks(&self) -> &[UnverifiedBlock] {
+        match self {
+            Self::Put { blocks } | Self::PutInSession { blocks, .. } => blocks.as_slice(),
+            _ => &[],
         }
     }
 

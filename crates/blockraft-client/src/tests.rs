@@ -6,6 +6,7 @@ mod folder;
 mod gathering;
 mod members;
 mod outcomes;
+mod progress;
 mod quic;
 mod reads;
 mod references;

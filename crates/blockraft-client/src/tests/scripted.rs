@@ -14,7 +14,7 @@ use blockraft_transport_quic::RequestError;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
 use blockraft_wire::client::{
     Answer, Connection, Found, GiveUpReason, GroupStatus, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome,
-    Refusal, Request, Response,
+    PutProgress, PutProgressRequest, Refusal, Request, Response,
 };
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
@@ -61,6 +61,9 @@ pub(super) enum Reply {
 
 type Script = Box<dyn FnMut(&Request) -> Reply + Send>;
 
+/// The bytes that a node reports as delivered to its peers, by the seconds since the start.
+pub(super) type Delivery = fn(u64) -> Option<u64>;
+
 struct Node {
     life: Life,
     script: Script,
@@ -74,6 +77,10 @@ pub(super) struct Cluster {
     /// How many sessions were opened. Every node that is up opens sessions, whatever its script says.
     sessions: Arc<AtomicU64>,
     begun: Instant,
+    /// `None` for nodes of a release that doesn't report progress.
+    pub(super) delivery: Option<Delivery>,
+    /// How often the nodes were asked for progress.
+    pub(super) progress_questions: Arc<AtomicU64>,
 }
 
 impl Cluster {
@@ -84,7 +91,13 @@ impl Cluster {
             (NodeId(index as u64 + 1), Node { life: Life::Up, script, requests: Vec::new() })
         };
         let nodes = Arc::new(Mutex::new(scripts.into_iter().enumerate().map(node).collect()));
-        Self { nodes, sessions: Arc::default(), begun: Instant::now() }
+        Self {
+            nodes,
+            sessions: Arc::default(),
+            begun: Instant::now(),
+            delivery: None,
+            progress_questions: Arc::default(),
+        }
     }
 
     /// A client that prefers node 1.
@@ -178,6 +191,13 @@ struct Scripted {
 #[async_trait]
 impl Link for Scripted {
     async fn request(&self, header: Bytes, body: Bytes) -> Result<(Bytes, Bytes), RequestError> {
+        if PutProgressRequest::decode_parts(header.clone(), body.clone()).is_ok() {
+            self.cluster.progress_questions.fetch_add(1, Ordering::Relaxed);
+            if let Some(delivery) = self.cluster.delivery {
+                let delivered_bytes = delivery(self.cluster.begun.elapsed().as_secs());
+                return Ok(PutProgress { delivered_bytes }.encode().unwrap().into_parts());
+            }
+        }
         let Ok(request) = Request::decode_parts(header, body) else {
             // A node of the first release knows no other requests.
             let refusal = Refusal::GiveUp { reason: GiveUpReason::Malformed };

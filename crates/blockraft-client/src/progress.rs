@@ -1,0 +1,85 @@
+//! The progress of a put between the nodes, which moves the put's deadline.
+
+use std::future::pending;
+use std::pin::pin;
+use std::time::Duration;
+
+use blockraft_wire::client::{PutProgress, PutProgressRequest, UnverifiedBlock};
+use futures::future::maybe_done;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::attempts::Attempts;
+use crate::dial::Link;
+
+/// Resolves when `overdue` has resolved and the deadline of `attempts` has passed. Meanwhile the deadline moves while
+/// `blocks` travel from the node to its peers.
+///
+/// The node's count includes the blocks of other puts on the same lines, so the length of `blocks` limits the delay.
+pub(crate) async fn until_stalled(
+    link: &dyn Link,
+    blocks: &[UnverifiedBlock],
+    attempts: &mut Attempts,
+    overdue: impl Future<Output = ()>,
+) {
+    let bytes: u64 = blocks.iter().map(|block| block.bytes.len() as u64).sum();
+    let delay_max = Duration::from_secs(bytes / BYTES_PER_SECOND_MIN).min(DELAY_MAX);
+    let mut overdue = pin!(maybe_done(overdue));
+    loop {
+        let deadline = attempts.deadline();
+        let ended = async {
+            overdue.as_mut().await;
+            sleep_until(deadline).await;
+        };
+        tokio::select! {
+            biased;
+            () = ended => return,
+            () = until_step(link, blocks, deadline), if STEP_BYTES <= bytes => {
+                attempts.extend(Instant::now() + STEP_TIME_MAX, delay_max);
+            }
+        }
+    }
+}
+
+/// Resolves when the node's peers have received [`STEP_BYTES`] while the put waited for them.
+async fn until_step(link: &dyn Link, blocks: &[UnverifiedBlock], deadline: Instant) {
+    sleep_until(deadline.checked_sub(STEP_TIME_MAX).unwrap_or(deadline)).await;
+    let sample = blocks.iter().step_by(blocks.len().div_ceil(NAMES_MAX).max(1));
+    let request = PutProgressRequest { multihashes: sample.map(|block| block.multihash).collect() };
+    let Ok(frame) = request.encode() else { return pending().await };
+    let (head, tail) = frame.into_parts();
+    let mut lowest = u64::MAX;
+    loop {
+        sleep(QUESTION_INTERVAL).await;
+        let Ok((header, body)) = link.request(head.clone(), tail.clone()).await else { continue };
+        // A node of an older release refuses the request.
+        let Ok(progress) = PutProgress::decode_parts(header, body) else { return pending().await };
+        let Some(delivered) = progress.delivered_bytes else {
+            lowest = u64::MAX;
+            continue;
+        };
+        // The count falls when the node loses a connection.
+        lowest = lowest.min(delivered);
+        if STEP_BYTES <= delivered - lowest {
+            return;
+        }
+    }
+}
+
+/// The bytes that count as progress: far more than an idle connection sends. A shorter put gets no further time.
+const STEP_BYTES: u64 = 64 << 10;
+
+/// How long a put goes on after progress. With packet loss, a line may stand still for seconds; and after the last
+/// byte, the node may take 10 s for the log entry.
+const STEP_TIME_MAX: Duration = Duration::from_secs(20);
+
+/// The slowest accepted pace of a put, whose copies share a line with each other and with other puts.
+const BYTES_PER_SECOND_MIN: u64 = 4 << 10;
+
+/// The longest delay of a deadline. By then a node has given up the put.
+const DELAY_MAX: Duration = Duration::from_secs(600);
+
+/// The pause before each question.
+const QUESTION_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The most blocks named in a question, so that the questions don't look like a transfer on the client's own line.
+const NAMES_MAX: usize = 64;

@@ -1,0 +1,84 @@
+//! Puts whose blocks travel slowly between the nodes.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use blockraft_blocks::{Block, HashCode};
+use blockraft_wire::client::{Answer, PutOutcome, Refusal, Request, Response};
+use tokio::time::Instant;
+
+use crate::tests::scripted::{Cluster, Delivery, Reply, at};
+
+#[derive(Debug)]
+struct Ended {
+    is_put: bool,
+    seconds: u64,
+    questions: u64,
+}
+
+/// Puts 512 KiB at a node that gives `replies` in order.
+async fn put(delivery: Option<Delivery>, replies: Vec<Reply>) -> Ended {
+    let mut replies = replies.into_iter();
+    let mut nodes = Cluster::new([move |_: &Request| replies.next().unwrap()]);
+    nodes.delivery = delivery;
+    let begun = Instant::now();
+    let is_put = nodes.client().put(Block::hash(HashCode::Sha2_256, vec![7; 512 << 10])).await.is_ok();
+    Ended { is_put, seconds: begun.elapsed().as_secs(), questions: nodes.progress_questions.load(Ordering::Relaxed) }
+}
+
+fn created_after(seconds: u64) -> Reply {
+    let answer = Answer::Put { outcomes: vec![PutOutcome::Created] };
+    Reply::After(Duration::from_secs(seconds), Response::Answered { position: at(1), answer })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_goes_on_while_bytes_reach_the_peers_of_its_node() {
+    let reconnecting: Delivery = |second| Some((second % 45) * 20_000);
+    for delivery in [STEADY, reconnecting] {
+        let ended = put(Some(delivery), vec![created_after(100)]).await;
+        assert!(ended.is_put, "{ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_without_useful_progress_ends_at_its_time() {
+    let deliveries: [Delivery; 3] = [|_| None, |_| Some(1 << 30), |second| Some(second * 1_000)];
+    for delivery in deliveries {
+        let ended = put(Some(delivery), vec![created_after(100)]).await;
+        assert_eq!((ended.is_put, ended.seconds), (false, 30));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_older_node_is_asked_once_and_gets_no_further_time() {
+    let ended = put(None, vec![created_after(100)]).await;
+    assert_eq!((ended.is_put, ended.seconds, ended.questions), (false, 30, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_ends_soon_after_its_progress() {
+    let stalling: Delivery = |second| Some(second.min(60) * 20_000);
+    let ended = put(Some(stalling), vec![created_after(1_000)]).await;
+    assert!(!ended.is_put && (70..=82).contains(&ended.seconds), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn endless_traffic_delays_a_put_no_longer_than_its_length_allows() {
+    let ended = put(Some(STEADY), vec![created_after(1_000)]).await;
+    assert_eq!((ended.is_put, ended.seconds), (false, 30 + 512 / 4));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_that_fails_after_long_progress_is_tried_again() {
+    let unknown = Reply::After(Duration::from_secs(60), Response::Refused(Refusal::OutcomeUnknown));
+    let ended = put(Some(STEADY), vec![unknown, created_after(1)]).await;
+    assert!(ended.is_put, "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_quick_put_asks_no_question() {
+    let ended = put(Some(STEADY), vec![created_after(10)]).await;
+    assert_eq!((ended.is_put, ended.questions), (true, 0));
+}
+
+const STEADY: Delivery = |second| Some(second * 20_000);
