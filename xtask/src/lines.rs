@@ -105,12 +105,7 @@ fn cross(programs: &Programs, folder: &Path, between: Between, line: &Line, at_o
     let mut passage = Passage::new(between, line);
     for (seed, count) in (1..).zip([1, at_once]) {
         let blocks = user.write_blocks(count, seed)?;
-        // Bytes that move between nodes are invisible to the client, so its time-out has to cover them.
-        let time_max = match between {
-            Between::ClientAndNodes => None,
-            Between::Nodes => line.time_max(blocks.bytes()),
-        };
-        let (put, cids) = user.put(&blocks, time_max)?;
+        let (put, cids) = user.put(&blocks)?;
         let is_there = put.failure.is_none();
         passage.push(put);
         if is_there {

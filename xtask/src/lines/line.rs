@@ -40,15 +40,6 @@ impl Line {
             }
         }
     }
-
-    /// The time-out for blocks that go to two nodes over this line, if they may take longer than the usual time-out.
-    pub(crate) fn time_max(&self, bytes: u64) -> Option<Duration> {
-        let kbit = self.kbit_per_second?;
-        // With lost datagrams and a long round trip, a narrow line carries about a fifth of its bandwidth.
-        let share = if self.lost_per_mille == 0 { 1 } else { 5 };
-        let expected = Duration::from_millis(2 * share * bytes * 8 / kbit);
-        (USUAL_TIME_MAX < expected).then(|| (4 * expected).min(TIME_MAX))
-    }
 }
 
 const PLAIN: Line = Line { name: "loopback", round_trip_ms: 0, jitter_ms: 0, lost_per_mille: 0, kbit_per_second: None };
@@ -69,8 +60,3 @@ pub(crate) const LINES: &[Line] = &[
 ];
 
 const START_TIME_MAX: Duration = Duration::from_secs(10);
-
-/// The default of the option `--timeout` of `blockraft`.
-const USUAL_TIME_MAX: Duration = Duration::from_secs(30);
-
-const TIME_MAX: Duration = Duration::from_secs(800);

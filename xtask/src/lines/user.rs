@@ -76,11 +76,9 @@ impl User {
     }
 
     /// Puts all blocks with a single command, and returns their CIDs in order.
-    pub(crate) fn put(&self, blocks: &Blocks, time_max: Option<Duration>) -> Result<(Trip, Vec<String>)> {
+    pub(crate) fn put(&self, blocks: &Blocks) -> Result<(Trip, Vec<String>)> {
         let begun = Instant::now();
-        let timeout = time_max.map(|time| PathBuf::from(format!("--timeout={}", time.as_secs())));
-        let options = [Path::new("--quiet")].into_iter().chain(timeout.as_deref());
-        let arguments = options.chain(blocks.files.iter().map(PathBuf::as_path));
+        let arguments = [Path::new("--quiet")].into_iter().chain(blocks.files.iter().map(PathBuf::as_path));
         let (said, failure) = self.run("put", arguments)?;
         Ok((blocks.trip("put", begun, failure), said.lines().map(str::to_owned).collect()))
     }
@@ -117,10 +115,6 @@ impl User {
 }
 
 impl Blocks {
-    pub(crate) const fn bytes(&self) -> u64 {
-        self.bytes
-    }
-
     fn trip(&self, verb: &str, begun: Instant, failure: Option<String>) -> Trip {
         let count = self.files.len();
         let name = if count == 1 { format!("{verb} of 1 block") } else { format!("{verb} of {count} blocks") };
