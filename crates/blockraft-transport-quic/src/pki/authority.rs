@@ -5,6 +5,8 @@
 //! new certificates, too; all others are told to trust both. Nodes and clients needn't change at the same moment, and
 //! the old authority is dropped once no longer used.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use blockraft_types::ClusterId;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -99,7 +101,7 @@ impl Authority {
     /// Makes the successor, which takes the authority's place.
     ///
     /// Nodes and clients that trust only the old authority accept the successor's certificates. Credentials from the
-    /// successor trust both authorities.
+    /// successor trust both authorities. The successor ends later than the old authority, whatever the clock says.
     ///
     /// # Errors
     ///
@@ -110,10 +112,11 @@ impl Authority {
         if self.has_predecessor() {
             return Err(IssueError::Succeeding { cluster });
         }
-        let successor = Self::generate(cluster)?;
+        let validity = self.successor_validity();
+        let successor = Self::generate_for(cluster, validity)?;
         let mut params = authority_params(cluster);
         params.use_authority_key_identifier_extension = true;
-        Validity::starting_now(AUTHORITY_DAYS).apply(&mut params);
+        validity.apply(&mut params);
         let issuer_params = authority_params(cluster);
         let issuer = Issuer::from_params(&issuer_params, &self.key);
         let voucher = params.signed_by(&successor.key, &issuer);
@@ -217,6 +220,15 @@ impl Authority {
         })
     }
 
+    /// Nodes tell the newer of two authorities by the later end, so the order must not depend on the clock.
+    fn successor_validity(&self) -> Validity {
+        let usual = Validity::starting_now(AUTHORITY_DAYS);
+        let own = certificate("authority", self.own_certificate_pem()).ok();
+        let Some(own) = own.and_then(|own| Validity::of_certificate(&own).ok()) else { return usual };
+        let later = (own.until + Duration::from_secs(1)).min(UNIX_EPOCH + END_MAX);
+        Validity { until: usual.until.max(later), ..usual }
+    }
+
     /// The certificate that belongs to the key, among the trusted certificates.
     fn own_certificate_pem(&self) -> &str {
         let own = bundle::sections(&self.certificate_pem).find(|section| self.has_signed(section));
@@ -258,6 +270,9 @@ pub const AUTHORITY_DAYS: u32 = 3_653;
 /// A shorter time would turn a forgotten renewal into an outage of the whole cluster; revocation is the membership's
 /// work, not the calendar's.
 pub const SUBJECT_DAYS: u32 = 1_826;
+
+/// The last second of the year 9999, since 1970: a certificate can't name a later end.
+const END_MAX: Duration = Duration::from_secs(253_402_300_799);
 
 #[cfg(test)]
 mod tests;

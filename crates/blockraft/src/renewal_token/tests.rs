@@ -50,3 +50,23 @@ fn a_foreign_damaged_or_old_token_changes_nothing() {
     ours.renew_node(&data).unwrap();
     assert!(matches!(good.renew(&data), Err(RenewalError::Outdated)));
 }
+
+#[test]
+fn tokens_lead_only_forward_through_a_change_of_the_authority_right_after_init() {
+    let folder = tempfile::tempdir().unwrap();
+    let (data, mut authority) = form(&folder.path().join("one"));
+    let incarnation = authority.birth.members[0].incarnation;
+    let issue = |authority: &AuthorityFolder| {
+        RenewalToken::issue(authority, NodeId(1), incarnation, Duration::from_secs(3_600)).unwrap().0
+    };
+    let of_predecessor = issue(&authority);
+    authority.renew_authority().unwrap();
+    let of_both = issue(&authority);
+    of_both.renew(&data).unwrap();
+    assert!(matches!(of_predecessor.renew(&data), Err(RenewalError::Outdated)));
+
+    authority.renew_client(&folder.path().join("one/client")).unwrap();
+    authority.drop_predecessor().unwrap();
+    issue(&authority).renew(&data).unwrap();
+    assert!(matches!(of_both.renew(&data), Err(RenewalError::Outdated)));
+}

@@ -1,6 +1,6 @@
 use blockraft_types::{ClusterId, Incarnation, NodeId};
 
-use crate::pki::authority::{Authority, IssueError};
+use crate::pki::authority::{AUTHORITY_DAYS, Authority, IssueError, Validity};
 use crate::subject::Subject;
 
 const CLUSTER: ClusterId = ClusterId::from_bytes([1; 16]);
@@ -69,4 +69,16 @@ fn a_successor_whose_key_is_lost_is_forgotten_by_the_next_one() {
     let new = old.succeed().unwrap();
     assert_eq!(new.certificate_pem().matches("BEGIN").count(), 2);
     assert!(new.has_issued(&new.issue(&node(CLUSTER)).unwrap()));
+}
+
+#[test]
+fn a_successor_ends_later_even_within_one_second_or_after_a_clock_that_was_ahead() {
+    let end = |authority: &Authority| authority.issue(&node(CLUSTER)).unwrap().authority_validity().unwrap().until;
+    for days in [AUTHORITY_DAYS, AUTHORITY_DAYS + 400] {
+        let old = Authority::generate_for(CLUSTER, Validity::starting_now(days)).unwrap();
+        let mut new = old.succeed().unwrap();
+        new.drop_predecessor();
+        assert!(end(&old) < end(&new), "{days}");
+        assert!(end(&new) < end(&new.succeed().unwrap()), "{days}");
+    }
 }
