@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_log::{Anchor, Batch, Cause, LogStore};
-use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistNumber, PersistTicket};
+use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistNumber, PersistTicket, Term};
 use thiserror::Error;
 
 use crate::audit::{AuditError, records};
@@ -133,7 +133,8 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
         let run = old.best_run(record.map(|record| record.anchor), applied.get(&group).copied()).map_err(unreadable)?;
         let run = run.ok_or_else(|| no_beginning("the record of a group is damaged"))?;
         log.create_group(group, run.anchor).map_err(|error| unwritable(error.into()))?;
-        copy(old, run, record, mark, &mut log).map_err(|error| match error {
+        let applied_term = applied.get(&group).map_or(Term(0), |anchor| anchor.position.term);
+        copy(old, run, applied_term, record, mark, &mut log).map_err(|error| match error {
             Trouble::Read(source) => unreadable(source),
             Trouble::Write(source) => unwritable(source),
         })?;
@@ -150,12 +151,14 @@ enum Trouble {
 fn copy(
     old: DamagedLog<'_>,
     run: Run,
+    applied_term: Term,
     record: Option<GroupRecord>,
     mark: Option<Mark>,
     log: &mut RocksLog,
 ) -> Result<(), Trouble> {
     let (group, last) = (old.group, run.last.position);
-    let least = HardState { term: last.term, voted_for: None };
+    // A reset to the applied position would make the log forget a loss of an earlier term.
+    let least = HardState { term: last.term.max(applied_term), voted_for: None };
     let recorded = newest(least, record.map(|record| record.hard_state));
     let hard_state = newest(recorded, mark.map(|mark| mark.hard_state));
     let mut batches = Batches { group, number: 0, hard_state: Some(hard_state), entries: Vec::new(), bytes: 0 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use blockraft_log::{Anchor, LogStore};
-use blockraft_types::{LogIndex, LostTail};
+use blockraft_types::{LogIndex, LostTail, Position, Term};
 
 use super::scribe::{self, GROUP, SMALL, Scribe};
 use crate::config::OPEN_FILES_MAX;
@@ -104,4 +104,20 @@ fn a_flipped_byte_in_the_last_data_block_leaves_the_entries_of_the_other_blocks(
 #[test]
 fn a_flipped_byte_in_the_footer_leaves_an_empty_log_at_the_applied_position() {
     assert_eq!(salvaged_after_flip(|table| table.len() - 1, 40), (40, 40));
+}
+
+#[test]
+fn a_loss_outlasts_the_reset_to_an_applied_position_of_a_term_that_the_log_has_lost() {
+    let (folder, mut log) = scribe::born();
+    let mut scribe = Scribe::new();
+    log.persist(vec![scribe.vote(2, 3), scribe.entries(1, 3, 10)]).expect("persisted");
+    drop(log);
+    let position = Position { term: Term(5), index: LogIndex(9) };
+    let applied = Anchor { position, chain: scribe.entries[2].head.chain };
+    let to = tempfile::tempdir().expect("a temporary directory");
+    RocksLog::salvage_around(folder.path(), to.path(), &BTreeMap::from([(GROUP, applied)])).expect("salvaged");
+    let mut salvaged = scribe::open_although(to.path()).expect("openable");
+    salvaged.reset(GROUP, applied).expect("writable");
+    let state = salvaged.load(GROUP).expect("readable").expect("made");
+    assert_eq!(state.lost_tail.map(|lost| lost.term), Some(Term(5)));
 }
