@@ -65,10 +65,9 @@ impl Import {
     /// [`GraphError`], as for [`change_reference`](Client::change_reference) and [`end`](Self::end).
     pub async fn publish(&self, change: ReferenceChange) -> Result<(), GraphError> {
         check(&change.name)?;
-        if let Some(target) = &change.target
-            && target.multihash().is_none()
-        {
-            self.client.check_inline_root(target).await?;
+        if let Some(target) = &change.target {
+            blockraft_files::check_inline_root(target)
+                .map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
         }
         let operation = GraphOperation::Publish { import: self.id, change };
         let answered = loop {

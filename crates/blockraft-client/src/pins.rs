@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use blockraft_blocks::{Cid, CidTarget, Multihash};
-use blockraft_files::{MissingError, MissingLimits};
+use blockraft_files::check_inline_root;
 use blockraft_types::NodeId;
 use blockraft_wire::client::graph::{CollectPurpose, Pin, PinExtent, Survey, Vertex};
 use blockraft_wire::client::reference::NAME_BYTES_MAX;
@@ -129,7 +129,7 @@ impl Client {
     ) -> Result<PinOutcome, GraphError> {
         let Some(vertex) = vertex(root) else {
             if extent == PinExtent::Recursive {
-                self.check_inline_root(root).await?;
+                check_inline_root(root).map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
             }
             return Ok(PinOutcome::AlreadyPinned);
         };
@@ -146,20 +146,6 @@ impl Client {
                 _ => Err(GraphError::Unexpected { node }),
             };
         }
-    }
-
-    /// Refuses an identity CID that may lead to stored blocks: the root of a pin is a stored block.
-    pub(crate) async fn check_inline_root(&self, root: &Cid) -> Result<(), GraphError> {
-        // Without a budget, the search ends at the first link to a stored block, before any request.
-        let limits = MissingLimits { blocks_max: 0, ..MissingLimits::default() };
-        let reason = match blockraft_files::missing(self, std::slice::from_ref(root), limits).await {
-            Ok(_) => return Ok(()),
-            Err(MissingError::TooLarge { .. }) => {
-                "an identity CID can't be the root of a pin: pin the stored blocks that it links to".to_owned()
-            }
-            Err(error) => format!("the identity CID may lead to stored blocks: {error}"),
-        };
-        Err(GraphError::Impossible { reason })
     }
 
     /// Removes the pin without a name; the answer tells whether the pin existed.

@@ -95,6 +95,24 @@ pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>
     Ok(found.links)
 }
 
+/// Replaces identity CIDs by the stored blocks that they lead to, and keeps the order.
+///
+/// # Errors
+///
+/// [`LinksError`] for an identity CID whose links can't be read, as for a stored block with the same bytes.
+pub fn stored(mut cids: Vec<Cid>, limits: LinksLimits) -> Result<Vec<Cid>, LinksError> {
+    let mut found = Vec::new();
+    cids.reverse();
+    // The links inside an identity CID are together shorter than the CID, which bounds the work.
+    while let Some(cid) = cids.pop() {
+        match cid.target() {
+            CidTarget::Stored(_) => found.push(cid),
+            CidTarget::Inline(inside) => cids.extend(links(cid.codec(), inside, limits)?.into_iter().rev()),
+        }
+    }
+    Ok(found)
+}
+
 struct Found {
     links: Vec<Cid>,
     seen: BTreeSet<(Codec, CidTarget)>,

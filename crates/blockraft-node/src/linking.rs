@@ -3,11 +3,10 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use blockraft_blocks::{CidTarget, Codec};
 use blockraft_catalog::{
     Completeness, Label, Lack, Links, Missing, Notes, Outcome, PinLimits, PinMode, PinPhase, Vertex,
 };
-use blockraft_graph::links::{LinksError, LinksLimits, links};
+use blockraft_graph::links::{LinksLimits, links, stored};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Position};
@@ -223,11 +222,12 @@ impl Node {
             // The blocks of all requests together take a bounded part of the memory.
             let _place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
             let Some(block) = self.get(vertex.multihash, Consistency::default()).await?.value else { return Ok(None) };
-            let read = move || stored_links(vertex.codec, block.bytes());
+            let limits = LinksLimits::default();
+            let read = move || links(vertex.codec, block.bytes(), limits).and_then(|cids| stored(cids, limits));
             let read = spawn_blocking(read).await.map_err(|_| WriteError::Stopping)?;
             read.map_err(|source| PinError::Links { vertex, source })?
         };
-        let found = Links::new(found).map_err(|_| PinError::TooLarge)?;
+        let found = Links::new(found.iter().filter_map(Vertex::of)).map_err(|_| PinError::TooLarge)?;
         match self.link(vertex, found.clone()).await {
             Ok(written) => Ok(Some((written.position, found))),
             Err(LinkError::Absent) => Ok(None),
@@ -235,21 +235,6 @@ impl Node {
             Err(LinkError::Write(error)) => Err(error.into()),
         }
     }
-}
-
-/// The stored blocks that a block links to, itself or through identity CIDs, in the order of the block.
-fn stored_links(codec: Codec, bytes: &[u8]) -> Result<Vec<Vertex>, LinksError> {
-    let limits = LinksLimits::default();
-    let (mut stored, mut pending) = (Vec::new(), links(codec, bytes, limits)?);
-    pending.reverse();
-    // The links inside an identity CID are together shorter than the CID, so the length of the block bounds the work.
-    while let Some(cid) = pending.pop() {
-        match cid.target() {
-            CidTarget::Stored(multihash) => stored.push(Vertex { multihash: *multihash, codec: cid.codec() }),
-            CidTarget::Inline(inside) => pending.extend(links(cid.codec(), inside, limits)?.into_iter().rev()),
-        }
-    }
-    Ok(stored)
 }
 
 enum Progress {

@@ -3,7 +3,7 @@ use proptest::prelude::*;
 
 use super::values::{cid, values};
 use crate::dag_pb::{PbLink, PbNode};
-use crate::links::{LinksError, LinksLimits, links};
+use crate::links::{LinksError, LinksLimits, links, stored};
 use crate::value::{DecodeValueError, Value};
 use crate::{dag_cbor, dag_json};
 
@@ -84,4 +84,19 @@ fn links_that_no_store_can_follow_are_shown_and_have_an_error() {
     // A digest with a missing byte is no CID at all.
     let cut = [b"\xd8\x2a\x58\x18", &cbor[4..cbor.len() - 1]].concat();
     assert!(matches!(dag_cbor::decode(&cut), Err(DecodeValueError::Link { .. })));
+}
+
+#[test]
+fn identity_cids_give_way_to_their_links_unless_the_codec_is_unknown() {
+    let [first, second] = ["1", "2"].map(|bytes| Block::hash(HashCode::Sha2_256, bytes).cid(Codec::RAW));
+    let around = |codec: u8, link: Vec<u8>| {
+        let length = u8::try_from(link.len()).unwrap();
+        let bytes = [vec![1, codec, 0, length + 5, 0xd8, 42, 0x58, length + 1, 0], link].concat();
+        blockraft_blocks::Cid::from_bytes(&bytes).unwrap()
+    };
+    let (limits, unknown) = (LinksLimits::default(), around(0x78, first.to_bytes()));
+    assert!(matches!(stored(vec![unknown], limits), Err(LinksError::UnknownCodec { .. })));
+    let nested = around(0x71, around(0x71, first.to_bytes()).to_bytes());
+    let raw = around(0x55, first.to_bytes());
+    assert_eq!(stored(vec![nested, raw, second.clone()], limits), Ok(vec![first, second]));
 }

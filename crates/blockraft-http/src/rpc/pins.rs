@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use blockraft_blocks::{Cid, CidTarget};
+use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::{Completeness, Label, Lack, PinMode, PinPhase, UnpinOutcome, Vertex};
-use blockraft_graph::links::{LinksLimits, links};
+use blockraft_files::check_inline_root;
 use blockraft_node::{Consistency, Import, Node, PinError, Pinning};
 use tokio::sync::Semaphore;
 
@@ -76,7 +76,10 @@ pub(crate) async fn pin_as(
 ) -> Result<(), Failure> {
     let Some(vertex) = Vertex::of(cid) else {
         // The bytes inside of an identity CID can't be lost.
-        return if mode == PinMode::Recursive { check_self_contained(cid) } else { Ok(()) };
+        if mode == PinMode::Recursive {
+            check_inline_root(cid)?;
+        }
+        return Ok(());
     };
     let modes = modes(node, &vertex, KEPT).await?;
     if mode == PinMode::Direct && modes.contains(&PinMode::Recursive) {
@@ -104,21 +107,6 @@ pub(crate) async fn pin_as(
     if mode == PinMode::Recursive && modes.contains(&PinMode::Direct) {
         // Direct pins with names belong to others, and have to outlast this pin.
         node.unpin(vertex, PinMode::Direct).await?;
-    }
-    Ok(())
-}
-
-/// Refuses an identity CID that leads to stored blocks: the catalog has no pin with such a root.
-fn check_self_contained(root: &Cid) -> Result<(), Failure> {
-    // Each link is shorter than the CID around the link.
-    let mut pending = vec![root.clone()];
-    while let Some(cid) = pending.pop() {
-        let CidTarget::Inline(bytes) = cid.target() else {
-            return Err(Failure::new(format!(
-                "pin: {root} is an identity CID and can't keep {cid}; store the root as a block, and pin that block"
-            )));
-        };
-        pending.extend(links(cid.codec(), bytes, LinksLimits::default())?);
     }
     Ok(())
 }

@@ -1,0 +1,36 @@
+//! An identity CID in the place of a pin's root. Only a stored block can be the root of a pin.
+
+use blockraft_blocks::Cid;
+use blockraft_graph::links::{LinksError, LinksLimits, stored};
+use thiserror::Error;
+
+/// An identity CID that doesn't hold its whole graph.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum InlineRootError {
+    /// The CID leads to a stored block.
+    #[error("an identity CID can't keep {below}; store the root as a block, and pin that block")]
+    Stored {
+        /// The first such block.
+        below: Box<Cid>,
+    },
+    /// The links inside the CID can't be read.
+    #[error("the identity CID may lead to stored blocks: its links can't be read")]
+    Links(#[source] LinksError),
+}
+
+/// Refuses an identity CID that may lead to stored blocks, since no pin would keep them. Other CIDs pass.
+///
+/// # Errors
+///
+/// [`InlineRootError`].
+pub fn check_inline_root(root: &Cid) -> Result<(), InlineRootError> {
+    if root.multihash().is_some() {
+        return Ok(());
+    }
+    let below = stored(vec![root.clone()], LinksLimits::default()).map_err(InlineRootError::Links)?;
+    match below.into_iter().next() {
+        Some(below) => Err(InlineRootError::Stored { below: Box::new(below) }),
+        None => Ok(()),
+    }
+}
