@@ -87,7 +87,7 @@ pub(crate) async fn pin_as(
     }
     loop {
         let pinned = match name.as_str() {
-            "" => node.pin_with_links(vertex, mode, STRETCH).await,
+            "" => node.pin_traceably(vertex, mode, STRETCH).await,
             _ => node.pin_named(vertex, mode, name.clone(), STRETCH).await,
         };
         match pinned {

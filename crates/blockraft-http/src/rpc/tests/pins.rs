@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, Notes, PinMode, Vertex};
-use blockraft_node::PinError;
+use blockraft_node::{Consistency, PinError};
 use serde_json::json;
 
 use crate::rpc::tests::client::{Served, serve};
@@ -196,4 +196,15 @@ async fn progress_counts_blocks() {
         let lines = served.post(&format!("pin/add?arg={root}&progress=true&name={name}")).await.lines();
         assert_eq!(lines.last().unwrap()["Progress"], 4, "{name:?}");
     }
+}
+
+#[tokio::test]
+async fn a_pin_without_a_name_is_known_to_the_blocks_below() {
+    let served = serve().await;
+    served.upload("add?pin-name=first", &[("", b"the first gradual pin")]).await.json();
+    let (root, below) = add(&served, b"a file of more than ten bytes").await;
+    served.post(&format!("pin/add?arg={root}")).await.json();
+    let cover = served.node.cover(vertex(&below).multihash, None, 10, Consistency::Linearizable).await.unwrap().value;
+    assert_eq!(cover.gradual.iter().map(|pin| pin.root).collect::<Vec<_>>(), [vertex(&root)]);
+    assert_eq!(served.post("pin/ls").await.json()["Keys"][&root]["Type"], "recursive");
 }
