@@ -175,6 +175,7 @@ pub use heard_starts::HeardStarts;
 pub use import::{Import, ImportError};
 pub use linking::Pinning;
 pub use members::{MembersError, MembersObstacle, MembersOutcome, NewMember};
+pub use named_pins::{PinSummaries, PinSummary};
 pub use node::Node;
 pub use parts::Parts;
 pub use read_error::ReadError;

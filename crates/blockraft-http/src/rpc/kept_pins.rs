@@ -1,11 +1,10 @@
 //! The pins that keep all their blocks. A pin that still lacks blocks is left out: its graph has gaps.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{ListedPin, PinCursor, PinId, PinMode, PinPhase, Vertex};
-use blockraft_node::{Consistency, Node};
-use futures::{StreamExt, TryStreamExt, stream};
+use blockraft_node::{Consistency, Node, PinSummaries};
 
 use crate::rpc::failure::Failure;
 
@@ -23,6 +22,8 @@ pub(crate) struct KeptPin {
     pub(crate) mode: PinMode,
     /// Empty without a name.
     pub(crate) name: String,
+    /// Whether the pin is direct, and its root has a recursive pin as well.
+    pub(crate) is_outranked: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +40,7 @@ impl KeptPins {
 
     /// The next page, which may be empty; `None` behind the last.
     pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<KeptPin>>, Failure> {
-        let mut looks = Vec::new();
+        let (mut met, mut roots) = (Vec::new(), BTreeSet::new());
         match self.place {
             Place::Named(after) => {
                 let page = self.node.all_pins(after, PAGE, Consistency::default()).await?.value;
@@ -52,7 +53,8 @@ impl KeptPins {
                         && !pin.name.as_str().is_empty()
                     {
                         self.marks.insert(mark(&pin.root));
-                        looks.push(told(self.node.clone(), pin.root, pin.mode, Met::Named(id)));
+                        roots.insert(pin.root);
+                        met.push((pin.root, pin.mode, Some(id)));
                     }
                 }
             }
@@ -60,38 +62,28 @@ impl KeptPins {
                 let page = self.node.pins(after, PAGE, Consistency::default()).await?.value;
                 self.place = page.next.map_or(Place::End, |next| Place::Nameless(Some(next)));
                 for (root, mode) in page.pins {
-                    let met = if self.marks.contains(&mark(&root)) { Met::Marked } else { Met::Unmarked };
-                    looks.push(told(self.node.clone(), root, mode, met));
+                    if mode == PinMode::Direct || self.marks.contains(&mark(&root)) {
+                        roots.insert(root);
+                    }
+                    met.push((root, mode, None));
                 }
             }
             Place::End => return Ok(None),
         }
-        let pins: Vec<Option<KeptPin>> = stream::iter(looks).buffered(LOOKS_AT_ONCE).try_collect().await?;
-        Ok(Some(pins.into_iter().flatten().collect()))
+        // This node has applied all that the page reflects.
+        let summaries = self.node.pin_summaries(roots, Consistency::Local).await?;
+        Ok(Some(met.into_iter().filter_map(|(root, mode, named)| told(&summaries, root, mode, named)).collect()))
     }
 }
 
-/// The pin at which a listing meets a root.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Met {
-    Named(PinId),
-    /// A pin without a name, of a root that may have pins with names.
-    Marked,
-    /// A pin without a name, of a root without other pins.
-    Unmarked,
-}
-
 /// The pin with the newest name of its root; `None` if the listing has told the root at an earlier pin.
-async fn told(node: Node, root: Vertex, mode: PinMode, met: Met) -> Result<Option<KeptPin>, Failure> {
-    let mut named = if met == Met::Unmarked { Vec::new() } else { node.named_pins_of(root).await? };
-    named.retain(|(_, pin)| pin.mode == mode && pin.phase == PinPhase::Complete);
-    named.sort_by_key(|(id, _)| *id);
-    let is_first = match met {
-        Met::Named(id) => named.first().is_some_and(|(oldest, _)| *oldest == id),
-        Met::Marked | Met::Unmarked => named.is_empty(),
-    };
-    let name = named.pop().map(|(_, pin)| String::from(pin.name)).unwrap_or_default();
-    Ok(is_first.then_some(KeptPin { root, mode, name }))
+///
+/// `named` is the pin at which the listing meets the root, if that pin has a name.
+fn told(summaries: &PinSummaries, root: Vertex, mode: PinMode, named: Option<PinId>) -> Option<KeptPin> {
+    let summary = summaries.get(&(root, mode)).cloned().unwrap_or_default();
+    let name = summary.newest.map(|(_, name)| String::from(name)).unwrap_or_default();
+    let is_outranked = mode == PinMode::Direct && summaries.contains_key(&(root, PinMode::Recursive));
+    (summary.oldest == named).then_some(KeptPin { root, mode, name, is_outranked })
 }
 
 /// A few bits of a root.
@@ -143,9 +135,6 @@ pub(crate) fn before(multihash: &Multihash) -> Option<Multihash> {
 
 /// Pins of one look at the catalog.
 const PAGE: usize = 1_000;
-
-/// Looks for names at a time. Looks that run together share a question to the leader.
-const LOOKS_AT_ONCE: usize = 32;
 
 /// The number of different marks.
 const MARKS: u32 = 1 << 20;

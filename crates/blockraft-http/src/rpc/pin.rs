@@ -217,13 +217,10 @@ impl Listing {
         let finds_indirect = matches!(self.wanted, Wanted::All | Wanted::Indirect) && self.names.take("");
         let mut pins = KeptPins::new(self.node.clone());
         while let Some(page) = pins.next_page().await? {
-            for KeptPin { root, mode, name } in page {
+            for KeptPin { root, mode, name, is_outranked } in page {
                 if finds_indirect {
                     // A CID has one type in a listing of all types.
-                    if mode == PinMode::Direct
-                        && !name.is_empty()
-                        && pins::modes(&self.node, &root, pins::KEPT).await?.contains(&PinMode::Recursive)
-                    {
+                    if is_outranked {
                         continue;
                     }
                     told.insert(root);

@@ -208,3 +208,13 @@ async fn a_pin_without_a_name_is_known_to_the_blocks_below() {
     assert_eq!(cover.gradual.iter().map(|pin| pin.root).collect::<Vec<_>>(), [vertex(&root)]);
     assert_eq!(served.post("pin/ls").await.json()["Keys"][&root]["Type"], "recursive");
 }
+
+#[tokio::test]
+async fn a_root_with_both_modes_of_a_native_client_is_listed_once() {
+    let served = serve().await;
+    let (root, _) = add(&served, b"a file of more than ten bytes").await;
+    served.post(&format!("pin/add?arg={root}")).await.json();
+    served.node.pin(vertex(&root), PinMode::Direct).await.unwrap();
+    assert_eq!(served.post("pin/ls").await.text().matches(root.as_str()).count(), 1);
+    assert_eq!(served.post("pin/ls").await.json()["Keys"][&root]["Type"], "recursive");
+}
