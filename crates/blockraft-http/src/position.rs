@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::Request;
-use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use blockraft_node::{Consistency, Node};
@@ -22,17 +22,17 @@ use crate::token::Scope;
 pub(crate) fn told(router: Router, node: Node) -> Router {
     router.layer(from_fn(move |request: Request, next: Next| {
         let (node, may_write) = (node.clone(), may_write(&request));
+        let is_asked = request.headers().contains_key(POSITION);
         async move {
             let mut response = next.run(request).await;
             let status = response.status();
-            if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)
-                || response.headers().contains_key(POSITION)
-            {
+            if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
                 return response;
             }
+            // A failed command may have done a part of its work.
+            let has_run = status.is_success() || (is_asked && status == StatusCode::INTERNAL_SERVER_ERROR);
             // A write can be answered before this node has applied the entry. No position is better than an older one.
-            let consistency =
-                if may_write && status.is_success() { Consistency::Linearizable } else { Consistency::Local };
+            let consistency = if may_write && has_run { Consistency::Linearizable } else { Consistency::Local };
             if let Ok(Ok(reflected)) = timeout(PATIENCE, node.count(consistency)).await
                 && let Ok(position) = HeaderValue::try_from(reflected.position.to_string())
             {
@@ -48,7 +48,7 @@ fn may_write(request: &Request) -> bool {
     !request.method().is_safe() && command.is_none_or(|command| scope_of(command) != Scope::Read)
 }
 
-/// Lets a request demand a position. The node catches up first, and the answer tells a new position.
+/// Lets a request demand a position. The node catches up first.
 pub(crate) fn carried(router: Router<Arc<Served>>, served: &Arc<Served>) -> Router<Arc<Served>> {
     let node = served.node.clone();
     router.layer(from_fn(move |request: Request, next: Next| {
@@ -66,18 +66,7 @@ pub(crate) fn carried(router: Router<Arc<Served>>, served: &Arc<Served>) -> Rout
                 drain_refused(&parts.headers, body).await;
                 return refusal;
             }
-            let consistency = match *request.method() {
-                Method::GET | Method::HEAD => Consistency::Local,
-                // A write can be answered before this node has applied the entry.
-                _ => Consistency::Linearizable,
-            };
-            let mut response = next.run(request).await;
-            if let Ok(reflected) = node.count(consistency).await
-                && let Ok(position) = HeaderValue::try_from(reflected.position.to_string())
-            {
-                response.headers_mut().insert(POSITION, position);
-            }
-            response
+            next.run(request).await
         }
     }))
 }
@@ -100,5 +89,5 @@ fn parse(text: &str) -> Option<Position> {
 /// The header of requests and of answers.
 const POSITION: HeaderName = HeaderName::from_static("blockraft-position");
 
-/// How long the answer to a write waits for a position that the client didn't ask for.
+/// How long the answer to a write waits for a position. The answer then leaves without one.
 const PATIENCE: Duration = Duration::from_secs(2);
