@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+/// Marks a request that takes one of the last places.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Hurried;
+
 /// The most headers of a request.
 pub(crate) const HEADERS_MAX: usize = 64;
 
@@ -19,6 +23,9 @@ pub(crate) const WRITE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// How long an upload may keep the server waiting. The output of slow commands such as `sort` is uploaded as well.
 pub(crate) const UPLOAD_PATIENCE: Duration = Duration::from_secs(600);
+
+/// The same for an upload that takes one of the last places for requests.
+pub(crate) const HURRIED_PATIENCE: Duration = Duration::from_secs(20);
 
 /// The bytes that restore a second of [`UPLOAD_PATIENCE`]. Slower uploads end with status 408.
 pub(crate) const UPLOAD_RATE_MIN: u32 = 1 << 10;

@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use crate::caller::Caller;
 use crate::node_access::NodeAccess;
+use crate::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
 use crate::rpc::account::Account;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
@@ -35,12 +36,13 @@ pub(crate) struct Call {
 impl Call {
     pub(crate) fn new(served: Arc<Served>, caller: Caller, request: Request<Body>) -> Self {
         let (parts, body) = request.into_parts();
+        let patience = if parts.extensions.get::<Hurried>().is_some() { HURRIED_PATIENCE } else { UPLOAD_PATIENCE };
         Self {
             served,
             query: Query::parse(parts.uri.query().unwrap_or_default()),
             caller,
             headers: parts.headers,
-            body: Pieces::of(body),
+            body: Pieces::of(body, patience),
         }
     }
 

@@ -9,12 +9,14 @@ use futures::{Stream, StreamExt, stream};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
-use crate::patience::{UPLOAD_PATIENCE, UPLOAD_RATE_MIN};
+use crate::patience::UPLOAD_RATE_MIN;
 
 /// The client sends too little.
 #[derive(Debug, Error)]
-#[error("the upload was slower than {UPLOAD_RATE_MIN} bytes a second for {UPLOAD_PATIENCE:?}")]
-struct TooSlow;
+#[error("the upload was slower than {UPLOAD_RATE_MIN} bytes a second for {patience_max:?}")]
+struct TooSlow {
+    patience_max: Duration,
+}
 
 /// Ends an upload that is too slow: an upload holds a place for a request, and delays collections.
 ///
@@ -22,20 +24,21 @@ struct TooSlow;
 /// doesn't count.
 pub(crate) fn paced(
     body: impl Stream<Item = io::Result<Bytes>> + Send + Unpin,
+    patience_max: Duration,
 ) -> impl Stream<Item = io::Result<Bytes>> + Send {
-    let next = |state: Option<(_, Duration)>| async move {
+    let next = move |state: Option<(_, Duration)>| async move {
         let (mut body, patience) = state?;
         let asked = Instant::now();
         let Ok(next) = timeout(patience, StreamExt::next(&mut body)).await else {
-            return Some((Err(io::Error::new(io::ErrorKind::TimedOut, TooSlow)), None));
+            return Some((Err(io::Error::new(io::ErrorKind::TimedOut, TooSlow { patience_max })), None));
         };
         let piece: io::Result<Bytes> = next?;
         let bytes = piece.as_ref().map_or(0, Bytes::len);
         let restored = Duration::from_secs(bytes as u64) / UPLOAD_RATE_MIN;
         let patience = patience.saturating_sub(asked.elapsed()) + restored;
-        Some((piece, Some((body, patience.min(UPLOAD_PATIENCE)))))
+        Some((piece, Some((body, patience.min(patience_max)))))
     };
-    stream::unfold(Some((body, UPLOAD_PATIENCE)), next).fuse()
+    stream::unfold(Some((body, patience_max)), next).fuse()
 }
 
 /// Whether an error of [`paced`] is the direct cause.

@@ -109,8 +109,8 @@ impl Part {
 }
 
 impl Pieces {
-    pub(crate) fn of(body: Body) -> Self {
-        let body = paced(body.into_data_stream().map_err(io::Error::other)).boxed();
+    pub(crate) fn of(body: Body, patience: Duration) -> Self {
+        let body = paced(body.into_data_stream().map_err(io::Error::other), patience).boxed();
         let body = Arc::new(Mutex::new(body));
         Self { body, unread: Arc::default(), has_given: false }
     }
@@ -137,7 +137,7 @@ pub(crate) async fn drain_refused(headers: &HeaderMap, body: Body) {
     if headers.contains_key(EXPECT) {
         return;
     }
-    let _late = timeout(REFUSED_PATIENCE, Pieces::of(body).drain()).await;
+    let _late = timeout(REFUSED_PATIENCE, Pieces::of(body, REFUSED_PATIENCE).drain()).await;
 }
 
 /// The parser takes all pieces that are ready. After each piece none is ready for a moment, so memory holds few.

@@ -83,6 +83,31 @@ async fn slow_uploads_of_two_addresses_crowd_out_no_honest_client() {
     assert!(site.ask_api("/metrics", &[]).await.text().contains("\nblockraft_http_overloads_total 4\n"));
 }
 
+#[tokio::test]
+async fn stalled_uploads_on_loopback_leave_places_and_soon_give_more_back() {
+    let mut config = HttpConfig::new("1.2.3");
+    config.requests_max = 16;
+    let site = Site::of(1, config).await;
+    let form = ["Content-Length: 99", "Content-Type: multipart/form-data; boundary=line", "Expect: 100-continue"];
+    let mut slow = Vec::new();
+    for _ in 0..16 {
+        let mut client = TcpStream::connect(site.api).await.unwrap();
+        client.write_all(request("POST", "/api/v0/block/put", &form).as_bytes()).await.unwrap();
+        // The server asks for the upload, or refuses the request.
+        timeout(Duration::from_secs(30), client.read_u8()).await.unwrap().unwrap();
+        slow.push(client);
+    }
+    let (mut honest, mut status) = (TcpStream::connect(site.api).await.unwrap(), [0; 12]);
+    honest.write_all(request("POST", "/api/v0/version", &[]).as_bytes()).await.unwrap();
+    timeout(Duration::from_secs(30), honest.read_exact(&mut status)).await.unwrap().unwrap();
+    assert_eq!(&status, b"HTTP/1.1 200");
+
+    tokio::time::pause();
+    let mut answer = Vec::new();
+    let _ended = timeout(Duration::from_secs(60), slow[12].read_to_end(&mut answer)).await.expect("an answer");
+    assert!(String::from_utf8_lossy(&answer).contains("HTTP/1.1 408"));
+}
+
 /// Asks for a file, and leaves the connection open.
 async fn ask(client: &mut TcpStream) {
     let answered = async {

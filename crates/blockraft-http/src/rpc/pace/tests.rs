@@ -20,7 +20,7 @@ fn client(bytes: usize, pause: Duration) -> impl Stream<Item = io::Result<Bytes>
 #[tokio::test(start_paused = true)]
 async fn a_trickle_ends_when_the_patience_is_used_up() {
     let began = Instant::now();
-    let pieces: Vec<io::Result<Bytes>> = paced(client(1, Duration::from_secs(60))).collect().await;
+    let pieces: Vec<io::Result<Bytes>> = paced(client(1, Duration::from_secs(60)), UPLOAD_PATIENCE).collect().await;
     assert!(pieces.last().unwrap().as_ref().is_err_and(|error| is_too_slow(error)));
     assert!(began.elapsed() < UPLOAD_PATIENCE + Duration::from_secs(1));
 }
@@ -28,7 +28,7 @@ async fn a_trickle_ends_when_the_patience_is_used_up() {
 #[tokio::test(start_paused = true)]
 async fn a_client_with_long_pauses_and_enough_bytes_is_not_given_up() {
     let pause = UPLOAD_PATIENCE - Duration::from_secs(60);
-    let mut pieces = Box::pin(paced(client(1 << 20, pause)).take(100));
+    let mut pieces = Box::pin(paced(client(1 << 20, pause), UPLOAD_PATIENCE).take(100));
     while let Some(piece) = pieces.next().await {
         assert_eq!(piece.unwrap().len(), 1 << 20);
     }
