@@ -11,10 +11,15 @@ use parking_lot::{Mutex, MutexGuard};
 /// Connections and pre-votes don't count: the process may run on an old copy of the data directory, and ends once it
 /// hears the high-water marks of other members. A process heard in consensus had everything that this node remembered
 /// at the time. The earlier process lacks all later promises, and must no longer take part.
+///
+/// A process that has only asked for its mark is superseded as soon as another process raises the mark: the answer was
+/// too low then, and a later vote could rest on a short log.
 #[derive(Debug, Default)]
 pub struct HeardStarts {
     /// The newest first.
     starts: Mutex<BTreeMap<NodeId, VecDeque<BootNonce>>>,
+    /// Processes that have asked for their marks and not yet taken part, the newest first.
+    askers: Mutex<VecDeque<Peer>>,
 }
 
 impl HeardStarts {
@@ -30,7 +35,33 @@ impl HeardStarts {
         }
     }
 
-    /// Whether a later process of the same node was heard since.
+    /// Records that `peer` was told its high-water mark.
+    pub(crate) fn asked(&self, peer: Peer) {
+        let mut askers = self.askers.lock();
+        if !askers.contains(&peer) {
+            askers.truncate(ASKERS_REMEMBERED - 1);
+            askers.push_front(peer);
+        }
+    }
+
+    /// Records that `member` has raised its mark, which supersedes other processes that were told the lower mark.
+    ///
+    /// A restart supersedes no new process: a transport delivers no frame of a connection after its replacement.
+    pub(crate) fn advanced(&self, member: Peer) {
+        let mut starts = self.lock();
+        let Some(of_member) = starts.get_mut(&member.node).filter(|starts| starts.front() == Some(&member.boot)) else {
+            return;
+        };
+        self.askers.lock().retain(|asker| {
+            if asker.node == member.node && !of_member.contains(&asker.boot) {
+                of_member.insert(1, asker.boot);
+                of_member.truncate(STARTS_REMEMBERED);
+            }
+            asker.node != member.node
+        });
+    }
+
+    /// Whether another process of the same node has taken the place of `peer`.
     #[must_use]
     pub fn is_superseded(&self, peer: Peer) -> bool {
         self.lock().get(&peer.node).is_some_and(|starts| starts.iter().skip(1).any(|earlier| *earlier == peer.boot))
@@ -43,6 +74,9 @@ impl HeardStarts {
 
 /// Processes remembered per member. A process with as many successors counts as new.
 const STARTS_REMEMBERED: usize = 16;
+
+/// Processes remembered with a question, of all nodes together.
+const ASKERS_REMEMBERED: usize = 256;
 
 #[cfg(test)]
 mod tests {

@@ -114,6 +114,7 @@ impl RollbackGuard {
     /// Sends a node its high-water mark.
     pub(crate) fn serve(&self, from: Peer, ticket: RemoteTicket) {
         let HighWaterMark { term, voted_for, index } = self.marks().recall(from);
+        self.starts.asked(from);
         // If the reply is lost, the node asks again.
         self.send(
             from.node,
@@ -123,9 +124,14 @@ impl RollbackGuard {
 
     /// Updates the peer's high-water mark, to detect a later rollback of its disk.
     pub(crate) fn heard(&self, from: Peer, message: &Message, members: &Membership) {
-        self.marks().heard(self.identity.node, from, message, members);
+        let mut marks = self.marks();
+        let before = marks.recall(from);
+        marks.heard(self.identity.node, from, message, members);
         if members.incarnation(from.node) == Some(from.incarnation) && !is_pre_vote(message) {
             self.starts.heard(from);
+            if marks.recall(from) != before {
+                self.starts.advanced(from);
+            }
         }
     }
 

@@ -159,4 +159,25 @@ fn a_pre_vote_supersedes_nobody_and_a_vote_does() {
     }
 }
 
+#[test]
+fn a_copy_that_falls_behind_after_its_question_is_superseded_and_a_restart_is_not() {
+    let (ballot, campaign, reason) = (Ballot::Vote, CampaignId(1), CampaignReason::Timeout);
+    let asks =
+        |term| Message::RequestVote(RequestVote { term: Term(term), ballot, campaign, reason, last: Position::ZERO });
+    let members = Membership::of_voters([1, 2, 3].map(|node| (NodeId(node), peer(node).incarnation)));
+    let (first, second) = (peer(2), Peer { boot: BootNonce(99), ..peer(2) });
+    for (sender, term, superseded) in [
+        (first, 7, [false, true]),
+        (first, 6, [false, false]),
+        (second, 7, [true, false]),
+        (peer(3), 7, [false, false]),
+    ] {
+        let guard = starting(Arc::new(Noisy), 1, [2, 3]);
+        guard.heard(first, &asks(6), &members);
+        guard.serve(second, guard.ticket());
+        guard.heard(sender, &asks(term), &members);
+        assert_eq!([first, second].map(|process| guard.starts.is_superseded(process)), superseded, "{sender:?}");
+    }
+}
+
 const PATIENCE: Duration = Duration::from_secs(1);
