@@ -20,7 +20,6 @@ mod rollback_verdict;
 pub mod serve;
 pub mod settings;
 mod shown_certificate;
-mod tally;
 pub mod token;
 pub mod whereabouts;
 mod witness_file;

@@ -15,6 +15,7 @@ mod progress;
 mod reach;
 mod size;
 mod stage_times;
+mod tally;
 mod unfinished;
 mod validity;
 
