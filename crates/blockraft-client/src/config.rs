@@ -49,7 +49,7 @@ pub struct ClientOptions {
     /// How long a silent node is waited for before a put without a session ends as unknown. Default: 2 s.
     ///
     /// A closed port is noticed at once. All other requests go to another member after 150 ms, or after two round trips
-    /// if the node is distant.
+    /// if the node is distant. A long transfer outlasts a silence of half its duration so far, up to 8 s.
     pub silence_max: Duration,
     /// The most bytes of blocks in a batch, unless the batch is a single block. Default: 4 MiB.
     pub batch_bytes_max: u32,

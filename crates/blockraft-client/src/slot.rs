@@ -164,17 +164,21 @@ impl Slot {
     /// Resolves when the member is found dead: its port is closed, or it is silent for `silence` after `wait`.
     ///
     /// There is no check while bytes arrive from the member, such as the beginning of a long answer or acknowledgements
-    /// of a long request: on a saturated line, the member couldn't answer in time.
+    /// of a long request: on a saturated line, the member couldn't answer in time. The longer bytes have arrived, the
+    /// longer a silence may be: lost packets stall a line for several round trips, and a new attempt starts from the
+    /// beginning.
     pub(crate) async fn until_dead(&self, wait: Duration, silence: Duration) {
         sleep(wait / 2).await;
         let mut received = self.bytes_received();
         sleep(wait / 2).await;
-        let mut silent_since = None;
+        let (mut silent_since, mut busy) = (None, Duration::ZERO);
         loop {
             let before = core::mem::replace(&mut received, self.bytes_received());
             if before < received {
                 silent_since = None;
-                sleep(wait.max(PULSE_FRESH_FOR)).await;
+                let pause = wait.max(PULSE_FRESH_FOR);
+                busy += pause;
+                sleep(pause).await;
                 continue;
             }
             match self.pulse().await {
@@ -184,7 +188,8 @@ impl Slot {
                     sleep(KNOCK_INTERVAL).await;
                 }
                 (begun, Pulse::Silent) => {
-                    if silence <= silent_since.get_or_insert(begun).elapsed() {
+                    let patience = silence.max((busy / 2).min(PACE_INTERVAL));
+                    if patience <= silent_since.get_or_insert(begun).elapsed() && self.bytes_received() <= received {
                         return;
                     }
                     sleep(PULSE_FRESH_FOR).await;
@@ -198,7 +203,7 @@ impl Slot {
     ///
     /// Blocks may occupy a narrow line for longer than expected, and a new attempt would start from the beginning.
     pub(crate) async fn until_overdue(&self, deadline: Instant, bytes: u64) {
-        let last = deadline + PACE_INTERVAL.mul_f64(bytes as f64 / PACE_BYTES as f64);
+        let last = deadline + PACE_INTERVAL.mul_f64(SHARING_REQUESTS * bytes as f64 / PACE_BYTES as f64);
         sleep_until(deadline.checked_sub(PACE_INTERVAL).unwrap_or(deadline)).await;
         let mut moved = self.bytes_moved();
         sleep_until(deadline).await;
@@ -365,6 +370,9 @@ const PACE_INTERVAL: Duration = Duration::from_secs(8);
 
 /// How many bytes move in that time on a line in use: far more than liveness checks need.
 const PACE_BYTES: u64 = 128 << 10;
+
+/// How many requests may share a line at that pace: as many as one call sends by default.
+const SHARING_REQUESTS: f64 = 4.0;
 
 /// The pause between liveness checks of a member that is alive and hasn't answered yet.
 const KNOCK_INTERVAL: Duration = Duration::from_millis(250);

@@ -97,6 +97,21 @@ async fn a_node_that_still_sends_is_waited_for_although_nothing_else_gets_throug
     assert!(nodes.requests(2).is_empty(), "the client lost patience with a line that works");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_long_transfer_outlasts_a_short_stall_of_a_shared_line() {
+    let slow = |request: &_| {
+        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        Reply::After(Duration::from_secs(200), response)
+    };
+    let long = Block::hash(HashCode::Sha2_256, vec![7; 2 << 20]);
+    for (stall_end, is_put) in [(53, true), (70, false)] {
+        let mut nodes = Cluster::new([slow]);
+        nodes.stall = Duration::from_secs(50)..Duration::from_secs(stall_end);
+        nodes.becomes(1, Life::Drowned);
+        assert_eq!(nodes.client().put(long.clone()).await.is_ok(), is_put, "a stall until second {stall_end}");
+    }
+}
+
 /// Blocks on a narrow line may take longer than the time limit. The limit applies to a node that is merely slow, and to
 /// a node that has already received all bytes.
 #[tokio::test(start_paused = true)]

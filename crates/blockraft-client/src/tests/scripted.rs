@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -77,6 +78,8 @@ pub(super) struct Cluster {
     /// How many sessions were opened. Every node that is up opens sessions, whatever its script says.
     sessions: Arc<AtomicU64>,
     begun: Instant,
+    /// The time since the start in which a saturated line carries no bytes.
+    pub(super) stall: Range<Duration>,
     /// `None` for nodes of a release that doesn't report progress.
     pub(super) delivery: Option<Delivery>,
     /// How often the nodes were asked for progress.
@@ -95,6 +98,7 @@ impl Cluster {
             nodes,
             sessions: Arc::default(),
             begun: Instant::now(),
+            stall: Range::default(),
             delivery: None,
             progress_questions: Arc::default(),
         }
@@ -256,7 +260,9 @@ impl Link for Scripted {
 
     fn bytes_received(&self) -> u64 {
         let drowned = self.cluster.life(self.node) == Life::Drowned;
-        if drowned { 100 * self.cluster.begun.elapsed().as_millis() as u64 } else { 0 }
+        let (now, stall) = (self.cluster.begun.elapsed(), &self.cluster.stall);
+        let sending = if stall.contains(&now) { stall.start } else { now };
+        if drowned { 100 * sending.as_millis() as u64 } else { 0 }
     }
 
     async fn close(&self) {}
