@@ -167,7 +167,14 @@ impl FromStr for Denylist {
     fn from_str(text: &str) -> Result<Self, ParseDenylistError> {
         // Some editors put a byte order mark in front.
         let text = text.trim_start_matches('\u{feff}');
-        let header_lines = text.lines().position(|line| line.trim_end() == "---").map_or(0, |end| end + 1);
+        // A header stands before all rules. Otherwise an appended list would turn the earlier rules into a header.
+        let is_rule =
+            |line: &str| ["/ipfs/", "/ipns/", "//", "!/"].iter().any(|start| line.trim_start().starts_with(start));
+        let header_lines = text
+            .lines()
+            .take_while(|line| !is_rule(line))
+            .position(|line| line.trim_end() == "---")
+            .map_or(0, |end| end + 1);
         let hint = |line: &str| status(&line.trim().replacen(": ", "=", 1));
         let usual = text.lines().take(header_lines).find_map(hint).unwrap_or(Reason::Choice);
         let mut list = Self::default();

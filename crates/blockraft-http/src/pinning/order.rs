@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use axum::http::StatusCode;
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
-use blockraft_catalog::{GradualPin, Label, Notes, PinId, PinMode, PinPhase, Vertex};
-use blockraft_node::Node;
+use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, PinCursor, PinId, PinMode, PinPhase, Vertex};
+use blockraft_node::{Consistency, Node};
 use serde::Deserialize;
 
 use crate::pinning::refusal::Refusal;
@@ -74,14 +75,19 @@ impl Order {
     /// Opens the pin. The same order once more finds the same pin.
     pub(crate) async fn open(&self, node: &Node, replaces: Option<String>) -> Result<PinId, Refusal> {
         let name = self.stored_name(node).await?;
-        let opened = node.open_pin(self.root, PinMode::Recursive, name, self.notes(replaces)?).await?;
+        let opened = node.open_pin(self.root, PinMode::Recursive, name, self.notes(replaces.clone())?).await?;
         if opened.existed {
-            let known = node.gradual_pin(opened.pin, blockraft_node::Consistency::Linearizable).await?.value;
+            let known = node.gradual_pin(opened.pin, Consistency::Linearizable).await?.value;
             if known.is_some_and(|pin| Noted::of(&pin).meta != self.meta_texts()) {
                 return Err(Refusal::bad_request(format!(
                     "{} is pinned under this name with other `meta`: post to /pins/{} to replace that pin, or choose another name",
                     self.cid, opened.pin
                 )));
+            }
+            if let Some(successor) = successor_of(node, opened.pin, replaces).await? {
+                let advice = format!("delete /pins/{successor}, or post this order there");
+                let details = format!("this pin goes once its replacement is complete; to keep the pin, {advice}");
+                return Err(Refusal::new(StatusCode::CONFLICT, details));
             }
         }
         Ok(opened.pin)
@@ -138,6 +144,32 @@ impl Noted {
     }
 }
 
+/// The `requestid` of a pin that will replace `pin`, apart from `leaving` and the pins that go with `leaving`.
+///
+/// Reads all gradual pins, since only the new pin records a replacement.
+async fn successor_of(node: &Node, pin: PinId, mut leaving: Option<String>) -> Result<Option<String>, Refusal> {
+    let (mut replaced, mut after) = (BTreeMap::new(), None);
+    loop {
+        let page = node.all_pins(after, PAGE, Consistency::Local).await?.value;
+        for listed in page.items {
+            if let ListedPin::Gradual { id, pin } = listed
+                && pin.phase != PinPhase::Releasing
+            {
+                replaced.extend(Noted::of(&pin).replaces.map(|old| (id.to_string(), old)));
+            }
+        }
+        after = page.next.filter(|next| matches!(next, PinCursor::Gradual(_)));
+        if after.is_none() {
+            break;
+        }
+    }
+    while let Some(id) = leaving {
+        leaving = replaced.remove(&id);
+    }
+    let pin = pin.to_string();
+    Ok(replaced.into_iter().find(|(_, old)| *old == pin).map(|(successor, _)| successor))
+}
+
 /// The name of a pin as the client gave it; empty without a name.
 pub(crate) fn name_of(pin: &GradualPin) -> &str {
     if pin.name.as_str() == NAMELESS { "" } else { pin.name.as_str() }
@@ -149,6 +181,9 @@ pub(crate) fn parse_cid(text: &str) -> Result<Cid, Refusal> {
 
 /// The name in the catalog for orders without a name.
 const NAMELESS: &str = "blockraft.order";
+
+/// Pins that are read at once.
+const PAGE: usize = 1_000;
 
 /// The longest `requestid`.
 const ID_BYTES_MAX: usize = 41;

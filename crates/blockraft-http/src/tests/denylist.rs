@@ -34,6 +34,14 @@ fn the_last_matching_rule_counts() {
 }
 
 #[test]
+fn a_rule_above_the_end_of_the_header_is_refused() {
+    for rule in ["", "!"].map(|sign| format!("{sign}/ipfs/Qmah2YDTfrox4watLCr3YgKyBwvjq8FJZEFdWY6WtJ3Xt2")) {
+        let error = format!("{rule}\nname: appended\n---\n").parse::<Denylist>().unwrap_err();
+        assert_eq!((error.line, error.text.as_str()), (2, "name: appended"));
+    }
+}
+
+#[test]
 fn hashed_rules_match_without_naming_the_content() {
     let text = "
 hints:

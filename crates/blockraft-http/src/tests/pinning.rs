@@ -406,6 +406,20 @@ async fn replaced_pins_go_when_the_blocks_of_the_last_replacement_come() {
 }
 
 #[tokio::test]
+async fn a_pin_that_waits_for_its_replacement_is_not_confirmed_again() {
+    let site = Site::new().await;
+    let first = json!({ "cid": site.add_block(Codec::RAW, "old").await.to_string() });
+    let second = json!({ "cid": Block::hash(HashCode::Sha2_256, "later").cid(Codec::RAW).to_string() });
+    let old = address_of(&order(&site, first.clone()).await);
+    let new = address_of(&read(&send(&site, "POST", &old, &second).await, 202));
+    for address in ["/pins", &old] {
+        let refusal = read(&send(&site, "POST", address, &first).await, 409);
+        assert!(refusal.to_string().contains(&new), "{refusal}");
+    }
+    assert_eq!(address_of(&read(&send(&site, "POST", &new, &first).await, 202)), old, "the way back stays open");
+}
+
+#[tokio::test]
 async fn a_failed_pin_gets_other_metadata() {
     let site = Site::new().await;
     let cid = Block::hash(HashCode::Sha2_256, "absent").cid(Codec::RAW).to_string();
