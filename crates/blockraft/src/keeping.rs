@@ -1,8 +1,11 @@
 //! Keeps added graphs: an import protects the blocks at first, and pins of the roots afterwards.
 
+use std::time::Duration;
+
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, GraphError, Import, PinExtent};
 use futures::StreamExt;
+use tokio::time::timeout;
 
 use crate::commands::pin::{exit_of, failure};
 use crate::commands::reference;
@@ -40,6 +43,13 @@ impl Keeping {
     pub(crate) fn leave_reference(&mut self, output: &Output) {
         if let Some(name) = self.reference.take() {
             output.complain(format_args!("the reference {} wasn't changed", escaped(name)));
+        }
+    }
+
+    /// Ends the import without pins. An open import would keep all later blocks from collection until its expiry.
+    pub(crate) async fn abandon(self) {
+        if let Some(import) = self.import {
+            let _expires = timeout(ABANDON_TIME_MAX, import.end()).await;
         }
     }
 
@@ -91,3 +101,6 @@ async fn publish(client: &Client, import: &Import, name: &str, roots: &[Cid], pi
     output.complain(&failure.message);
     failure.exit
 }
+
+/// How long a failed command tries to end its import. The cluster may be out of reach.
+const ABANDON_TIME_MAX: Duration = Duration::from_secs(5);

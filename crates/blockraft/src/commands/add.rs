@@ -92,8 +92,16 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
     let adding = |sink: BlockSink| add(sink, &paths, &arguments);
     let written = write(access, &|done| progress.show(done), adding).await;
     progress.finish();
-    let (added, written) = written.map_err(|error| file_failure("adding", &error))?;
-    let (added, roots) = added?;
+    let written = written.map_err(|error| file_failure("adding", &error));
+    let ((added, roots), written) = match written.and_then(|(added, written)| Ok((added?, written))) {
+        Ok(done) => done,
+        Err(failure) => {
+            if let Some(keeping) = keeping {
+                keeping.abandon().await;
+            }
+            return Err(failure);
+        }
+    };
     // The pins come first: whoever reads the output may close the pipe after a line.
     let exit = match keeping {
         Some(keeping) => keeping.pin(&roots, output).await,

@@ -44,7 +44,7 @@ pub(crate) struct PinArguments {
     /// The roots: CIDs, or paths such as CID/name
     #[arg(value_name = "CID", required = true, value_parser = parse_path)]
     cids: Vec<ContentPath>,
-    /// Pin the blocks themselves, without the blocks below them
+    /// Direct pins, which keep the blocks themselves without the blocks below them
     #[arg(long)]
     direct: bool,
     /// A name for the pins; each name makes a pin of its own. For rm: remove the pins with this name alone

@@ -20,13 +20,19 @@ use crate::size;
 
 pub(crate) async fn run(client: &Client, path: &Path, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
     let folder = find(path)?;
-    let source = escaped(folder.display()).to_string();
     // What is there already stays until the import ends.
     let import = client.open_import().await.map_err(|error| failure(&error))?;
+    let moved = take_all(client, &folder, block_max, output).await;
+    let _expires = import.end().await;
+    moved
+}
+
+async fn take_all(client: &Client, folder: &Path, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
+    let source = escaped(folder.display()).to_string();
     let mut carrier = Carrier::new(client, output);
     let (mut present, mut unnamed) = (0_u64, 0_u64);
     let failed = |error: io::Error| Failure::failed(format_args!("reading {source}"), &error);
-    for shard in entries(&folder).map_err(failed)?.into_iter().filter(|shard| is_folder(shard)) {
+    for shard in entries(folder).map_err(failed)?.into_iter().filter(|shard| is_folder(shard)) {
         let mut files = Vec::new();
         for file in entries(&shard).map_err(failed)? {
             // Others are unfinished writes.
@@ -46,7 +52,6 @@ pub(crate) async fn run(client: &Client, path: &Path, block_max: usize, output: 
         }
     }
     carrier.progress.finish();
-    let _expires = import.end().await;
     let (blocks, bytes, left_out) = (carrier.blocks, carrier.bytes, carrier.left_out() as u64 + unnamed);
     if output.format() == Format::Json {
         output.line(

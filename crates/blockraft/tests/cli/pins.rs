@@ -1,3 +1,5 @@
+use std::fs;
+
 use blockraft_blocks::Cid;
 use serde_json::json;
 
@@ -42,8 +44,8 @@ fn a_pin_keeps_a_graph_until_the_pin_is_removed() {
 #[test]
 fn added_files_are_pinned_unless_told_otherwise() {
     let node = LoneNode::start();
-    std::fs::create_dir(node.folder().join("folder")).unwrap();
-    std::fs::write(node.folder().join("folder/long"), vec![7; 600_000]).unwrap();
+    fs::create_dir(node.folder().join("folder")).unwrap();
+    fs::write(node.folder().join("folder/long"), vec![7; 600_000]).unwrap();
     let root = node.run(&["add", "--quiet", "folder"]).text().trim().to_owned();
     node.run_with(&["add", "--no-pin"], b"passing by");
     assert_eq!(node.run(&["pin", "ls"]).text(), format!("{root}  recursive\n"));
@@ -88,7 +90,7 @@ fn a_node_removes_old_blocks_by_itself_if_its_settings_say_so() {
     let unpinned = node.put(b"unpinned");
     assert!(node.terminate().success());
     let settings = "collect = \"continuous\"\ncollect_after_seconds = 0\n";
-    std::fs::write(node.folder().join("blockraft-data/blockraft.toml"), settings).unwrap();
+    fs::write(node.folder().join("blockraft-data/blockraft.toml"), settings).unwrap();
     node.start_again();
     let begun = std::time::Instant::now();
     while node.run(&["has", &unpinned]).code != 3 {
@@ -115,7 +117,7 @@ fn a_missing_file_takes_no_pin_from_the_files_before() {
     let node = LoneNode::start();
     let root = node.run_with(&["add", "--quiet", "--no-pin"], b"kept").text().trim().to_owned();
     let exported = node.run(&["export", &root]);
-    std::fs::write(node.folder().join("good.car"), exported.stdout).unwrap();
+    fs::write(node.folder().join("good.car"), exported.stdout).unwrap();
     let imported = node.run(&["import", "good.car", "missing.car"]);
     assert_eq!(imported.code, 1, "{}", imported.stderr);
     assert_eq!(node.run(&["pin", "ls", "--quiet"]).text(), format!("{root}\n"));
@@ -136,13 +138,13 @@ fn a_car_without_roots_is_stored_and_named() {
 fn an_absent_block_leaves_the_file_behind_a_link_as_it_was() {
     let node = LoneNode::start();
     let (leaf, _) = graph(&node);
-    std::fs::write(node.folder().join("target"), "older and longer").unwrap();
+    fs::write(node.folder().join("target"), "older and longer").unwrap();
     std::os::unix::fs::symlink("target", node.folder().join("link")).unwrap();
     let absent = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy";
     assert_eq!(node.run(&["get", absent, "--output", "link"]).code, 3);
-    assert_eq!(std::fs::read(node.folder().join("target")).unwrap(), b"older and longer");
+    assert_eq!(fs::read(node.folder().join("target")).unwrap(), b"older and longer");
     assert_eq!(node.run(&["get", &leaf, "--output", "link"]).code, 0);
-    assert_eq!(std::fs::read(node.folder().join("target")).unwrap(), b"leaf");
+    assert_eq!(fs::read(node.folder().join("target")).unwrap(), b"leaf");
 }
 
 /// An identity CID of a dag-cbor value that is a link to `below`.
@@ -190,8 +192,8 @@ fn a_direct_pin_is_removed_without_a_flag() {
 fn pins_and_references_take_paths() {
     let node = LoneNode::start();
     let (leaf, _) = graph(&node);
-    std::fs::create_dir(node.folder().join("folder")).unwrap();
-    std::fs::write(node.folder().join("folder/sub"), "leaf").unwrap();
+    fs::create_dir(node.folder().join("folder")).unwrap();
+    fs::write(node.folder().join("folder/sub"), "leaf").unwrap();
     let path = format!("{}/sub", node.run(&["add", "--quiet", "--no-pin", "folder"]).text().trim());
     assert_eq!(node.run(&["pin", "add", &path]).text(), format!("{leaf}  pinned\n"));
     assert_eq!(node.run(&["ref", "set", "site", &path]).text(), format!("{leaf}  site  set, pinned\n"));
@@ -210,4 +212,17 @@ fn the_pins_of_a_block_are_listed_with_root_and_metadata() {
     node.run(&["pin", "rm", &root]);
     node.run(&["pin", "add", &root]);
     assert_eq!(node.run(&["pin", "ls", &leaf]).text(), format!("{leaf}  indirect through {root}\n"));
+}
+
+#[test]
+fn a_failed_add_holds_up_no_collection() {
+    let node = LoneNode::start();
+    for folder in ["a", "b"].map(|name| node.folder().join(name)) {
+        fs::create_dir(&folder).unwrap();
+        fs::write(folder.join("same"), "").unwrap();
+    }
+    assert_eq!(node.run(&["add", "--wrap-with-directory", "a/same", "b/same"]).code, 2);
+    let stray = node.run_with(&["put", "--quiet"], b"stray");
+    assert_eq!(node.run(&["gc", "--remove"]).code, 0);
+    assert_eq!(node.run(&["has", stray.text().trim()]).code, 3);
 }
