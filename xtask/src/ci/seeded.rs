@@ -1,5 +1,6 @@
 //! Runs tests and simulated clusters against known bugs, to prove that the checks find them.
 
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -15,11 +16,12 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     for package in PACKAGES {
         tests.args(["--package", package]);
     }
-    seeded::build_with(&mut tests, workspace)?;
-    process::run(&mut tests, Duration::from_secs(15 * 60))?;
+    let target = seeded::build_with(&mut tests, workspace)?;
+    process::run(&mut tests, Duration::from_secs(30 * 60))?;
     // Each mistake gets a minute; most need a tenth of a second.
-    let mut worlds = workspace.cargo();
-    process::run(worlds.args(["xtask", "sim", "--seeded-bugs", "--seconds", "60"]), Duration::from_secs(15 * 60))
+    // The tests have built the simulator. Building that package alone would compile its crates with other features.
+    let mut worlds = Command::new(target.join("debug/blockraft-sim"));
+    process::run(worlds.args(["--seeded-bugs", "--seconds", "60"]), Duration::from_secs(15 * 60))
 }
 
 /// The packages with tests that must find mistakes.

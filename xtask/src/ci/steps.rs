@@ -1,10 +1,11 @@
 //! The steps of CI, a line for each property of the main branch.
 
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::ci::{bare, clients, cluster, deny, dependents, seeded};
+use crate::ci::{bare, built, clients, cluster, deny, dependents, seeded};
 use crate::process;
 use crate::workspace::Workspace;
 
@@ -89,7 +90,8 @@ fn package(workspace: &Workspace) -> Result<()> {
 
 /// The same number of seeds everywhere, however fast the machine: the same seeds lead to the same situations.
 fn sim(workspace: &Workspace) -> Result<()> {
-    process::run(workspace.cargo().args(["xtask", "sim", "--seeds", "2000", "--all-marks"]), minutes(15))
+    let mut simulator = Command::new(built::programs(workspace)?.join("blockraft-sim"));
+    process::run(simulator.args(["--seeds", "2000", "--all-marks"]), minutes(15))
 }
 
 const fn minutes(minutes: u64) -> Duration {
