@@ -37,8 +37,8 @@ pub struct ClientOptions {
     pub connect_time_max: Duration,
     /// How long one request may take, with all its attempts. Default: 30 s.
     ///
-    /// An attempt with blocks on a narrow line goes on beyond the limit while 16 KiB a second move, for as long as its
-    /// blocks need at a quarter of that pace.
+    /// An attempt with blocks on a narrow line goes on beyond the limit while 4 KiB a second move, for as long as its
+    /// blocks need at that pace.
     ///
     /// A put of at least 64 KiB also goes on while its node reports that the blocks are moving to other members: at
     /// most a second longer for every 4 KiB, and at most ten minutes. A node reports this from 10 s after their arrival.

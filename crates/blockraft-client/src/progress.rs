@@ -82,4 +82,4 @@ const DELAY_MAX: Duration = Duration::from_secs(600);
 const QUESTION_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The most blocks named in a question, so that the questions don't look like a transfer on the client's own line.
-const NAMES_MAX: usize = 64;
+const NAMES_MAX: usize = 16;

@@ -168,6 +168,7 @@ impl Slot {
     /// longer a silence may be: lost packets stall a line for several round trips, and a new attempt starts from the
     /// beginning.
     pub(crate) async fn until_dead(&self, wait: Duration, silence: Duration) {
+        let since = Instant::now();
         sleep(wait / 2).await;
         let mut received = self.bytes_received();
         sleep(wait / 2).await;
@@ -176,9 +177,8 @@ impl Slot {
             let before = core::mem::replace(&mut received, self.bytes_received());
             if before < received {
                 silent_since = None;
-                let pause = wait.max(PULSE_FRESH_FOR);
-                busy += pause;
-                sleep(pause).await;
+                busy = since.elapsed();
+                sleep(wait.max(PULSE_FRESH_FOR)).await;
                 continue;
             }
             match self.pulse().await {
@@ -203,7 +203,7 @@ impl Slot {
     ///
     /// Blocks may occupy a narrow line for longer than expected, and a new attempt would start from the beginning.
     pub(crate) async fn until_overdue(&self, deadline: Instant, bytes: u64) {
-        let last = deadline + PACE_INTERVAL.mul_f64(SHARING_REQUESTS * bytes as f64 / PACE_BYTES as f64);
+        let last = deadline + PACE_INTERVAL.mul_f64(bytes as f64 / PACE_BYTES as f64);
         sleep_until(deadline.checked_sub(PACE_INTERVAL).unwrap_or(deadline)).await;
         let mut moved = self.bytes_moved();
         sleep_until(deadline).await;
@@ -368,11 +368,9 @@ const PULSE_FRESH_FOR: Duration = Duration::from_millis(50);
 /// How long a line is observed to tell whether it is in use. With packet loss, a line may stand still for seconds.
 const PACE_INTERVAL: Duration = Duration::from_secs(8);
 
-/// How many bytes move in that time on a line in use: far more than liveness checks need.
-const PACE_BYTES: u64 = 128 << 10;
-
-/// How many requests may share a line at that pace: as many as one call sends by default.
-const SHARING_REQUESTS: f64 = 4.0;
+/// How many bytes move in that time on a line in use: several times more than liveness checks need, and less than
+/// congestion control sends over a long line after repeated losses.
+const PACE_BYTES: u64 = 32 << 10;
 
 /// The pause between liveness checks of a member that is alive and hasn't answered yet.
 const KNOCK_INTERVAL: Duration = Duration::from_millis(250);

@@ -262,7 +262,8 @@ impl Link for Scripted {
         let drowned = self.cluster.life(self.node) == Life::Drowned;
         let (now, stall) = (self.cluster.begun.elapsed(), &self.cluster.stall);
         let sending = if stall.contains(&now) { stall.start } else { now };
-        if drowned { 100 * sending.as_millis() as u64 } else { 0 }
+        // Ten kilobytes a second.
+        if drowned { 10 * sending.as_millis() as u64 } else { 0 }
     }
 
     async fn close(&self) {}
