@@ -5,6 +5,7 @@ use std::fs;
 use std::net::UdpSocket;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use blockraft_node::high_water::{HighWaterMark, HighWaterMarks};
@@ -40,7 +41,8 @@ impl Trio {
         let mut trio = Self { folder, running: BTreeMap::new() };
         (1..=3).for_each(|node| trio.serve(node));
         let ready = trio.run(&["status", "--wait", "60"]);
-        assert_eq!(ready.code, 0, "{}", ready.stderr);
+        let traces = || [1, 2, 3].map(|node| fs::read_to_string(trio.log(node)).unwrap_or_default()).concat();
+        assert_eq!(ready.code, 0, "{}{}", ready.stderr, traces());
         trio
     }
 
@@ -183,9 +185,17 @@ fn copy_of(node: u64) -> String {
 }
 
 /// Different loopback addresses that were free a moment ago.
+///
+/// The ports lie below the range that the system assigns, so no socket of a client takes them before a node starts.
 pub(crate) fn free_addresses(count: usize) -> Vec<String> {
-    let sockets: Vec<UdpSocket> = (0..count).map(|_| UdpSocket::bind("127.0.0.1:0").unwrap()).collect();
-    sockets.iter().map(|socket| socket.local_addr().unwrap().to_string()).collect()
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+    let first = std::process::id() % PORTS * 997;
+    let ports = (0..PORTS).map(|_| FIRST_PORT + (first + TRIED.fetch_add(1, Ordering::Relaxed)) % PORTS);
+    let addresses = ports.map(|port| format!("127.0.0.1:{port}"));
+    addresses.filter(|address| UdpSocket::bind(address).is_ok()).take(count).collect()
 }
+
+const FIRST_PORT: u32 = 10_000;
+const PORTS: u32 = 20_000;
 
 const PATIENCE: Duration = Duration::from_secs(60);
