@@ -28,6 +28,8 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let installed = scratch.path().join("installed");
     let mut install = workspace.cargo();
     install.args(["install", "--locked", "--debug", "--git", &url, "--root"]).arg(&installed).arg("blockraft");
+    // `install --git` ignores the configuration of the current folder, and would compile RocksDB again.
+    install.arg("--config").arg(workspace.root().join(".cargo/config.toml"));
     process::run(install.env("CARGO_TARGET_DIR", &target), LIMIT)?;
     let said = process::capture(Command::new(installed.join("bin/blockraft")).arg("--version"))?;
     println!("Installed {} in {} s.", said.trim(), started.elapsed().as_secs());
