@@ -265,11 +265,11 @@ impl Pool {
         let answered = tokio::select! {
             biased;
             answered = link.request(header, body) => answered,
-            () = slot.until_dead(self.options.silence_min, silence) => {
+            () = slot.until_dead(&*link, self.options.silence_min, silence) => {
                 tracing::info!(node = %slot.member.node, "member_found_dead");
                 Err(RequestError::Unknown)
             }
-            () = until_stalled(&*link, operation.blocks(), attempts, slot.until_overdue(deadline, bytes)) => {
+            () = until_stalled(&*link, operation.blocks(), attempts, Slot::until_overdue(&*link, deadline, bytes)) => {
                 return Err(AttemptError::Unknown(Trouble::NoAnswer));
             }
         };

@@ -136,7 +136,7 @@ impl Slot {
         let proven = tokio::select! {
             biased;
             proven = link.prove() => proven.is_ok(),
-            () = self.until_dead(silence_min, self.knock_patience()) => false,
+            () = self.until_dead(&**link, silence_min, self.knock_patience()) => false,
         };
         if !proven {
             self.forget(link);
@@ -167,14 +167,14 @@ impl Slot {
     /// of a long request: on a saturated line, the member couldn't answer in time. The longer bytes have arrived, the
     /// longer a silence may be: lost packets stall a line for several round trips, and a new attempt starts from the
     /// beginning.
-    pub(crate) async fn until_dead(&self, wait: Duration, silence: Duration) {
+    pub(crate) async fn until_dead(&self, link: &dyn Link, wait: Duration, silence: Duration) {
         let since = Instant::now();
         sleep(wait / 2).await;
-        let mut received = self.bytes_received();
+        let mut received = link.bytes_received();
         sleep(wait / 2).await;
         let (mut silent_since, mut busy) = (None, Duration::ZERO);
         loop {
-            let before = core::mem::replace(&mut received, self.bytes_received());
+            let before = core::mem::replace(&mut received, link.bytes_received());
             if before < received {
                 silent_since = None;
                 busy = since.elapsed();
@@ -189,7 +189,7 @@ impl Slot {
                 }
                 (begun, Pulse::Silent) => {
                     let patience = silence.max((busy / 2).min(PACE_INTERVAL));
-                    if patience <= silent_since.get_or_insert(begun).elapsed() && self.bytes_received() <= received {
+                    if patience <= silent_since.get_or_insert(begun).elapsed() && link.bytes_received() <= received {
                         return;
                     }
                     sleep(PULSE_FRESH_FOR).await;
@@ -202,13 +202,14 @@ impl Slot {
     /// accepted pace.
     ///
     /// Blocks may occupy a narrow line for longer than expected, and a new attempt would start from the beginning.
-    pub(crate) async fn until_overdue(&self, deadline: Instant, bytes: u64) {
+    /// `link` is the request's own connection, which another request may have made the slot forget.
+    pub(crate) async fn until_overdue(link: &dyn Link, deadline: Instant, bytes: u64) {
         let last = deadline + PACE_INTERVAL.mul_f64(bytes as f64 / PACE_BYTES as f64);
         sleep_until(deadline.checked_sub(PACE_INTERVAL).unwrap_or(deadline)).await;
-        let mut moved = self.bytes_moved();
+        let mut moved = link.bytes_moved();
         sleep_until(deadline).await;
         loop {
-            let before = core::mem::replace(&mut moved, self.bytes_moved());
+            let before = core::mem::replace(&mut moved, link.bytes_moved());
             if moved.saturating_sub(before) < PACE_BYTES || last <= Instant::now() {
                 return;
             }
@@ -224,14 +225,6 @@ impl Slot {
     /// The fingerprint of the member's key, if there is a connection.
     pub(crate) fn key_fingerprint(&self) -> Option<KeyFingerprint> {
         self.open_link()?.key_fingerprint()
-    }
-
-    fn bytes_received(&self) -> u64 {
-        self.open_link().map_or(0, |link| link.bytes_received())
-    }
-
-    fn bytes_moved(&self) -> u64 {
-        self.open_link().map_or(0, |link| link.bytes_moved())
     }
 
     fn open_link(&self) -> Option<Arc<dyn Link>> {

@@ -112,6 +112,25 @@ async fn a_long_transfer_outlasts_a_short_stall_of_a_shared_line() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_long_transfer_goes_on_when_another_request_gives_up_the_connection() {
+    let mut is_first = true;
+    let nodes = Cluster::new([move |request: &_| {
+        let Reply::Answer(response) = honest(1, &[])(request) else { unreachable!("it answers") };
+        if core::mem::take(&mut is_first) { Reply::After(Duration::from_secs(100), response) } else { Reply::Lost }
+    }]);
+    nodes.becomes(1, Life::Drowned);
+    let client = nodes.client();
+    let other = async {
+        while nodes.requests(1).is_empty() {
+            tokio::task::yield_now().await;
+        }
+        client.put_with(block("hello"), OnUnknown::Surface).await
+    };
+    let (long, other) = tokio::join!(client.put(Block::hash(HashCode::Sha2_256, vec![7; 2 << 20])), other);
+    assert!(long.is_ok() && other.is_err(), "{long:?}, {other:?}");
+}
+
 /// Blocks on a narrow line may take longer than the time limit. The limit applies to a node that is merely slow, and to
 /// a node that has already received all bytes.
 #[tokio::test(start_paused = true)]
