@@ -229,6 +229,7 @@ mod tests {
         let all = parts("--json rows.json").unwrap();
         assert_eq!(all, [Part::Puts, Part::Kills, Part::Restarts, Part::Memory, Part::CatchUp, Part::Stall]);
         assert_eq!(parts("--json rows.json --only http --only imports"), Some(vec![Part::Imports, Part::Http]));
+        assert_eq!(parts("--json rows.json --goals --seconds 2 --repeats 3 --dir a"), Some(vec![Part::Compare]));
         assert_eq!(parts("--json rows.json --peers"), Some(vec![Part::Compare]));
     }
 
@@ -253,6 +254,8 @@ mod tests {
             "--block-bytes 0",
             "--block-bytes 256 --block-kib 1",
             "--beside",
+            "--goals --clients 1",
+            "--goals --minutes 5",
             "--only peers",
         ] {
             assert_eq!(parts(line), None, "{line}");

@@ -2,8 +2,10 @@
 //!
 //! The result shows the cost of consensus, and the performance of other systems.
 
+mod busy;
 mod contestant;
 mod etcd;
+mod goals;
 mod method;
 mod nodes;
 mod pipe;
@@ -25,8 +27,8 @@ use crate::bench::compare::nodes::Nodes;
 use crate::bench::compare::pipe::Pipe;
 use crate::bench::compare::plan::{Cell, Plan};
 use crate::bench::compare::rounds::Rounds;
+use crate::bench::compare::score::Compared;
 use crate::bench::kind::Kind;
-use crate::bench::row::Row;
 use crate::bench::stage::Stage;
 use crate::live::words;
 
@@ -34,6 +36,10 @@ use crate::live::words;
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Comparison")]
 pub(crate) struct Compare {
+    /// Judge the project's goals for speed: measure their loads beside pipe, etcd and the naive copies
+    #[arg(long, conflicts_with_all = ["beside", "minutes", "operations", "block_kib", "block_bytes", "clients"])]
+    goals: bool,
+
     /// Compare with an etcd of three members too; on Debian it is fetched if missing
     #[arg(long)]
     peers: bool,
@@ -68,27 +74,23 @@ pub(crate) struct Compare {
     clients: Vec<u32>,
 }
 
-/// The results of a comparison.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Compared {
-    pub(crate) rows: Vec<Row>,
-    /// The contestants and cells without a result, with the reasons.
-    pub(crate) failed: Vec<String>,
-}
-
 impl Compare {
     /// Whether another system was named, or an option that only comparisons have.
     pub(crate) fn is_wanted(&self) -> bool {
         let is_special = self.operations != [Kind::Put] || !self.block_bytes.is_empty();
-        self.peers || self.naive || is_special || !self.beside.is_empty()
+        self.goals || self.peers || self.naive || is_special || !self.beside.is_empty()
     }
 
     /// Measures each contestant `rounds` times in each cell, for at most `seconds_max`, and prints a table for every
     /// cell.
     pub(crate) fn measure(&self, stage: &mut Stage, seconds_max: u64, rounds: u32) -> Result<Compared> {
+        if self.goals {
+            return goals::measure(stage, seconds_max, rounds);
+        }
         let limit = Duration::from_secs(60 * self.minutes);
         let end = Instant::now() + limit;
         let contestants = self.contestants(stage)?;
+        let contestants: Vec<&dyn Contestant> = contestants.iter().map(Box::as_ref).collect();
         let count = u32::try_from(contestants.len()).context("contestants are few")?;
         let mut plan = Plan::new(self.cells(), count, rounds, seconds_max);
         let seconds = plan.seconds(plan.cells.len(), limit.saturating_sub(SPARE_TIME)).with_context(|| {
@@ -114,7 +116,7 @@ impl Compare {
                 continue;
             };
             eprintln!("{} of {}: {cell}, {seconds} s each; {} left", number + 1, plan.cells.len(), words::time(left));
-            let mut measured = Rounds::begin(stage, &contestants, cell, end)?;
+            let mut measured = Rounds::begin(stage, &contestants, cell, rounds::BYTES_MAX, end)?;
             (0..rounds).for_each(|_| measured.measure(seconds));
             let (scores, failed) = measured.end()?;
             plan.took(seconds, begun.elapsed());

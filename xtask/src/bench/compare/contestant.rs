@@ -22,22 +22,17 @@ pub(crate) trait Contestant: Debug {
 
     /// Starts fresh servers that write only to `folder`, which doesn't exist yet. The servers may need time to take
     /// puts.
-    fn start(&self, folder: &Path) -> Result<Started>;
+    fn start(&self, folder: &Path) -> Result<Box<dyn Servers>>;
 }
 
 /// Running servers, ended when dropped.
-#[derive(Debug)]
-pub(crate) struct Started {
+pub(crate) trait Servers: Debug {
     /// The arguments that name the servers to the load generator.
-    pub(crate) target: [OsString; 2],
-    /// The servers' processes.
-    pub(crate) ids: Vec<u32>,
-    /// Ends the servers when dropped.
-    _servers: Box<dyn Debug>,
-}
+    fn target(&self) -> [OsString; 2];
 
-impl Started {
-    pub(crate) fn new(target: [OsString; 2], ids: Vec<u32>, servers: impl Debug + 'static) -> Self {
-        Self { target, ids, _servers: Box::new(servers) }
-    }
+    /// The servers' processes.
+    fn processes(&self) -> Vec<u32>;
+
+    /// Directs the first client to the member that comes `steps` places after the leader, in a circle.
+    fn seat_client(&mut self, steps: usize) -> Result<()>;
 }

@@ -1,18 +1,22 @@
 //! An etcd of three members on loopback, with syncs enabled.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
-use std::net::SocketAddr;
+use std::io::{self, Write};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 
 use crate::advice;
 use crate::apt;
-use crate::bench::compare::contestant::{Contestant, Started};
+use crate::bench::compare::contestant::{Contestant, Servers};
+use crate::bench::stage::START_TIME_MAX;
 use crate::cache;
 use crate::live::members::free_addresses;
-use crate::live::signal;
+use crate::live::{signal, wait};
 use crate::process;
 
 /// A working etcd program.
@@ -20,6 +24,14 @@ use crate::process;
 pub(crate) struct Etcd {
     name: String,
     program: PathBuf,
+}
+
+/// The running members.
+#[derive(Debug)]
+struct Cluster {
+    members: Vec<Member>,
+    /// The addresses for clients, in the order of the load generator's connections.
+    clients: Vec<SocketAddr>,
 }
 
 /// A member, killed when dropped.
@@ -51,7 +63,7 @@ impl Contestant for Etcd {
         &self.name
     }
 
-    fn start(&self, folder: &Path) -> Result<Started> {
+    fn start(&self, folder: &Path) -> Result<Box<dyn Servers>> {
         fs::create_dir(folder).with_context(|| format!("can't create {}", folder.display()))?;
         let addresses = free_addresses(2 * MEMBERS)?;
         let (peers, clients) = addresses.split_at(MEMBERS);
@@ -60,10 +72,34 @@ impl Contestant for Etcd {
         let members = members
             .map(|(number, (peer, client))| self.start_member(folder, number, *peer, *client, &cluster.join(",")));
         let members = members.collect::<Result<Vec<Member>>>()?;
-        let clients: Vec<String> = clients.iter().map(SocketAddr::to_string).collect();
-        let ids = members.iter().map(|Member(child)| child.id()).collect();
-        Ok(Started::new(["--etcd".into(), clients.join(",").into()], ids, members))
+        Ok(Box::new(Cluster { members, clients: clients.to_vec() }))
     }
+}
+
+impl Servers for Cluster {
+    fn target(&self) -> [OsString; 2] {
+        let clients: Vec<String> = self.clients.iter().map(SocketAddr::to_string).collect();
+        ["--etcd".into(), clients.join(",").into()]
+    }
+
+    fn processes(&self) -> Vec<u32> {
+        self.members.iter().map(|Member(child)| child.id()).collect()
+    }
+
+    fn seat_client(&mut self, steps: usize) -> Result<()> {
+        let find = || self.clients.iter().position(|client| is_leader(*client).unwrap_or(false));
+        let leader = wait::until(START_TIME_MAX, find).context("etcd has no leader")?;
+        self.clients.rotate_left((leader + steps) % MEMBERS);
+        Ok(())
+    }
+}
+
+/// Reads the role of a member from its metrics.
+fn is_leader(client: SocketAddr) -> io::Result<bool> {
+    let mut stream = TcpStream::connect(client)?;
+    stream.set_read_timeout(Some(METRICS_TIME_MAX))?;
+    stream.write_all(format!("GET /metrics HTTP/1.0\r\nHost: {client}\r\n\r\n").as_bytes())?;
+    Ok(io::read_to_string(stream)?.lines().any(|line| line == "etcd_server_is_leader 1"))
 }
 
 impl Etcd {
@@ -105,6 +141,7 @@ fn name(said: &str) -> String {
 
 const PROGRAM: &str = "etcd";
 const MEMBERS: usize = 3;
+const METRICS_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Room for a block of 4 MiB and its name; etcd's own limit is 1.5 MiB.
 const REQUEST_BYTES_MAX: &str = "8388608";

@@ -12,13 +12,16 @@ pub(crate) fn words(folder: &Path, rounds: u32) -> String {
          Three copies each, all on {disk} and loopback; a put is answered when a majority has synced it.\n\
          Clients are tasks of one process on up to 15 open connections; each does one thing, with a new block that it has \
          made and hashed if it puts, and waits.\n\
+         A lone client talks to a follower, the other follower and the leader, a round each.\n\
          pipe: the same client, QUIC and stores as blockraft, three receivers in one process, no consensus.\n\
          naive: the same, but for the stores: a log in RocksDB, synced, and a store in RocksDB, both with all bytes; what its \
          memtables hold at the end isn't counted.\n\
          etcd: gRPC without TLS, its own settings but for the limits of request and store. Its gets are linearizable; \
          blockraft's are as the client asks by default, and may miss a delete of the last moments.\n\
          Costs are those of one operation: processor time of the three servers, flushes of the disk, bytes that each \
-         server writes, bytes on loopback with the client's."
+         server writes, bytes on loopback with the client's.\n\
+         Disk writes are the pages that Linux charges to the servers; device writes are the sectors that the disk counts, \
+         with those of the file system and of any other program."
     )
 }
 

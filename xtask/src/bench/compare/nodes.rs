@@ -1,10 +1,13 @@
 //! A cluster of `blockraft` processes, of the current program or an older one.
 
+use std::ffi::OsString;
+use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use crate::bench::compare::contestant::{Contestant, Started};
+use crate::bench::compare::contestant::{Contestant, Servers};
+use crate::bench::stage::START_TIME_MAX;
 use crate::live::members::Members;
 use crate::live::node::Lifetime;
 use crate::live::programs::Programs;
@@ -40,21 +43,58 @@ impl Contestant for Nodes {
         &self.name
     }
 
-    fn start(&self, folder: &Path) -> Result<Started> {
+    fn start(&self, folder: &Path) -> Result<Box<dyn Servers>> {
         let mut members = Members::form(&self.programs, folder, 3, Lifetime::Ours)?;
         members.settings("block_bytes_max = 4194304\n")?;
         members.start_all()?;
-        let ids = members.ids().into_iter().flatten().collect();
-        Ok(Started::new(["--cluster".into(), folder.into()], ids, members))
+        Ok(Box::new(members))
     }
+}
+
+impl Servers for Members {
+    fn target(&self) -> [OsString; 2] {
+        ["--cluster".into(), self.folder().into()]
+    }
+
+    fn processes(&self) -> Vec<u32> {
+        self.ids().into_iter().flatten().collect()
+    }
+
+    fn seat_client(&mut self, steps: usize) -> Result<()> {
+        let place = self.leader(START_TIME_MAX)? + steps;
+        let file = self.folder().join("client/client.toml");
+        let text = fs::read_to_string(&file).with_context(|| format!("can't read {}", file.display()))?;
+        fs::write(&file, with_first_member(&text, place)?).with_context(|| format!("can't write {}", file.display()))
+    }
+}
+
+/// A client's configuration whose members begin at `place`. The load generator connects in that order.
+fn with_first_member(text: &str, place: usize) -> Result<String> {
+    let mut config: toml::Table = toml::from_str(text)?;
+    let members = config.get_mut("member").and_then(toml::Value::as_array_mut).filter(|members| !members.is_empty());
+    let members = members.context("the client's configuration names no member")?;
+    members.sort_by_key(|member| member.get("node").and_then(toml::Value::as_integer));
+    let place = place % members.len();
+    members.rotate_left(place);
+    Ok(toml::to_string(&config)?)
 }
 
 #[cfg(test)]
 mod tests {
     use std::fs;
 
-    use super::{Nodes, Programs};
+    use super::{Nodes, Programs, with_first_member};
     use crate::bench::compare::contestant::Contestant as _;
+
+    #[test]
+    fn the_first_member_does_not_depend_on_the_earlier_order() {
+        let config = |nodes: [u64; 3]| {
+            format!("format = 1\n{}", nodes.map(|node| format!("\n[[member]]\nnode = {node}\n")).concat())
+        };
+        assert_eq!(with_first_member(&config([1, 2, 3]), 1).unwrap(), config([2, 3, 1]));
+        assert_eq!(with_first_member(&config([2, 3, 1]), 5).unwrap(), config([3, 1, 2]));
+        assert!(with_first_member("member = []", 0).is_err());
+    }
 
     #[test]
     fn an_older_program_is_found_in_a_folder_or_a_checkout_and_nowhere_else() {

@@ -1,11 +1,12 @@
 //! The floor: client, network and stores as in a cluster, without consensus.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
-use crate::bench::compare::contestant::{Contestant, Started};
+use crate::bench::compare::contestant::{Contestant, Servers};
 use crate::bench::kind::Kind;
 use crate::live::event::Event;
 use crate::live::load::{Next, Run};
@@ -16,6 +17,13 @@ pub(crate) struct Pipe {
     load: PathBuf,
     /// Whether each block goes through a log in RocksDB and again into a store in RocksDB.
     is_naive: bool,
+}
+
+/// The process with all receivers.
+#[derive(Debug)]
+struct Receivers {
+    run: Run,
+    folder: PathBuf,
 }
 
 impl Pipe {
@@ -37,7 +45,7 @@ impl Contestant for Pipe {
         matches!(kind, Kind::Put | Kind::Get | Kind::Absent)
     }
 
-    fn start(&self, folder: &Path) -> Result<Started> {
+    fn start(&self, folder: &Path) -> Result<Box<dyn Servers>> {
         let naive = self.is_naive.then_some(Path::new("--naive"));
         let run = Run::start(&self.load, "pipe", [Path::new("--dir"), folder].into_iter().chain(naive))?;
         match run.next(START_TIME_MAX) {
@@ -45,7 +53,22 @@ impl Contestant for Pipe {
             Next::End => return Err(run.finish(START_TIME_MAX).err().context("it ended at once")?),
             Next::Event(_) | Next::Silence => bail!("it doesn't start"),
         }
-        Ok(Started::new(["--cluster".into(), folder.into()], vec![run.id()], run))
+        Ok(Box::new(Receivers { run, folder: folder.to_owned() }))
+    }
+}
+
+impl Servers for Receivers {
+    fn target(&self) -> [OsString; 2] {
+        ["--cluster".into(), self.folder.clone().into()]
+    }
+
+    fn processes(&self) -> Vec<u32> {
+        vec![self.run.id()]
+    }
+
+    /// All receivers have the same role.
+    fn seat_client(&mut self, _steps: usize) -> Result<()> {
+        Ok(())
     }
 }
 

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-use crate::bench::compare::contestant::{Contestant, Started};
+use crate::bench::compare::busy::Ticks;
+use crate::bench::compare::contestant::{Contestant, Servers};
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::score::{Round, Score};
 use crate::bench::compare::spent::Counters;
@@ -23,22 +24,25 @@ pub(crate) struct Rounds<'a> {
     /// The deadline for all measurements.
     end: Instant,
     /// The contestants in the order of the next round, with their places in the tables.
-    entrants: Vec<(usize, Started, Score)>,
+    entrants: Vec<(usize, Box<dyn Servers>, Score)>,
+    /// How many rounds have begun.
+    count: usize,
     /// The contestants that dropped out, with the reasons.
     failed: Vec<String>,
 }
 
 impl<'a> Rounds<'a> {
-    /// Starts all contestants and warms them up.
+    /// Starts all contestants and warms them up for a second. A warm-up of puts also ends after `warm_up_bytes`.
     pub(crate) fn begin(
         stage: &'a mut Stage,
-        contestants: &[Box<dyn Contestant>],
+        contestants: &[&dyn Contestant],
         cell: Cell,
+        warm_up_bytes: u64,
         end: Instant,
     ) -> Result<Self> {
         let folder = stage.folder().join(FOLDER);
         fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
-        let mut rounds = Self { stage, cell, end, entrants: Vec::new(), failed: Vec::new() };
+        let mut rounds = Self { stage, cell, end, entrants: Vec::new(), count: 0, failed: Vec::new() };
         for (place, contestant) in contestants.iter().enumerate() {
             if !contestant.takes(cell.kind) {
                 eprintln!("{} takes no part: it has no {}s", contestant.name(), cell.kind.name());
@@ -52,7 +56,8 @@ impl<'a> Rounds<'a> {
         rounds.each(|stage, started, _| {
             let mut last = None;
             let warm = wait::until(START_TIME_MAX, || {
-                let warmed = measure(stage, started, cell, 1, end).and_then(|round| Score::default().add(&round));
+                let warmed =
+                    measure(stage, started, cell, 1, warm_up_bytes, end).and_then(|round| Score::default().add(&round));
                 last = warmed.err();
                 last.is_none().then_some(())
             });
@@ -64,7 +69,15 @@ impl<'a> Rounds<'a> {
     /// Measures each contestant once, for `seconds`.
     pub(crate) fn measure(&mut self, seconds: u64) {
         let (cell, end) = (self.cell, self.end);
-        self.each(|stage, started, score| score.add(&measure(stage, started, cell, seconds, end)?));
+        self.count += 1;
+        let steps = self.count;
+        self.each(|stage, started, score| {
+            // A follower costs a lone client more hops than the leader, so an election must not choose the role.
+            if cell.clients < MEMBERS {
+                started.seat_client(steps)?;
+            }
+            score.add(&measure(stage, started, cell, seconds, BYTES_MAX, end)?)
+        });
     }
 
     /// Ends the servers and removes their files. Returns the scores, and the contestants that dropped out.
@@ -78,13 +91,13 @@ impl<'a> Rounds<'a> {
 
     /// Calls `act` for each contestant in turn. After a failure a contestant is out, with all its measurements in the
     /// cell.
-    fn each(&mut self, mut act: impl FnMut(&mut Stage, &Started, &mut Score) -> Result<()>) {
+    fn each(&mut self, mut act: impl FnMut(&mut Stage, &mut dyn Servers, &mut Score) -> Result<()>) {
         let Self { stage, cell, entrants, failed, .. } = self;
         // The order changes, so that no contestant always suffers from the late disk writes of the same predecessor.
         if !entrants.is_empty() {
             entrants.rotate_left(1);
         }
-        entrants.retain_mut(|(_, started, score)| match act(stage, started, score) {
+        entrants.retain_mut(|(_, started, score)| match act(stage, started.as_mut(), score) {
             Ok(()) => true,
             Err(error) => {
                 eprintln!("{} is out: {error:#}", score.name);
@@ -95,31 +108,50 @@ impl<'a> Rounds<'a> {
     }
 }
 
-fn measure(stage: &mut Stage, started: &Started, cell: Cell, seconds: u64, end: Instant) -> Result<Round> {
+fn measure(
+    stage: &mut Stage,
+    started: &dyn Servers,
+    cell: Cell,
+    seconds: u64,
+    bytes_max: u64,
+    end: Instant,
+) -> Result<Round> {
     let load = PutLoad {
         block_bytes: cell.block_bytes,
         clients: cell.clients,
         seconds: Some(seconds),
-        bytes_max: (cell.kind == Kind::Put).then_some(BYTES_MAX),
+        bytes_max: (cell.kind == Kind::Put).then_some(bytes_max),
     };
     let folder = stage.folder().to_owned();
     let left = || end.saturating_duration_since(Instant::now());
-    let run = stage.run_on(&started.target, cell.kind, load)?;
+    let run = stage.run_on(&started.target(), cell.kind, load)?;
     // Blocks that have to exist before are put before the first event.
     let first = run.next(left());
-    let before = Counters::read(&started.ids, &folder)?;
-    let events = run.finish(left())?;
-    let after = Counters::settled(&started.ids, &folder)?;
+    let ids = started.processes();
+    let before = Counters::read(&ids, &folder)?;
+    let (first_ticks, mut last_ticks) = (Ticks::read(run.id()), None);
+    let mut events = Vec::new();
+    while let Next::Event(event) = run.next(left()) {
+        // The last progress comes before the idle time of closing the connections.
+        if matches!(event, Event::Progress { .. }) {
+            last_ticks = Ticks::read(run.id());
+        }
+        events.push(event);
+    }
+    events.extend(run.finish(left())?);
+    let busy = first_ticks.zip(last_ticks).and_then(|(first, last)| first.until(&last));
+    let after = Counters::settled(&ids, &folder)?;
     if !matches!(first, Next::Event(Event::Started { .. })) {
         bail!("the load generator did not start");
     }
-    Ok(Round { events, before, after })
+    Ok(Round { events, before, after, busy })
 }
 
 const FOLDER: &str = "compare";
+const MEMBERS: u32 = 3;
 
 /// The most bytes that a measurement may put, however fast the disk.
-const BYTES_MAX: u64 = 1 << 30;
+pub(crate) const BYTES_MAX: u64 = 1 << 30;
 
 /// How long a contestant may take until it accepts puts.
 const START_TIME_MAX: Duration = Duration::from_secs(30);

@@ -4,12 +4,21 @@ use core::fmt::Write as _;
 
 use anyhow::{Result, bail};
 
+use crate::bench::compare::busy::Busy;
 use crate::bench::compare::pipe;
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::spent::{COSTS, Cost, Counters, Spent};
 use crate::bench::row::Row;
 use crate::bench::samples::{Samples, Spread};
 use crate::live::event::Event;
+
+/// The results of a comparison.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Compared {
+    pub(crate) rows: Vec<Row>,
+    /// The contestants and cells without a result, with the reasons.
+    pub(crate) failed: Vec<String>,
+}
 
 /// A number for each round.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +28,7 @@ pub(crate) struct Score {
     throughput: Vec<f64>,
     latency_ms: Vec<f64>,
     spent: Vec<Spent>,
+    busy: Vec<Busy>,
     failed: f64,
 }
 
@@ -28,6 +38,20 @@ pub(crate) struct Round {
     pub(crate) events: Vec<Event>,
     pub(crate) before: Counters,
     pub(crate) after: Counters,
+    pub(crate) busy: Option<Busy>,
+}
+
+/// The medians of a contestant's rounds; `None` for a number that wasn't measured.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Medians {
+    pub(crate) throughput: Option<f64>,
+    pub(crate) latency_ms: Option<f64>,
+    pub(crate) cpu_seconds_per_gib: Option<f64>,
+    pub(crate) device_kib: Option<f64>,
+    pub(crate) cores_busy: Option<f64>,
+    pub(crate) client_busy: Option<f64>,
+    /// Whether an operation of any round got no acknowledgement.
+    pub(crate) has_failures: bool,
 }
 
 impl Score {
@@ -36,7 +60,7 @@ impl Score {
     }
 
     /// Adds a round. A round without an answered operation is an error.
-    pub(crate) fn add(&mut self, Round { events, before, after }: &Round) -> Result<()> {
+    pub(crate) fn add(&mut self, Round { events, before, after, busy }: &Round) -> Result<()> {
         let value = |wanted: &str| {
             events.iter().find_map(|event| match event {
                 Event::Measured { name, value, .. } if name == wanted => Some(*value),
@@ -52,6 +76,7 @@ impl Score {
         self.throughput.push(throughput);
         self.latency_ms.push(latency_ms);
         self.spent.push(before.until(after, value("acknowledged blocks").unwrap_or(1.0)));
+        self.busy.extend(busy);
         self.failed += value("puts without acknowledgement").unwrap_or_default();
         Ok(())
     }
@@ -59,6 +84,25 @@ impl Score {
     /// The median throughput of the rounds.
     pub(crate) fn median_throughput(&self) -> f64 {
         samples(&self.throughput).spread().map_or(0.0, |spread| spread.median)
+    }
+
+    pub(crate) fn medians(&self, cell: Cell) -> Medians {
+        let median = |samples: Samples| samples.spread().map(|spread| spread.median);
+        Medians {
+            throughput: median(samples(&self.throughput)),
+            latency_ms: median(samples(&self.latency_ms)),
+            cpu_seconds_per_gib: median(self.cpu_seconds_per_gib(cell)),
+            device_kib: median(self.spent.iter().filter_map(|spent| spent.device_kib).collect()),
+            cores_busy: median(self.busy.iter().map(|busy| busy.cores).collect()),
+            client_busy: median(self.busy.iter().map(|busy| busy.client).collect()),
+            has_failures: 0.0 < self.failed,
+        }
+    }
+
+    /// The servers' processor time for a GiB of payload, round by round; empty for operations without payload.
+    fn cpu_seconds_per_gib(&self, cell: Cell) -> Samples {
+        let blocks = f64::from(1 << 30) / cell.block_bytes as f64;
+        self.spent.iter().filter(|_| cell.kind.has_payload()).map(|spent| spent.cpu_ms / 1_000.0 * blocks).collect()
     }
 
     /// A cost of an operation, round by round; empty if the machine doesn't count it.
@@ -93,7 +137,8 @@ pub(crate) fn rows(cell: Cell, scores: &[Score]) -> Vec<Row> {
             .iter()
             .map(|cost| Row::of(format!("{} for each {kind}, {title}", cost.name), &score.costs(cost), cost.unit));
         let wire = Row::of(format!("{WIRE_BYTES} of a {kind}, {title}"), &score.wire_bytes(cell), "bytes");
-        [share, throughput, latency, Some(failed), wire].into_iter().chain(costs).flatten().collect::<Vec<Row>>()
+        let cpu = Row::of(format!("{CPU_PER_GIB} of {kind}s, {title}"), &score.cpu_seconds_per_gib(cell), "s");
+        [share, throughput, latency, Some(failed), wire, cpu].into_iter().chain(costs).flatten().collect::<Vec<Row>>()
     };
     scores.iter().flat_map(of).collect()
 }
@@ -116,7 +161,7 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
     for Cost { name, unit, .. } in &COSTS {
         write!(text, "  {:<COST_WIDTH$}", format!("{name}, {unit}")).expect("a string takes any text");
     }
-    write!(text, "  {WIRE_BYTES}").expect("a string takes any text");
+    write!(text, "  {WIRE_BYTES:<COST_WIDTH$}  {CPU_PER_GIB}").expect("a string takes any text");
     for score in scores {
         write!(text, "\n{:<width$}", score.name).expect("a string takes any text");
         for cost in &COSTS {
@@ -124,13 +169,15 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
                 score.costs(cost).spread().map_or_else(|| "-".to_owned(), |spread| format!("{:.2}", spread.median));
             write!(text, "  {cost:<COST_WIDTH$}").expect("a string takes any text");
         }
-        write!(text, "  {}", spread(&score.wire_bytes(cell), 2)).expect("a string takes any text");
+        let (wire, cpu) = (spread(&score.wire_bytes(cell), 2), spread(&score.cpu_seconds_per_gib(cell), 1));
+        write!(text, "  {wire:<COST_WIDTH$}  {cpu}").expect("a string takes any text");
     }
     text.push('\n');
     text
 }
 
 const WIRE_BYTES: &str = "bytes on the wire per byte";
+const CPU_PER_GIB: &str = "processor seconds per GiB";
 const COST_WIDTH: usize = 30;
 
 fn floor(scores: &[Score]) -> Score {
@@ -154,7 +201,7 @@ fn spread(samples: &Samples, digits: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Cell, Event, Round, Score, rows, table};
+    use super::{Cell, Event, Round, Score, Spent, rows, table};
     use crate::bench::kind::Kind;
 
     const CELL: Cell = Cell { kind: Kind::Put, block_bytes: 1 << 10, clients: 16 };
@@ -171,6 +218,14 @@ mod tests {
         let measured = |name: &str, value| Event::Measured { name: name.to_owned(), value, unit: String::new() };
         let events = vec![measured("throughput", throughput), measured("median latency", 2.0)];
         Round { events, ..Round::default() }
+    }
+
+    #[test]
+    fn processor_time_is_scaled_to_a_gib_of_payload() {
+        let spent = [9.0, 500.0, 250.0].map(|cpu_ms| Spent { cpu_ms, ..Spent::default() });
+        let score = Score { spent: spent.to_vec(), ..Score::default() };
+        assert_eq!(score.medians(Cell { block_bytes: 1 << 20, ..CELL }).cpu_seconds_per_gib, Some(256.0));
+        assert_eq!(score.medians(Cell { kind: Kind::Delete, ..CELL }).cpu_seconds_per_gib, None);
     }
 
     #[test]

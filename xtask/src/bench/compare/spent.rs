@@ -3,18 +3,22 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
 use crate::bench::process_table;
 use crate::live::wait;
+use crate::process;
 
 /// The counters at a moment. Disk and network are counted for the whole machine, which has no other work.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Counters {
     cpu_seconds: f64,
     written_bytes: u64,
+    /// `None` if the folder is on no block device.
+    device_bytes: Option<u64>,
     /// `None` if Linux doesn't count the flushes of the disk.
     flushes: Option<u64>,
     network_bytes: Option<u64>,
@@ -25,8 +29,10 @@ pub(crate) struct Counters {
 pub(crate) struct Spent {
     /// For all servers together.
     pub(crate) cpu_ms: f64,
-    /// For each of the three copies.
+    /// For each of the three copies, as charged to the processes. A small write may be charged a whole large folio.
     pub(crate) disk_kib: f64,
+    /// For each of the three copies, as counted by the block device, with the file system's own writes.
+    pub(crate) device_kib: Option<f64>,
     pub(crate) flushes: Option<f64>,
     pub(crate) network_kib: Option<f64>,
 }
@@ -40,20 +46,21 @@ pub(crate) struct Cost {
 }
 
 /// All costs.
-pub(crate) const COSTS: [Cost; 4] = [
+pub(crate) const COSTS: [Cost; 5] = [
     Cost { name: "processor time", unit: "ms", of: |spent| Some(spent.cpu_ms) },
     Cost { name: "flushes of the disk", unit: "flushes", of: |spent| spent.flushes },
     Cost { name: "disk writes of each server", unit: "KiB", of: |spent| Some(spent.disk_kib) },
     Cost { name: "network bytes", unit: "KiB", of: |spent| spent.network_kib },
+    Cost { name: "device writes per server", unit: "KiB", of: |spent| spent.device_kib },
 ];
 
 impl Counters {
     /// Reads the counters of the processes `ids`, which write to `folder`.
     pub(crate) fn read(ids: &[u32], folder: &Path) -> Result<Self> {
+        let disk = disk_file(folder).and_then(|file| fs::read_to_string(file).ok()).unwrap_or_default();
         let mut counters = Self {
-            flushes: flushes_file(folder)
-                .and_then(|file| column(&fs::read_to_string(file).ok()?, FLUSHES_COLUMN))
-                .filter(|flushes| 0 < *flushes),
+            device_bytes: column(&disk, SECTORS_COLUMN).map(|sectors| sectors * SECTOR_BYTES),
+            flushes: column(&disk, FLUSHES_COLUMN).filter(|flushes| 0 < *flushes),
             network_bytes: fs::read_to_string("/proc/net/dev").ok().and_then(|text| loopback_bytes(&text)),
             ..Self::default()
         };
@@ -67,17 +74,19 @@ impl Counters {
     /// Reads the counters repeatedly until the servers hardly write any more: the late writes of a load are its own
     /// cost, not a cost of the next load.
     pub(crate) fn settled(ids: &[u32], folder: &Path) -> Result<Self> {
-        let mut last = (Instant::now(), Self::read(ids, folder)?);
-        let quiet = wait::until(SETTLE_TIME_MAX, || {
-            let (seen_at, seen) = last;
-            if seen_at.elapsed() < LOOK_INTERVAL {
-                return None;
+        let end = Instant::now() + SETTLE_TIME_MAX;
+        let mut seen = Self::read(ids, folder)?;
+        while Instant::now() < end {
+            wait::pause(LOOK_INTERVAL);
+            let now = Self::read(ids, folder)?;
+            if now.written_bytes.saturating_sub(seen.written_bytes) < QUIET_BYTES {
+                break;
             }
-            let now = Self::read(ids, folder).ok()?;
-            last = (Instant::now(), now);
-            (now.written_bytes.saturating_sub(seen.written_bytes) < QUIET_BYTES).then_some(now)
-        });
-        quiet.map_or_else(|| Self::read(ids, folder), Ok)
+            seen = now;
+        }
+        // Unsynced pages would otherwise reach the device during the next contestant's turn.
+        process::capture(Command::new("sync").arg("-f").arg(folder))?;
+        Self::read(ids, folder)
     }
 
     /// The costs of an operation since `self` was read, as an average over `operations`.
@@ -87,6 +96,7 @@ impl Counters {
         Spent {
             cpu_ms: (later.cpu_seconds - self.cpu_seconds) * 1_000.0 / operations,
             disk_kib: each(self.written_bytes, later.written_bytes) / 1_024.0 / COPIES,
+            device_kib: both(self.device_bytes, later.device_bytes).map(|bytes| bytes / 1_024.0 / COPIES),
             flushes: both(self.flushes, later.flushes),
             network_kib: both(self.network_bytes, later.network_bytes).map(|bytes| bytes / 1_024.0),
         }
@@ -94,7 +104,7 @@ impl Counters {
 }
 
 /// Linux's file with the counters of the disk below `folder`. The flushes of a partition are counted for its disk.
-fn flushes_file(folder: &Path) -> Option<PathBuf> {
+fn disk_file(folder: &Path) -> Option<PathBuf> {
     let device = fs::metadata(folder).ok()?.dev();
     let (major, minor) = ((device >> 8) & 0xfff, (device & 0xff) | ((device >> 12) & 0xf_ff00));
     let device = PathBuf::from(format!("/sys/dev/block/{major}:{minor}"));
@@ -111,14 +121,20 @@ fn loopback_bytes(text: &str) -> Option<u64> {
     column(text.lines().find_map(|line| line.trim_start().strip_prefix("lo:"))?, 0)
 }
 
-/// The place among a disk's counters, see Linux' `Documentation/block/stat.rst`.
+/// The places among a disk's counters, see Linux' `Documentation/block/stat.rst`.
 const FLUSHES_COLUMN: usize = 15;
+const SECTORS_COLUMN: usize = 6;
+
+/// The unit of the counter, whatever the size of the disk's sectors.
+const SECTOR_BYTES: u64 = 512;
 
 const COPIES: f64 = 3.0;
 
 /// How long the disks may take to become quiet.
 const SETTLE_TIME_MAX: Duration = Duration::from_secs(5);
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Longer than the 100 ms between two commits of etcd's store.
+const LOOK_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Idle servers write less than this between two readings.
 const QUIET_BYTES: u64 = 1 << 20;
@@ -129,14 +145,22 @@ mod tests {
 
     #[test]
     fn costs_are_told_for_each_operation() {
-        let before = Counters { cpu_seconds: 1.0, written_bytes: 1_000, flushes: Some(5), network_bytes: None };
+        let before = Counters {
+            cpu_seconds: 1.0,
+            written_bytes: 1_000,
+            device_bytes: Some(0),
+            flushes: Some(5),
+            network_bytes: None,
+        };
         let after = Counters {
             cpu_seconds: 1.5,
             written_bytes: 1_000 + 3 * 10 * 2_048,
+            device_bytes: Some(3 * 10 * 1_024),
             flushes: Some(25),
             network_bytes: None,
         };
-        let expected = Spent { cpu_ms: 50.0, disk_kib: 2.0, flushes: Some(2.0), network_kib: None };
+        let expected =
+            Spent { cpu_ms: 50.0, disk_kib: 2.0, device_kib: Some(1.0), flushes: Some(2.0), network_kib: None };
         assert_eq!(before.until(&after, 10.0), expected);
     }
 
@@ -147,6 +171,7 @@ mod tests {
         assert_eq!(loopback_bytes(""), None);
         let disk = " 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 847 1183\n";
         assert_eq!(column(disk, super::FLUSHES_COLUMN), Some(847));
+        assert_eq!(column(disk, super::SECTORS_COLUMN), Some(7));
         assert_eq!(column("1 2 3", super::FLUSHES_COLUMN), None);
     }
 }
