@@ -119,16 +119,27 @@ impl Durability {
         self.hard_state_number = self.next_number();
     }
 
-    /// Makes room for `entries` that are about to be appended.
-    pub(crate) fn reserve(&mut self, entries: usize) {
-        self.next_heads.reserve(entries);
+    /// Contiguous entries were appended: the next batch carries them. Returns the new heads.
+    pub(crate) fn append(&mut self, heads: impl IntoIterator<Item = EntryHead>) -> &[EntryHead] {
+        let before = self.next_heads.len();
+        self.next_heads.extend(heads);
+        self.assert_no_gaps();
+        self.next_heads.split_at(before).1
     }
 
-    /// An entry was appended: the next batch carries it.
-    pub(crate) fn append(&mut self, head: EntryHead) {
-        let waiting_last = self.next_heads.last().map_or(self.issued_last, |head| head.position.index);
-        assert!(head.position.index == waiting_last.next(), "a batch has no gaps");
-        self.next_heads.push(head);
+    /// As [`append`](Self::append), but without a copy if no other entry waits.
+    pub(crate) fn adopt(&mut self, mut heads: Vec<EntryHead>) {
+        if self.next_heads.is_empty() {
+            self.next_heads = heads;
+        } else {
+            self.next_heads.append(&mut heads);
+        }
+        self.assert_no_gaps();
+    }
+
+    fn assert_no_gaps(&self) {
+        let last = self.issued_last.plus(self.waiting_entries());
+        assert!(self.next_heads.last().is_none_or(|head| head.position.index == last), "a batch has no gaps");
     }
 
     /// The entry at `index` and all later entries are dropped: the next batch tells the disk, if the disk knows them.

@@ -106,8 +106,9 @@ impl Follower {
             if index <= member.log.last_index() {
                 member.truncate_from(index, before);
             }
-            member.durability.reserve(append.heads.len());
-            append.heads.into_iter().filter(|head| index <= head.position.index).for_each(|head| member.append(head));
+            let mut heads = append.heads;
+            heads.drain(..heads.iter().take_while(|head| head.position.index < index).count());
+            member.append_all(heads);
         }
         member.proven = member.proven.max(proven);
         // Only entries that this message proved to match the leader's log are committed.

@@ -110,6 +110,7 @@ pub struct BodyHead {
 
 impl BodyHead {
     /// The head of `body`, or `None` if `body` is larger than an entry can be (4 GiB).
+    #[inline]
     #[must_use]
     pub fn of(body: &[u8]) -> Option<Self> {
         Some(Self { bytes: u32::try_from(body.len()).ok()?, digest: BodyDigest::of(body) })

@@ -179,10 +179,7 @@ impl Leader {
             return member.outbox.refused.push(RefusedProposal { ticket, reason });
         }
         let first = Position { term: member.term(), index: member.log.last_index().next() };
-        member.durability.reserve(bodies.len());
-        for body in bodies {
-            member.append_own(EntryKind::Command, body.bytes, body.digest);
-        }
+        member.append_commands(bodies);
         member.outbox.accepted.push(Accepted { ticket, first, last: member.log.last_index() });
     }
 

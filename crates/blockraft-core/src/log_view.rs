@@ -48,9 +48,7 @@ impl LogView {
             Some(_) => None,
         };
         let mut log = Self { anchor, last, terms, tail: VecDeque::new(), before_tail, tail_bytes: 0, tail_entries_max };
-        for head in tail {
-            log.push_tail(head);
-        }
+        log.extend_tail(tail);
         log
     }
 
@@ -130,16 +128,20 @@ impl LogView {
         runs
     }
 
-    /// Adds the next entry.
-    pub(crate) fn append(&mut self, head: &EntryHead) {
-        assert!(head.position.index == self.last_index().next(), "the log has no gaps");
-        assert!(self.last.position.term <= head.position.term, "terms never fall along the log");
-        let newest_run = self.terms.last().map(|first| first.term);
-        if newest_run != Some(head.position.term) {
-            self.terms.push(head.position);
+    /// Adds the next entries.
+    pub(crate) fn append(&mut self, heads: &[EntryHead]) {
+        let Some(newest) = heads.last() else { return };
+        let mut previous = self.last.position;
+        for &EntryHead { position, .. } in heads {
+            assert!(position.index == previous.index.next(), "the log has no gaps");
+            assert!(previous.term <= position.term, "terms never fall along the log");
+            if self.terms.last().is_none_or(|first| first.term != position.term) {
+                self.terms.push(position);
+            }
+            previous = position;
         }
-        self.last = LogPoint { position: head.position, chain: head.chain };
-        self.push_tail(head);
+        self.last = LogPoint { position: newest.position, chain: newest.chain };
+        self.extend_tail(heads);
     }
 
     /// Drops the entry at `index` and all later entries. `before` is the digest of the preceding entry.
@@ -195,9 +197,9 @@ impl LogView {
         LogIndex(self.last_index().0.saturating_sub(self.tail.len() as u64))
     }
 
-    fn push_tail(&mut self, head: &EntryHead) {
-        self.tail.push_back(TailEntry { chain: head.chain, body_bytes: head.body_bytes });
-        self.tail_bytes += u64::from(head.body_bytes);
+    fn extend_tail(&mut self, heads: &[EntryHead]) {
+        self.tail.extend(heads.iter().map(|head| TailEntry { chain: head.chain, body_bytes: head.body_bytes }));
+        self.tail_bytes += heads.iter().map(|head| u64::from(head.body_bytes)).sum::<u64>();
         while self.tail_entries_max < self.tail.len() as u64 {
             self.pop_tail();
         }

@@ -3,6 +3,8 @@
 //! No role may break the rules of this file: a term never falls, a vote is forgotten only when the term grows, the
 //! commit index never falls, and no message that names a term leaves before that term is durable.
 
+use alloc::vec::Vec;
+
 use blockraft_types::message::{Ballot, CampaignId, RequestVote, RequestVoteReply, VoteVerdict};
 use blockraft_types::{
     BodyDigest, ChainDigest, EntryHead, EntryKind, HardState, LogIndex, LostTail, Membership, Message, NodeId,
@@ -14,6 +16,7 @@ use crate::alarm::Alarm;
 use crate::config::{Config, Options};
 use crate::durability::{Durability, NextBatch};
 use crate::election_clock::ElectionClock;
+use crate::input::BodyHead;
 use crate::log_point::LogPoint;
 use crate::log_view::LogView;
 use crate::measure::Measure;
@@ -363,14 +366,27 @@ impl Member {
     pub(crate) fn append_own(&mut self, kind: EntryKind, body_bytes: u32, body_digest: BodyDigest) -> Position {
         let LogPoint { position: last, chain } = self.log.last();
         let position = Position { term: self.term(), index: last.index.next() };
-        self.append(EntryHead::chained(chain, position, kind, body_bytes, body_digest));
+        self.append_all(Vec::from([EntryHead::chained(chain, position, kind, body_bytes, body_digest)]));
         position
     }
 
-    /// Appends an entry whose chain digest was checked.
-    pub(crate) fn append(&mut self, head: EntryHead) {
-        self.log.append(&head);
-        if let EntryKind::Membership(membership) = &head.kind {
+    /// Appends commands that this member creates as the leader of the present term.
+    pub(crate) fn append_commands(&mut self, bodies: &[BodyHead]) {
+        let (term, mut last) = (self.term(), self.log.last());
+        let heads = bodies.iter().map(move |body| {
+            let position = Position { term, index: last.position.index.next() };
+            let head = EntryHead::chained(last.chain, position, EntryKind::Command, body.bytes, body.digest);
+            last = LogPoint { position, chain: head.chain };
+            head
+        });
+        self.log.append(self.durability.append(heads));
+    }
+
+    /// Appends entries whose chain digests were checked.
+    pub(crate) fn append_all(&mut self, heads: Vec<EntryHead>) {
+        self.log.append(&heads);
+        for head in &heads {
+            let EntryKind::Membership(membership) = &head.kind else { continue };
             let known = self.memberships.current();
             if membership.members().any(|(node, _)| known.incarnation(node).is_none()) {
                 // The new member holds no entry yet.
@@ -379,7 +395,7 @@ impl Member {
             self.pace.forget(|node| !membership.is_voter(node));
             self.memberships.append(head.position.index, membership.as_ref().clone());
         }
-        self.durability.append(head);
+        self.durability.adopt(heads);
     }
 
     /// Drops the entry at `index`, which conflicts with the leader's entry, and all later entries.

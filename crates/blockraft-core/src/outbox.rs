@@ -90,6 +90,9 @@ impl Outbox {
 
     /// The sealed messages of batches up to `issued`.
     pub(crate) fn take_sealed(&mut self, issued: PersistNumber) -> Vec<Sealed> {
+        if self.sealed.iter().all(|sealed| sealed.number() <= issued) {
+            return core::mem::take(&mut self.sealed);
+        }
         self.sealed.extract_if(.., |sealed| sealed.number() <= issued).collect()
     }
 }

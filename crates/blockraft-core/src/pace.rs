@@ -113,6 +113,10 @@ impl Pace {
     /// The duration of an election in ticks: until a majority has answered, and at least as long as the own disk needs
     /// for a vote.
     pub(crate) fn election_ticks(&self, own: NodeId, electorate: Electorate<'_>) -> u32 {
+        // Where no member is slower than the disk, the majority doesn't matter.
+        if self.answers.values().all(|measure| measure.ticks() <= self.writes.ticks()) {
+            return self.writes.ticks();
+        }
         let answer = |node| match self.answers.get(&node) {
             _ if node == own => Reverse(0),
             Some(measure) => Reverse(measure.ticks()),

@@ -17,7 +17,7 @@ use crate::config::Config;
 use crate::durability::Durability;
 use crate::election_clock::ElectionClock;
 use crate::follower::Follower;
-use crate::input::{ChangeTicket, Input, ProposalTicket, ReadTicket};
+use crate::input::{BodyHead, ChangeTicket, Input, ProposalTicket, ReadTicket};
 use crate::leader::Leader;
 use crate::log_point::LogPoint;
 use crate::log_view::LogView;
@@ -94,10 +94,7 @@ impl Raft {
             Input::Tick => self.tick(),
             Input::Message { from, message } if from != self.member.id => self.receive(from, message),
             Input::Message { .. } => {}
-            Input::Propose { ticket, bodies } => match &mut self.role {
-                RoleState::Leader(leader) => leader.propose(&mut self.member, ticket, &bodies),
-                RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_proposal(ticket),
-            },
+            Input::Propose { ticket, bodies } => self.propose(ticket, &bodies),
             Input::ChangeMembership { ticket, change } => match &mut self.role {
                 RoleState::Leader(leader) => leader.change_members(&mut self.member, ticket, &change),
                 RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_change(ticket),
@@ -137,6 +134,14 @@ impl Raft {
                     follower.payload_waiting(index);
                 }
             }
+        }
+    }
+
+    /// Takes an [`Input::Propose`] with borrowed heads, which saves the caller an allocation.
+    pub fn propose(&mut self, ticket: ProposalTicket, bodies: &[BodyHead]) {
+        match &mut self.role {
+            RoleState::Leader(leader) => leader.propose(&mut self.member, ticket, bodies),
+            RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_proposal(ticket),
         }
     }
 

@@ -22,11 +22,11 @@ fn receipt(batch: NextBatch) -> PersistReceipt {
 #[test]
 fn a_receipt_proves_what_its_batch_and_those_before_it_hold() {
     let mut durability = empty();
-    durability.append(head(1, 1));
+    durability.append([head(1, 1)]);
     let first = durability.take_next().expect("a batch");
-    durability.append(head(1, 2));
+    durability.append([head(1, 2)]);
     let second = durability.take_next().expect("a batch");
-    durability.append(head(1, 3));
+    durability.append([head(1, 3)]);
     assert_eq!(durability.entry_waits_for(LogIndex(2)), Some(PersistNumber(2)));
     assert_eq!(durability.entry_waits_for(LogIndex(3)), Some(PersistNumber(3)));
 
@@ -40,11 +40,11 @@ fn a_receipt_proves_what_its_batch_and_those_before_it_hold() {
 #[test]
 fn a_late_receipt_does_not_vouch_for_entries_that_took_the_places_of_others() {
     let mut durability = empty();
-    durability.append(head(1, 1));
-    durability.append(head(1, 2));
+    durability.append([head(1, 1)]);
+    durability.append([head(1, 2)]);
     let of_term_one = durability.take_next().expect("a batch");
     durability.truncate_from(LogIndex(2));
-    durability.append(head(2, 2));
+    durability.append([head(2, 2)]);
     let of_term_two = durability.take_next().expect("a batch");
     assert_eq!(of_term_two.truncate_from, Some(LogIndex(2)));
 
@@ -57,10 +57,10 @@ fn a_late_receipt_does_not_vouch_for_entries_that_took_the_places_of_others() {
 #[test]
 fn entries_that_were_never_handed_out_are_dropped_without_a_word_to_the_disk() {
     let mut durability = empty();
-    durability.append(head(1, 1));
-    durability.append(head(1, 2));
+    durability.append([head(1, 1)]);
+    durability.append([head(1, 2)]);
     durability.truncate_from(LogIndex(2));
-    durability.append(head(2, 2));
+    durability.append([head(2, 2)]);
     let batch = durability.take_next().expect("a batch");
     assert_eq!(batch.truncate_from, None);
     assert_eq!(batch.heads, [head(1, 1), head(2, 2)]);
@@ -73,7 +73,7 @@ fn term_and_vote_wait_for_the_batch_that_carries_the_newest_of_them() {
     let first = durability.take_next().expect("a batch");
     assert!(first.carries_hard_state);
     durability.change_hard_state();
-    durability.append(head(1, 1));
+    durability.append([head(1, 1)]);
     assert_eq!(durability.confirm(receipt(first)), Ok(()));
     assert_eq!(durability.hard_state_waits_for(), Some(PersistNumber(2)));
     let second = durability.take_next().expect("a batch");
@@ -87,10 +87,10 @@ fn term_and_vote_wait_for_the_batch_that_carries_the_newest_of_them() {
 fn what_comes_while_the_disk_is_busy_joins_one_batch() {
     let config = Config::new(Options { persists_inflight_max: 1, ..Options::default() }).expect("fits together");
     let mut durability = Durability::new(config, GroupId(1), LogIndex(0));
-    durability.append(head(1, 1));
+    durability.append([head(1, 1)]);
     let first = durability.take_next().expect("a batch");
     for index in 2..9 {
-        durability.append(head(1, index));
+        durability.append([head(1, index)]);
         assert!(durability.take_next().is_none());
     }
     assert_eq!(durability.confirm(receipt(first)), Ok(()));
@@ -100,11 +100,11 @@ fn what_comes_while_the_disk_is_busy_joins_one_batch() {
 #[test]
 fn what_becomes_durable_of_a_replaced_log_stays_promised() {
     let mut durability = empty();
-    durability.append(head(1, 1));
+    durability.append([head(1, 1)]);
     let first = durability.take_next().expect("a batch");
     assert_eq!(durability.confirm(receipt(first)), Ok(()));
-    durability.append(head(1, 2));
-    durability.append(head(1, 3));
+    durability.append([head(1, 2)]);
+    durability.append([head(1, 3)]);
     let second = durability.take_next().expect("a batch");
     let point = LogPoint { position: head(1, 9).position, chain: head(1, 9).chain };
     durability.reset(point, LogIndex(1));
@@ -118,7 +118,7 @@ fn what_becomes_durable_of_a_replaced_log_stays_promised() {
 #[test]
 fn a_receipt_of_another_group_or_of_no_batch_is_strange() {
     let mut durability = empty();
-    durability.append(head(1, 1));
+    durability.append([head(1, 1)]);
     let batch = durability.take_next().expect("a batch");
     let foreign = PersistTicket::new(GroupId(2), PersistNumber(1)).redeem();
     let future = PersistTicket::new(GroupId(1), PersistNumber(2)).redeem();

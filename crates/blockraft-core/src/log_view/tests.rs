@@ -66,7 +66,7 @@ proptest! {
                     let position = Position { term: Term(position.term.0.max(1) + term_step), index: position.index.next() };
                     let head =
                         EntryHead::chained(chain, position, EntryKind::Command, body_bytes, BodyDigest::of(&[]));
-                    view.append(&head);
+                    view.append(core::slice::from_ref(&head));
                     model.heads.push(head);
                 }
                 Change::TruncateTo(index) => {
