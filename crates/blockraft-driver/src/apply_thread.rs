@@ -148,7 +148,11 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         let applied = self.machine.apply(entries);
         let outputs = applied.map_err(|source| StopReason::ApplyFailed { source: Arc::new(source) })?;
         assert_eq!(outputs.len(), entries.len(), "a state machine gives one output for each entry");
-        self.shared.applied.send_replace(Applying::Running(last));
+        // A notice takes several locks, even without receivers. A later receiver begins by reading the value.
+        self.shared.applied.send_if_modified(|applied| {
+            *applied = Applying::Running(last);
+            0 < self.shared.applied.receiver_count()
+        });
         let leader = self.shared.role.borrow().leader;
         let positions = entries.iter().map(|entry| entry.head.position);
         let applied: Vec<(Position, SM::Output)> = positions.zip(outputs).collect();

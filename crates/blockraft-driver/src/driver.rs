@@ -1,9 +1,12 @@
 //! The driver's loop: one thread that feeds all waiting events to a replica and performs the effects.
 //!
-//! The loop is a thread instead of a task, because a tick must come on time even when all workers of the runtime are
-//! busy hashing or waiting for a disk. The loop never waits for a future: every call returns at once or hands the work
-//! to another thread.
+//! By default the loop is a thread instead of a task, because a tick must come on time even when all workers of the
+//! runtime are busy hashing or waiting for a disk. The loop never waits for a future: every call returns at once or
+//! hands the work to another thread.
 
+mod future;
+
+use core::ops::ControlFlow;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -126,7 +129,7 @@ impl Driver {
         config: DriverConfig,
         parts: DriverParts<SM, G>,
     ) -> Result<DriverHandle<SM, G>, StartError> {
-        Self::start_with(config, parts, |machine, reader, shared| Ok(ApplyThread::in_loop(machine, reader, shared)))
+        Self::start_with(config, parts, apply_in_loop)
     }
 
     fn start_with<SM: StateMachine, G: AppendGate>(
@@ -134,6 +137,18 @@ impl Driver {
         parts: DriverParts<SM, G>,
         start_apply: StartApply<SM, G::Event>,
     ) -> Result<DriverHandle<SM, G>, StartError> {
+        let (raft, apply) = Self::assemble(config, parts, start_apply)?;
+        let shared = Arc::clone(&raft.shared);
+        Builder::new().name("raft".into()).spawn(move || run(raft, apply))?;
+        Ok(DriverHandle::new(shared))
+    }
+
+    /// Restores the member, and returns a loop before its first turn.
+    fn assemble<SM: StateMachine, G: AppendGate>(
+        config: DriverConfig,
+        parts: DriverParts<SM, G>,
+        start_apply: StartApply<SM, G::Event>,
+    ) -> Result<(Loop<SM::Output, G>, ApplyThread), StartError> {
         let DriverParts {
             node,
             group,
@@ -176,7 +191,9 @@ impl Driver {
         let raft = Loop {
             config,
             replica,
-            shared: Arc::clone(&shared),
+            shared,
+            clock: Clock::new(Instant::now(), config.tick, config.ticks_per_pause_max),
+            effects: Vec::new(),
             log,
             client,
             outbox,
@@ -191,9 +208,16 @@ impl Driver {
             // node.
             span: info_span!("raft", node = node.0, group = group.0),
         };
-        Builder::new().name("raft".into()).spawn(move || run(raft, apply))?;
-        Ok(DriverHandle::new(shared))
+        Ok((raft, apply))
     }
+}
+
+fn apply_in_loop<SM: StateMachine, E: Send + 'static>(
+    machine: SM,
+    reader: Arc<dyn LogReader>,
+    shared: Arc<Shared<SM::Output, E>>,
+) -> io::Result<ApplyThread> {
+    Ok(ApplyThread::in_loop(machine, reader, shared))
 }
 
 type StartApply<SM, E> =
@@ -203,6 +227,9 @@ struct Loop<O, G: AppendGate> {
     config: DriverConfig,
     replica: Replica<G>,
     shared: Arc<Shared<O, G::Event>>,
+    clock: Clock,
+    /// Empty between turns, and kept for its capacity.
+    effects: Vec<Effect>,
     log: LogThread,
     client: Arc<dyn LogClient>,
     outbox: Arc<dyn Outbox>,
@@ -223,14 +250,26 @@ struct Loop<O, G: AppendGate> {
 
 type ReadAnswer = oneshot::Sender<Result<LogIndex, ReadError>>;
 
-/// Runs the loop until the end, then answers all remaining callers.
+/// Runs the loop on the present thread until the end.
 fn run<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread) {
+    let turned = catch_unwind(AssertUnwindSafe(|| {
+        let _entered = raft.span.clone().entered();
+        let mut items = VecDeque::new();
+        loop {
+            raft.shared.inbox.take(&mut items, raft.clock.next());
+            raft.tick_if_due();
+            if let ControlFlow::Break(reason) = raft.turn(&mut items, &apply) {
+                return reason;
+            }
+        }
+    }));
+    end(raft, apply, turned.unwrap_or(PANICKED));
+}
+
+/// Answers all remaining callers and publishes `reason`. After a panic, the loop's state has no other use.
+fn end<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread, reason: StopReason) {
     let shared = Arc::clone(&raft.shared);
-    let span = raft.span.clone();
-    let _entered = span.enter();
-    // After a panic the loop's state is only used to answer the remaining callers, then dropped.
-    let turned = catch_unwind(AssertUnwindSafe(|| raft.turn(&apply)));
-    let reason = turned.unwrap_or(StopReason::Panicked { thread: "raft" });
+    let _entered = raft.span.clone().entered();
     raft.log.unregister(shared.group);
     // A proposal without an answer of the core never left this thread. After a panic in the middle of a turn the
     // outcome is unknown.
@@ -265,39 +304,35 @@ fn run<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread) {
 }
 
 impl<O: Send, G: AppendGate> Loop<O, G> {
-    /// Repeats the loop's turn until a reason to stop arises.
-    fn turn(&mut self, apply: &ApplyThread) -> StopReason {
-        let mut clock = Clock::new(Instant::now(), self.config.tick, self.config.ticks_per_pause_max);
-        let mut items = VecDeque::new();
-        loop {
-            self.shared.inbox.take(&mut items, clock.next());
-            for _ in 0..clock.due(Instant::now()) {
-                self.tick();
+    /// Feeds `items` to the replica and performs the effects. Breaks with the reason to stop.
+    fn turn(&mut self, items: &mut VecDeque<Item<O, G::Event>>, apply: &ApplyThread) -> ControlFlow<StopReason> {
+        let (mut reads, mut failure) = (Vec::new(), None);
+        for item in items.drain(..) {
+            match item {
+                Item::Read(answer) => reads.push(answer),
+                Item::Shutdown => self.leave(),
+                Item::Failed(reason) => failure = failure.or(Some(reason)),
+                item => self.take(item),
             }
-            let (mut reads, mut failure) = (Vec::new(), None);
-            for item in items.drain(..) {
-                match item {
-                    Item::Read(answer) => reads.push(answer),
-                    Item::Shutdown => self.leave(),
-                    Item::Failed(reason) => failure = failure.or(Some(reason)),
-                    item => self.take(item),
-                }
-            }
-            if let Some(reason) = failure {
-                return reason;
-            }
-            if !reads.is_empty() {
-                let ticket = ReadTicket(self.next_ticket());
-                self.reads.insert(ticket, reads);
-                self.replica.step(Event::Read { ticket });
-            }
-            self.perform_all(apply);
-            if let Some(reason) = self.contradicted.take() {
-                return reason;
-            }
-            if self.has_left() {
-                return StopReason::Shutdown;
-            }
+        }
+        if let Some(reason) = failure {
+            return ControlFlow::Break(reason);
+        }
+        if !reads.is_empty() {
+            let ticket = ReadTicket(self.next_ticket());
+            self.reads.insert(ticket, reads);
+            self.replica.step(Event::Read { ticket });
+        }
+        self.perform_all(apply);
+        if let Some(reason) = self.contradicted.take() {
+            return ControlFlow::Break(reason);
+        }
+        if self.has_left() { ControlFlow::Break(StopReason::Shutdown) } else { ControlFlow::Continue(()) }
+    }
+
+    fn tick_if_due(&mut self) {
+        for _ in 0..self.clock.due(Instant::now()) {
+            self.tick();
         }
     }
 
@@ -351,15 +386,17 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
 
     /// Performs effects until none are left: an append that can't be sent is a new event, with new effects.
     fn perform_all(&mut self, apply: &ApplyThread) {
+        let mut effects = core::mem::take(&mut self.effects);
         loop {
-            let effects = self.replica.take_effects();
+            self.replica.swap_effects(&mut effects);
             if effects.is_empty() {
-                return;
+                break;
             }
-            for effect in effects {
+            for effect in effects.drain(..) {
                 self.perform(effect, apply);
             }
         }
+        self.effects = effects;
     }
 
     fn perform(&mut self, effect: Effect, apply: &ApplyThread) {
@@ -490,3 +527,5 @@ fn trace_alarm(alarm: &Alarm) {
         Alarm::Core(alarm) => warn!(?alarm, "alarmed"),
     }
 }
+
+const PANICKED: StopReason = StopReason::Panicked { thread: "raft" };

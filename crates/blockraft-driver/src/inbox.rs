@@ -1,6 +1,7 @@
 //! The loop's queue of waiting items, ordered and taken as a whole.
 
 use core::pin::pin;
+use core::task::Waker;
 use std::collections::VecDeque;
 use std::time::Instant;
 
@@ -38,6 +39,8 @@ struct Waiting<O, E> {
     gate_messages: Load,
     gate_payloads: Load,
     messages_dropped: u64,
+    /// Set while a loop that runs as a future waits for an item.
+    waker: Option<Waker>,
     /// Set once, when the loop ends: from then on every item is refused.
     ended: bool,
 }
@@ -78,6 +81,7 @@ impl<O, E> Inbox<O, E> {
             gate_messages: Load::default(),
             gate_payloads: Load::default(),
             messages_dropped: 0,
+            waker: None,
             ended: false,
         };
         let (arrived, freed) = (Condvar::new(), Notify::new());
@@ -162,8 +166,11 @@ impl<O, E> Inbox<O, E> {
     fn append(&self, mut waiting: MutexGuard<'_, Waiting<O, E>>, item: Item<O, E>) {
         let was_empty = waiting.items.is_empty();
         waiting.items.push_back(item);
+        let waker = waiting.waker.take();
         drop(waiting);
-        if was_empty {
+        if let Some(waker) = waker {
+            waker.wake();
+        } else if was_empty {
             self.arrived.notify_one();
         }
     }
@@ -172,6 +179,23 @@ impl<O, E> Inbox<O, E> {
     pub(crate) fn take(&self, items: &mut VecDeque<Item<O, E>>, deadline: Instant) {
         let mut waiting = self.waiting.lock();
         self.arrived.wait_while_until(&mut waiting, |waiting| waiting.items.is_empty(), deadline);
+        self.hand_out(waiting, items);
+    }
+
+    /// Takes all waiting items into `items`, without a wait.
+    pub(crate) fn take_now(&self, items: &mut VecDeque<Item<O, E>>) {
+        self.hand_out(self.waiting.lock(), items);
+    }
+
+    /// Lets the next item wake `waker`. Returns `false` instead if an item waits already.
+    pub(crate) fn wake_on_arrival(&self, waker: &Waker) -> bool {
+        let mut waiting = self.waiting.lock();
+        waiting.waker = waiting.items.is_empty().then(|| waker.clone());
+        waiting.waker.is_some()
+    }
+
+    fn hand_out(&self, mut waiting: MutexGuard<'_, Waiting<O, E>>, items: &mut VecDeque<Item<O, E>>) {
+        waiting.waker = None;
         waiting.messages = Load::default();
         waiting.gate_messages = Load::default();
         let payloads = core::mem::take(&mut waiting.gate_payloads);
@@ -186,6 +210,7 @@ impl<O, E> Inbox<O, E> {
     pub(crate) fn end(&self) -> VecDeque<Item<O, E>> {
         let mut waiting = self.waiting.lock();
         waiting.ended = true;
+        waiting.waker = None;
         self.freed.notify_waiters();
         core::mem::take(&mut waiting.items)
     }

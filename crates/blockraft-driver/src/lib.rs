@@ -25,6 +25,7 @@
 //! ```
 //!
 //! Each group has the threads `raft` and `apply`, each node the threads `log` and `log-read`. No other threads exist.
+//! A member in memory needs no thread at all: see [`LogThread::start_in_loop`] and [`Driver::start_as_future`].
 //!
 //! # Example
 //!

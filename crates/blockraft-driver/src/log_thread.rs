@@ -27,7 +27,8 @@ use crate::stop::StopReason;
 #[derive(Clone)]
 pub struct LogThread {
     jobs: Jobs,
-    reads: Sender<ReadJob>,
+    /// `None` if each driver's loop reads.
+    reads: Option<Sender<ReadJob>>,
     reader: Arc<dyn LogReader>,
     states: Arc<Mutex<BTreeMap<GroupId, LogState>>>,
     threads: Arc<Mutex<Vec<JoinHandle<()>>>>,
@@ -69,7 +70,7 @@ impl LogThread {
         })
     }
 
-    /// As [`start`](Self::start), but each driver's loop writes its own batches, without the thread `log`.
+    /// As [`start`](Self::start), but each driver's loop writes and reads its own entries: no thread is started.
     ///
     /// Saves two changes of threads for each batch. Suits a store that never waits for a disk, such as a log in memory:
     /// while a batch is written, the driver sends no heartbeat.
@@ -91,13 +92,20 @@ impl LogThread {
             states.extend(state.map(|state| (group, state)));
         }
         let reader = store.reader();
-        let (reads, waiting_reads) = mpsc::channel();
         let spawned = |source| StartLogError::Spawn { source };
         let (jobs, log) = start(Writer { store, clients: BTreeMap::new(), failure: None }).map_err(spawned)?;
-        let source = Arc::clone(&reader);
-        let log_read =
-            Builder::new().name("log-read".into()).spawn(move || read(&*source, &waiting_reads)).map_err(spawned)?;
-        let threads = Arc::new(Mutex::new(log.into_iter().chain([log_read]).collect()));
+        let mut threads = Vec::from_iter(log);
+        let reads = match jobs {
+            Jobs::InLoop(_) => None,
+            Jobs::Queued(_) => {
+                let (reads, waiting) = mpsc::channel();
+                let source = Arc::clone(&reader);
+                let log_read = Builder::new().name("log-read".into()).spawn(move || read(&*source, &waiting));
+                threads.push(log_read.map_err(spawned)?);
+                Some(reads)
+            }
+        };
+        let threads = Arc::new(Mutex::new(threads));
         Ok(Self { jobs, reads, reader, states: Arc::new(Mutex::new(states)), threads })
     }
 
@@ -154,8 +162,9 @@ impl LogThread {
     /// Queues a read of entries. A driver has at most one read under way for each follower, and one for a check of the
     /// log.
     pub(crate) fn read(&self, job: ReadJob) {
+        let Some(reads) = &self.reads else { return read(&*self.reader, [job]) };
         // Sending fails only after a panic of the thread.
-        if let Err(SendError(job)) = self.reads.send(job) {
+        if let Err(SendError(job)) = reads.send(job) {
             job.client.failed(READ_PANICKED);
         }
     }
@@ -312,8 +321,8 @@ impl Drop for Writer {
     }
 }
 
-pub(crate) fn read(reader: &dyn LogReader, jobs: &Receiver<ReadJob>) {
-    while let Ok(job) = jobs.recv() {
+pub(crate) fn read(reader: &dyn LogReader, jobs: impl IntoIterator<Item = ReadJob>) {
+    for job in jobs {
         let ReadJob { group, request, first, last, bytes_max, .. } = job;
         let asker = Asker(job.client);
         asker.0.entries_read(request, reader.entries(group, first, last, bytes_max));

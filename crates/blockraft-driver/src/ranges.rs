@@ -27,7 +27,7 @@ pub(crate) struct Ranges {
 /// The next step for a range.
 #[derive(Debug)]
 pub(crate) enum Plan {
-    Send(Box<Filled>),
+    Send(Filled),
     Read { request: RangeRead, first: LogIndex, last: LogIndex, bytes_max: u64 },
     Refuse(AppendRange, Unfilled),
 }
@@ -75,7 +75,7 @@ impl Ranges {
             if range.last < first { Some(Iter::default()) } else { cache.run(first, range.last, range.bytes_max) };
         if let (Some(chain), Some(run)) = (chain, run) {
             return match fill(&range, chain, run.map(|entry| (entry.head.clone(), entry.body.clone()))) {
-                Ok(filled) => Plan::Send(Box::new(filled)),
+                Ok(filled) => Plan::Send(filled),
                 Err(error) => Plan::Refuse(range, Unfilled::Other(error)),
             };
         }
@@ -123,7 +123,7 @@ impl Ranges {
             return Some(self.plan(range, cache, durable));
         }
         Some(match fill(&range, chain, entries.into_iter().map(|entry| (entry.head, entry.body))) {
-            Ok(filled) => Plan::Send(Box::new(filled)),
+            Ok(filled) => Plan::Send(filled),
             Err(error) => Plan::Refuse(range, Unfilled::Other(error)),
         })
     }

@@ -177,6 +177,11 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
+    /// As [`take_effects`](Self::take_effects), in exchange for the empty buffer `effects`.
+    pub(crate) fn swap_effects(&mut self, effects: &mut Vec<Effect>) {
+        self.effects = core::mem::replace(effects, self.take_effects());
+    }
+
     /// The state of the member, for people and metrics.
     #[must_use]
     pub fn status(&self) -> DriverStatus {
@@ -369,7 +374,7 @@ impl<G: AppendGate> Replica<G> {
             return self.refuse(ticket, NotProposed::TooLarge { bytes, bytes_max });
         };
         self.entering.insert(ticket, Body { ticket, digest: head.digest, bytes: body });
-        self.raft.step(Input::Propose { ticket, bodies: vec![head] });
+        self.raft.propose(ticket, &[head]);
     }
 
     fn refuse(&mut self, ticket: ProposalTicket, reason: NotProposed) {
@@ -536,7 +541,7 @@ impl<G: AppendGate> Replica<G> {
         if let Some(from) = truncate_from {
             self.gate.observe(LogEvent::Truncated { from });
         }
-        let mut proposed = Vec::new();
+        let mut proposed = Vec::with_capacity(self.accepted.len().min(heads.len()));
         let entries: Vec<Entry> = heads.into_iter().map(|head| self.entry(head, &mut proposed)).collect();
         if let Some(last) = entries.last() {
             self.handed = last.head.position.index;

@@ -96,6 +96,9 @@ pub enum StopReason {
         /// The name of the thread.
         thread: &'static str,
     },
+    /// The future of [`Driver::start_as_future`](crate::Driver::start_as_future) was dropped before a shutdown.
+    #[error("the driver's future was dropped")]
+    Cancelled,
 }
 
 /// The driver has stopped and can't carry out the request.

@@ -19,8 +19,7 @@ impl<G: AppendGate> Replica<G> {
 
     pub(super) fn perform(&mut self, plan: Plan) {
         match plan {
-            Plan::Send(filled) => {
-                let Filled { to, message, bodies, sent } = *filled;
+            Plan::Send(Filled { to, message, bodies, sent }) => {
                 self.effects.push(Effect::Send { to, message: Message::AppendEntries(message), bodies });
                 self.raft.step(Input::AppendSent(sent));
             }

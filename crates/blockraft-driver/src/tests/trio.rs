@@ -23,7 +23,7 @@ use crate::outbox::TransportOutbox;
 use crate::state_machine::{ApplyError, FlushError, StateMachine};
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};
 
-/// Answers each entry with its body, and fails on `POISON`.
+/// Answers each entry with its body, fails on `POISON`, and panics on `PANIC`.
 #[derive(Debug)]
 pub(super) struct Echo {
     applied: Anchor,
@@ -45,8 +45,9 @@ impl StateMachine for Echo {
     }
 
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<Bytes>, ApplyError> {
-        let _applying = self.applying.blocking_lock();
+        let _applying = self.applying.try_lock().unwrap_or_else(|_| self.applying.blocking_lock());
         for entry in entries {
+            assert!(entry.body != PANIC, "the test asks for a panic");
             if entry.body == POISON {
                 return Err(ApplyError { index: entry.head.position.index, source: "it is poison".into() });
             }
@@ -66,6 +67,8 @@ pub(super) struct Member {
     pub(super) handle: Handle,
     pub(super) faults: LogFaults,
     pub(super) applying: Arc<Mutex<()>>,
+    /// The loop of a member without threads.
+    pub(super) task: Option<JoinHandle<()>>,
     pump: JoinHandle<()>,
 }
 
@@ -92,6 +95,8 @@ pub(super) enum Threads {
     Own,
     /// The loop does the work of all three.
     Shared,
+    /// The loop is a task on the test's runtime.
+    None,
 }
 
 impl Trio {
@@ -120,7 +125,7 @@ impl Trio {
         let store = FaultyLog::new(self.disks[&node].open(), faults.clone());
         let log = match self.threads {
             Threads::Own => LogThread::start(Box::new(store)),
-            Threads::Shared => LogThread::start_in_loop(Box::new(store)),
+            Threads::Shared | Threads::None => LogThread::start_in_loop(Box::new(store)),
         };
         let state_machine = Echo::at(birth(&self.membership));
         let applying = Arc::clone(&state_machine.applying);
@@ -136,13 +141,17 @@ impl Trio {
             state_machine,
             gate: OpenGate,
         };
-        let handle = match self.threads {
-            Threads::Own => Driver::start(self.config, parts),
-            Threads::Shared => Driver::start_in_loop(self.config, parts),
+        let (handle, task) = match self.threads {
+            Threads::Own => (Driver::start(self.config, parts).unwrap(), None),
+            Threads::Shared => (Driver::start_in_loop(self.config, parts).unwrap(), None),
+            Threads::None => {
+                let (handle, future) =
+                    Driver::start_as_future(self.config, parts, |at| tokio::time::sleep_until(at.into())).unwrap();
+                (handle, Some(tokio::spawn(future)))
+            }
         };
-        let handle = handle.unwrap();
         let pump = tokio::spawn(pump(transport, handle.clone()));
-        self.members.insert(node, Member { handle, faults, applying, pump });
+        self.members.insert(node, Member { handle, faults, applying, task, pump });
     }
 
     pub(super) fn handle(&self, node: NodeId) -> Handle {
@@ -220,3 +229,5 @@ pub(super) async fn within<T>(future: impl Future<Output = T>) -> T {
 }
 
 pub(super) const POISON: &[u8] = b"poison";
+
+pub(super) const PANIC: &[u8] = b"panic";

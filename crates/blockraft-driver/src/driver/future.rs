@@ -1,0 +1,110 @@
+//! The driver's loop as a future, for members that never wait for a disk.
+
+use core::future::{Future, poll_fn};
+use core::ops::ControlFlow;
+use core::pin::pin;
+use core::task::{Poll, Waker};
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Instant;
+
+use crate::apply_thread::ApplyThread;
+use crate::config::DriverConfig;
+use crate::driver::{Driver, DriverParts, Loop, PANICKED, StartError, apply_in_loop, end};
+use crate::gate::AppendGate;
+use crate::handle::DriverHandle;
+use crate::inbox::Item;
+use crate::state_machine::StateMachine;
+use crate::stop::StopReason;
+
+impl Driver {
+    /// As [`start_in_loop`](Self::start_in_loop), but without any thread: the returned future is the loop.
+    ///
+    /// Spawn the future on any runtime, and pass the runtime's timer as `sleep_until`. With tokio, the timer is
+    /// `|at| tokio::time::sleep_until(at.into())`. The future resolves when the driver has stopped. Dropping the future
+    /// stops the driver at once, with [`StopReason::Cancelled`].
+    ///
+    /// Suits a state machine that never blocks, on a runtime whose tasks yield often: while all workers are busy, the
+    /// driver sends no heartbeat.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartError`].
+    pub fn start_as_future<SM: StateMachine, G: AppendGate, S: Future + Send>(
+        config: DriverConfig,
+        parts: DriverParts<SM, G>,
+        mut sleep_until: impl FnMut(Instant) -> S + Send,
+    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
+        let (raft, apply) = Self::assemble(config, parts, apply_in_loop)?;
+        let handle = DriverHandle::new(Arc::clone(&raft.shared));
+        let first_tick = raft.clock.next();
+        let mut polled = Polled { running: Some((raft, apply)), items: VecDeque::new() };
+        let future = async move {
+            let mut timer = pin!(sleep_until(first_tick));
+            let turns = poll_fn(|context| {
+                let has_rung = timer.as_mut().poll(context).is_ready();
+                let Some(next_tick) = polled.take_turns(context.waker()) else { return Poll::Ready(()) };
+                if has_rung {
+                    timer.set(sleep_until(next_tick));
+                    // The next poll starts the new timer.
+                    context.waker().wake_by_ref();
+                }
+                Poll::Pending
+            });
+            turns.await;
+        };
+        Ok((handle, future))
+    }
+}
+
+/// A loop that runs while polled, and ends when dropped.
+struct Polled<O: Send, G: AppendGate> {
+    /// `None` after the end.
+    running: Option<(Loop<O, G>, ApplyThread)>,
+    items: VecDeque<Item<O, G::Event>>,
+}
+
+impl<O: Send, G: AppendGate> Polled<O, G> {
+    /// Takes a few turns, and leaves `waker` for further items. Returns the time of the next tick; `None` at the end.
+    fn take_turns(&mut self, waker: &Waker) -> Option<Instant> {
+        let (raft, apply) = self.running.as_mut()?;
+        let turned = catch_unwind(AssertUnwindSafe(|| {
+            let _entered = raft.span.clone().entered();
+            raft.tick_if_due();
+            let mut taken = 0;
+            for _ in 0..TURNS_PER_POLL {
+                raft.shared.inbox.take_now(&mut self.items);
+                taken += self.items.len();
+                raft.turn(&mut self.items, apply)?;
+                if taken <= 1 && raft.shared.inbox.wake_on_arrival(waker) {
+                    return ControlFlow::Continue(());
+                }
+            }
+            // A busy loop queues up behind the other tasks, whose proposals then share a batch. After a wake-up by
+            // the first proposal, a runtime may run the loop ahead of those tasks.
+            waker.wake_by_ref();
+            ControlFlow::Continue(())
+        }));
+        let ControlFlow::Break(reason) = turned.unwrap_or(ControlFlow::Break(PANICKED)) else {
+            return Some(raft.clock.next());
+        };
+        self.end(reason);
+        None
+    }
+
+    fn end(&mut self, reason: StopReason) {
+        if let Some((raft, apply)) = self.running.take() {
+            end(raft, apply, reason);
+        }
+    }
+}
+
+impl<O: Send, G: AppendGate> Drop for Polled<O, G> {
+    fn drop(&mut self) {
+        self.end(StopReason::Cancelled);
+    }
+}
+
+/// One turn for the waiting items, and one for the resulting reports of log and state machine.
+const TURNS_PER_POLL: usize = 2;
