@@ -1,14 +1,14 @@
 //! Measures blockraft's Raft beside two others, in memory: the core beside `raft`, the driver beside `openraft`.
 //!
 //! `cargo xtask bench --rafts` runs the program. The first argument is the number of rounds; in each round, both sides
-//! of a comparison run for a second.
+//! of a comparison run for a second. The second argument selects rows: `core`, `driver`, or a single row like `core/64`.
 
 mod cores;
 mod drivers;
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cores::{Members, Until};
@@ -20,11 +20,19 @@ fn main() -> Result<()> {
         None => ROUNDS,
     };
     println!("{:<22} {:>8} {:>12} {:>12} {:>7}", "commands a second", "clients", "blockraft", "the other", "ratio");
-    for clients in CLIENTS {
+    let only = std::env::args().nth(2);
+    let selected = |part: &str| {
+        let is_selected =
+            |clients: &u64| only.as_ref().is_none_or(|only| only == part || *only == format!("{part}/{clients}"));
+        CLIENTS.into_iter().filter(is_selected).collect::<Vec<_>>()
+    };
+    let (cores, drivers) = (selected("core"), selected("driver"));
+    ensure!(!cores.is_empty() || !drivers.is_empty(), "the second argument selects no row");
+    for clients in cores {
         let [ours, theirs] = alternate(rounds, core::<cores::ours::Ours>, core::<cores::raft::Theirs>, clients)?;
         print_row("core, raft 0.7", clients, ours, theirs);
     }
-    for clients in CLIENTS {
+    for clients in drivers {
         let [ours, theirs] =
             alternate(rounds, driver::<drivers::ours::Ours>, driver::<drivers::openraft::Theirs>, clients)?;
         print_row("driver, openraft 0.10", clients, ours, theirs);
@@ -40,7 +48,7 @@ fn driver<G: Group>(clients: u64) -> Result<f64> {
     runtime()?.block_on(drivers::measure::<G>(clients, TIME))
 }
 
-/// A runtime with the same number of threads for both sides, clients included.
+/// A runtime for the members and clients of either side. No side has further threads.
 fn runtime() -> Result<Runtime> {
     Ok(Builder::new_multi_thread().worker_threads(2).enable_time().build()?)
 }

@@ -4,7 +4,9 @@ use std::collections::VecDeque;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Restored};
-use blockraft_types::{ClusterId, Entry, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role};
+use blockraft_types::{
+    ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role,
+};
 use bytes::Bytes;
 
 use crate::cores::{APPEND_BYTES_MAX, APPENDS_MAX, Count, Members};
@@ -18,11 +20,10 @@ struct Member {
     raft: Raft,
     /// The compacted end of the log.
     anchor: LogPoint,
-    /// The entries after it.
-    log: VecDeque<Entry>,
-    /// Bodies that the core has heard of, but whose entries are not persisted yet, in order. Bodies from an append have
-    /// an index.
-    bodies: VecDeque<(Option<LogIndex>, Bytes)>,
+    /// The persisted heads after the anchor.
+    heads: VecDeque<EntryHead>,
+    /// The bodies of `heads`, followed by the bodies of entries that the core has taken since.
+    bodies: VecDeque<Bytes>,
     count: Count,
     /// Whether the core has had input since it was last asked for work.
     is_told: bool,
@@ -50,12 +51,14 @@ impl Members for Ours {
             let restored = Restored::born(id, ClusterId::from_bytes([7; 16]), GroupId(0), membership.clone());
             let anchor = restored.anchor;
             let raft = Raft::new(config, id.0, restored)?;
-            let (log, bodies) = (VecDeque::new(), VecDeque::new());
-            Ok::<_, anyhow::Error>(Member { raft, anchor, log, bodies, count: Count::default(), is_told: false })
+            let (heads, bodies) = (VecDeque::new(), VecDeque::new());
+            Ok::<_, anyhow::Error>(Member { raft, anchor, heads, bodies, count: Count::default(), is_told: false })
         };
         let mut ours = Self { members: [member(ids[0])?, member(ids[1])?, member(ids[2])?], sent: Vec::new() };
         for _ in 0..ELECTION_TURNS_MAX {
             if ours.members[0].raft.role() == Role::Leader {
+                // A term begins with a blank entry.
+                ours.members[0].bodies.push_back(Bytes::new());
                 return Ok(ours);
             }
             ours.members[0].tell(Input::Tick);
@@ -66,11 +69,11 @@ impl Members for Ours {
 
     fn propose(&mut self, commands: Vec<Vec<u8>>) -> Result<()> {
         let leader = &mut self.members[0];
-        let commands = commands.into_iter().map(|command| (None, Bytes::from(command)));
-        let before = leader.bodies.len();
-        leader.bodies.extend(commands);
-        let heads = leader.bodies.range(before..).map(|(_, body)| BodyHead::of(body).context("a small command"));
-        let bodies = heads.collect::<Result<Vec<_>>>()?;
+        let mut bodies = Vec::with_capacity(commands.len());
+        for command in &commands {
+            bodies.push(BodyHead::of(command).context("a small command")?);
+        }
+        leader.bodies.extend(commands.into_iter().map(Bytes::from));
         leader.tell(Input::Propose { ticket: ProposalTicket(0), bodies });
         Ok(())
     }
@@ -95,7 +98,9 @@ impl Members for Ours {
         let through = self.members.iter().map(|member| member.raft.compactable_through()).min().unwrap_or_default();
         for member in &mut self.members {
             let point = member.point(through).context("what was applied is in the log")?;
-            member.log.drain(..through.since(member.anchor.position.index) as usize);
+            let dropped = member.offset(through);
+            member.heads.drain(..dropped);
+            member.bodies.drain(..dropped);
             member.anchor = point;
             member.tell(Input::Compacted(point));
         }
@@ -110,14 +115,17 @@ impl Member {
     }
 
     /// Checks each body against its head, as the driver does.
-    fn receive(&mut self, from: NodeId, message: Message, bodies: Vec<Bytes>) -> Result<()> {
+    fn receive(&mut self, from: NodeId, message: Message, mut bodies: Vec<Bytes>) -> Result<()> {
         if let Message::AppendEntries(append) = &message {
-            for (head, body) in append.heads.iter().zip(bodies) {
-                ensure!(BodyHead::of(&body).is_some_and(|of| of.digest == head.body_digest), "a foreign body");
-                self.bodies.push_back((Some(head.position.index), body));
+            for (head, body) in append.heads.iter().zip(&bodies) {
+                ensure!(BodyHead::of(body).is_some_and(|of| of.digest == head.body_digest), "a foreign body");
             }
         }
         self.tell(Input::Message { from, message });
+        // The core skips entries that were sent twice.
+        let taken = self.offset(self.raft.last().index).saturating_sub(self.bodies.len());
+        bodies.drain(..bodies.len().saturating_sub(taken));
+        self.bodies.extend(bodies);
         Ok(())
     }
 
@@ -129,16 +137,8 @@ impl Member {
             sent.extend(ready.messages.into_iter().map(|out| envelope(out.to, out.message, Vec::new())));
             let mut receipt = None;
             if let Some(persist) = ready.persist {
-                if let Some(from) = persist.truncate_from {
-                    self.log.truncate(from.previous().since(self.anchor.position.index) as usize);
-                }
-                for head in persist.heads {
-                    let body = match head.kind {
-                        EntryKind::Command => self.body(head.position.index)?,
-                        EntryKind::Blank | EntryKind::Membership(_) => Bytes::new(),
-                    };
-                    self.log.push_back(Entry { head, body });
-                }
+                ensure!(persist.truncate_from.is_none(), "the only leader replaces no entry");
+                self.heads.extend(persist.heads);
                 receipt = Some(persist.ticket.redeem());
             }
             for sealed in ready.sealed {
@@ -149,8 +149,8 @@ impl Member {
             for range in ready.appends {
                 let prev = self.point(range.prev.index).context("nothing is sent behind a compacted entry")?;
                 let (first, last) = (self.offset(range.prev.index), self.offset(range.last));
-                let entries = self.log.range(first..last);
-                let (heads, bodies) = entries.map(|entry| (entry.head.clone(), entry.body.clone())).unzip();
+                let heads = self.heads.range(first..last).cloned().collect();
+                let bodies = self.bodies.range(first..last).cloned().collect();
                 let (message, append) = range.fill(prev.chain, heads)?;
                 sent.push(envelope(range.to, Message::AppendEntries(message), bodies));
                 self.raft.step(Input::AppendSent(append));
@@ -160,24 +160,13 @@ impl Member {
             }
             if let Some(committed) = ready.committed {
                 let (first, last) = (self.offset(committed.first.previous()), self.offset(committed.last.index));
-                let commands = self.log.range(first..last).filter(|entry| entry.head.kind == EntryKind::Command);
-                for entry in commands {
-                    self.count.apply(&entry.body)?;
+                let entries = self.heads.range(first..last).zip(self.bodies.range(first..last));
+                for (_, body) in entries.filter(|(head, _)| head.kind == EntryKind::Command) {
+                    self.count.apply(body)?;
                 }
                 self.raft.step(Input::Applied { index: committed.last.index });
             }
         }
-    }
-
-    /// The body of the entry at `index`, which the core wants persisted now.
-    fn body(&mut self, index: LogIndex) -> Result<Bytes> {
-        // Bodies that were sent twice are in the queue twice.
-        while let Some((at, body)) = self.bodies.pop_front() {
-            if at.is_none_or(|at| at == index) {
-                return Ok(body);
-            }
-        }
-        Err(anyhow!("entry {index} has no body"))
     }
 
     /// The number of entries in the log up to `index`.
@@ -188,9 +177,7 @@ impl Member {
     fn point(&self, index: LogIndex) -> Option<LogPoint> {
         match self.offset(index).checked_sub(1) {
             None => (index == self.anchor.position.index).then_some(self.anchor),
-            Some(at) => {
-                self.log.get(at).map(|entry| LogPoint { position: entry.head.position, chain: entry.head.chain })
-            }
+            Some(at) => self.heads.get(at).map(|head| LogPoint { position: head.position, chain: head.chain }),
         }
     }
 }

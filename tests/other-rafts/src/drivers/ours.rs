@@ -1,4 +1,4 @@
-//! Three members of blockraft-driver.
+//! Three members of blockraft-driver, as tasks on the clients' runtime like the nodes of the other side.
 
 use std::sync::{Arc, OnceLock};
 
@@ -14,7 +14,7 @@ use blockraft_types::{
     Role,
 };
 use bytes::Bytes;
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout};
 
 use crate::drivers::plain_log::PlainLog;
 use crate::drivers::{APPEND_ENTRIES_MAX, ELECTION, Group, LOG_ENTRIES_MAX, Tally};
@@ -25,7 +25,6 @@ type Member = DriverHandle<Counter, OpenGate>;
 pub(crate) struct Ours {
     members: Arc<OnceLock<[Member; 3]>>,
     leader: Member,
-    logs: [LogThread; 3],
 }
 
 struct Counter {
@@ -73,14 +72,13 @@ impl Group for Ours {
         let members = Arc::new(OnceLock::new());
         let [one, two, three] = tallies;
         let (one, two, three) = (member(1, one, &members)?, member(2, two, &members)?, member(3, three, &members)?);
-        let logs = [one.1, two.1, three.1];
-        let members_now = members.get_or_init(|| [one.0, two.0, three.0]);
+        let members_now = members.get_or_init(|| [one, two, three]);
         let mut roles = members_now.each_ref().map(DriverHandle::roles);
         let elected = timeout(ELECTION, roles[0].wait_for(|role| role.leader.is_some())).await??.leader;
         let leads = |member: &&Member| Some(member.node()) == elected;
         let leader = members_now.iter().find(leads).context("a stranger leads")?.clone();
         timeout(ELECTION, leader.roles().wait_for(|role| role.role == Role::Leader)).await??;
-        Ok(Self { members, leader, logs })
+        Ok(Self { members, leader })
     }
 
     async fn propose(&self, command: Bytes) -> Result<()> {
@@ -92,12 +90,11 @@ impl Group for Ours {
         for member in self.members.get().into_iter().flatten() {
             member.shutdown().await;
         }
-        tokio::task::spawn_blocking(move || self.logs.into_iter().for_each(LogThread::join)).await?;
         Ok(())
     }
 }
 
-fn member(id: u64, tally: Tally, members: &Arc<OnceLock<[Member; 3]>>) -> Result<(Member, LogThread)> {
+fn member(id: u64, tally: Tally, members: &Arc<OnceLock<[Member; 3]>>) -> Result<Member> {
     let (node, group, cluster) = (NodeId(id), GroupId(0), ClusterId::from_bytes([7; 16]));
     let membership = Membership::of_voters((1..=3).map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16]))));
     let birth = Anchor { position: Position::ZERO, chain: ChainDigest::genesis(cluster, group, &membership) };
@@ -111,7 +108,7 @@ fn member(id: u64, tally: Tally, members: &Arc<OnceLock<[Member; 3]>>) -> Result
         membership_index: LogIndex::ZERO,
         log_sizes: Vec::new(),
         seed: id,
-        log: log.clone(),
+        log,
         outbox: Arc::new(Calls { from: node, members: Arc::clone(members) }),
         state_machine: Counter { tally, applied: birth },
         gate: OpenGate,
@@ -119,5 +116,8 @@ fn member(id: u64, tally: Tally, members: &Arc<OnceLock<[Member; 3]>>) -> Result
     let core = Config::new(Options { append_entries_max: APPEND_ENTRIES_MAX, ..Options::default() })?;
     let compaction = CompactionPolicy { entries_max: LOG_ENTRIES_MAX, ..CompactionPolicy::default() };
     let replica = ReplicaOptions { core, compaction, ..ReplicaOptions::default() };
-    Ok((Driver::start_in_loop(DriverConfig { replica, ..DriverConfig::default() }, parts)?, log))
+    let config = DriverConfig { replica, ..DriverConfig::default() };
+    let (member, future) = Driver::start_as_future(config, parts, |at| sleep_until(at.into()))?;
+    tokio::spawn(future);
+    Ok(member)
 }
