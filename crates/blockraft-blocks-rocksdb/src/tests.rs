@@ -43,10 +43,9 @@ fn a_directory_that_is_open_is_refused() {
     assert!(matches!(RocksStore::open(directory.path()), Err(OpenError::Database(_))));
 }
 
-#[test]
-fn a_block_found_damaged_is_not_called_present_until_a_put_repaired_it() {
+/// The directory of a store with other bytes in place of the block.
+fn with_rotten(block: &Block) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
-    let block = Block::hash(HashCode::Blake3, "a block");
     let multihash = *block.multihash();
     let store = RocksStore::open(directory.path()).unwrap();
     block_on(store.put(block.clone())).unwrap();
@@ -55,7 +54,23 @@ fn a_block_found_damaged_is_not_called_present_until_a_put_repaired_it() {
     let database = DB::open_cf(&Options::default(), directory.path(), families).unwrap();
     database.put_cf(database.cf_handle("blocks").unwrap(), multihash.as_bytes(), "other bytes").unwrap();
     drop(database);
+    directory
+}
 
+#[test]
+fn a_put_replaces_a_rotten_copy_that_no_read_has_found() {
+    let block = Block::hash(HashCode::Blake3, "a block");
+    let directory = with_rotten(&block);
+    let store = RocksStore::open(directory.path()).unwrap();
+    assert_eq!(block_on(store.put(block.clone())).unwrap(), PutOutcome::Created);
+    assert_eq!(block_on(store.get(*block.multihash())).unwrap(), Lookup::Present(block.clone()));
+}
+
+#[test]
+fn a_block_found_damaged_is_not_called_present_until_a_put_repaired_it() {
+    let block = Block::hash(HashCode::Blake3, "a block");
+    let multihash = *block.multihash();
+    let directory = with_rotten(&block);
     let store = RocksStore::open(directory.path()).unwrap();
     assert_eq!(block_on(store.get(multihash)).unwrap(), Lookup::Damaged);
     assert_eq!(block_on(store.stat(multihash)).unwrap(), None);

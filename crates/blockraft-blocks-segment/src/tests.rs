@@ -4,6 +4,7 @@ mod files;
 mod format;
 mod poison;
 mod power;
+mod stale;
 mod store;
 mod suite;
 

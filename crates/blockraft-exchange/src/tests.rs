@@ -7,4 +7,5 @@ mod reclaiming;
 mod reserving;
 mod simulation;
 mod snapshots;
+mod stale;
 mod world;

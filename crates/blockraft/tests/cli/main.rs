@@ -22,5 +22,6 @@ mod pins;
 mod recover;
 mod references;
 mod sessions;
+mod stale_copies;
 mod tokens;
 mod trio;
