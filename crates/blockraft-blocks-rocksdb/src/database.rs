@@ -105,9 +105,10 @@ impl Database {
             };
             let stored = self.length(&multihash)?;
             let present = pending.get(&multihash).copied().unwrap_or(stored.is_some());
-            let is_sound = present && (pending.contains_key(&multihash) || !self.damaged.lock().contains(&multihash));
             written.push(match write {
-                Write::Put(_) if is_sound => Written::Put(PutOutcome::AlreadyPresent),
+                Write::Put(block) if present && (pending.contains_key(&multihash) || self.has_intact(block)) => {
+                    Written::Put(PutOutcome::AlreadyPresent)
+                }
                 Write::Put(block) => {
                     batch.put_cf(self.family(BLOCKS), multihash.as_bytes(), block.bytes());
                     let length = block.bytes().len() as u32;
@@ -134,6 +135,15 @@ impl Database {
             }
         }
         Ok(written)
+    }
+
+    /// Reads the stored copy of `block`, and tells whether the copy is intact.
+    fn has_intact(&self, block: &Block) -> bool {
+        if self.damaged.lock().contains(block.multihash()) {
+            return false;
+        }
+        let copy = self.database.get_cf(self.family(BLOCKS), block.multihash().as_bytes());
+        matches!(copy, Ok(Some(bytes)) if *block.bytes() == bytes)
     }
 
     /// Reads and verifies a block. Bytes reported as corrupt by RocksDB count as damaged.

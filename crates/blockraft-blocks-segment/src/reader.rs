@@ -82,6 +82,12 @@ impl Reader {
         Ok(VouchedBlock::receive(*multihash, body, header.body_crc).ok())
     }
 
+    /// Reads the stored copy of `block`, and tells whether the copy is intact. Only a differing copy is hashed.
+    pub(crate) fn has_intact(&self, block: &VouchedBlock) -> bool {
+        matches!(self.get_vouched(block.multihash()), Ok(Some(copy)) if copy.bytes() == block.bytes())
+            || matches!(self.get(block.multihash()), Ok(Lookup::Present(_)))
+    }
+
     /// The length of a block that is durable and not known to be damaged, from the index alone.
     ///
     /// # Errors
@@ -176,6 +182,6 @@ pub(crate) fn index_failed(error: io::Error) -> ReadError {
     ReadError::Failed { attempt: "read the block index".to_owned(), source: Arc::new(error) }
 }
 
-/// How many damaged blocks are remembered. Further ones are still reported as damaged, but a put can't repair them
-/// until others are repaired. A disk with so much damage should be replaced.
+/// How many damaged blocks are remembered. Further ones are still reported as damaged by a read, but as present
+/// by a stat. A disk with so much damage should be replaced.
 const DAMAGED_MAX: usize = 65_536;

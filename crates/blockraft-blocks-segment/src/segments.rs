@@ -63,9 +63,9 @@ impl From<Write> for VouchedWrite {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Written {
-    /// The block is stored now. Before, it was absent or known to be damaged.
+    /// The block is stored now. Before, it was absent, damaged or unreadable.
     Created,
-    /// The block was stored already.
+    /// The block was stored already, and the copy is intact.
     AlreadyPresent,
     /// The block was stored, and is deleted now.
     Deleted,
@@ -291,6 +291,7 @@ impl Segments {
         let multihash = *block.multihash();
         if let Some(location) = self.locate(batch, &multihash)?
             && !self.reader.is_damaged(&multihash, &location)
+            && (batch.is_changed(&multihash) || self.reader.has_intact(block))
         {
             return Ok(Written::AlreadyPresent);
         }
@@ -464,6 +465,11 @@ pub(crate) enum Flushed {
 }
 
 impl IndexChanges {
+    /// Whether the batch has changed the location of a block. Readers don't see the change yet.
+    fn is_changed(&self, multihash: &Multihash) -> bool {
+        self.changes.get(multihash).is_some_and(|(before, after)| before != after)
+    }
+
     /// Sets the new location of a block. The batch must have located the block before.
     pub(crate) fn set(&mut self, multihash: Multihash, location: Option<Location>) {
         self.changes.entry(multihash).or_default().1 = location;

@@ -254,23 +254,16 @@ impl SegmentStore {
         write: fn(VouchedBlock) -> VouchedWrite,
         blocks: &[VouchedBlock],
     ) -> Result<Vec<PutOutcome>, WriteError> {
-        // Most puts of blocks that are stored already end here, without a place in the queue.
-        let is_sound = |reader: &Reader, block: &VouchedBlock| Ok(reader.stat(block.multihash())?.is_some());
-        let sound = self.with_reader(|reader| blocks.iter().map(|block| is_sound(reader, block)).collect());
-        let sound: Vec<bool> = sound.map_err(read_failed)?;
-        let missing = blocks.iter().zip(&sound).filter(|(_, sound)| !**sound);
-        let written = self.write(missing.map(|(block, _)| write(block.clone())).collect()).await?;
-        let mut written = written.into_iter();
-        let outcome = |sound: &bool| match if *sound { Some(Written::AlreadyPresent) } else { written.next() } {
-            Some(Written::Created) => Ok(PutOutcome::Created),
-            Some(Written::Full { free_bytes }) => {
-                Err(WriteError::Full { free_bytes, reserve_bytes: self.reserve_bytes })
-            }
-            Some(Written::TooManyFiles) => Err(WriteError::TooManyFiles),
-            Some(Written::TooLarge(too_large)) => Err(too_large.into()),
-            Some(Written::AlreadyPresent | Written::Deleted | Written::Absent) | None => Ok(PutOutcome::AlreadyPresent),
+        let writes: Vec<VouchedWrite> = blocks.iter().cloned().map(write).collect();
+        let written = self.write(writes).await?;
+        let outcome = |written| match written {
+            Written::Created => Ok(PutOutcome::Created),
+            Written::Full { free_bytes } => Err(WriteError::Full { free_bytes, reserve_bytes: self.reserve_bytes }),
+            Written::TooManyFiles => Err(WriteError::TooManyFiles),
+            Written::TooLarge(too_large) => Err(too_large.into()),
+            Written::AlreadyPresent | Written::Deleted | Written::Absent => Ok(PutOutcome::AlreadyPresent),
         };
-        sound.iter().map(outcome).collect()
+        written.into_iter().map(outcome).collect()
     }
 
     fn with_reader<T>(&self, read: impl FnOnce(&Reader) -> Result<T, ReadError>) -> Result<T, ReadError> {
@@ -547,13 +540,6 @@ fn has_segments(path: &Path) -> io::Result<bool> {
         }
     }
     Ok(false)
-}
-
-fn read_failed(error: ReadError) -> WriteError {
-    match error {
-        ReadError::Failed { attempt, source } => WriteError::Failed { attempt, source },
-        _ => WriteError::Closed,
-    }
 }
 
 /// The space that a write takes in the queue.

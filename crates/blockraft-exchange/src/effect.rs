@@ -184,7 +184,7 @@ pub enum Effect<P> {
 /// What to do with an existing copy in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreIntent {
-    /// Keep the copy: the block is the same.
+    /// Keep the copy if it is intact.
     Keep,
     /// Overwrite the copy: a read found damage.
     Replace,

@@ -17,7 +17,7 @@ use crate::identity::Identity;
 use crate::inline::Inlines;
 use crate::input::{Input, StoreFailure};
 use crate::ledger::record::{Holder, Waiter};
-use crate::ledger::{Completed, Ledger, LogEnd, Presence};
+use crate::ledger::{Completed, Ledger, LogEnd};
 use crate::log_names::LogNames;
 use crate::message::{BulkHeader, Message, Receipt, RefusalReason, Verdict};
 use crate::payload::{EntryNames, Named, Payload};
@@ -415,7 +415,7 @@ impl<P: Payload> Exchange<P> {
 
     /// Whether a pushed block may be staged; if not, starts to evict the oldest staged blocks.
     fn makes_room(&mut self, named: Named) -> bool {
-        if self.ledger.presence(named.name) == Presence::Durable {
+        if self.ledger.is_trusted(named.name) {
             return true;
         }
         let length = u64::from(named.length);

@@ -114,6 +114,11 @@ impl<P: Payload> Ledger<P> {
         }
     }
 
+    /// Whether the durable copy is so recent that another payload of the block needn't go to the store.
+    pub(crate) fn is_trusted(&self, name: Multihash) -> bool {
+        self.records.get(&name).is_some_and(|record| record.state == State::Durable && self.now < record.trusted_until)
+    }
+
     /// The length of the durable copy.
     pub(crate) fn durable_length(&self, name: Multihash) -> Option<u32> {
         self.records.get(&name).filter(|_| self.presence(name) == Presence::Durable).map(|record| record.length)
@@ -153,10 +158,14 @@ impl<P: Payload> Ledger<P> {
         record.grace = Grace::Granted;
         record.check = None;
         match record.state {
-            State::Durable => self.completed.push_back(Completed { named, waiter, result: Ok(()) }),
-            State::Unknown | State::Absent | State::Damaged => {
+            State::Durable if now < record.trusted_until => {
+                self.completed.push_back(Completed { named, waiter, result: Ok(()) });
+            }
+            // An older copy may have rotted. The store keeps the copy only if intact.
+            State::Durable | State::Unknown | State::Absent | State::Damaged => {
                 let intent = record.intent();
                 record.state = State::Storing(intent, space);
+                record.trusted_until = now.saturating_add(self.grace_ticks);
                 record.length = named.length;
                 record.waiters.push(waiter);
                 self.storing_bytes += u64::from(named.length);
@@ -229,13 +238,7 @@ impl<P: Payload> Ledger<P> {
         if let Some(length) = length {
             record.state = State::Durable;
             record.length = length;
-            if let Some((payload, _)) = record.again.take() {
-                self.storing_bytes = self.storing_bytes.saturating_sub(u64::from(payload.length()));
-            }
-            let named = Named { name, length };
-            for waiter in core::mem::take(&mut record.waiters) {
-                self.completed.push_back(Completed { named, waiter, result: Ok(()) });
-            }
+            record.trusted_until = 0;
         } else {
             record.state = State::Absent;
         }
@@ -298,6 +301,7 @@ impl<P: Payload> Ledger<P> {
     pub(crate) fn deleted(&mut self, name: Multihash, index: LogIndex) {
         let record = self.records.entry(name).or_insert_with(Record::new);
         record.row = Row::Absent;
+        record.trusted_until = 0;
         record.held_until = record.held_until.max(index);
         self.held_blocks += usize::from(self.held.entry(index).or_default().insert(name));
         self.settle(name);
@@ -497,6 +501,7 @@ impl<P: Payload> Ledger<P> {
             return;
         }
         record.state = State::Storing(intent, Space::Common);
+        record.trusted_until = self.now.saturating_add(self.grace_ticks);
         record.length = payload.length();
         self.write_begins();
         out.push(Effect::Store { payload, intent, space: Space::Common });

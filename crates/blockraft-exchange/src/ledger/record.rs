@@ -42,6 +42,8 @@ pub(super) struct Record<P> {
     /// The delete entry that must be compacted before the block may be reclaimed.
     pub(super) held_until: LogIndex,
     pub(super) staged_since: Option<u64>,
+    /// Before this tick, a durable copy counts as intact. Later, the store must compare the copy with a new payload.
+    pub(super) trusted_until: u64,
     pub(super) grace: Grace,
     /// Bytes may exist without an answer from the store: an entry named the block, or a write failed half-way.
     pub(super) is_suspected: bool,
@@ -89,6 +91,7 @@ impl<P> Record<P> {
             row: Row::Unknown,
             held_until: LogIndex::ZERO,
             staged_since: None,
+            trusted_until: 0,
             grace: Grace::Granted,
             is_suspected: false,
             again: None,
@@ -100,7 +103,7 @@ impl<P> Record<P> {
         }
     }
 
-    /// How the next write treats an existing copy: only a damaged copy is overwritten.
+    /// How the next write treats an existing copy: a copy known to be damaged is overwritten.
     pub(super) fn intent(&self) -> StoreIntent {
         if self.state == State::Damaged { StoreIntent::Replace } else { StoreIntent::Keep }
     }

@@ -94,6 +94,7 @@ fn a_block_that_was_put_again_after_its_delete_stays() {
     let mut desk = Desk::led_by(B);
     deleted_and_compacted(&mut desk);
     desk.pushed(C, block(1), 1);
+    desk.stored(block(1));
     desk.offer(3, &[block(1)]);
     desk.appended(3, &[block(1)]);
     desk.applied(3, &[block(1)], &[]);
@@ -167,6 +168,7 @@ fn a_put_that_came_after_the_question_gets_a_grace_of_its_own() {
     desk.ticks(1);
     let (ticket, absent) = question(&mut desk).expect("it is due");
     desk.pushed(C, block(1), 1);
+    desk.stored(block(1));
     assert_eq!(receipts(&desk.effects()), [(C, Verdict::Durable)]);
     desk.step(Input::RowsChecked { ticket, absent });
     assert_eq!(deletes(&desk.rows_are_absent(config().grace_ticks - 2)), []);
