@@ -23,7 +23,6 @@ use blockraft_load::verify::VerifyOptions;
 use blockraft_load::workload::WorkloadOptions;
 use blockraft_load::{
     car, crowd, floors, history, judge, measure, pins, recorded_client, status, store, turnover, verify, workload,
-    writes,
 };
 use clap::{Args, Parser, Subcommand};
 
@@ -94,6 +93,9 @@ enum Command {
         whom: Whom,
         #[command(flatten)]
         load: LoadArguments,
+        /// Make and hash new blocks of up to this total size before the clock starts; at most 150,000 blocks
+        #[arg(long, default_value_t = 0)]
+        premade_bytes: u64,
     },
     /// Measure one kind of operation; all except puts begin by putting up to 64 MiB
     Measure {
@@ -105,6 +107,9 @@ enum Command {
         whom: Whom,
         #[command(flatten)]
         load: LoadArguments,
+        /// Make and hash new blocks of up to this total size before the clock starts; at most 150,000 blocks
+        #[arg(long, default_value_t = 0)]
+        premade_bytes: u64,
     },
     /// Put new blocks, and count the blocks that the cluster removes meanwhile
     Turnover {
@@ -288,13 +293,15 @@ impl Cli {
             Command::Compare { cluster, tree: TreeArguments { tree, bytes_max }, node } => {
                 store::compare(recorded_client::load(&cluster.dir)?, CompareOptions { tree, bytes_max, node }).await
             }
-            Command::Writes { whom, load } => writes::run(whom.target()?, load.options()).await,
-            Command::Measure { kind, gateways, whom, load } => {
+            Command::Writes { whom, load, premade_bytes } => {
+                measure::run_premade(whom.target()?, Kind::Put, load.options(), premade_bytes).await
+            }
+            Command::Measure { kind, gateways, whom, load, premade_bytes } => {
                 let target = match whom.target()? {
                     Target::Cluster(config) if !gateways.is_empty() => Target::Gateways(config, gateways),
                     target => target,
                 };
-                measure::run(target, kind, load.options()).await
+                measure::run_premade(target, kind, load.options(), premade_bytes).await
             }
             Command::Turnover { cluster, load } => {
                 turnover::run(recorded_client::load(&cluster.dir)?, load.options()).await

@@ -35,6 +35,8 @@ pub(crate) struct Operations {
     block_bytes: usize,
     /// The blocks that were put before the load began.
     stock: Vec<Block>,
+    /// The blocks of the first puts, hashed before the load began.
+    premade: Vec<Block>,
     /// New blocks for the next puts, by number.
     ahead: Mutex<BTreeMap<u64, Block>>,
 }
@@ -66,7 +68,12 @@ impl Operations {
         if 0 < count {
             sleep(SETTLE_TIME).await;
         }
-        Ok(Self { kind, seed, block_bytes, stock, ahead: Mutex::default() })
+        Ok(Self { kind, seed, block_bytes, stock, premade: Vec::new(), ahead: Mutex::default() })
+    }
+
+    /// Uses these blocks for the first puts.
+    pub(crate) fn with_premade(self, premade: Vec<Block>) -> Self {
+        Self { premade, ..self }
     }
 
     /// The operation with this number, or `None` if no blocks are left.
@@ -87,6 +94,9 @@ impl Operations {
 
     /// Hashes new blocks in groups, as `blockraft add` does. Single hashes would take most of a core from the servers.
     fn new_block(&self, number: u64) -> Block {
+        if let Some(block) = usize::try_from(number).ok().and_then(|number| self.premade.get(number)) {
+            return block.clone();
+        }
         let mut ahead = self.ahead.lock();
         if !ahead.contains_key(&number) {
             let numbers = number..number + GROUP_BLOCKS;
@@ -117,6 +127,16 @@ impl Operation {
     }
 }
 
+/// Makes and hashes new blocks of at most `bytes_max` in total.
+pub(crate) fn premake(seed: u64, block_bytes: usize, bytes_max: u64) -> Vec<Block> {
+    material::overlapping_blocks(seed, premade_blocks(block_bytes, bytes_max), block_bytes)
+}
+
+fn premade_blocks(block_bytes: usize, bytes_max: u64) -> usize {
+    let count = bytes_max / (block_bytes as u64).max(1);
+    usize::try_from(count).unwrap_or(usize::MAX).min(PREMADE_BLOCKS_MAX)
+}
+
 /// How many blocks to put before a load. The limit in bytes exists because the load generator keeps the blocks in
 /// memory.
 fn stock_blocks(block_bytes: usize, blocks_max: u64) -> u64 {
@@ -125,6 +145,9 @@ fn stock_blocks(block_bytes: usize, blocks_max: u64) -> u64 {
 
 /// New blocks that are hashed together.
 const GROUP_BLOCKS: u64 = 16;
+
+/// Bounds the memory for premade blocks.
+const PREMADE_BLOCKS_MAX: usize = 150_000;
 
 const STOCK_BYTES_MAX: u64 = 64 << 20;
 
@@ -141,9 +164,11 @@ const PUTS_MAX: usize = 64;
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use blockraft_client::{Client, ClientConfig};
 
-    use super::{Connection, Kind, Operation, Operations, material, stock_blocks};
+    use super::{Connection, Kind, Operation, Operations, material, premade_blocks, premake, stock_blocks};
     use crate::pipe::Pipe;
 
     #[test]
@@ -159,6 +184,7 @@ mod tests {
             seed: 1,
             block_bytes: 32,
             stock: (0..count).map(|number| material::block(1, number, 32)).collect(),
+            premade: Vec::new(),
             ahead: parking_lot::Mutex::default(),
         }
     }
@@ -169,6 +195,31 @@ mod tests {
         for number in (0..40).chain([3, 90]) {
             assert_eq!(operations.new_block(number), material::block(1, number, 32));
         }
+    }
+
+    #[test]
+    fn premade_blocks_are_bounded_in_bytes_and_number() {
+        assert_eq!(premade_blocks(1 << 20, 250 << 20), 250);
+        assert_eq!(premade_blocks(256, u64::MAX), 150_000);
+        for (block_bytes, bytes_max) in [(32, 0), (32, 31), (0, 100), (15, 100)] {
+            assert_eq!(premake(1, block_bytes, bytes_max).len(), 0);
+        }
+    }
+
+    #[test]
+    fn puts_take_the_premade_blocks_first_and_repeat_no_block() {
+        let mut names = BTreeSet::new();
+        for (seed, block_bytes) in [(1, 16), (2, 16), (1, 1_000), (2, 1_000)] {
+            let premade = premake(seed, block_bytes, 20 * block_bytes as u64);
+            let operations = Operations { seed, block_bytes, ..of(Kind::Put, 0) }.with_premade(premade.clone());
+            let later = (20..40).map(|number| material::block(seed, number, block_bytes));
+            for (number, expected) in (0..).zip(premade.into_iter().chain(later)) {
+                assert_eq!(operations.new_block(number), expected);
+                assert_eq!(expected.bytes().len(), block_bytes);
+                names.insert(*expected.multihash());
+            }
+        }
+        assert_eq!(names.len(), 160);
     }
 
     #[test]

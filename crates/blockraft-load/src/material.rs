@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
+use bytes::Bytes;
 use rand::{Rng, RngCore, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -27,6 +28,21 @@ pub fn block(seed: u64, number: u64, bytes: usize) -> Block {
 /// The same blocks as of [`block`], hashed together.
 pub(crate) fn blocks(seed: u64, numbers: Range<u64>, bytes: usize) -> Vec<Block> {
     Block::hash_many(HashCode::Sha2_256, numbers.map(|number| content(seed, number, bytes)))
+}
+
+/// Distinct blocks that overlap in one random buffer, and so need little memory.
+///
+/// Returns no blocks if `bytes` is too small for random blocks to differ.
+pub(crate) fn overlapping_blocks(seed: u64, count: usize, bytes: usize) -> Vec<Block> {
+    if count == 0 || bytes < DISTINCT_BYTES_MIN {
+        return Vec::new();
+    }
+    let step = bytes.min(STEP_BYTES_MAX);
+    let mut buffer = vec![0_u8; (count - 1) * step + bytes];
+    generator(seed, u64::MAX).fill_bytes(&mut buffer);
+    let buffer = Bytes::from(buffer);
+    let starts = (0..count).map(|number| number * step);
+    Block::hash_many(HashCode::Sha2_256, starts.map(|start| buffer.slice(start..start + bytes)))
 }
 
 fn content(seed: u64, number: u64, bytes: usize) -> Vec<u8> {
@@ -72,6 +88,12 @@ pub fn multihash(key: &Key) -> Option<Multihash> {
         .collect();
     Multihash::from_bytes(&bytes?).ok()
 }
+
+/// Shorter random blocks may be equal by chance.
+const DISTINCT_BYTES_MIN: usize = 16;
+
+/// The distance between the starts of overlapping blocks.
+const STEP_BYTES_MAX: usize = 256;
 
 #[cfg(test)]
 mod tests {

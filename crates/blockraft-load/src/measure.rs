@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use crate::clock::Clock;
 use crate::gaps::Gaps;
-use crate::kind::{Kind, Operations};
+use crate::kind::{Kind, Operations, premake};
 use crate::report::Event;
 use crate::target::{Connection, Target};
 use crate::workload::GAP_NS_MIN;
@@ -40,10 +40,29 @@ pub struct LoadOptions {
 /// # Errors
 /// No member can be reached at the start, or the needed blocks can't be put.
 pub async fn run(target: impl Into<Target>, kind: Kind, options: LoadOptions) -> Result<()> {
+    run_premade(target, kind, options, 0).await
+}
+
+/// As [`run`], but makes and hashes new blocks of up to `premade_bytes` before the clock starts.
+///
+/// At most 150,000 blocks are premade; further blocks are made during the run. Premade blocks overlap, so a server that
+/// compresses across blocks has an advantage.
+///
+/// # Errors
+/// As [`run`].
+pub async fn run_premade(
+    target: impl Into<Target>,
+    kind: Kind,
+    options: LoadOptions,
+    premade_bytes: u64,
+) -> Result<()> {
     let target = target.into();
+    let premade_bytes = if kind == Kind::Put { premade_bytes.min(options.bytes_max) } else { 0 };
+    // Hashing blocks the thread, so open connections could time out.
+    let premade = premake(options.seed, options.block_bytes, premade_bytes);
     let connections = connect(&target, options.clients).await?;
     let operations = Operations::prepare(kind, options.seed, options.block_bytes, &connections).await?;
-    let operations = Arc::new(operations);
+    let operations = Arc::new(operations.with_premade(premade));
     let clock = Clock::start();
     let next = Arc::new(AtomicU64::new(0));
     let failed = Arc::new(AtomicU64::new(0));

@@ -124,8 +124,10 @@ fn measure(
     };
     let folder = stage.folder().to_owned();
     let left = || end.saturating_duration_since(Instant::now());
-    let run = stage.run_on(&started.target(), cell.kind, load)?;
-    // Blocks that have to exist before are put before the first event.
+    let premade_bytes = seconds.saturating_mul(PREMADE_BYTES_PER_SECOND);
+    let words = [started.target(), ["--premade-bytes".into(), premade_bytes.to_string().into()]].concat();
+    let run = stage.run_on(&words, cell.kind, load)?;
+    // The counters start at the first event. By then new blocks are hashed, and required blocks are put.
     let first = run.next(left());
     let ids = started.processes();
     let before = Counters::read(&ids, &folder)?;
@@ -149,6 +151,9 @@ fn measure(
 
 const FOLDER: &str = "compare";
 const MEMBERS: u32 = 3;
+
+/// The bytes of new blocks that are hashed in advance, for each measured second.
+const PREMADE_BYTES_PER_SECOND: u64 = 250 << 20;
 
 /// The most bytes that a measurement may put, however fast the disk.
 pub(crate) const BYTES_MAX: u64 = 1 << 30;
