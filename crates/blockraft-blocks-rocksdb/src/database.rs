@@ -143,7 +143,9 @@ impl Database {
             return false;
         }
         let copy = self.database.get_cf(self.family(BLOCKS), block.multihash().as_bytes());
+        // The second read records the damage, in case the new copy finds no room.
         matches!(copy, Ok(Some(bytes)) if *block.bytes() == bytes)
+            || matches!(self.get(block.multihash()), Ok(Lookup::Present(_)))
     }
 
     /// Reads and verifies a block. Bytes reported as corrupt by RocksDB count as damaged.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::store::ReadError as StoreReadError;
-use blockraft_blocks::{Block, BlockStore, Multihash};
+use blockraft_blocks::{Block, BlockStore, Lookup, Multihash};
 use blockraft_catalog::moment::RowError;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, Row};
@@ -124,13 +124,13 @@ impl Unstored<'_> {
         self.reader.entries(self.group, next, last, PIECE_BYTES_MAX).map(Some)
     }
 
-    /// The blocks that the store lacks, or can't report on.
+    /// The blocks without an intact copy in the store. Each copy is read, since it may be older than the block's entry.
     async fn without_copy(&self, inlined: Vec<(LogIndex, Block)>) -> Vec<(LogIndex, Block)> {
         let mut without = Vec::new();
         for piece in inlined.chunks(STAT_NAMES_MAX) {
             let names: Vec<Multihash> = piece.iter().map(|(_, block)| *block.multihash()).collect();
-            let found = self.blocks.stat_many(&names).await.unwrap_or_else(|_| vec![None; names.len()]);
-            let missing = piece.iter().zip(found).filter(|(_, found)| found.is_none());
+            let found = self.blocks.get_many(&names).await.unwrap_or_else(|_| vec![Lookup::Absent; names.len()]);
+            let missing = piece.iter().zip(found).filter(|(_, found)| !matches!(found, Lookup::Present(_)));
             without.extend(missing.map(|(inlined, _)| inlined.clone()));
         }
         without

@@ -102,10 +102,11 @@ fn a_refused_put_keeps_no_other_write_of_its_batch_from_being_done() {
     disk.set_open_files_max(1);
     let writes = [Write::Put(block(16)), Write::Delete(*block(3).multihash()), Write::Put(block(4))];
     let written = segments.write(&writes).unwrap();
-    assert_eq!(written, [Written::TooManyFiles, Written::Deleted, Written::AlreadyPresent]);
+    // The copy of block 4 can't be opened, and so doesn't count.
+    assert_eq!(written, [Written::TooManyFiles, Written::Deleted, Written::TooManyFiles]);
     assert!(!segments.is_poisoned());
     disk.set_open_files_max(usize::MAX);
-    assert_eq!(segments.write(&[Write::Put(block(16))]).unwrap(), [Written::Created]);
+    assert_eq!(segments.write(&writes).unwrap(), [Written::Created, Written::Absent, Written::AlreadyPresent]);
 }
 
 #[test]

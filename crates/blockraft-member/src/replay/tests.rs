@@ -1,5 +1,6 @@
 use blockraft_blocks::{HashCode, MemoryStore};
 use blockraft_catalog::{Catalog, MemoryTable};
+use blockraft_log::{LogStore, MemoryDisk};
 use blockraft_types::ChainDigest;
 use futures::FutureExt;
 
@@ -18,4 +19,16 @@ fn of_a_store_that_cannot_tell_nothing_is_taken_for_there() {
     assert_eq!(lost(1).expect("readable"), [], "it was deleted since");
     blocks.close().now_or_never().expect("in memory").expect("closed");
     assert!(lost(0).is_err());
+}
+
+/// The rotten copy may date from before a delete, and the log then has the only good bytes.
+#[test]
+fn an_inlined_block_with_a_rotten_copy_is_stored_again() {
+    let [rotten, intact] = ["rotten", "intact"].map(|text| Block::hash(HashCode::Blake3, text));
+    let blocks = MemoryStore::new();
+    blocks.put_many(&[rotten.clone(), intact.clone()]).now_or_never().expect("in memory").expect("stored");
+    assert!(blocks.damage(rotten.multihash()));
+    let log = Unstored { reader: MemoryDisk::new().open().reader(), group: GroupId(0), blocks: &blocks };
+    let unstored = log.without_copy(vec![(LogIndex(1), rotten.clone()), (LogIndex(2), intact)]);
+    assert_eq!(unstored.now_or_never().expect("in memory"), [(LogIndex(1), rotten)]);
 }

@@ -24,7 +24,7 @@ fn rot(path: &Path, text: &[u8]) -> bool {
 fn a_lone_node_keeps_a_block_that_is_put_over_a_rotten_copy() {
     let node = LoneNode::start();
     let text = b"a stale copy";
-    let bytes = text.repeat(1_000);
+    let bytes = text.repeat(2_000);
     let cid = node.put(&bytes);
     assert_eq!(node.run(&["rm", &cid]).code, 0);
     assert!(rot(node.folder(), text));
