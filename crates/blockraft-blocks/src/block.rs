@@ -154,7 +154,7 @@ struct Summed {
 
 impl Summed {
     fn of(bytes: Bytes) -> Self {
-        Self { checksum: crc32c::crc32c(&bytes), bytes }
+        Self { checksum: crc_fast::crc32_iscsi(&bytes), bytes }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The multihash of a block: its hash function and digest.
 
+use core::cmp::Ordering;
 use core::fmt;
 use core::str::FromStr;
 
@@ -17,7 +18,7 @@ use crate::sha256;
 /// Multihashes are ordered by their bytes, and stores list blocks in the same order. Text is base58btc of the bytes, as
 /// IPFS prints multihashes (`Qm…` for sha2-256). With serde, a multihash is a byte string, or text in human-readable
 /// formats; both are validated when read.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Multihash {
     // No valid multihash is a prefix of another, so comparing the padded arrays compares the bytes.
     bytes: [u8; MULTIHASH_BYTES_MAX],
@@ -133,6 +134,22 @@ impl Multihash {
     #[must_use]
     pub fn names(&self, bytes: &[u8]) -> bool {
         self.hash_code().digest(bytes).digest() == self.digest()
+    }
+}
+
+impl Ord for Multihash {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        // The first eight bytes nearly always decide, without a call of `memcmp`.
+        let head = |name: &Self| name.bytes.first_chunk().copied().map(u64::from_be_bytes);
+        head(self).cmp(&head(other)).then_with(|| self.bytes.cmp(&other.bytes))
+    }
+}
+
+impl PartialOrd for Multihash {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 

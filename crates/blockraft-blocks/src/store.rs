@@ -26,7 +26,7 @@ use crate::vouched::VouchedBlock;
 ///   only for durable blocks: if another put is still writing the block, the call waits for the other put.
 /// - *Verified on each read.* A read hashes the bytes and returns a [`Block`], or [`Lookup::Damaged`]. It never returns
 ///   other bytes, and never reports a damaged block as absent. A put of a block whose copy was found damaged writes the
-///   block again.
+///   block again. A store on a disk should read an existing copy at a put, since the caller then drops its bytes.
 /// - *A batch is not a transaction.* If a batch fails, any part may have been done. Trying again is safe: puts and
 ///   deletes are idempotent. A block may occur twice in a batch; the second time it is already present (or already
 ///   absent).

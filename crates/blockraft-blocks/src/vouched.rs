@@ -45,7 +45,7 @@ impl VouchedBlock {
     /// [`ChecksumMismatch`] if the bytes have changed since.
     pub fn receive(multihash: Multihash, bytes: impl Into<Bytes>, checksum: u32) -> Result<Self, ChecksumMismatch> {
         let bytes = bytes.into();
-        let found = crc32c::crc32c(&bytes);
+        let found = crc_fast::crc32_iscsi(&bytes);
         if found != checksum {
             return Err(ChecksumMismatch { expected: checksum, found });
         }

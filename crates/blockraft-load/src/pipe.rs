@@ -244,7 +244,7 @@ fn copy_header(header: &Bytes, blocks: &[UnverifiedBlock]) -> Bytes {
     let mut copy = BytesMut::with_capacity(4 * (blocks.len() + 1) + header.len());
     copy.put_u32_le(u32::try_from(blocks.len()).unwrap_or(u32::MAX));
     for block in blocks {
-        copy.put_u32_le(crc32c::crc32c(&block.bytes));
+        copy.put_u32_le(crc_fast::crc32_iscsi(&block.bytes));
     }
     copy.extend_from_slice(header);
     copy.freeze()

@@ -142,7 +142,7 @@ struct Contended {
 
 impl Shared {
     fn new(options: &WorkloadOptions) -> Self {
-        let lengths = [0, 40, 900, 4_096, 4_097, 30_000, 256 << 10];
+        let lengths = [0, 40, 900, 4_096, 4_097, 16_384, 30_000, 256 << 10];
         let count = (options.clients as usize * 2).max(lengths.len());
         let contended = lengths.iter().cycle().zip(0..count as u64).map(|(&bytes, number)| {
             // All empty blocks are equal, so the list contains only one.

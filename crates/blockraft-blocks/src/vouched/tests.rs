@@ -2,6 +2,17 @@ use super::*;
 use crate::hash::HashCode;
 
 #[test]
+fn the_checksum_is_crc32c_at_any_length_and_alignment() {
+    let bytes: Bytes = (0..300_000_u32).map(|number| (number % 251) as u8).collect();
+    for length in (0..2_100).chain([65_535, 262_144]) {
+        let part = bytes.slice(length % 67..).split_to(length);
+        let block = Block::hash(HashCode::Sha2_256, part.clone());
+        assert_eq!(block.checksum(), crc32c::crc32c(&part), "{length}");
+        VouchedBlock::receive(*block.multihash(), part, block.checksum()).unwrap();
+    }
+}
+
+#[test]
 fn a_block_that_was_received_is_the_one_that_was_sent() {
     let sent = VouchedBlock::from(Block::hash(HashCode::Sha2_256, "hello"));
     let received = VouchedBlock::receive(*sent.multihash(), sent.bytes().clone(), sent.checksum()).unwrap();
