@@ -1,6 +1,7 @@
 //! Length-prefixed bytes on streams; memory is allocated only for bytes that have arrived or were admitted.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Waker};
 
 use bytes::Bytes;
 use quinn::{ReadError, ReadExactError, RecvStream};
@@ -93,6 +94,12 @@ pub(crate) async fn read_counted(
         received.fetch_add(chunk.bytes.len() as u64, Ordering::Relaxed);
     }
     Ok(buffer.freeze())
+}
+
+/// Reads the end of a stream if it has arrived. For a stream that is dropped before its end, quinn sends STOP_SENDING,
+/// which costs a packet and its acknowledgement.
+pub(crate) fn read_end(receive: &mut RecvStream) {
+    let _end_or_not_yet = receive.poll_read(&mut Context::from_waker(Waker::noop()), &mut [0]);
 }
 
 impl From<ReadExactError> for StreamError {

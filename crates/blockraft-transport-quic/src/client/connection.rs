@@ -12,7 +12,7 @@ use thiserror::Error;
 use tokio::time::timeout;
 
 use crate::endpoint::{self, Purpose, ResetKey};
-use crate::frame::{Preamble, StreamError, read_bytes};
+use crate::frame::{Preamble, StreamError, read_bytes, read_end};
 use crate::limits::QuicLimits;
 use crate::lost_keys::KeyFingerprint;
 use crate::peer::handshake;
@@ -261,6 +261,11 @@ impl ClientConnection {
         self.endpoint.rebind(socket).expect("it can be used");
     }
 
+    #[cfg(test)]
+    pub(crate) fn stats(&self) -> quinn::ConnectionStats {
+        self.connection.stats()
+    }
+
     /// A raw stream, for tests of misbehaving clients.
     #[cfg(test)]
     pub(crate) async fn open_stream(&self) -> (SendStream, RecvStream) {
@@ -310,6 +315,7 @@ impl Exchange {
         let preamble = preamble.map_err(unanswered)?;
         let header = read_bytes(&mut self.receive, preamble.header_bytes as usize).await.map_err(unanswered)?;
         let body = read_bytes(&mut self.receive, preamble.body_bytes as usize).await.map_err(unanswered)?;
+        read_end(&mut self.receive);
         self.answered = true;
         Ok((header, body))
     }

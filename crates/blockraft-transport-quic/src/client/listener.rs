@@ -22,7 +22,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use crate::client::connection::StreamCode;
 use crate::client::request_room::{ReadError, RequestRoom, Taken};
 use crate::endpoint::{Purpose, widen};
-use crate::frame::Preamble;
+use crate::frame::{Preamble, read_end};
 use crate::limits::QuicLimits;
 use crate::lost_keys::LostKeys;
 use crate::peer::handshake;
@@ -288,6 +288,7 @@ async fn serve_request(
             return;
         }
     };
+    read_end(&mut receive);
     let answer_time_max = limits.client_answer_time_max;
     let responder = Responder { stream: send, answered: false, answer_time_max, under_way, _room: room };
     if header.is_empty() && body.is_empty() {

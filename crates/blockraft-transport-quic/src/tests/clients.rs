@@ -278,3 +278,15 @@ async fn a_client_that_does_not_read_its_answer_loses_it() {
     let responded = soon("an end", request.responder.respond(Bytes::new(), long)).await;
     assert_eq!(responded, Err(RespondError::Slow));
 }
+
+#[tokio::test]
+async fn answered_requests_cost_no_frames_to_stop_their_streams() {
+    let cluster = Cluster::new();
+    let node = cluster.start(peer(1, 1));
+    let client = client(&cluster, &node).await;
+    for _ in 0..10 {
+        soon("a sign of life", client.prove()).await.unwrap();
+    }
+    let stats = client.stats();
+    assert_eq!((stats.frame_tx.stop_sending, stats.frame_rx.stop_sending), (0, 0));
+}
