@@ -99,6 +99,15 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: row_in(view.as_ref(), keys, multihash)? })
     }
 
+    /// A hint whether a block is visible, for a fraction of the cost of [`visible`](Self::visible).
+    ///
+    /// The hint has no position. It may be wrong while a snapshot is installed, or if the table can't be read.
+    #[must_use]
+    pub fn seems_visible(&self, multihash: &Multihash) -> bool {
+        let key = self.group.in_slot(self.shared.slot()).row(multihash);
+        self.shared.table().get(&key).is_ok_and(|row| row.is_some())
+    }
+
     /// The rows of many blocks at one moment, in the order of `multihashes`; `None` for invisible blocks.
     ///
     /// # Errors

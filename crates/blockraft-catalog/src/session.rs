@@ -43,7 +43,9 @@ impl Session {
         let before = self.settled.len();
         // `min`: a turn that contradicts itself must not remove the outcome that it asks for.
         self.first_unanswered = self.first_unanswered.max(turn.first_unanswered.min(turn.sequence));
-        self.settled = self.settled.split_off(&self.first_unanswered);
+        if self.settled.first_key_value().is_some_and(|(first, _)| *first < self.first_unanswered) {
+            self.settled = self.settled.split_off(&self.first_unanswered);
+        }
         let known = match self.settled.get(&turn.sequence) {
             Some(settled) => Known::Settled(*settled),
             None if turn.sequence < self.first_unanswered => Known::Refused(Outcome::Overtaken),

@@ -152,7 +152,7 @@
 //! 2. `Leader::change_members` begins a change only when an entry of the leader's term is committed, no other change is
 //!    under way, the promoted members have caught up, and the new majorities answer. `reconfiguration::plan` makes the
 //!    joint configuration.
-//! 3. The joint configuration is in force at once (`Member::append`), on the leader and on each follower that appends
+//! 3. The joint configuration is in force at once (`Member::append_all`), on the leader and on each follower that appends
 //!    the entry; a truncation restores the previous configuration. Every `Electorate` now needs both majorities.
 //! 4. Once the joint configuration is committed, the present or a later leader appends the configuration without the
 //!    old voters (`Leader::go_on_with_change`). A removed leader hands over when the removal is committed; other

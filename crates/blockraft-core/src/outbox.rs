@@ -82,12 +82,6 @@ impl Outbox {
             && sealed.iter().all(|sealed| issued < sealed.number())
     }
 
-    /// All effects except the sealed messages, which stay.
-    pub(crate) fn take(&mut self) -> Self {
-        let sealed = core::mem::take(&mut self.sealed);
-        core::mem::replace(self, Self { sealed, ..Self::default() })
-    }
-
     /// The sealed messages of batches up to `issued`.
     pub(crate) fn take_sealed(&mut self, issued: PersistNumber) -> Vec<Sealed> {
         if self.sealed.iter().all(|sealed| sealed.number() <= issued) {

@@ -170,25 +170,24 @@ impl Raft {
         }
         self.told_state = state;
         let sealed = outbox.take_sealed(issued);
-        let outbox = outbox.take();
         Some(Ready {
-            messages: outbox.messages,
+            messages: core::mem::take(&mut outbox.messages),
             sealed,
-            appends: outbox.appends,
+            appends: core::mem::take(&mut outbox.appends),
             persist,
-            accepted: outbox.accepted,
-            refused: outbox.refused,
+            accepted: core::mem::take(&mut outbox.accepted),
+            refused: core::mem::take(&mut outbox.refused),
             committed,
-            reads: outbox.reads,
-            refused_reads: outbox.refused_reads,
+            reads: core::mem::take(&mut outbox.reads),
+            refused_reads: core::mem::take(&mut outbox.refused_reads),
             state: has_changed.then_some(state),
-            changes: outbox.changes,
+            changes: core::mem::take(&mut outbox.changes),
             membership,
-            transfer_aborted: outbox.transfer_aborted,
-            snapshot_wanted: outbox.snapshot_wanted,
-            snapshot_unneeded: outbox.snapshot_unneeded,
-            recovered: outbox.recovered,
-            alarms: outbox.alarms,
+            transfer_aborted: core::mem::take(&mut outbox.transfer_aborted),
+            snapshot_wanted: core::mem::take(&mut outbox.snapshot_wanted),
+            snapshot_unneeded: core::mem::take(&mut outbox.snapshot_unneeded),
+            recovered: core::mem::take(&mut outbox.recovered),
+            alarms: core::mem::take(&mut outbox.alarms),
         })
     }
 

@@ -49,6 +49,9 @@ impl LogNames {
     }
 
     pub(crate) fn truncate(&mut self, from: LogIndex) {
+        if self.entries.last_key_value().is_none_or(|(last, _)| *last < from) {
+            return;
+        }
         let cut = self.entries.split_off(&from);
         if let Some((_, last)) = cut.last_key_value() {
             let term = last.term;

@@ -33,11 +33,11 @@ fn what_waits_for_a_busy_disk_is_bounded_by_what_still_matters() {
 }
 
 #[test]
-fn taking_the_effects_leaves_what_waits_for_a_batch() {
+fn a_sealed_message_waits_for_its_batch() {
     let mut outbox = Outbox::default();
     outbox.send(NodeId(1), heartbeat_reply(1));
     outbox.seal(GroupId(0), PersistNumber(1), PersistNumber(0), NodeId(1), matched(1, 1));
-    assert_eq!(outbox.take().messages.len(), 1);
-    assert!(outbox.take().messages.is_empty());
+    assert_eq!(outbox.messages.len(), 1);
+    assert!(outbox.take_sealed(PersistNumber(0)).is_empty());
     assert_eq!(outbox.take_sealed(PersistNumber(1)).len(), 1);
 }
