@@ -69,7 +69,6 @@ static DELETES: Kind<Client, Multihash, Result<DeleteOutcome, DeleteError>> = Ki
     gathering: |client| &client.pool.deletes,
     name: |multihash| *multihash,
     write: |client, multihashes, deadline| async move { client.delete_batch(multihashes, deadline).await }.boxed(),
-    time_max: |client| client.pool.options.request_time_max,
     unknown: |client| Err(DeleteError::Unknown { node: client.pool.current() }),
 };
 

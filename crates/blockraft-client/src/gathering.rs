@@ -1,8 +1,8 @@
 //! Concurrent small writes share requests.
 //!
-//! A request costs the client and the node several times as much as a small block in it. So while [`REQUESTS_MAX`]
-//! requests with small writes are under way, further writes wait and go together in the next request. A caller that
-//! writes one block at a time never waits. No write waits longer than [`WAIT_MAX`]: then an additional request begins.
+//! A request costs the client and the node several times as much as a small block in it. So beyond [`ALONE_MAX`]
+//! concurrent writes, further writes wait until the earlier requests have ended, and go together in the next request.
+//! An additional request begins once it is full, or once a write has waited for [`WAIT_MAX`].
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -31,8 +31,6 @@ pub(crate) struct Kind<C: 'static, T: 'static, O: 'static> {
     pub(crate) name: fn(&T) -> Multihash,
     /// Writes all items in one request, before the deadline. Returns an outcome per item, in the order given.
     pub(crate) write: fn(C, Vec<T>, Instant) -> BoxFuture<'static, Vec<O>>,
-    /// How long a request may take.
-    pub(crate) time_max: fn(&C) -> Duration,
     /// The outcome for a caller whose request is late, or ended with its runtime.
     pub(crate) unknown: fn(&C) -> O,
 }
@@ -49,8 +47,12 @@ struct State<T, O> {
     next: u64,
     /// Requests under way with small writes.
     requests: usize,
+    /// How many of these requests have a single write that never waited.
+    alone: usize,
     /// Whether an additional request has begun for the waiting writes.
     is_one_more: bool,
+    /// When a write last waited for [`WAIT_MAX`].
+    late_at: Option<Instant>,
     shared: Vec<Shared>,
 }
 
@@ -59,6 +61,7 @@ struct State<T, O> {
 struct Waiting<T, O> {
     number: u64,
     since: Instant,
+    deadline: Instant,
     item: T,
     asker: oneshot::Sender<O>,
 }
@@ -96,7 +99,15 @@ struct Caller<'a, T, O> {
 
 impl<T, O> Default for Gathering<T, O> {
     fn default() -> Self {
-        let state = State { waiting: VecDeque::new(), next: 0, requests: 0, is_one_more: false, shared: Vec::new() };
+        let state = State {
+            waiting: VecDeque::new(),
+            next: 0,
+            requests: 0,
+            alone: 0,
+            is_one_more: false,
+            late_at: None,
+            shared: Vec::new(),
+        };
         Self { state: Mutex::new(state), ended: Notify::new() }
     }
 }
@@ -107,7 +118,7 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Kind<C, T, O> {
         let gathering = (self.gathering)(client);
         let name = (self.name)(&item);
         let (asker, mut outcome) = oneshot::channel();
-        let caller = match gathering.enter(item, asker) {
+        let caller = match gathering.enter(item, asker, deadline) {
             Ok(item) => {
                 let _place = Place { client, kind: self };
                 let mut outcomes = (self.write)(client.clone(), vec![item], deadline).await;
@@ -115,13 +126,17 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Kind<C, T, O> {
             }
             Err(number) => Caller { gathering, number, name },
         };
+        if gathering.is_one_more_full() {
+            tokio::spawn(Sender::new(client.clone(), self).run());
+        }
         let outcome = match timeout(WAIT_MAX, &mut outcome).await {
             Ok(outcome) => outcome,
             Err(_elapsed) => {
                 if gathering.needs_one_more(caller.number) {
                     tokio::spawn(Sender::new(client.clone(), self).run());
                 }
-                match timeout_at(deadline, outcome).await {
+                // The request ends at the last deadline of its callers, and then tells whether it was ever sent.
+                match timeout_at(deadline + 2 * WAIT_MAX, outcome).await {
                     Ok(outcome) => outcome,
                     Err(_elapsed) => return (self.unknown)(client),
                 }
@@ -143,12 +158,14 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Sender<C, T, O> {
         loop {
             // The callers of the last request may now have their next writes ready.
             yield_now().await;
-            let Some((first, items, mut askers)) = gathering.next_request() else {
+            let Some((first, writes)) = gathering.next_request() else {
                 self.has_place = false;
                 return;
             };
             self.sending = Some(first);
-            let deadline = Instant::now() + (self.kind.time_max)(&self.client);
+            let deadline = writes.iter().map(|write| write.deadline).max().unwrap_or_else(Instant::now);
+            let (items, mut askers): (Vec<_>, Vec<_>) =
+                writes.into_iter().map(|write| (write.item, write.asker)).unzip();
             let outcomes = tokio::select! {
                 outcomes = (self.kind.write)(self.client.clone(), items, deadline) => outcomes,
                 () = all_gone(&mut askers) => Vec::new(),
@@ -185,16 +202,27 @@ impl<T, O> Gathering<T, O> {
     }
 
     /// Takes a place for a request with this write alone, or queues the write under a number.
-    fn enter(&self, item: T, asker: oneshot::Sender<O>) -> Result<T, u64> {
+    fn enter(&self, item: T, asker: oneshot::Sender<O>, deadline: Instant) -> Result<T, u64> {
         let mut state = self.state.lock();
-        if state.requests < REQUESTS_MAX {
+        let is_light = state.requests == state.alone && state.alone < ALONE_MAX && state.waiting.is_empty();
+        if is_light || state.requests < state.requests_max() {
+            state.alone += 1;
             state.requests += 1;
             return Ok(item);
         }
         let number = state.next;
         state.next += 1;
-        state.waiting.push_back(Waiting { number, since: Instant::now(), item, asker });
+        state.waiting.push_back(Waiting { number, since: Instant::now(), deadline, item, asker });
         Err(number)
+    }
+
+    /// Takes a place if the waiting writes have just filled another request.
+    fn is_one_more_full(&self) -> bool {
+        let mut state = self.state.lock();
+        let waiting = state.waiting.len();
+        let is_full = 0 < waiting && waiting.is_multiple_of(WRITES_MAX) && state.requests < REQUESTS_MAX;
+        state.requests += usize::from(is_full);
+        is_full
     }
 
     /// Takes a place beyond the bound if the write still waits and no other caller has taken the additional place.
@@ -203,6 +231,7 @@ impl<T, O> Gathering<T, O> {
         let needs = !state.is_one_more && state.place_of(number).is_some();
         if needs {
             state.is_one_more = true;
+            state.late_at = Some(Instant::now());
             state.requests += 1;
         }
         needs
@@ -210,9 +239,10 @@ impl<T, O> Gathering<T, O> {
 
     /// The writes of the next request, and the number of the first. `None` frees the place: no write waits, or other
     /// requests will take the writes soon.
-    fn next_request(&self) -> Option<(u64, Vec<T>, Vec<oneshot::Sender<O>>)> {
+    fn next_request(&self) -> Option<(u64, Vec<Waiting<T, O>>)> {
         let mut state = self.state.lock();
-        let is_spare = REQUESTS_MAX < state.requests
+        let requests_max = if state.waiting.len() < WRITES_MAX { state.requests_max() } else { REQUESTS_MAX };
+        let is_spare = requests_max < state.requests
             && state.waiting.front().is_some_and(|oldest| oldest.since.elapsed() < WAIT_MAX);
         state.is_one_more = false;
         let count = state.waiting.len().min(WRITES_MAX);
@@ -222,8 +252,7 @@ impl<T, O> Gathering<T, O> {
             return None;
         };
         state.shared.push(Shared { first, last, given_up: Vec::new() });
-        let (items, askers) = state.waiting.drain(..count).map(|waiting| (waiting.item, waiting.asker)).unzip();
-        Some((first, items, askers))
+        Some((first, state.waiting.drain(..count).collect()))
     }
 
     fn end(&self, first: u64) {
@@ -233,6 +262,11 @@ impl<T, O> Gathering<T, O> {
 }
 
 impl<T, O> State<T, O> {
+    /// How many requests may be under way before writes wait. A request that hangs must not take the only place.
+    fn requests_max(&self) -> usize {
+        if self.late_at.is_some_and(|late| late.elapsed() < LATE_MEMORY) { 2 } else { 1 }
+    }
+
     /// The index of a write in the queue, if it still waits.
     fn place_of(&self, number: u64) -> Option<usize> {
         self.waiting.binary_search_by_key(&number, |waiting| waiting.number).ok()
@@ -242,8 +276,11 @@ impl<T, O> State<T, O> {
 impl<C: Client, T: Send + 'static, O: Send + 'static> Drop for Place<'_, C, T, O> {
     fn drop(&mut self) {
         let mut state = (self.kind.gathering)(self.client).state.lock();
+        state.alone -= 1;
         match Handle::try_current() {
             Ok(runtime) if !state.waiting.is_empty() => {
+                // A runtime that is ending drops the sender at once, which takes the lock.
+                drop(state);
                 runtime.spawn(Sender::new(self.client.clone(), self.kind).run());
             }
             // No write waits, or no runtime is left for the callers.
@@ -289,15 +326,20 @@ async fn all_gone<O>(askers: &mut [oneshot::Sender<O>]) {
     }
 }
 
-/// How many requests with small writes of one kind are under way at once, if they are fast: one is answered while the
-/// next is on its way.
-const REQUESTS_MAX: usize = 2;
+/// So many concurrent writes of one kind get a request each.
+const ALONE_MAX: usize = 2;
+
+/// How many full requests with small writes of one kind are under way at once, until a write is late.
+const REQUESTS_MAX: usize = 8;
 
 /// The most writes in a request.
 const WRITES_MAX: usize = 64;
 
 /// How long a write waits before an additional request begins.
 const WAIT_MAX: Duration = Duration::from_millis(50);
+
+/// How long a late write allows a second request.
+const LATE_MEMORY: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -306,7 +348,7 @@ mod tests {
     use blockraft_blocks::{HashCode, Multihash};
     use tokio::sync::oneshot;
 
-    use super::{Gathering, Kind, REQUESTS_MAX, Sender, WAIT_MAX};
+    use super::{ALONE_MAX, Gathering, Instant, Kind, Sender};
 
     type Numbers = Gathering<usize, ()>;
 
@@ -314,15 +356,15 @@ mod tests {
         gathering: |client| client,
         name: |number| Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()),
         write: |_, numbers, _| Box::pin(async move { vec![(); numbers.len()] }),
-        time_max: |_| WAIT_MAX,
         unknown: |_| (),
     };
 
     #[test]
     fn one_more_request_can_begin_after_one_that_ended_with_its_runtime() {
         let client = Arc::new(Numbers::default());
-        let waiting: Vec<u64> =
-            (0..=REQUESTS_MAX).filter_map(|number| client.enter(number, oneshot::channel().0).err()).collect();
+        let waiting: Vec<u64> = (0..=ALONE_MAX)
+            .filter_map(|number| client.enter(number, oneshot::channel().0, Instant::now()).err())
+            .collect();
         assert_eq!(waiting, [0]);
         assert!(client.needs_one_more(0) && !client.needs_one_more(0));
         drop(Sender::new(Arc::clone(&client), &KIND));

@@ -149,7 +149,6 @@ static SMALL_PUTS: Kind<Client, Block, Result<PutOutcome, PutError>> = Kind {
     write: |client, blocks, deadline| {
         async move { client.put_batch(blocks, OnUnknown::Resolve, deadline).await }.boxed()
     },
-    time_max: |client| client.pool.options.request_time_max,
     unknown: |client| Err(PutError::Unknown { node: client.pool.current() }),
 };
 

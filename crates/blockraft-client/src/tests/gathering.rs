@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_wire::client::{Operation, PutOutcome, Request};
+use blockraft_wire::client::{Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use crate::client::Client;
+use crate::put::PutError;
 use crate::tests::scripted::{Cluster, Reply, honest};
 
 fn block(number: usize) -> Block {
@@ -141,4 +142,68 @@ async fn requests_that_hang_hold_up_nobody_for_long() {
     let (hanging, third) = tokio::join!(hanging, third);
     assert!(hanging.iter().all(Result::is_ok));
     assert!(third <= 60 * MS, "{third:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn tasks_that_put_again_and_again_settle_into_one_request() {
+    let nodes = Cluster::new([slow([5 * MS; 99])]);
+    let client = &client(&nodes).await;
+    let task = async |task: usize| {
+        for number in 0..5 {
+            client.put(block(10 * task + number)).await.unwrap();
+        }
+    };
+    join_all((0..4).map(task)).await;
+    assert_eq!(writes(&nodes), [1, 1, 1, 4, 4, 4, 4, 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_requests_do_not_wait_for_each_other() {
+    let nodes = Cluster::new([slow([20 * MS; 99])]);
+    let client = client(&nodes).await;
+    let begun = Instant::now();
+    let outcomes = join_all((0..194).map(|number| client.put(block(number)))).await;
+    assert!(outcomes.iter().all(Result::is_ok));
+    assert_eq!(writes(&nodes), [1, 1, 1, 64, 64, 64]);
+    assert!(begun.elapsed() < 40 * MS, "{:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shared_request_that_hangs_does_not_delay_every_later_write() {
+    let nodes = Cluster::new([slow([Duration::ZERO, MS, MS, 20_000 * MS])]);
+    let client = client(&nodes).await;
+    let mut hanging = join_all((0..4).map(|number| client.put(block(number))));
+    assert!(timeout(10 * MS, &mut hanging).await.is_err());
+    let begun = Instant::now();
+    for number in 10..20 {
+        client.put(block(number)).await.unwrap();
+    }
+    assert!(begun.elapsed() <= 60 * MS, "{:?}", begun.elapsed());
+}
+
+#[test]
+fn a_runtime_ends_while_writes_wait() {
+    let (ended, end) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        runtime.block_on(async {
+            let nodes = Cluster::new([slow([Duration::ZERO, 20_000 * MS, 20_000 * MS])]);
+            let client = client(&nodes).await;
+            let puts = tokio::spawn(async move { join_all((0..3).map(|number| client.put(block(number)))).await });
+            assert!(timeout(MS, puts).await.is_err());
+        });
+        drop(runtime);
+        ended.send(()).unwrap();
+    });
+    end.recv_timeout(10_000 * MS).unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn callers_of_a_shared_request_learn_that_nothing_was_written() {
+    let refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
+    let nodes = Cluster::new([move |_: &Request| Reply::Answer(Response::Refused(refusal.clone()))]);
+    let client = nodes.client();
+    for outcome in join_all((0..5).map(|number| client.put(block(number)))).await {
+        assert!(matches!(outcome, Err(PutError::Unavailable(_))), "{outcome:?}");
+    }
 }
