@@ -298,7 +298,7 @@ fn end<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread, reason:
     // The reason is published before tracing, so that waiting callers get the reason even if tracing panics.
     shared.stop.send_replace(Some(reason.clone()));
     match &reason {
-        StopReason::Shutdown => info!("stopped"),
+        StopReason::Shutdown | StopReason::Cancelled => info!("stopped"),
         reason => error!(error = reason as &dyn core::error::Error, "stopped"),
     }
 }

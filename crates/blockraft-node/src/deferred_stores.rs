@@ -35,8 +35,9 @@ impl DeferredStores {
 }
 
 /// How long blocks gather. A client may put such a block again through a node that has already stored it. The entry
-/// then names the block without its bytes, and waits up to this long at nodes that haven't stored it.
-pub(crate) const DELAY: Duration = Duration::from_millis(10);
+/// then names the block without its bytes, and waits up to this long at nodes that haven't stored it. So do all
+/// later entries.
+pub(crate) const DELAY: Duration = Duration::from_millis(20);
 
 #[cfg(test)]
 mod tests {

@@ -1,49 +1,83 @@
-//! Whether small blocks ride in their entries at the moment.
+//! Which blocks ride in their entries at the moment.
 //!
-//! An inlined block saves its put a sync, but is written to the log, to the log's tables and to the store. Concurrent
-//! puts share their syncs anyway: while there are many, their blocks go beside the log, and are written once.
+//! An inlined block saves its put a sync and a round trip, but is written to the log, to the log's tables and to the
+//! store. The more bytes share a sync, the less is saved: under load, blocks go beside the log and are written once.
 
-use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
 
-/// Follows the number of writes under way. Between the two bounds the choice stays, so that concurrent blocks go the
-/// same way.
+use blockraft_member::freshness::Moment;
+use parking_lot::Mutex;
+
+/// Follows the writes under way. A limit lasts for a while, so that all blocks of the next rounds go the same way.
 #[derive(Debug, Default)]
-pub(crate) struct Inlining {
-    is_off: AtomicBool,
+pub(crate) struct Inlining(Mutex<Until>);
+
+/// When each limit ends, since the node's start.
+#[derive(Debug, Default)]
+struct Until {
+    short_only: Duration,
+    off: Duration,
 }
 
 impl Inlining {
-    /// Whether a small block goes inside its log entry, with `writes` under way through this node. Inlining isn't
-    /// switched off while a connected peer runs commit 868a06d, which needs a transfer for every block.
-    pub(crate) fn is_on(&self, writes: usize, all_take_groups: impl FnOnce() -> bool) -> bool {
-        let was_off = self.is_off.load(Ordering::Relaxed);
-        let is_off = match writes {
-            ..FEW => false,
-            MANY.. => was_off || all_take_groups(),
-            _ => return !was_off,
-        };
-        self.is_off.store(is_off, Ordering::Relaxed);
-        !is_off
+    /// The longest block to inline, while `writes` with `bytes` are under way through this node. Inlining isn't switched
+    /// off while a connected peer runs commit 868a06d, which needs a transfer for every block.
+    pub(crate) fn bytes_max(
+        &self,
+        Moment(now): Moment,
+        writes: usize,
+        bytes: usize,
+        all_take_groups: impl FnOnce() -> bool,
+    ) -> u32 {
+        let mut until = self.0.lock();
+        if FEW <= writes {
+            until.short_only = now + LIMIT_TIME;
+        }
+        if MANY <= writes && MANY_BYTES <= bytes && (now < until.off || all_take_groups()) {
+            until.off = now + LIMIT_TIME;
+        }
+        if now < until.off {
+            0
+        } else if now < until.short_only {
+            SHORT_BYTES_MAX
+        } else {
+            u32::MAX
+        }
     }
 }
 
-const FEW: usize = 24;
+/// With so many writes under way, only short blocks are inlined.
+const FEW: usize = 4;
+const SHORT_BYTES_MAX: u32 = 4 << 10;
+
+/// With so many writes and bytes under way, no block is inlined.
 const MANY: usize = 64;
+const MANY_BYTES: usize = 256 << 10;
+
+/// How long a limit outlasts its load.
+const LIMIT_TIME: Duration = Duration::from_millis(250);
 
 #[cfg(test)]
 mod tests {
-    use super::{FEW, Inlining, MANY};
+    use super::{FEW, Inlining, LIMIT_TIME, MANY, MANY_BYTES, Moment, SHORT_BYTES_MAX};
 
     #[test]
-    fn between_the_bounds_nothing_changes() {
-        let inlining = Inlining::default();
-        let writes = [0, FEW, MANY - 1, MANY, MANY - 1, FEW, FEW - 1, MANY - 1];
-        let expected = [true, true, true, false, false, false, true, true];
-        assert_eq!(writes.map(|writes| inlining.is_on(writes, || true)), expected);
+    fn a_limit_outlasts_its_load_and_then_ends() {
+        for (writes, bytes, limit) in [
+            (FEW - 1, MANY_BYTES, u32::MAX),
+            (FEW, MANY_BYTES, SHORT_BYTES_MAX),
+            (MANY, MANY_BYTES - 1, SHORT_BYTES_MAX),
+            (MANY, MANY_BYTES, 0),
+        ] {
+            let inlining = Inlining::default();
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME), writes, bytes, || true), limit);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 3 / 2), 0, 0, || true), limit);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 2), 0, 0, || true), u32::MAX);
+        }
     }
 
     #[test]
     fn small_blocks_ride_beside_a_peer_that_needs_a_transfer_for_each() {
-        assert!(Inlining::default().is_on(MANY, || false));
+        assert_eq!(Inlining::default().bytes_max(Moment(LIMIT_TIME), MANY, MANY_BYTES, || false), SHORT_BYTES_MAX);
     }
 }

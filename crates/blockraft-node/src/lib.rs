@@ -45,7 +45,7 @@
 //! - one renews blocks after another put, or when an open import may need the blocks
 //! - one restores blocks after the start that the store has lost
 //!
-//! All of them end with [`Node::shutdown`].
+//! All of them end with [`Node::shutdown`]. Two more group small writes into rounds, and end with the node's last handle.
 //!
 //! # Examples
 //!
@@ -128,6 +128,7 @@ mod answer_time;
 mod checked_copies;
 mod cover;
 mod deferred_stores;
+mod distance;
 mod driver;
 mod exchange_frame;
 mod filling_pins;
@@ -144,6 +145,7 @@ mod renewals;
 mod replication_lag;
 mod requests;
 mod rollback_guard;
+mod rounds;
 mod scrubber;
 mod snapshot_tasks;
 mod timed_log;
@@ -183,7 +185,7 @@ pub use read_error::ReadError;
 pub use references::{Publication, PublishError, ReferenceError};
 pub use renamed::{attendance, recall, told, witness, witness_format};
 pub use session::Session;
-pub use start::start;
+pub use start::{start, start_with_loop_task};
 pub use status::Status;
 pub use verifier::Verifier;
 

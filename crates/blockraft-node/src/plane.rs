@@ -33,6 +33,7 @@ use crate::deferred_stores::{DELAY, DeferredStores};
 use crate::driver::NodeDriver;
 use crate::exchange_frame::{self, CHECKSUMS_SINCE, GROUP_MEMBERS_MAX, GROUPS_SINCE};
 use crate::put_timer::PutTimer;
+use crate::rounds::SMALL_BYTES_MAX;
 use crate::snapshot_tasks::Exports;
 use crate::waiting::{Repair, Waiting};
 use crate::work_tracker::WorkToken;
@@ -386,6 +387,3 @@ const BULK_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Effects that are looked at together.
 const EFFECTS_MAX: usize = 1_024;
-
-/// Blocks of at most this length are stored with one write if they come together, and sent with one transfer.
-const SMALL_BYTES_MAX: usize = 16 << 10;

@@ -312,7 +312,7 @@ impl Reader {
 
     /// Whether the block is visible to this replica; false if the table can't be read.
     pub(crate) fn sees(&self, multihash: &Multihash) -> bool {
-        self.rows.visible(multihash).is_ok_and(|row| row.value.is_some())
+        self.rows.seems_visible(multihash)
     }
 
     /// Checks this node's copy of a visible block. If the copy isn't whole, the data plane is told to overwrite it.

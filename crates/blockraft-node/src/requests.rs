@@ -26,8 +26,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
 use crate::answer_time::AnswerTime;
+use crate::distance::Distance;
 use crate::driver::NodeDriver;
 use crate::releases::Releases;
+use crate::rounds::{Rounds, writes_of};
 use crate::waiting::Waiting;
 
 /// Sends requests to the leader, and answers those of other nodes.
@@ -52,6 +54,8 @@ struct Shared {
     releases: Weak<Releases>,
     /// Limits the requests of peers being answered: forwards, read indexes and changes of members.
     serving: Arc<Semaphore>,
+    /// Lets the entries of all nodes share their messages and syncs.
+    proposals: Rounds,
 }
 
 impl Requests {
@@ -62,6 +66,7 @@ impl Requests {
         decoded: Arc<DecodedBodies>,
         request_timeout: Duration,
         releases: &Arc<Releases>,
+        distance: Distance,
     ) -> Self {
         let serving = Arc::new(Semaphore::new(SERVING_MAX));
         let (driver, transport) = (releases.driver.clone(), Arc::clone(&releases.transport));
@@ -78,6 +83,7 @@ impl Requests {
             answer_time,
             releases: Arc::downgrade(releases),
             serving,
+            proposals: Rounds::start(distance),
         };
         Self { shared: Arc::new(shared) }
     }
@@ -339,6 +345,7 @@ impl Shared {
             debug!("refused_commands_for_old_member");
             return BatchFate::NotProposed { reason: NotProposed::Invalid, leader: Some(self.identity.node) };
         }
+        let _round = self.proposals.join(decoded.requests().unwrap_or_default().iter().map(writes_of).sum()).await;
         BatchFate::of_proposal(self.driver.propose_in(term, body).await)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::time::Instant;
 
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::table::Table;
@@ -25,11 +26,13 @@ use blockraft_types::{GroupId, Membership};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinHandle;
+use tokio::time::sleep;
 
 use crate::abandoned_pins::finish_pins;
 use crate::addresses::keep_addresses;
 use crate::collection::Collector;
 use crate::collection_policy::Collection;
+use crate::distance::Distance;
 use crate::driver::NodeDriver;
 use crate::import_watch::watch_imports;
 use crate::inbox::Inbox;
@@ -67,6 +70,31 @@ use crate::writer::{Writer, batch_commands};
 /// # Panics
 /// Outside of a tokio runtime with time enabled.
 pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
+    start_with(config, parts, ConsensusLoop::Thread).await
+}
+
+/// As [`start`], but the consensus loop is a task instead of a thread.
+///
+/// Suits a runtime with one thread: every heartbeat passes that thread anyway, and a put needs fewer wake-ups. The
+/// runtime must keep running until the node has [shut down](Node::shutdown).
+///
+/// # Errors
+/// As [`start`].
+///
+/// # Panics
+/// As [`start`].
+pub async fn start_with_loop_task(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
+    start_with(config, parts, ConsensusLoop::Task).await
+}
+
+/// Where the driver's loop runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ConsensusLoop {
+    Thread,
+    Task,
+}
+
+async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) -> Result<Node, StartError> {
     check_identity(&config)?;
     let Parts { mut log, transport, blocks, table } = parts;
     let assembly = assemble(&config, log.as_mut(), blocks.as_ref(), table).await?;
@@ -89,7 +117,7 @@ pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError>
         verifier: Verifier::new(),
         put_timer: Arc::default(),
     };
-    let (driver, data_plane) = wiring.start_driver((driver_config, seed), log, assembly)?;
+    let (driver, data_plane) = wiring.start_driver((driver_config, seed), log, assembly, consensus)?;
     for node in connected {
         let _just_started = driver.peer_connected(node);
     }
@@ -194,6 +222,7 @@ impl Wiring {
         (config, seed): (DriverConfig, u64),
         log: Box<dyn LogStore>,
         assembly: NodeAssembly,
+        consensus: ConsensusLoop,
     ) -> Result<(NodeDriver, DataPlane), StartError> {
         let (membership_index, membership) = assembly.membership;
         let data_plane = DataPlane {
@@ -219,7 +248,14 @@ impl Wiring {
             state_machine: assembly.machine,
             gate: assembly.gate,
         };
-        let driver = Driver::start(config, parts).map_err(StartError::Driver)?;
+        if consensus == ConsensusLoop::Thread {
+            return Ok((Driver::start(config, parts).map_err(StartError::Driver)?, data_plane));
+        }
+        let started = Driver::start_as_future_with_apply_thread(config, parts, |at| {
+            sleep(at.saturating_duration_since(Instant::now()))
+        });
+        let (driver, turns) = started.map_err(StartError::Driver)?;
+        tokio::spawn(turns);
         Ok((driver, data_plane))
     }
 
@@ -238,7 +274,8 @@ impl Wiring {
             transport: Arc::clone(&self.transport),
             rows: self.rows.clone(),
         });
-        let requests = self.requests(&releases);
+        let distance = Distance::over(&self.transport);
+        let requests = self.requests(&releases, distance.clone());
         let put_timer = Arc::clone(&self.put_timer);
         let (writer, commands) = Writer::new(
             limits,
@@ -246,6 +283,7 @@ impl Wiring {
             Arc::clone(&self.waiting),
             Arc::clone(&put_timer),
             Arc::clone(&self.transport),
+            distance.clone(),
         );
         let (rounds, askers) = mpsc::channel(READ_ASKERS_MAX);
         let (renewals, renewed) = mpsc::channel(RENEWALS_MAX);
@@ -269,7 +307,7 @@ impl Wiring {
         let released = finish_releases(driver.clone(), writer.clone(), self.rows.clone());
         tasks.extend([
             tokio::spawn(inbox.run()),
-            tokio::spawn(batch_commands(commands, requests.clone(), write_batch::limits(&limits))),
+            tokio::spawn(batch_commands(commands, requests.clone(), write_batch::limits(&limits), distance)),
             tokio::spawn(confirm_rounds(askers, requests.clone())),
             tokio::spawn(work_token.clone().at(lag)),
             tokio::spawn(work_token.clone().at(abandoned)),
@@ -311,9 +349,9 @@ impl Wiring {
         Node { shared }
     }
 
-    fn requests(&self, releases: &Arc<Releases>) -> Requests {
+    fn requests(&self, releases: &Arc<Releases>, distance: Distance) -> Requests {
         let (waiting, decoded) = (Arc::clone(&self.waiting), Arc::clone(&self.decoded));
-        Requests::new(self.identity, self.group, waiting, decoded, self.limits.request_timeout, releases)
+        Requests::new(self.identity, self.group, waiting, decoded, self.limits.request_timeout, releases, distance)
     }
 
     fn reader(

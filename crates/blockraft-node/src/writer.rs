@@ -24,6 +24,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use crate::answer::Written;
+use crate::distance::Distance;
 use crate::driver::NodeDriver;
 use crate::exchange_frame::GROUPS_SINCE;
 use crate::inlining::Inlining;
@@ -32,6 +33,7 @@ use crate::put_timer::{Counts, PutTimer};
 use crate::read_error::ReadError;
 use crate::reader::Reader;
 use crate::requests::Requests;
+use crate::rounds::{Pacer, Rounds, SMALL_BYTES_MAX, writes_of};
 use crate::waiting::Waiting;
 
 /// A command waiting for the next batch.
@@ -53,6 +55,8 @@ pub(crate) struct Writer {
     started: Instant,
     put_timer: Arc<PutTimer>,
     inlining: Arc<Inlining>,
+    /// Lets small blocks share their transfers and syncs.
+    transfers: Rounds,
     pub(crate) late_puts: Arc<LatePuts>,
     transport: Arc<dyn Transport>,
 }
@@ -78,6 +82,7 @@ impl Writer {
         waiting: Arc<Waiting>,
         put_timer: Arc<PutTimer>,
         transport: Arc<dyn Transport>,
+        distance: Distance,
     ) -> (Self, mpsc::Receiver<Submission>) {
         let (commands, queue) = mpsc::channel(limits.puts_max.max(1));
         let writer = Self {
@@ -92,6 +97,7 @@ impl Writer {
             started: Instant::now(),
             put_timer,
             inlining: Arc::default(),
+            transfers: Rounds::start(distance),
             late_puts: Arc::default(),
             transport,
         };
@@ -162,8 +168,9 @@ impl Writer {
         let puts = self.limits.puts_max.saturating_sub(self.puts.available_permits());
         let take_groups = |peer: PeerStatus| GROUPS_SINCE <= self.transport.wire_version(peer.node);
         let connected = || self.transport.peers().into_iter().filter(|peer| peer.connected.is_some());
-        let is_on = self.inlining.is_on(puts, || connected().all(take_groups));
-        if is_on { self.limits.inline_bytes_max } else { 0 }
+        let bytes = (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
+        let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes, || connected().all(take_groups));
+        bytes_max.min(self.limits.inline_bytes_max)
     }
 
     /// Follows the steps of the course until the answer.
@@ -173,7 +180,7 @@ impl Writer {
         put: Option<Put<'_>>,
     ) -> Result<Done, WriteError> {
         // Held until the write is over.
-        let (mut _room, mut _spread) = (None, None);
+        let (mut _room, mut _round, mut _spread) = (None, None, None);
         let timer = &self.put_timer;
         loop {
             let begun = Instant::now();
@@ -194,6 +201,9 @@ impl Writer {
                     course.admitted(self.now())
                 }
                 Step::Spread(block) => {
+                    if block.bytes().len() <= SMALL_BYTES_MAX {
+                        _round = self.transfers.join(1).await;
+                    }
                     let open = OpenPut { writer: self, op: PutId(self.next_put.fetch_add(1, Ordering::Relaxed)) };
                     let (outcome, view) = self.spread(open.op, block).await;
                     _spread = Some(open);
@@ -334,24 +344,33 @@ impl Drop for OpenPut<'_> {
 
 /// Serves a writer's queue: all waiting commands go into one entry, and the next ones gather while the entry is under
 /// way.
-pub(crate) async fn batch_commands(mut queue: mpsc::Receiver<Submission>, requests: Requests, limits: BatchLimits) {
+pub(crate) async fn batch_commands(
+    mut queue: mpsc::Receiver<Submission>,
+    requests: Requests,
+    limits: BatchLimits,
+    distance: Distance,
+) {
     let batches = Arc::new(Semaphore::new(BATCHES_MAX));
     let mut gathered: Vec<Submission> = Vec::new();
+    let mut pacer = Pacer::new(distance);
+    let writes = |submission: &Submission| writes_of(&submission.request);
     while let Ok(place) = Arc::clone(&batches).acquire_owned().await {
-        if gathered.is_empty() && queue.recv_many(&mut gathered, COMMANDS_MAX).await == 0 {
+        if gathered.is_empty() && pacer.gather(&mut queue, &mut gathered, writes).await.is_none() {
             return;
         }
         // Commands whose callers have given up are not carried out.
         gathered.retain(|submission| !submission.asker.is_closed());
+        let before: usize = gathered.iter().map(writes).sum();
         let Filled { body, askers, refused } = write_batch::fill(&mut gathered, limits);
         let never = BatchFate::NotProposed { reason: NotProposed::Invalid, leader: None };
         tell(refused, &never);
         if askers.is_empty() {
             continue;
         }
-        let requests = requests.clone();
+        let (requests, round) = (requests.clone(), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
         tokio::spawn(async move {
             let fate = requests.commit(body, place).await;
+            drop(round);
             tell(askers, &fate);
         });
     }
@@ -367,6 +386,3 @@ fn tell(askers: Vec<oneshot::Sender<CommandFate>>, fate: &BatchFate) {
 /// The node's entries under way at once. Beyond this limit, commands gather into larger batches. Entries sent to a
 /// deposed leader no longer count.
 const BATCHES_MAX: usize = 16;
-
-/// Commands gathered at once.
-const COMMANDS_MAX: usize = 1_024;

@@ -118,7 +118,7 @@ fn close_stores(runtime: Runtime) {
 
 /// Builds the runtime: on up to two cores, a node runs its tasks in one thread.
 ///
-/// Consensus, log and stores have separate threads, so no core is free for a second worker, and waking a worker for
+/// Catalog, log and stores have separate threads, so no core is free for a second worker, and waking a worker for
 /// each datagram costs more than the worker contributes.
 fn runtime(command: &Command) -> io::Result<Runtime> {
     let cores = thread::available_parallelism().map_or(1, NonZero::get);

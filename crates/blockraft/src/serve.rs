@@ -25,7 +25,7 @@ use blockraft_transport_quic::{KeyFingerprint, QuicConfig, QuicLimits, QuicTrans
 use blockraft_types::{BootNonce, ClusterId, LogIndex, NodeId};
 use rand::random;
 use thiserror::Error;
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Handle, RuntimeFlavor};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -35,7 +35,7 @@ use crate::data_dir::{DataDir, DataDirError};
 use crate::init::{self, InitOptions, lone_data_dir};
 use crate::members::{Disowned, KnownMembers};
 use crate::open_files::OpenFiles;
-use crate::settings::Settings;
+use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::whereabouts::{Newcomer, Whereabouts};
 use crate::{http_server, lost_keys, recover, rollback_verdict, shown_certificate, whereabouts, witness_file};
 
@@ -348,6 +348,7 @@ async fn assemble(
     if file.joined.is_some() {
         config.origin = Origin::Joiner;
     }
+    config.limits.inline_bytes_max = INLINE_BYTES_MAX;
     settings.apply(&mut config)?;
     config.witness = witness_file::read(&directory.witness());
 
@@ -406,7 +407,11 @@ async fn assemble(
 
     let shown = Arc::downgrade(&transport);
     let parts = Parts { log: Box::new(log), transport, blocks: Arc::new(blocks), table };
-    let node = match blockraft_node::start(config, parts).await {
+    let node = match Handle::current().runtime_flavor() {
+        RuntimeFlavor::CurrentThread => blockraft_node::start_with_loop_task(config, parts).await,
+        _ => blockraft_node::start(config, parts).await,
+    };
+    let node = match node {
         Err(StartError::Removed { node, index }) => bail!(Removed::ByEntry { node, index }),
         started => started.context("starting the node")?,
     };

@@ -31,7 +31,7 @@ pub struct Settings {
     pub listen: Option<SocketAddr>,
     /// The longest block accepted from clients, in bytes; 2 MiB by default, at most 64 MiB.
     pub block_bytes_max: Option<u64>,
-    /// Blocks of up to this many bytes are stored inside the log entry; at most 4,096, which is the default.
+    /// Blocks of up to this many bytes may ride inside the log entry; at most 16,384, the default of `serve`.
     pub inline_bytes_max: Option<u32>,
     /// Milliseconds between heartbeats of a leader; 50 by default.
     pub heartbeat_ms: Option<u32>,
@@ -223,7 +223,7 @@ impl Settings {
         }
         if let Some(found) = self.inline_bytes_max {
             if INLINE_BYTES_MAX < found {
-                let (setting, range) = ("inline_bytes_max", "at most 4096");
+                let (setting, range) = ("inline_bytes_max", "at most 16384");
                 return Err(SettingsError::OutOfRange { setting, range, found: found.into() });
             }
             config.limits.inline_bytes_max = found;
@@ -330,7 +330,7 @@ const BESIDE: [&str; 9] = [
 const COLLECT: [&str; 3] = ["collect", "collect_after_seconds", "collect_blocks_per_second"];
 
 /// The default limit of inline bytes, and the greatest allowed one.
-const INLINE_BYTES_MAX: u32 = 4 << 10;
+pub(crate) const INLINE_BYTES_MAX: u32 = 16 << 10;
 
 #[cfg(test)]
 mod tests;

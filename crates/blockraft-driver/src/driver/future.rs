@@ -1,4 +1,4 @@
-//! The driver's loop as a future, for members that never wait for a disk.
+//! The driver's loop as a future.
 
 use core::future::{Future, poll_fn};
 use core::ops::ControlFlow;
@@ -7,11 +7,13 @@ use core::task::{Poll, Waker};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::mpsc::{self, SendError};
+use std::thread::Builder;
 use std::time::Instant;
 
 use crate::apply_thread::ApplyThread;
 use crate::config::DriverConfig;
-use crate::driver::{Driver, DriverParts, Loop, PANICKED, StartError, apply_in_loop, end};
+use crate::driver::{Driver, DriverParts, Loop, PANICKED, StartApply, StartError, apply_in_loop, end};
 use crate::gate::AppendGate;
 use crate::handle::DriverHandle;
 use crate::inbox::Item;
@@ -34,9 +36,33 @@ impl Driver {
     pub fn start_as_future<SM: StateMachine, G: AppendGate, S: Future + Send>(
         config: DriverConfig,
         parts: DriverParts<SM, G>,
-        mut sleep_until: impl FnMut(Instant) -> S + Send,
+        sleep_until: impl FnMut(Instant) -> S + Send,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        let (raft, apply) = Self::assemble(config, parts, apply_in_loop)?;
+        Self::future_with(config, parts, sleep_until, apply_in_loop)
+    }
+
+    /// As [`start_as_future`](Self::start_as_future), but the state machine has the thread `apply`, and may block.
+    ///
+    /// The future resolves after the last turn of the loop. [`DriverHandle::stopped`] also waits for the state machine.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartError`].
+    pub fn start_as_future_with_apply_thread<SM: StateMachine, G: AppendGate, S: Future + Send>(
+        config: DriverConfig,
+        parts: DriverParts<SM, G>,
+        sleep_until: impl FnMut(Instant) -> S + Send,
+    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
+        Self::future_with(config, parts, sleep_until, ApplyThread::start)
+    }
+
+    fn future_with<SM: StateMachine, G: AppendGate, S: Future + Send>(
+        config: DriverConfig,
+        parts: DriverParts<SM, G>,
+        mut sleep_until: impl FnMut(Instant) -> S + Send,
+        start_apply: StartApply<SM, G::Event>,
+    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
+        let (raft, apply) = Self::assemble(config, parts, start_apply)?;
         let handle = DriverHandle::new(Arc::clone(&raft.shared));
         let first_tick = raft.clock.next();
         let mut polled = Polled { running: Some((raft, apply)), items: VecDeque::new() };
@@ -59,13 +85,13 @@ impl Driver {
 }
 
 /// A loop that runs while polled, and ends when dropped.
-struct Polled<O: Send, G: AppendGate> {
+struct Polled<O: Send + 'static, G: AppendGate> {
     /// `None` after the end.
     running: Option<(Loop<O, G>, ApplyThread)>,
     items: VecDeque<Item<O, G::Event>>,
 }
 
-impl<O: Send, G: AppendGate> Polled<O, G> {
+impl<O: Send + 'static, G: AppendGate> Polled<O, G> {
     /// Takes a few turns, and leaves `waker` for further items. Returns the time of the next tick; `None` at the end.
     fn take_turns(&mut self, waker: &Waker) -> Option<Instant> {
         let (raft, apply) = self.running.as_mut()?;
@@ -94,13 +120,24 @@ impl<O: Send, G: AppendGate> Polled<O, G> {
     }
 
     fn end(&mut self, reason: StopReason) {
-        if let Some((raft, apply)) = self.running.take() {
+        let Some((raft, apply)) = self.running.take() else { return };
+        if matches!(apply, ApplyThread::InLoop(_)) {
+            return end(raft, apply, reason);
+        }
+        // The end waits for the state machine's disk, which a runtime must not do unless no thread can be started.
+        let (remains, received) = mpsc::channel();
+        drop(Builder::new().name("raft".into()).spawn(move || {
+            if let Ok((raft, apply, reason)) = received.recv() {
+                end(raft, apply, reason);
+            }
+        }));
+        if let Err(SendError((raft, apply, reason))) = remains.send((raft, apply, reason)) {
             end(raft, apply, reason);
         }
     }
 }
 
-impl<O: Send, G: AppendGate> Drop for Polled<O, G> {
+impl<O: Send + 'static, G: AppendGate> Drop for Polled<O, G> {
     fn drop(&mut self) {
         self.end(StopReason::Cancelled);
     }

@@ -165,7 +165,7 @@ fn sizes_are_taken_at_their_bounds_and_refused_beyond() {
             );
         }
     }
-    for (bytes, taken) in [(0, true), (4_096, true), (4_097, false)] {
+    for (bytes, taken) in [(0, true), (16_384, true), (16_385, false)] {
         let config = applied(&format!("inline_bytes_max = {bytes}"));
         assert_eq!(config.is_ok(), taken, "{bytes}");
     }
