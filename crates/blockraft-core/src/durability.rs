@@ -12,6 +12,7 @@ use blockraft_types::{EntryHead, GroupId, LogIndex, PersistNumber, PersistReceip
 
 use crate::config::Config;
 use crate::log_point::LogPoint;
+use crate::spare;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Durability {
@@ -127,14 +128,22 @@ impl Durability {
         self.next_heads.split_at(before).1
     }
 
-    /// As [`append`](Self::append), but without a copy if no other entry waits.
+    /// As [`append`](Self::append), but without a copy if no other entry waits and no larger buffer is spare.
     pub(crate) fn adopt(&mut self, mut heads: Vec<EntryHead>) {
-        if self.next_heads.is_empty() {
+        if self.next_heads.is_empty() && self.next_heads.capacity() <= heads.capacity() {
             self.next_heads = heads;
         } else {
             self.next_heads.append(&mut heads);
         }
         self.assert_no_gaps();
+    }
+
+    /// Keeps a buffer for the next batch, unless that batch has entries or a larger buffer.
+    pub(crate) fn recycle(&mut self, mut heads: Vec<EntryHead>) {
+        spare::empty(&mut heads);
+        if self.next_heads.is_empty() && self.next_heads.capacity() < heads.capacity() {
+            self.next_heads = heads;
+        }
     }
 
     fn assert_no_gaps(&self) {

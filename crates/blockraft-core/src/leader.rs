@@ -17,7 +17,7 @@ use crate::departures::Departures;
 use crate::input::{BodyHead, ChangeTicket, ProposalTicket, ReadTicket};
 use crate::log_point::LogPoint;
 use crate::member::Member;
-use crate::progress::{Finding, NeedsSnapshot, Progress};
+use crate::progress::{Finding, NeedsSnapshot, Progress, Source};
 use crate::promotion;
 use crate::quorum::Electorate;
 use crate::reads::Reads;
@@ -214,7 +214,8 @@ impl Leader {
         let (term, commit_index, held_by_all) = (member.term(), member.commit_index(), member.held_by_all);
         let readable = member.durability.issued_last();
         for (&peer, progress) in &mut self.progress {
-            match progress.next_range(peer, term, &member.log, readable, commit_index, &member.config) {
+            let source = Source { term, log: &member.log, readable, commit_index, config: &member.config };
+            match progress.next_range(peer, source, &mut member.outbox.spare_terms) {
                 Some(Ok(range)) => member.outbox.appends.push(range),
                 Some(Err(NeedsSnapshot)) => offer_snapshot(member, peer, progress),
                 None => {}

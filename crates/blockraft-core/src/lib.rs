@@ -22,7 +22,8 @@
 //! `Eq`, `Hash`), so the same code runs in production, in a simulator and under a model checker.
 //!
 //! The crate is *not* a server: seconds, sockets and files are unknown here, and of an entry only the head is read,
-//! never the body. Memory use depends on the number of terms in the log and on the uncommitted entries.
+//! never the body. Memory use depends on the number of terms in the log and on the uncommitted entries. Steady
+//! replication allocates nothing if the caller [gives buffers back](Raft::refill_ready).
 //!
 //! # Vocabulary
 //!
@@ -191,6 +192,7 @@
 //! | [`alarm.rs`](../src/blockraft_core/alarm.rs.html) | events that never happen among healthy members |
 //! | **the roles** | |
 //! | [`raft.rs`](../src/blockraft_core/raft.rs.html) | dispatches inputs to the roles; the rules about terms (5.1) |
+//! | [`raft/effects.rs`](../src/blockraft_core/raft/effects.rs.html) | hands out the effects, and takes their buffers back |
 //! | [`transition.rs`](../src/blockraft_core/transition.rs.html) | changes of role, as the roles request them |
 //! | [`follower.rs`](../src/blockraft_core/follower.rs.html) | takes entries (5.3), waits for a leader (5.2) |
 //! | [`candidate.rs`](../src/blockraft_core/candidate.rs.html) | asks for votes (5.2, thesis 9.6) |
@@ -215,6 +217,7 @@
 //! | [`abstention.rs`](../src/blockraft_core/abstention.rs.html) | why a leader that could not commit doesn't campaign |
 //! | [`recovery.rs`](../src/blockraft_core/recovery.rs.html) | why a member that lost the end of its log doesn't vote, and until when |
 //! | [`outbox.rs`](../src/blockraft_core/outbox.rs.html) | effects that wait to be taken |
+//! | [`spare.rs`](../src/blockraft_core/spare.rs.html) | buffers that the caller has given back |
 //! | **beginning, looking in** | |
 //! | [`restored.rs`](../src/blockraft_core/restored.rs.html) | the durable state from which a member starts |
 //! | [`config.rs`](../src/blockraft_core/config.rs.html) | settings and bounds |
@@ -313,6 +316,7 @@ mod outbox;
 mod pace;
 mod quorum;
 pub mod recovery;
+mod spare;
 
 pub mod config;
 pub mod restored;

@@ -116,12 +116,11 @@ impl LogView {
         newest.min(self.anchor.position.index)
     }
 
-    /// The first position of each run of equal terms from `first` to `last`.
-    pub(crate) fn runs(&self, first: LogIndex, last: LogIndex) -> Vec<Position> {
+    /// The first position of each run of equal terms from `first` to `last`, added to the empty buffer `runs`.
+    pub(crate) fn runs(&self, first: LogIndex, last: LogIndex, mut runs: Vec<Position>) -> Vec<Position> {
         if last < first {
-            return Vec::new();
+            return runs;
         }
-        let mut runs: Vec<Position> = Vec::new();
         runs.extend(self.run_at(first).map(|run| Position { term: run.term, index: first }));
         let later = self.terms.partition_point(|run| run.index <= first);
         runs.extend(self.terms.iter().skip(later).take_while(|run| run.index <= last));
@@ -176,7 +175,8 @@ impl LogView {
     pub(crate) fn compact(&mut self, point: LogPoint) {
         assert!(self.anchor.position.index < point.position.index, "compaction moves forward");
         assert!(point.position.index <= self.last_index(), "only what is in the log is compacted");
-        let (first, runs) = (point.position.index.next(), self.runs(point.position.index.next(), self.last_index()));
+        let first = point.position.index.next();
+        let runs = self.runs(first, self.last_index(), Vec::new());
         self.forget_through(point.position.index);
         self.terms = runs;
         self.anchor = point;

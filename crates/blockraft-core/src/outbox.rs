@@ -7,9 +7,10 @@ use blockraft_types::{GroupId, LostTail, Message, NodeId, PersistNumber, Positio
 
 use crate::alarm::Alarm;
 use crate::append_range::AppendRange;
-use crate::ready::{Accepted, ChangeAnswer, Outgoing, RefusedProposal, RefusedRead, SafeRead};
+use crate::ready::{Accepted, ChangeAnswer, Outgoing, Ready, RefusedProposal, RefusedRead, SafeRead};
 use crate::sealed::Sealed;
 use crate::snapshot::SnapshotOffer;
+use crate::spare::{SpareTerms, exchange};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Outbox {
@@ -25,6 +26,7 @@ pub(crate) struct Outbox {
     pub(crate) snapshot_unneeded: Option<Position>,
     pub(crate) recovered: Option<LostTail>,
     pub(crate) alarms: Vec<Alarm>,
+    pub(crate) spare_terms: SpareTerms,
     /// Sealed messages. A message waits here until its batch is handed out.
     sealed: Vec<Sealed>,
 }
@@ -65,6 +67,7 @@ impl Outbox {
             snapshot_unneeded,
             recovered,
             alarms,
+            spare_terms: _,
             sealed,
         } = self;
         messages.is_empty()
@@ -82,12 +85,26 @@ impl Outbox {
             && sealed.iter().all(|sealed| issued < sealed.number())
     }
 
-    /// The sealed messages of batches up to `issued`.
-    pub(crate) fn take_sealed(&mut self, issued: PersistNumber) -> Vec<Sealed> {
+    /// Moves the effects that are due into `ready`, in exchange for its buffers.
+    pub(crate) fn hand_out(&mut self, issued: PersistNumber, ready: &mut Ready) {
+        exchange(&mut self.messages, &mut ready.messages);
+        exchange(&mut self.appends, &mut ready.appends);
+        exchange(&mut self.accepted, &mut ready.accepted);
+        exchange(&mut self.refused, &mut ready.refused);
+        exchange(&mut self.reads, &mut ready.reads);
+        exchange(&mut self.refused_reads, &mut ready.refused_reads);
+        exchange(&mut self.changes, &mut ready.changes);
+        exchange(&mut self.alarms, &mut ready.alarms);
+        ready.transfer_aborted = self.transfer_aborted.take();
+        ready.snapshot_wanted = self.snapshot_wanted.take();
+        ready.snapshot_unneeded = self.snapshot_unneeded.take();
+        ready.recovered = self.recovered.take();
         if self.sealed.iter().all(|sealed| sealed.number() <= issued) {
-            return core::mem::take(&mut self.sealed);
+            exchange(&mut self.sealed, &mut ready.sealed);
+        } else {
+            ready.sealed.clear();
+            ready.sealed.extend(self.sealed.extract_if(.., |sealed| sealed.number() <= issued));
         }
-        self.sealed.extract_if(.., |sealed| sealed.number() <= issued).collect()
     }
 }
 

@@ -24,6 +24,7 @@ use crate::inflight::Inflight;
 use crate::log_point::LogPoint;
 use crate::log_view::LogView;
 use crate::measure::Measure;
+use crate::spare::SpareTerms;
 use crate::status::{ProgressState, ProgressStatus};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -129,6 +130,17 @@ pub(crate) enum Finding {
     },
     /// The follower answers heartbeats but makes no progress.
     Frozen,
+}
+
+/// The leader's state, from which ranges are made.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Source<'a> {
+    pub(crate) term: Term,
+    pub(crate) log: &'a LogView,
+    /// Later entries aren't known to the driver yet.
+    pub(crate) readable: LogIndex,
+    pub(crate) commit_index: LogIndex,
+    pub(crate) config: &'a Config,
 }
 
 /// The entries to be sent next are compacted here.
@@ -251,16 +263,14 @@ impl Progress {
         idle && self.told_commit < commit_index.min(self.match_index)
     }
 
-    /// The next range to send, if any may be sent now. Entries after `readable` aren't known to the driver yet.
+    /// The next range to send, if any may be sent now.
     pub(crate) fn next_range(
         &mut self,
         to: NodeId,
-        term: Term,
-        log: &LogView,
-        readable: LogIndex,
-        commit_index: LogIndex,
-        config: &Config,
+        source: Source<'_>,
+        spare: &mut SpareTerms,
     ) -> Option<Result<AppendRange, NeedsSnapshot>> {
+        let Source { term, log, readable, commit_index, config } = source;
         if self.order != Order::None {
             return None;
         }
@@ -295,7 +305,7 @@ impl Progress {
             prev: Position { term: prev_term, index: prev_index },
             prev_chain: log.chain_at(prev_index),
             last,
-            terms: log.runs(prev_index.next(), last),
+            terms: log.runs(prev_index.next(), last, spare.take()),
             known,
             bytes_max: room,
             leader_commit: commit_index,

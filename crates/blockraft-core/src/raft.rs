@@ -3,6 +3,8 @@
 //! This file hands each input to the present role and performs the transition that the role requests. The rules about
 //! terms that all messages share are here as well (Raft paper, section 5.1).
 
+mod effects;
+
 use alloc::collections::BTreeMap;
 
 use blockraft_types::message::{
@@ -23,7 +25,7 @@ use crate::log_point::LogPoint;
 use crate::log_view::LogView;
 use crate::member::{Installation, Member, Memory};
 use crate::ready::{
-    ChangeAnswer, InForce, ProposalRefusal, ReadRefusal, Ready, RefusedProposal, RefusedRead, Standing, StateChange,
+    ChangeAnswer, InForce, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, Standing, StateChange,
 };
 use crate::recovery::Recovery;
 use crate::restored::{RestoreError, Restored};
@@ -39,7 +41,7 @@ use crate::transition::Transition;
 pub struct Raft {
     member: Member,
     role: RoleState,
-    /// As told in the last [`Ready`].
+    /// As told in the last [`Ready`](crate::Ready).
     told_state: StateChange,
     told_membership: InForce,
 }
@@ -143,52 +145,6 @@ impl Raft {
             RoleState::Leader(leader) => leader.propose(&mut self.member, ticket, bodies),
             RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_proposal(ticket),
         }
-    }
-
-    /// Takes all effects in one batch.
-    ///
-    /// The effects of many steps are merged: a hundred proposals become one persist batch and one append per follower.
-    pub fn take_ready(&mut self) -> Ready {
-        self.next_ready().unwrap_or_default()
-    }
-
-    /// Takes all effects in one batch like [`take_ready`](Self::take_ready), or returns `None` if there are none.
-    pub fn next_ready(&mut self) -> Option<Ready> {
-        // First, since a leader sends only entries that the caller has been given.
-        let persist = self.member.take_persist();
-        if let RoleState::Leader(leader) = &mut self.role {
-            leader.send_due(&mut self.member);
-        }
-        let committed = self.member.take_committed();
-        let state = self.state();
-        let membership = self.take_membership();
-        let (outbox, issued) = (&mut self.member.outbox, self.member.durability.issued());
-        let has_changed = self.told_state != state;
-        let is_idle = persist.is_none() && committed.is_none() && membership.is_none() && !has_changed;
-        if is_idle && outbox.has_nothing_due(issued) {
-            return None;
-        }
-        self.told_state = state;
-        let sealed = outbox.take_sealed(issued);
-        Some(Ready {
-            messages: core::mem::take(&mut outbox.messages),
-            sealed,
-            appends: core::mem::take(&mut outbox.appends),
-            persist,
-            accepted: core::mem::take(&mut outbox.accepted),
-            refused: core::mem::take(&mut outbox.refused),
-            committed,
-            reads: core::mem::take(&mut outbox.reads),
-            refused_reads: core::mem::take(&mut outbox.refused_reads),
-            state: has_changed.then_some(state),
-            changes: core::mem::take(&mut outbox.changes),
-            membership,
-            transfer_aborted: core::mem::take(&mut outbox.transfer_aborted),
-            snapshot_wanted: core::mem::take(&mut outbox.snapshot_wanted),
-            snapshot_unneeded: core::mem::take(&mut outbox.snapshot_unneeded),
-            recovered: core::mem::take(&mut outbox.recovered),
-            alarms: core::mem::take(&mut outbox.alarms),
-        })
     }
 
     /// The configuration in force, if the configuration or its standing changed since the last call.

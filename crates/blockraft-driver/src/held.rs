@@ -157,7 +157,8 @@ impl HeldAppend {
     pub(crate) fn verified(mut append: AppendEntries, bodies: Vec<Bytes>) -> Result<Self, EntryHead> {
         let mut bodies = bodies.into_iter();
         let mut entries = Vec::with_capacity(append.heads.len());
-        for head in core::mem::take(&mut append.heads) {
+        // The buffer stays, for the heads that enter the core.
+        for head in append.heads.drain(..) {
             let Some(body) = bodies.next() else { return Err(head) };
             let entry = Entry { head, body };
             if !entry.body_matches_head() {

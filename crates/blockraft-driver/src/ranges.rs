@@ -9,7 +9,7 @@ use blockraft_core::append_range::FillError;
 use blockraft_core::{AppendRange, AppendSent};
 use blockraft_log::{Anchor, ENTRY_OVERHEAD_BYTES, ReadError};
 use blockraft_types::message::AppendEntries;
-use blockraft_types::{ChainDigest, EntryHead, LogIndex, NodeId};
+use blockraft_types::{ChainDigest, EntryHead, LogIndex};
 use bytes::Bytes;
 
 use crate::body_cache::BodyCache;
@@ -27,7 +27,7 @@ pub(crate) struct Ranges {
 /// The next step for a range.
 #[derive(Debug)]
 pub(crate) enum Plan {
-    Send(Filled),
+    Send(AppendRange, Filled),
     Read { request: RangeRead, first: LogIndex, last: LogIndex, bytes_max: u64 },
     Refuse(AppendRange, Unfilled),
 }
@@ -35,7 +35,6 @@ pub(crate) enum Plan {
 /// A message exactly as the core meant.
 #[derive(Debug)]
 pub(crate) struct Filled {
-    pub(crate) to: NodeId,
     pub(crate) message: AppendEntries,
     pub(crate) bodies: Vec<Bytes>,
     pub(crate) sent: AppendSent,
@@ -75,7 +74,7 @@ impl Ranges {
             if range.last < first { Some(Iter::default()) } else { cache.run(first, range.last, range.bytes_max) };
         if let (Some(chain), Some(run)) = (chain, run) {
             return match fill(&range, chain, run.map(|entry| (entry.head.clone(), entry.body.clone()))) {
-                Ok(filled) => Plan::Send(filled),
+                Ok(filled) => Plan::Send(range, filled),
                 Err(error) => Plan::Refuse(range, Unfilled::Other(error)),
             };
         }
@@ -123,7 +122,7 @@ impl Ranges {
             return Some(self.plan(range, cache, durable));
         }
         Some(match fill(&range, chain, entries.into_iter().map(|entry| (entry.head, entry.body))) {
-            Ok(filled) => Plan::Send(filled),
+            Ok(filled) => Plan::Send(range, filled),
             Err(error) => Plan::Refuse(range, Unfilled::Other(error)),
         })
     }
@@ -151,5 +150,5 @@ fn fill(
 ) -> Result<Filled, FillError> {
     let (heads, bodies) = entries.unzip();
     let (message, sent) = range.fill(chain, heads)?;
-    Ok(Filled { to: range.to, message, bodies, sent })
+    Ok(Filled { message, bodies, sent })
 }

@@ -5,19 +5,18 @@
 
 mod beginning;
 mod ending;
+mod entries;
 mod inquiry;
 mod sending;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Drain;
 
-use blockraft_core::ready::{CommittedRange, Outgoing};
-use blockraft_core::{BodyHead, Input, LogPoint, Persist, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed};
-use blockraft_log::{Anchor, Batch};
+use blockraft_core::ready::Outgoing;
+use blockraft_core::{BodyHead, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed};
+use blockraft_log::Anchor;
 use blockraft_types::message::AppendEntries;
-use blockraft_types::{
-    BodyDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term,
-};
+use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
 use bytes::Bytes;
 
 use crate::ascending::Ascending;
@@ -25,11 +24,11 @@ use crate::backlog::Backlog;
 use crate::body_cache::BodyCache;
 use crate::compaction::Compaction;
 use crate::config::ReplicaOptions;
-use crate::effect::{Alarm, ApplyRange, Effect};
+use crate::effect::{Alarm, Effect};
 use crate::event::Event;
 use crate::gate::{Admission, AppendGate, GateChanges, HeldChange, LogEvent};
 use crate::handover::Handover;
-use crate::held::{Arrival, HeldAppend, HeldAppends, body_bytes};
+use crate::held::{Arrival, HeldAppend, HeldAppends};
 use crate::inquiry::Inquiry;
 use crate::persists::Persists;
 use crate::proposal::NotProposed;
@@ -72,6 +71,8 @@ pub struct Replica<G: AppendGate> {
     /// The first entry held back by the gate, as last reported to the core.
     told_waiting: Option<LogIndex>,
     effects: Vec<Effect>,
+    /// The buffers to exchange with the core; `None` while in use.
+    ready: Option<Box<Ready>>,
 }
 
 /// A proposal on its way to the core.
@@ -129,6 +130,7 @@ impl<G: AppendGate> Replica<G> {
             role,
             told_waiting: None,
             effects: Vec::new(),
+            ready: None,
         })
     }
 
@@ -170,11 +172,14 @@ impl<G: AppendGate> Replica<G> {
 
     /// Takes all effects that are due, in the order in which to perform them.
     pub fn take_effects(&mut self) -> Vec<Effect> {
-        loop {
+        let mut ready = self.ready.take().unwrap_or_default();
+        self.tell_waiting();
+        while self.raft.refill_ready(&mut ready) {
+            self.absorb(&mut ready);
             self.tell_waiting();
-            let Some(ready) = self.raft.next_ready() else { return core::mem::take(&mut self.effects) };
-            self.absorb(ready);
         }
+        self.ready = Some(ready);
+        core::mem::take(&mut self.effects)
     }
 
     /// As [`take_effects`](Self::take_effects), in exchange for the empty buffer `effects`.
@@ -300,11 +305,12 @@ impl<G: AppendGate> Replica<G> {
     }
 
     /// Passes entries with complete payloads to the core, and keeps the bodies of the entries that the core took.
+    /// `append` has no heads.
     fn enter(&mut self, from: NodeId, mut append: AppendEntries, mut entries: Vec<Entry>) {
         if entries.is_empty() {
             return self.raft.step(Input::Message { from, message: Message::AppendEntries(append) });
         }
-        append.heads = entries.iter().map(|entry| entry.head.clone()).collect();
+        append.heads.extend(entries.iter().map(|entry| entry.head.clone()));
         let compacted = self.raft.anchor().position.index;
         let is_known = |entry: &&Entry| entry.head.position.index <= compacted || self.in_log(entry);
         let known = entries.iter().take_while(is_known).count();
@@ -437,7 +443,7 @@ impl<G: AppendGate> Replica<G> {
         self.gate.observe(LogEvent::Applied { through: index });
     }
 
-    fn absorb(&mut self, ready: Ready) {
+    fn absorb(&mut self, ready: &mut Ready) {
         let Ready {
             messages,
             sealed,
@@ -457,16 +463,16 @@ impl<G: AppendGate> Replica<G> {
             recovered,
             alarms,
         } = ready;
-        if let Some(state) = state {
+        if let Some(state) = state.take() {
             self.change_role(RoleStatus { role: state.role, term: state.term, leader: state.leader });
         }
-        if let Some(in_force) = membership {
+        if let Some(in_force) = membership.take() {
             self.gate.observe(LogEvent::Membership(&in_force.membership));
             self.effects.push(Effect::MembershipChanged(in_force));
         }
-        self.effects.extend(changes.into_iter().map(Effect::ChangeAnswered));
+        self.effects.extend(changes.drain(..).map(Effect::ChangeAnswered));
         self.effects.reserve(accepted.len());
-        for proposal in accepted {
+        for proposal in accepted.drain(..) {
             let Some(body) = self.entering.remove(proposal.ticket) else { continue };
             if self.raft.term_at(proposal.first.index) == Some(proposal.first.term) {
                 self.accepted.insert(proposal.first.index, body);
@@ -476,41 +482,41 @@ impl<G: AppendGate> Replica<G> {
             }
             self.effects.push(Effect::Accepted { ticket: proposal.ticket, position: proposal.first });
         }
-        for proposal in refused {
+        for proposal in refused.drain(..) {
             self.entering.remove(proposal.ticket);
             self.gate.observe(LogEvent::ProposalRefused { ticket: proposal.ticket });
             self.refuse(proposal.ticket, NotProposed::by_core(proposal.reason));
         }
-        self.sealed.extend(sealed);
+        self.sealed.extend(sealed.drain(..));
         // A hanging disk releases none of the replies. Lost replies are requested again.
         let late = self.sealed.len().saturating_sub(SEALED_MAX);
         self.sealed.drain(..late);
-        if let Some(persist) = persist {
+        if let Some(persist) = persist.take() {
             self.persist(persist);
         }
-        for Outgoing { to, message } in messages {
+        for Outgoing { to, message } in messages.drain(..) {
             self.effects.push(Effect::Send { to, message, bodies: Vec::new() });
         }
-        for range in appends {
+        for range in appends.drain(..) {
             self.append(range);
         }
-        if let Some(committed) = committed {
+        if let Some(committed) = committed.take() {
             self.apply(committed);
         }
-        for read in reads {
+        for read in reads.drain(..) {
             self.effects.push(Effect::ReadSafe { ticket: read.ticket, index: read.index });
         }
-        for read in refused_reads {
+        for read in refused_reads.drain(..) {
             self.effects.push(Effect::ReadRefused { ticket: read.ticket, reason: read.reason });
         }
-        if let Some(offer) = snapshot_wanted {
+        if let Some(offer) = snapshot_wanted.take() {
             self.gate.observe(LogEvent::SnapshotWanted(offer));
         }
-        if let Some(position) = snapshot_unneeded {
+        if let Some(position) = snapshot_unneeded.take() {
             self.gate.observe(LogEvent::SnapshotUnneeded(position));
         }
-        self.effects.extend(recovered.map(Effect::Recovered));
-        for alarm in alarms {
+        self.effects.extend(recovered.take().map(Effect::Recovered));
+        for alarm in alarms.drain(..) {
             self.look_into(alarm);
             self.effects.push(Effect::Alarm(Alarm::Core(alarm)));
         }
@@ -530,59 +536,6 @@ impl<G: AppendGate> Replica<G> {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
             self.refuse(ticket, NotProposed::NotLeader);
         }
-    }
-
-    fn persist(&mut self, persist: Persist) {
-        let Persist { ticket, reset, hard_state, truncate_from, heads } = persist;
-        self.persists.issue(ticket.number(), self.tick);
-        if reset.is_some() || truncate_from.is_some() {
-            self.inquiry.give_up();
-        }
-        if let Some(from) = truncate_from {
-            self.gate.observe(LogEvent::Truncated { from });
-        }
-        let mut proposed = Vec::with_capacity(self.accepted.len().min(heads.len()));
-        let entries: Vec<Entry> = heads.into_iter().map(|head| self.entry(head, &mut proposed)).collect();
-        if let Some(last) = entries.last() {
-            self.handed = last.head.position.index;
-            self.compaction.appended(self.handed, body_bytes(&entries));
-            self.gate.observe(LogEvent::Appended { entries: &entries });
-        }
-        for (ticket, position) in proposed {
-            self.gate.observe(LogEvent::ProposalAccepted { ticket, position });
-        }
-        let reset = reset.map(|LogPoint { position, chain }| Anchor { position, chain });
-        self.writes.push(reset, Batch { ticket, hard_state, truncate_from, entries }, &mut self.effects);
-    }
-
-    /// The entry for a head from the core. The body is known before the core hears of the entry.
-    fn entry(&mut self, head: EntryHead, proposed: &mut Vec<(ProposalTicket, Position)>) -> Entry {
-        let position = head.position;
-        if let Some(entry) = self.cache.get(position.index).filter(|entry| entry.head == head) {
-            return entry.clone();
-        }
-        let body = match (&head.kind, self.accepted.remove(position.index)) {
-            (EntryKind::Command, Some(body)) if body.digest == head.body_digest => {
-                proposed.push((body.ticket, position));
-                body.bytes
-            }
-            (EntryKind::Command, _) => unreachable!("the core names only bodies that it was told of: {position}"),
-            (EntryKind::Blank | EntryKind::Membership(_), _) => Bytes::new(),
-        };
-        let entry = Entry { head, body };
-        self.cache.push(entry.clone());
-        entry
-    }
-
-    fn apply(&mut self, committed: CommittedRange) {
-        let CommittedRange { first, last } = committed;
-        let count = last.index.next().since(first) as usize;
-        let run = if self.backlog.has_room() { self.cache.run(first, last.index, u64::MAX) } else { None };
-        let entries: Option<Vec<Entry>> = run.filter(|run| run.len() == count).map(|run| run.cloned().collect());
-        if let Some(entries) = &entries {
-            self.backlog.give(last.index, entries);
-        }
-        self.effects.push(Effect::Apply(ApplyRange { first, last, entries }));
     }
 }
 

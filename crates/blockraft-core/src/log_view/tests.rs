@@ -111,7 +111,7 @@ proptest! {
                 prop_assert_eq!(Some(view.newest_within(view.last_index(), Term(term)).0), within, "within {}", term);
             }
             for first in model.anchor + 1..=model.last() {
-                let runs = view.runs(LogIndex(first), view.last_index());
+                let runs = view.runs(LogIndex(first), view.last_index(), Vec::new());
                 for index in first..=model.last() {
                     let run = runs.iter().rev().find(|run| run.index.0 <= index).map(|run| run.term);
                     prop_assert_eq!(run, model.term(index));

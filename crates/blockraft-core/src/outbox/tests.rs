@@ -1,7 +1,11 @@
+use alloc::vec::Vec;
+
 use blockraft_types::message::{AppendEntriesReply, AppendVerdict, HeartbeatReply, ReadRound, StreamEpoch};
 use blockraft_types::{GroupId, LogIndex, Message, NodeId, PersistNumber, Term};
 
 use super::Outbox;
+use crate::ready::Ready;
+use crate::sealed::Sealed;
 
 fn matched(term: u64, match_index: u64) -> Message {
     let verdict = AppendVerdict::Matched { match_index: LogIndex(match_index) };
@@ -20,8 +24,14 @@ fn sealed(messages: &[Message]) -> usize {
     for message in messages {
         outbox.seal(GroupId(0), PersistNumber(3), PersistNumber(2), NodeId(1), message.clone());
     }
-    assert!(outbox.take_sealed(PersistNumber(2)).is_empty());
-    outbox.take_sealed(PersistNumber(3)).len()
+    assert!(take_sealed(&mut outbox, PersistNumber(2)).is_empty());
+    take_sealed(&mut outbox, PersistNumber(3)).len()
+}
+
+fn take_sealed(outbox: &mut Outbox, issued: PersistNumber) -> Vec<Sealed> {
+    let mut ready = Ready::default();
+    outbox.hand_out(issued, &mut ready);
+    ready.sealed
 }
 
 #[test]
@@ -38,6 +48,6 @@ fn a_sealed_message_waits_for_its_batch() {
     outbox.send(NodeId(1), heartbeat_reply(1));
     outbox.seal(GroupId(0), PersistNumber(1), PersistNumber(0), NodeId(1), matched(1, 1));
     assert_eq!(outbox.messages.len(), 1);
-    assert!(outbox.take_sealed(PersistNumber(0)).is_empty());
-    assert_eq!(outbox.take_sealed(PersistNumber(1)).len(), 1);
+    assert!(take_sealed(&mut outbox, PersistNumber(0)).is_empty());
+    assert_eq!(take_sealed(&mut outbox, PersistNumber(1)).len(), 1);
 }

@@ -19,9 +19,10 @@ impl<G: AppendGate> Replica<G> {
 
     pub(super) fn perform(&mut self, plan: Plan) {
         match plan {
-            Plan::Send(Filled { to, message, bodies, sent }) => {
-                self.effects.push(Effect::Send { to, message: Message::AppendEntries(message), bodies });
+            Plan::Send(range, Filled { message, bodies, sent }) => {
+                self.effects.push(Effect::Send { to: range.to, message: Message::AppendEntries(message), bodies });
                 self.raft.step(Input::AppendSent(sent));
+                self.raft.recycle_range(range);
             }
             Plan::Read { request, first, last, bytes_max } => {
                 self.effects.push(Effect::ReadEntries { request, first, last, bytes_max });

@@ -145,7 +145,7 @@ fn a_large_entry_before_the_range_doesnt_keep_the_range_from_being_read() {
                 let read = wanted.iter().take(fitting).cloned().collect();
                 ranges.read(request, Ok(read), &nothing, LogIndex(3)).expect("it waits for this")
             }
-            Plan::Send(filled) => {
+            Plan::Send(_, filled) => {
                 assert_eq!(filled.message.heads, [entries[1].head.clone()]);
                 return;
             }

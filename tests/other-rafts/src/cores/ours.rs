@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Restored};
+use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, Restored};
 use blockraft_types::{
     ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role,
 };
@@ -14,6 +14,7 @@ use crate::cores::{APPEND_BYTES_MAX, APPENDS_MAX, Count, Members};
 pub(crate) struct Ours {
     members: [Member; 3],
     sent: Vec<Envelope>,
+    ready: Ready,
 }
 
 struct Member {
@@ -54,7 +55,7 @@ impl Members for Ours {
             let (heads, bodies) = (VecDeque::new(), VecDeque::new());
             Ok::<_, anyhow::Error>(Member { raft, anchor, heads, bodies, count: Count::default(), is_told: false })
         };
-        let mut ours = Self { members: [member(ids[0])?, member(ids[1])?, member(ids[2])?], sent: Vec::new() };
+        let mut ours = Self { members: [member(ids[0])?, member(ids[1])?, member(ids[2])?], sent: Vec::new(), ready: Ready::default() };
         for _ in 0..ELECTION_TURNS_MAX {
             if ours.members[0].raft.role() == Role::Leader {
                 // A term begins with a blank entry.
@@ -81,7 +82,7 @@ impl Members for Ours {
     fn turn(&mut self) -> Result<()> {
         for (id, member) in (1..).map(NodeId).zip(&mut self.members) {
             if core::mem::take(&mut member.is_told) {
-                member.settle(id, &mut self.sent)?;
+                member.settle(id, &mut self.ready, &mut self.sent)?;
             }
         }
         for Envelope { from, to, message, bodies } in self.sent.drain(..) {
@@ -130,23 +131,23 @@ impl Member {
     }
 
     /// Does all work that the core requests. The disk is as fast as memory: written data is durable.
-    fn settle(&mut self, id: NodeId, sent: &mut Vec<Envelope>) -> Result<()> {
-        loop {
-            let Some(ready) = self.raft.next_ready() else { return Ok(()) };
+    fn settle(&mut self, id: NodeId, ready: &mut Ready, sent: &mut Vec<Envelope>) -> Result<()> {
+        while self.raft.refill_ready(ready) {
             let envelope = |to, message, bodies| Envelope { from: id, to, message, bodies };
-            sent.extend(ready.messages.into_iter().map(|out| envelope(out.to, out.message, Vec::new())));
+            sent.extend(ready.messages.drain(..).map(|out| envelope(out.to, out.message, Vec::new())));
             let mut receipt = None;
-            if let Some(persist) = ready.persist {
+            if let Some(mut persist) = ready.persist.take() {
                 ensure!(persist.truncate_from.is_none(), "the only leader replaces no entry");
-                self.heads.extend(persist.heads);
+                self.heads.extend(persist.heads.drain(..));
+                self.raft.recycle_heads(persist.heads);
                 receipt = Some(persist.ticket.redeem());
             }
-            for sealed in ready.sealed {
+            for sealed in ready.sealed.drain(..) {
                 let opened = receipt.as_ref().and_then(|receipt| sealed.open(receipt).ok());
                 let (to, message) = opened.context("what is sealed comes with its batch")?;
                 sent.push(envelope(to, message, Vec::new()));
             }
-            for range in ready.appends {
+            for range in ready.appends.drain(..) {
                 let prev = self.point(range.prev.index).context("nothing is sent behind a compacted entry")?;
                 let (first, last) = (self.offset(range.prev.index), self.offset(range.last));
                 let heads = self.heads.range(first..last).cloned().collect();
@@ -154,6 +155,7 @@ impl Member {
                 let (message, append) = range.fill(prev.chain, heads)?;
                 sent.push(envelope(range.to, Message::AppendEntries(message), bodies));
                 self.raft.step(Input::AppendSent(append));
+                self.raft.recycle_range(range);
             }
             if let Some(receipt) = receipt {
                 self.raft.step(Input::Persisted(receipt));
@@ -167,6 +169,7 @@ impl Member {
                 self.raft.step(Input::Applied { index: committed.last.index });
             }
         }
+        Ok(())
     }
 
     /// The number of entries in the log up to `index`.

@@ -1,0 +1,74 @@
+//! Buffers that the caller has given back, and their bounds.
+
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use core::{fmt, mem};
+
+use blockraft_types::Position;
+use blockraft_types::membership::MEMBERS_MAX;
+
+/// Empty buffers for [`AppendRange::terms`](crate::AppendRange::terms), at most one for each member.
+///
+/// The buffers are no part of a member's state: all values compare, hash and print alike, and a clone has no buffers.
+#[derive(Default)]
+pub(crate) struct SpareTerms(Vec<Vec<Position>>);
+
+impl SpareTerms {
+    /// An empty buffer, without capacity if none is spare.
+    pub(crate) fn take(&mut self) -> Vec<Position> {
+        self.0.pop().unwrap_or_default()
+    }
+
+    pub(crate) fn keep(&mut self, mut terms: Vec<Position>) {
+        empty(&mut terms);
+        if 0 < terms.capacity() && self.0.len() < MEMBERS_MAX {
+            self.0.push(terms);
+        }
+    }
+}
+
+impl Clone for SpareTerms {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+impl PartialEq for SpareTerms {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for SpareTerms {}
+
+impl Hash for SpareTerms {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl fmt::Debug for SpareTerms {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SpareTerms")
+    }
+}
+
+/// Replaces the content of the caller's buffer by the core's items, and leaves `own` empty.
+#[inline]
+pub(crate) fn exchange<T>(own: &mut Vec<T>, callers: &mut Vec<T>) {
+    empty(callers);
+    if !own.is_empty() {
+        mem::swap(own, callers);
+    }
+}
+
+/// Drops the items of `buffer`, and frees a buffer that has grown too large to keep.
+#[inline]
+pub(crate) fn empty<T>(buffer: &mut Vec<T>) {
+    if ITEMS_MAX < buffer.capacity() {
+        *buffer = Vec::new();
+    } else {
+        buffer.clear();
+    }
+}
+
+/// The largest capacity of a spare buffer, so that a burst doesn't hold memory for ever.
+const ITEMS_MAX: usize = 4_096;

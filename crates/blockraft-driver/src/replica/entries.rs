@@ -1,0 +1,68 @@
+//! Joins the heads of the core with their bodies, for the log and for the state machine.
+
+use blockraft_core::ready::CommittedRange;
+use blockraft_core::{LogPoint, Persist, ProposalTicket};
+use blockraft_log::{Anchor, Batch};
+use blockraft_types::{Entry, EntryHead, EntryKind, Position};
+use bytes::Bytes;
+
+use crate::effect::{ApplyRange, Effect};
+use crate::gate::{AppendGate, LogEvent};
+use crate::held::body_bytes;
+use crate::replica::Replica;
+
+impl<G: AppendGate> Replica<G> {
+    pub(super) fn persist(&mut self, persist: Persist) {
+        let Persist { ticket, reset, hard_state, truncate_from, mut heads } = persist;
+        self.persists.issue(ticket.number(), self.tick);
+        if reset.is_some() || truncate_from.is_some() {
+            self.inquiry.give_up();
+        }
+        if let Some(from) = truncate_from {
+            self.gate.observe(LogEvent::Truncated { from });
+        }
+        let mut proposed = Vec::with_capacity(self.accepted.len().min(heads.len()));
+        let entries: Vec<Entry> = heads.drain(..).map(|head| self.entry(head, &mut proposed)).collect();
+        self.raft.recycle_heads(heads);
+        if let Some(last) = entries.last() {
+            self.handed = last.head.position.index;
+            self.compaction.appended(self.handed, body_bytes(&entries));
+            self.gate.observe(LogEvent::Appended { entries: &entries });
+        }
+        for (ticket, position) in proposed {
+            self.gate.observe(LogEvent::ProposalAccepted { ticket, position });
+        }
+        let reset = reset.map(|LogPoint { position, chain }| Anchor { position, chain });
+        self.writes.push(reset, Batch { ticket, hard_state, truncate_from, entries }, &mut self.effects);
+    }
+
+    /// The entry for a head from the core. The body is known before the core hears of the entry.
+    fn entry(&mut self, head: EntryHead, proposed: &mut Vec<(ProposalTicket, Position)>) -> Entry {
+        let position = head.position;
+        if let Some(entry) = self.cache.get(position.index).filter(|entry| entry.head == head) {
+            return entry.clone();
+        }
+        let body = match (&head.kind, self.accepted.remove(position.index)) {
+            (EntryKind::Command, Some(body)) if body.digest == head.body_digest => {
+                proposed.push((body.ticket, position));
+                body.bytes
+            }
+            (EntryKind::Command, _) => unreachable!("the core names only bodies that it was told of: {position}"),
+            (EntryKind::Blank | EntryKind::Membership(_), _) => Bytes::new(),
+        };
+        let entry = Entry { head, body };
+        self.cache.push(entry.clone());
+        entry
+    }
+
+    pub(super) fn apply(&mut self, committed: CommittedRange) {
+        let CommittedRange { first, last } = committed;
+        let count = last.index.next().since(first) as usize;
+        let run = if self.backlog.has_room() { self.cache.run(first, last.index, u64::MAX) } else { None };
+        let entries: Option<Vec<Entry>> = run.filter(|run| run.len() == count).map(|run| run.cloned().collect());
+        if let Some(entries) = &entries {
+            self.backlog.give(last.index, entries);
+        }
+        self.effects.push(Effect::Apply(ApplyRange { first, last, entries }));
+    }
+}
