@@ -34,9 +34,16 @@ impl ChainDigest {
     }
 
     /// The digest of the next entry.
-    #[inline]
+    #[inline(always)]
     #[must_use]
     pub fn extended(self, position: Position, kind: &EntryKind, body_bytes: u32, body_digest: BodyDigest) -> Self {
+        Self(self.next(position, kind, body_bytes, body_digest).to_le_bytes())
+    }
+
+    /// The digest of the next entry as a number, which is returned in registers. An array is written in two halves, and
+    /// reading it as a whole stalls the processor.
+    #[inline]
+    fn next(self, position: Position, kind: &EntryKind, body_bytes: u32, body_digest: BodyDigest) -> u128 {
         let tag = match kind {
             EntryKind::Blank => 0,
             EntryKind::Command => 1,
@@ -44,7 +51,7 @@ impl ChainDigest {
                 return self.extended_by_membership(position, membership, body_bytes, body_digest);
             }
         };
-        // Every entry is hashed several times. With all lengths known to the compiler, the input stays in registers.
+        // Every entry is hashed several times. With all lengths known to the compiler, the hash has no branches.
         let mut input = [0; 53];
         input[..16].copy_from_slice(&self.0);
         input[16..24].copy_from_slice(&position.term.0.to_le_bytes());
@@ -52,16 +59,17 @@ impl ChainDigest {
         input[32] = tag;
         input[33..37].copy_from_slice(&body_bytes.to_le_bytes());
         input[37..].copy_from_slice(body_digest.as_bytes());
-        Self(xxh3_128(&input).to_le_bytes())
+        xxh3_128(&input)
     }
 
+    #[cold]
     fn extended_by_membership(
         self,
         position: Position,
         membership: &Membership,
         body_bytes: u32,
         body_digest: BodyDigest,
-    ) -> Self {
+    ) -> u128 {
         let mut hash = Xxh3::new();
         hash.update(&self.0);
         hash.update(&position.term.0.to_le_bytes());
@@ -70,7 +78,7 @@ impl ChainDigest {
         hash.update(membership.digest().as_bytes());
         hash.update(&body_bytes.to_le_bytes());
         hash.update(body_digest.as_bytes());
-        Self(hash.digest128().to_le_bytes())
+        hash.digest128()
     }
 
     /// The 16 bytes.

@@ -14,6 +14,7 @@ pub struct BodyDigest([u8; 16]);
 
 impl BodyDigest {
     /// Digests `body`.
+    #[inline]
     #[must_use]
     pub fn of(body: &[u8]) -> Self {
         Self(xxh3_128(body).to_le_bytes())

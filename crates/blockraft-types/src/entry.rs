@@ -57,6 +57,7 @@ impl EntryHead {
 
 impl Entry {
     /// Whether the body matches the size and digest in the head.
+    #[inline]
     #[must_use]
     pub fn body_matches_head(&self) -> bool {
         self.body.len() as u64 == u64::from(self.head.body_bytes) && BodyDigest::of(&self.body) == self.head.body_digest
