@@ -74,6 +74,9 @@ impl Group for Theirs {
         let config = Config {
             max_payload_entries: APPEND_ENTRIES_MAX,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(LOG_ENTRIES_MAX),
+            // With the defaults, a pause of the machine of 300 ms ends the leader's lease, and with it the measurement.
+            election_timeout_min: 2_000,
+            election_timeout_max: 3_000,
             ..Config::default()
         };
         let config = Arc::new(config.validate()?);
