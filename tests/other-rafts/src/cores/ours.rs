@@ -55,7 +55,11 @@ impl Members for Ours {
             let (heads, bodies) = (VecDeque::new(), VecDeque::new());
             Ok::<_, anyhow::Error>(Member { raft, anchor, heads, bodies, count: Count::default(), is_told: false })
         };
-        let mut ours = Self { members: [member(ids[0])?, member(ids[1])?, member(ids[2])?], sent: Vec::new(), ready: Ready::default() };
+        let mut ours = Self {
+            members: [member(ids[0])?, member(ids[1])?, member(ids[2])?],
+            sent: Vec::new(),
+            ready: Ready::default(),
+        };
         for _ in 0..ELECTION_TURNS_MAX {
             if ours.members[0].raft.role() == Role::Leader {
                 // A term begins with a blank entry.
