@@ -191,8 +191,7 @@
 //! | [`snapshot.rs`](../src/blockraft_core/snapshot.rs.html) | the replacement for the beginning of a log (section 7) |
 //! | [`alarm.rs`](../src/blockraft_core/alarm.rs.html) | events that never happen among healthy members |
 //! | **the roles** | |
-//! | [`raft.rs`](../src/blockraft_core/raft.rs.html) | dispatches inputs to the roles; the rules about terms (5.1) |
-//! | [`raft/effects.rs`](../src/blockraft_core/raft/effects.rs.html) | hands out the effects, and takes their buffers back |
+//! | [`raft.rs`](../src/blockraft_core/raft.rs.html) | dispatches inputs to the roles; the rules about terms (5.1); `raft/effects.rs` hands out the effects |
 //! | [`transition.rs`](../src/blockraft_core/transition.rs.html) | changes of role, as the roles request them |
 //! | [`follower.rs`](../src/blockraft_core/follower.rs.html) | takes entries (5.3), waits for a leader (5.2) |
 //! | [`candidate.rs`](../src/blockraft_core/candidate.rs.html) | asks for votes (5.2, thesis 9.6) |

@@ -27,9 +27,9 @@ impl Raft {
     /// The new effects replace all content of `ready`, so perform the earlier effects first. If there are no new
     /// effects, the result is `false` and `ready` is unchanged.
     ///
-    /// Steady replication allocates nothing in the core if the caller drains the vectors of one `Ready` again and again,
-    /// and calls [`recycle_heads`](Self::recycle_heads) and [`recycle_range`](Self::recycle_range). The core keeps no
-    /// buffer with room for more than 4,096 items. Spare buffers affect neither behaviour nor `Eq` and `Hash`.
+    /// Steady replication allocates nothing in the core if the caller reuses one `Ready`, drains its vectors, and calls
+    /// [`recycle_heads`](Self::recycle_heads) and [`recycle_range`](Self::recycle_range). The core takes back no buffer
+    /// with room for more than 4,096 items. Spare buffers affect neither behaviour nor `Eq` and `Hash`.
     #[must_use = "`ready` has new effects only if the result is `true`"]
     pub fn refill_ready(&mut self, ready: &mut Ready) -> bool {
         // First, since a leader sends only entries that the caller has been given.
