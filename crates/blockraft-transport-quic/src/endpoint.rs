@@ -1,7 +1,7 @@
 //! quinn, configured: windows, timeouts, datagram size, keys.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use quinn::congestion::CubicConfig;
@@ -15,10 +15,10 @@ use rand::Rng;
 use ring::hmac;
 
 use crate::limits::{
-    BULK_WINDOW_BYTES, CLIENT_STREAM_WINDOW_BYTES, CLIENT_WINDOW_BYTES, CONTROL_WINDOW_BYTES, MTU_BYTES_MAX,
-    QuicLimits, SEND_WINDOW_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
+    BULK_WINDOW_BYTES, CLIENT_STREAM_WINDOW_BYTES, CLIENT_WINDOW_BYTES, CONTROL_WINDOW_BYTES, DATAGRAM_BYTES_MAX,
+    LOOPBACK_DATAGRAM_BYTES_MAX, QuicLimits, SEND_WINDOW_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
 };
-use crate::socket::{self, PortReleased, SharedSocket};
+use crate::socket::{self, PortReleased, RECEIVED_BYTES_MAX, SharedSocket};
 
 /// The key by which a restarted node tells peers about dead connections.
 ///
@@ -72,7 +72,7 @@ pub(crate) fn endpoint(
     let [a, b, c, d, e, f, g, h, ..] = reset_key.0;
     let id_key = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
     config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
-    config.max_udp_payload_size(MTU_BYTES_MAX).map_err(io::Error::other)?;
+    config.max_udp_payload_size(RECEIVED_BYTES_MAX).map_err(io::Error::other)?;
     let (socket, released) = SharedSocket::new(socket::bind(listen, limits.socket_buffer_bytes)?)?;
     let endpoint = Endpoint::new_with_abstract_socket(config, server, socket, Arc::new(TokioRuntime))?;
     Ok((endpoint, released))
@@ -80,11 +80,12 @@ pub(crate) fn endpoint(
 
 pub(crate) fn server_config(
     tls: rustls::ServerConfig,
+    listen: IpAddr,
     limits: &QuicLimits,
 ) -> Result<ServerConfig, NoInitialCipherSuite> {
     let mut config = ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
     config
-        .transport_config(transport_config(Purpose::Unknown, limits))
+        .transport_config(transport_config(Purpose::Unknown, listen, limits))
         // Clients change address with the network, and routers forget port mappings.
         .migration(true)
         .max_incoming(limits.handshakes_max)
@@ -93,13 +94,15 @@ pub(crate) fn server_config(
     Ok(config)
 }
 
+/// `address` is that of either end: the connection is on loopback if the address is.
 pub(crate) fn client_config(
     tls: rustls::ClientConfig,
     purpose: Purpose,
+    address: IpAddr,
     limits: &QuicLimits,
 ) -> Result<ClientConfig, NoInitialCipherSuite> {
     let mut config = ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls)?));
-    config.transport_config(transport_config(purpose, limits));
+    config.transport_config(transport_config(purpose, address, limits));
     Ok(config)
 }
 
@@ -111,14 +114,17 @@ pub(crate) fn widen(connection: &quinn::Connection, purpose: Purpose) {
 }
 
 /// Congestion control is CUBIC: between nodes of a local network BBR gains nothing, and on a lossy path it starves
-/// beside other traffic. The initial window is ten datagrams of our largest size, more than RFC 9002 recommends.
-/// quinn's default of ten times 1,200 bytes is less than two of our datagrams, and even the closing frame of a
-/// connection would wait behind them.
-fn transport_config(purpose: Purpose, limits: &QuicLimits) -> Arc<TransportConfig> {
+/// beside other traffic. The initial window is one datagram of our largest size, more than RFC 9002 recommends.
+/// With quinn's default of 12,000 bytes, even the closing frame of a connection would wait behind a large datagram.
+fn transport_config(purpose: Purpose, address: IpAddr, limits: &QuicLimits) -> Arc<TransportConfig> {
     let mut mtu = MtuDiscoveryConfig::default();
-    mtu.upper_bound(MTU_BYTES_MAX);
+    mtu.upper_bound(if address.to_canonical().is_loopback() {
+        LOOPBACK_DATAGRAM_BYTES_MAX
+    } else {
+        DATAGRAM_BYTES_MAX
+    });
     let mut congestion = CubicConfig::default();
-    congestion.initial_window(10 * u64::from(MTU_BYTES_MAX));
+    congestion.initial_window(u64::from(LOOPBACK_DATAGRAM_BYTES_MAX));
     let mut config = TransportConfig::default();
     let idle = IdleTimeout::try_from(limits.idle_time_max).unwrap_or_else(|_| IdleTimeout::from(VarInt::MAX));
     config

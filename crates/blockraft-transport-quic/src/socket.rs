@@ -45,8 +45,13 @@ impl AsyncUdpSocket for SharedSocket {
         Box::pin(SharedPoller { inner: Arc::clone(&self.inner).create_io_poller(), _socket: self })
     }
 
+    /// quinn passes ten datagrams at once whatever their size, so large datagrams take several system calls.
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
-        self.inner.try_send(transmit)
+        let mut parts = parts(transmit);
+        parts.next().map_or(Ok(()), |first| self.inner.try_send(&first))?;
+        // After an error quinn would send the first part again. QUIC repeats the rest like any lost datagrams.
+        let _lost = parts.try_for_each(|part| self.inner.try_send(&part));
+        Ok(())
     }
 
     fn poll_recv(
@@ -66,13 +71,25 @@ impl AsyncUdpSocket for SharedSocket {
         self.inner.max_transmit_segments()
     }
 
+    /// quinn multiplies this number by [`RECEIVED_BYTES_MAX`] to size its buffers. The kernel joins no more datagrams
+    /// than fit into 64 KiB, so a factor of two is enough.
     fn max_receive_segments(&self) -> usize {
-        self.inner.max_receive_segments()
+        self.inner.max_receive_segments().min(2)
     }
 
     fn may_fragment(&self) -> bool {
         self.inner.may_fragment()
     }
+}
+
+/// Splits a batch of datagrams into batches that the kernel accepts.
+fn parts<'a>(transmit: &Transmit<'a>) -> impl Iterator<Item = Transmit<'a>> {
+    let datagram_bytes = transmit.segment_size.unwrap_or(transmit.contents.len()).max(1);
+    let part_bytes = (SENT_BYTES_MAX / datagram_bytes).max(1) * datagram_bytes;
+    transmit.contents.chunks(part_bytes).map(move |contents| {
+        let segment_size = transmit.segment_size.filter(|size| *size < contents.len());
+        Transmit { contents, segment_size, ..*transmit }
+    })
 }
 
 /// A poller also keeps the inner socket open, so `inner` is dropped before `_socket`, which signals the close.
@@ -109,6 +126,12 @@ pub(crate) fn bind(listen: SocketAddr, buffer_bytes: usize) -> io::Result<UdpSoc
 const fn payload_bytes(said: usize) -> usize {
     if cfg!(target_os = "linux") { said / 2 } else { said }
 }
+
+/// The most bytes that Linux sends in one call: the payload of the largest IPv4 packet.
+const SENT_BYTES_MAX: usize = 65_507;
+
+/// The largest datagram that QUIC allows.
+pub(crate) const RECEIVED_BYTES_MAX: u16 = 65_527;
 
 #[cfg(test)]
 mod tests;

@@ -140,8 +140,6 @@ impl ClientConnection {
         let limits = QuicLimits::default();
         let dial = |source| ConnectError::Dial { address: address.clone(), source };
         let tls = tls::config::client(credentials, cluster, tls::config::CLIENT_ALPN)?;
-        let config = endpoint::client_config(tls, Purpose::Client, &limits);
-        let config = config.map_err(|error| dial(std::io::Error::other(error)))?;
         let mut last = dial(std::io::ErrorKind::AddrNotAvailable.into());
         for remote in tokio::net::lookup_host(address.as_str()).await.map_err(dial)?.take(ADDRESSES_TRIED_MAX) {
             let unspecified = match remote {
@@ -150,7 +148,9 @@ impl ClientConnection {
             };
             let endpoint = endpoint::endpoint(unspecified, &ResetKey::random(), None, &limits);
             let (endpoint, _released) = endpoint.map_err(dial)?;
-            let connecting = endpoint.connect_with(config.clone(), remote, handshake::SERVER_NAME);
+            let config = endpoint::client_config(tls.clone(), Purpose::Client, remote.ip(), &limits);
+            let config = config.map_err(|error| dial(std::io::Error::other(error)))?;
+            let connecting = endpoint.connect_with(config, remote, handshake::SERVER_NAME);
             let connecting = connecting.map_err(|error| dial(std::io::Error::other(error)))?;
             match timeout(limits.handshake_time_max, connecting).await {
                 Ok(Ok(connection)) => return Self::greeted(endpoint, connection, address),

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use crate::client::connection::{ClientConnection, RequestError};
 use crate::endpoint::{self, ResetKey};
-use crate::limits::{MTU_BYTES_MAX, QuicLimits};
+use crate::limits::{LOOPBACK_DATAGRAM_BYTES_MAX, QuicLimits};
 use crate::refusal::Refusal;
 use crate::tests::harness::{CLUSTER, Cluster, Node, loopback, peer, soon};
 use crate::tests::line::line;
@@ -224,7 +224,7 @@ async fn the_path_grows_to_large_datagrams_and_is_told_in_the_status() {
             let (sent, received) = tokio::join!(two.transport.bulk(NodeId(1), transfer), one.transport.receive_bulk());
             assert_eq!((sent, received.is_some()), (Ok(()), true));
             let path = two.transport.peers()[0].path.expect("a connected peer has a path");
-            if MTU_BYTES_MAX - 100 <= path.mtu_bytes {
+            if LOOPBACK_DATAGRAM_BYTES_MAX - 100 <= path.mtu_bytes {
                 return path;
             }
         }
