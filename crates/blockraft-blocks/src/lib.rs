@@ -50,6 +50,7 @@ pub mod block;
 pub mod cid;
 pub mod fault;
 pub mod hash;
+pub mod known_answers;
 pub mod limits;
 pub mod memory;
 pub mod multihash;

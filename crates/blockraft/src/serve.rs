@@ -10,6 +10,7 @@ use std::thread;
 use std::time::Instant;
 
 use anyhow::{Context, anyhow, bail};
+use blockraft_blocks::known_answers;
 use blockraft_blocks_segment::{Options as SegmentOptions, Recovered, SegmentStore};
 use blockraft_catalog::table::Table;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
@@ -111,6 +112,7 @@ pub enum Removed {
 /// The node can't start, or had to stop for another reason; after a removal the error is [`Removed`].
 pub async fn run(options: ServeOptions, ready: impl FnOnce(&Serving) + Send) -> Result<(), anyhow::Error> {
     let started = Instant::now();
+    known_answers::check()?;
     let path = find_or_form(&options)?;
     let directory = DataDir::open(&path)?;
     let verdict = directory.rollback_verdict();

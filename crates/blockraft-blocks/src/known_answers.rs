@@ -1,0 +1,73 @@
+//! Checks SHA-256 and CRC32C against known answers.
+//!
+//! Both choose their code by the processor's instructions and by the length of the message, so tests on another
+//! machine don't cover them.
+
+use thiserror::Error;
+
+use crate::sha256::{self, Digest};
+
+/// A hash or checksum gives wrong results on this machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("{function} of {bytes} known bytes is wrong: test this machine's processor and memory, or use another machine")]
+pub struct WrongAnswer {
+    function: &'static str,
+    bytes: usize,
+}
+
+/// Computes known answers with the code that this processor selects, for single blocks and for groups.
+///
+/// Takes about a millisecond. Call it before a process accepts blocks.
+///
+/// # Errors
+///
+/// [`WrongAnswer`] names the function and the length.
+pub fn check() -> Result<(), WrongAnswer> {
+    compare(crc_fast::crc32_iscsi, sha256::of_many)
+}
+
+fn compare(checksum: fn(&[u8]) -> u32, hash: fn(&[&[u8]]) -> Vec<Digest>) -> Result<(), WrongAnswer> {
+    for (bytes, known_checksum, known_digest) in ANSWERS {
+        let message: Vec<u8> = (0..251).cycle().take(bytes).collect();
+        if checksum(&message) != known_checksum {
+            return Err(WrongAnswer { function: "CRC32C", bytes });
+        }
+        let is_known = |digest: &Digest| multibase::Base::Base16Lower.encode(digest) == known_digest;
+        if ![1, GROUP].into_iter().all(|count| hash(&vec![message.as_slice(); count]).iter().all(is_known)) {
+            return Err(WrongAnswer { function: "SHA-256", bytes });
+        }
+    }
+    Ok(())
+}
+
+/// Length, CRC32C and SHA-256 of messages that repeat the bytes 0 to 250, computed by other implementations.
+const ANSWERS: [(usize, u32, &str); 3] = [
+    (3, 0x92fd_4bfa, "ae4b3280e56e2faf83f414a6e3dabe9d5fbe18976544c05fed121accb85b53fc"),
+    (100, 0xc1ca_ebe5, "bce0aff19cf5aa6a7469a30d61d04e4376e4bbf6381052ee9e7f33925c954d52"),
+    (5_000, 0x83f6_8e3a, "69dbee893909fa17d1be397e0c07691336fe42049c29d403467d3d4a1fc3b5a1"),
+];
+
+/// Enough messages to fill the lanes of the widest vectors.
+const GROUP: usize = 16;
+
+#[cfg(test)]
+mod tests {
+    use super::{GROUP, WrongAnswer, check, compare, sha256};
+
+    #[test]
+    fn this_machine_knows_the_answers() {
+        assert_eq!(check(), Ok(()));
+    }
+
+    #[test]
+    fn a_wrong_checksum_of_long_messages_and_a_wrong_lane_are_noticed() {
+        let checksum = |bytes: &[u8]| crc_fast::crc32_iscsi(bytes) ^ u32::from(256 < bytes.len());
+        assert_eq!(compare(checksum, sha256::of_many), Err(WrongAnswer { function: "CRC32C", bytes: 5_000 }));
+        let hash = |messages: &[&[u8]]| {
+            let mut digests = sha256::of_many(messages);
+            digests.iter_mut().skip(GROUP - 1).for_each(|digest| digest[0] ^= 1);
+            digests
+        };
+        assert_eq!(compare(crc_fast::crc32_iscsi, hash), Err(WrongAnswer { function: "SHA-256", bytes: 3 }));
+    }
+}
