@@ -20,6 +20,8 @@ pub(crate) struct Active {
     staged_from: u64,
     staged: Vec<u8>,
     synced: u64,
+    /// The end of the bytes that are synced or on their way to the device.
+    written_back: u64,
     allocated: u64,
     entries: Vec<FooterEntry>,
 }
@@ -50,7 +52,8 @@ impl Active {
         entries: Vec<FooterEntry>,
     ) -> Self {
         let staged = Vec::new();
-        Self { number, mark, file, tail, staged_from: tail, staged, synced: tail, allocated: tail, entries }
+        let (staged_from, synced, written_back, allocated) = (tail, tail, tail, tail);
+        Self { number, mark, file, tail, staged_from, staged, synced, written_back, allocated, entries }
     }
 
     pub(crate) fn number(&self) -> u64 {
@@ -96,6 +99,7 @@ impl Active {
 
     /// Appends a record. Returns its location, and how many bytes the call wrote to the file; the rest stays staged.
     pub(crate) fn append(&mut self, kind: RecordKind, body: &[u8], body_crc: u32) -> Result<(Location, u64), Failure> {
+        self.start_writeback_if_due();
         let location = Location { segment: self.number, offset: self.tail, length: body.len() as u32 };
         let header = RecordHeader { kind, length: location.length, body_crc, synced: self.synced };
         header.encode(self.mark, self.tail, &mut self.staged);
@@ -120,7 +124,7 @@ impl Active {
     pub(crate) fn sync(&mut self) -> Result<u64, Failure> {
         let written = self.write_staged()?;
         self.file.sync_data().map_err(Failure::to(|| format!("sync segment {}", self.number)))?;
-        self.synced = self.tail;
+        (self.synced, self.written_back) = (self.tail, self.tail);
         Ok(written)
     }
 
@@ -137,6 +141,15 @@ impl Active {
         self.file.truncate(file_bytes).map_err(Failure::to(seal))?;
         self.file.sync_data().map_err(Failure::to(seal))?;
         Ok(written)
+    }
+
+    /// Lets the device write the earlier records of a group commit while the later records are copied.
+    fn start_writeback_if_due(&mut self) {
+        let length = self.staged_from - self.written_back;
+        if WRITEBACK_BYTES_MIN <= length {
+            self.file.start_writeback(self.written_back, length);
+            self.written_back = self.staged_from;
+        }
     }
 
     fn write_staged(&mut self) -> Result<u64, Failure> {
@@ -183,3 +196,5 @@ const FOOTER_LINE_BYTES_MAX: u64 = 80;
 /// Larger bodies go to the file straight from the caller's memory.
 const STAGED_BODY_BYTES_MAX: usize = 64 << 10;
 const STAGED_BYTES_MAX: usize = 1 << 20;
+/// So many written bytes are worth a request to the device before their sync.
+const WRITEBACK_BYTES_MIN: u64 = 1 << 20;

@@ -6,6 +6,7 @@
 mod directory;
 mod memory;
 mod seam;
+mod streaming;
 
 pub use directory::DirectoryDisk;
 pub use memory::{DiskCounters, MemoryDisk, Syncs};

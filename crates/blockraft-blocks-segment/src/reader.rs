@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Listed, Lookup, Multihash, Page, ReadError, VouchedBlock};
 use bytes::Bytes;
+use crc_fast::{CrcAlgorithm, Digest};
 use parking_lot::Mutex;
 use tracing::warn;
 
@@ -19,6 +20,14 @@ pub struct Reader {
     index: Index,
     files: SegmentFiles,
     damaged: Mutex<HashMap<Multihash, Location>>,
+}
+
+/// The beginning of a block's record.
+struct Record {
+    location: Location,
+    /// The checksum of the whole body.
+    checksum: u32,
+    first_bytes: Bytes,
 }
 
 impl Reader {
@@ -62,15 +71,39 @@ impl Reader {
     ///
     /// As [`get`](Self::get).
     pub fn get_vouched(&self, multihash: &Multihash) -> Result<Option<VouchedBlock>, ReadError> {
+        let Some(copy) = self.begin_record(multihash, usize::MAX)? else { return Ok(None) };
+        Ok(VouchedBlock::receive(*multihash, copy.first_bytes, copy.checksum).ok())
+    }
+
+    /// Whether [`get_vouched`](Self::get_vouched) would find the block. Reads in pieces that fit the processor's cache.
+    pub(crate) fn is_intact(&self, multihash: &Multihash) -> Result<bool, ReadError> {
+        let Some(Record { location, checksum, first_bytes }) = self.begin_record(multihash, PIECE_BYTES)? else {
+            return Ok(false);
+        };
+        let mut found = Digest::new(CrcAlgorithm::Crc32Iscsi);
+        found.update(&first_bytes);
+        let body = location.offset + RecordKind::Block(*multihash).header_bytes();
+        let mut piece = Vec::from(first_bytes);
+        for from in (PIECE_BYTES..location.length as usize).step_by(PIECE_BYTES) {
+            piece.truncate(location.length as usize - from);
+            if !self.read_into(&location, body + from as u64, &mut piece)? {
+                return Ok(false);
+            }
+            found.update(&piece);
+        }
+        Ok(found.finalize() == u64::from(checksum))
+    }
+
+    /// Reads the header of a block's record and up to `bytes_max` of its body; `None` without a matching header.
+    fn begin_record(&self, multihash: &Multihash, bytes_max: usize) -> Result<Option<Record>, ReadError> {
         let Some(location) = self.index.get(multihash).map_err(index_failed)? else { return Ok(None) };
         if self.is_damaged(multihash, &location) {
             return Ok(None);
         }
         let kind = RecordKind::Block(*multihash);
         let header_bytes = kind.header_bytes() as usize;
-        let Some(record) = self.read_at(&location, location.offset, header_bytes + location.length as usize)? else {
-            return Ok(None);
-        };
+        let length = header_bytes + bytes_max.min(location.length as usize);
+        let Some(record) = self.read_at(&location, location.offset, length)? else { return Ok(None) };
         // The mark is taken from the record itself. It serves to find records in damaged segments; here the index gives
         // the offset, and the header's own checksum covers offset, multihash and length.
         let mark = record.first_chunk().copied().map(Mark);
@@ -78,8 +111,8 @@ impl Reader {
         let Some(header) = header.filter(|header| header.kind == kind && header.length == location.length) else {
             return Ok(None);
         };
-        let body = Bytes::from(record).slice(header_bytes..);
-        Ok(VouchedBlock::receive(*multihash, body, header.body_crc).ok())
+        let first_bytes = Bytes::from(record).slice(header_bytes..);
+        Ok(Some(Record { location, checksum: header.body_crc, first_bytes }))
     }
 
     /// Reads the stored copy of `block`, and tells whether the copy is intact. Only a differing copy is hashed.
@@ -155,6 +188,12 @@ impl Reader {
 
     /// Reads `length` bytes of the record's segment; `None` if they can't be read.
     fn read_at(&self, location: &Location, from: u64, length: usize) -> Result<Option<Vec<u8>>, ReadError> {
+        let mut bytes = vec![0; length];
+        Ok(self.read_into(location, from, &mut bytes)?.then_some(bytes))
+    }
+
+    /// Fills `buffer` from the record's segment; false if the bytes can't be read.
+    fn read_into(&self, location: &Location, from: u64, buffer: &mut [u8]) -> Result<bool, ReadError> {
         let file = match self.files.open(location.segment) {
             Ok(file) => file,
             // The limit of open files is no sign of damage.
@@ -162,11 +201,9 @@ impl Reader {
                 let attempt = format!("open segment {}", location.segment);
                 return Err(ReadError::Failed { attempt, source: Arc::new(error) });
             }
-            Err(_) => return Ok(None),
+            Err(_) => return Ok(false),
         };
-        let mut bytes = vec![0; length];
-        let is_whole = file.read_at(&mut bytes, from).is_ok_and(|read| read == length);
-        Ok(is_whole.then_some(bytes))
+        Ok(file.read_at(buffer, from).is_ok_and(|read| read == buffer.len()))
     }
 
     /// Forgets damage in a copy that can be read again: the disk had failed for a while.
@@ -185,3 +222,6 @@ pub(crate) fn index_failed(error: io::Error) -> ReadError {
 /// How many damaged blocks are remembered. Further ones are still reported as damaged by a read, but as present
 /// by a stat. A disk with so much damage should be replaced.
 const DAMAGED_MAX: usize = 65_536;
+
+/// How many bytes a check of a copy reads at once.
+const PIECE_BYTES: usize = 96 << 10;

@@ -7,7 +7,7 @@
 //! then does the index learn of them. So a put never reports "already present" for bytes that a power cut could still
 //! take.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::limits::{BlockTooLarge, check_storable_bytes};
@@ -121,8 +121,8 @@ pub(crate) enum MoreFiles {
 /// The changes that a group commit makes to the index.
 #[derive(Debug, Default)]
 pub(crate) struct IndexChanges {
-    /// For each block, its location in the index before and after the commit.
-    changes: HashMap<Multihash, (Option<Location>, Option<Location>)>,
+    /// For each block, its location in the index before and after the commit. RocksDB inserts sorted keys faster.
+    changes: BTreeMap<Multihash, (Option<Location>, Option<Location>)>,
     /// Bytes of appended tombstones, by segment.
     tombstone_bytes: BTreeMap<u64, u64>,
 }

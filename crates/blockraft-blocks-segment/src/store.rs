@@ -56,6 +56,7 @@ struct Reads {
 enum ReadJob {
     Hashed { multihashes: Vec<Multihash>, reply: oneshot::Sender<Result<Vec<Lookup>, ReadError>> },
     Vouched { multihash: Multihash, reply: oneshot::Sender<Result<Option<VouchedBlock>, ReadError>> },
+    Intact { multihash: Multihash, reply: oneshot::Sender<Result<bool, ReadError>> },
     FreeBytes { reply: oneshot::Sender<io::Result<u64>> },
 }
 
@@ -382,6 +383,12 @@ impl VouchedStore for SegmentStore {
         self.read_jobs()?.send(job).await.map_err(|_| ReadError::Closed)?;
         answer.await.map_err(|_| ReadError::Closed)?
     }
+
+    async fn is_intact(&self, multihash: Multihash) -> Result<bool, ReadError> {
+        let (reply, answer) = oneshot::channel();
+        self.read_jobs()?.send(ReadJob::Intact { multihash, reply }).await.map_err(|_| ReadError::Closed)?;
+        answer.await.map_err(|_| ReadError::Closed)?
+    }
 }
 
 impl Drop for SegmentStore {
@@ -523,6 +530,7 @@ fn read_jobs(reader: &Reader, received: &Mutex<bounded::Receiver<ReadJob>>) {
                 drop(reply.send(multihashes.iter().map(|multihash| reader.get(multihash)).collect()));
             }
             ReadJob::Vouched { multihash, reply } => drop(reply.send(reader.get_vouched(&multihash))),
+            ReadJob::Intact { multihash, reply } => drop(reply.send(reader.is_intact(&multihash))),
             ReadJob::FreeBytes { reply } => drop(reply.send(reader.files().free_bytes())),
         }
     }

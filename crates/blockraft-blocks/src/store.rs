@@ -234,6 +234,15 @@ pub trait VouchedStore: Send + Sync {
     ///
     /// [`ReadError`] if the store is closed or can't be read.
     async fn get_vouched(&self, multihash: Multihash) -> Result<Option<VouchedBlock>, ReadError>;
+
+    /// Whether [`get_vouched`](Self::get_vouched) would find the block. Reads all bytes, but needn't keep them.
+    ///
+    /// # Errors
+    ///
+    /// As [`get_vouched`](Self::get_vouched).
+    async fn is_intact(&self, multihash: Multihash) -> Result<bool, ReadError> {
+        Ok(self.get_vouched(multihash).await?.is_some())
+    }
 }
 
 /// The result of a put.

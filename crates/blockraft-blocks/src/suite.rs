@@ -413,14 +413,17 @@ async fn vouched_blocks_are_like_others<F: StoreFactory>(factory: &F) -> Checked
         let name = *block.multihash();
         let received = VouchedBlock::receive(name, block.bytes().clone(), block.checksum());
         let received = received.map_err(|error| Broken(error.to_string()))?;
+        same("is_intact of an absent block", vouched.is_intact(name).await?, false)?;
         same("get_vouched of an absent block", seen(vouched.get_vouched(name).await?), None)?;
         same("put_vouched", vouched.put_vouched(std::slice::from_ref(&received)).await?, vec![PutOutcome::Created])?;
         same("put_vouched again", vouched.put_vouched_reserved(received).await?, PutOutcome::AlreadyPresent)?;
         same("put", store.put(block.clone()).await?, PutOutcome::AlreadyPresent)?;
         same("get", store.get(name).await?, Lookup::Present(block.clone()))?;
         let expected = Some((block.bytes().clone(), block.checksum()));
+        same("is_intact", vouched.is_intact(name).await?, true)?;
         same("get_vouched", seen(vouched.get_vouched(name).await?), expected)?;
         if 0 < length && factory.damage(&place, &name).await == Damage::Done {
+            same("is_intact of a damaged block", vouched.is_intact(name).await?, false)?;
             same("get_vouched of a damaged block", seen(vouched.get_vouched(name).await?), None)?;
         }
     }

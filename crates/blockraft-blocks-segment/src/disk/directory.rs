@@ -1,12 +1,17 @@
 //! A real directory.
 
+use core::ops::Range;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::seam::{Disk, DiskFile};
+use super::streaming::Streaming;
 
 /// A directory of a file system, locked against other processes until dropped.
 #[derive(Debug)]
@@ -50,11 +55,11 @@ impl DirectoryDisk {
 impl Disk for DirectoryDisk {
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let file = OpenOptions::new().create_new(true).read(true).write(true).open(self.path.join(name))?;
-        Ok(Arc::new(RealFile(file)))
+        Ok(Arc::new(RealFile::new(file)))
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        Ok(Arc::new(RealFile(OpenOptions::new().read(true).write(true).open(self.path.join(name))?)))
+        Ok(Arc::new(RealFile::new(OpenOptions::new().read(true).write(true).open(self.path.join(name))?)))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
@@ -89,13 +94,22 @@ impl Disk for DirectoryDisk {
 }
 
 #[derive(Debug)]
-struct RealFile(File);
+struct RealFile {
+    file: File,
+    streaming: Mutex<Streaming>,
+}
+
+impl RealFile {
+    fn new(file: File) -> Self {
+        Self { file, streaming: Mutex::default() }
+    }
+}
 
 impl DiskFile for RealFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut done = 0;
         while let Some(rest) = buffer.get_mut(done..).filter(|rest| !rest.is_empty()) {
-            match self.0.read_at(rest, offset + done as u64) {
+            match self.file.read_at(rest, offset + done as u64) {
                 Ok(0) => break,
                 Ok(read) => done += read,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -106,23 +120,34 @@ impl DiskFile for RealFile {
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset)
+        self.file.write_all_at(bytes, offset)?;
+        self.streaming.lock().written(offset..offset + bytes.len() as u64, Instant::now());
+        Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.file.sync_data()?;
+        let streamed = self.streaming.lock().synced();
+        if let Some(streamed) = streamed {
+            write_out_or_evict(&self.file, streamed);
+        }
+        Ok(())
+    }
+
+    fn start_writeback(&self, offset: u64, length: u64) {
+        write_out_or_evict(&self.file, offset..offset + length);
     }
 
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()> {
-        reserve(&self.0, offset, length)
+        reserve(&self.file, offset, length)
     }
 
     fn truncate(&self, length: u64) -> io::Result<()> {
-        self.0.set_len(length)
+        self.file.set_len(length)
     }
 
     fn length(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
     }
 }
 
@@ -136,6 +161,18 @@ fn reserve(file: &File, offset: u64, length: u64) -> io::Result<()> {
 fn reserve(_file: &File, _offset: u64, _length: u64) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
+
+/// Starts the writeback of dirty pages, and drops clean pages from the cache. The next sync reports a failed write.
+#[cfg(any(target_os = "linux", target_os = "android"))]
+fn write_out_or_evict(file: &File, bytes: Range<u64>) {
+    // Without a length, the advice would cover the rest of the file.
+    if let Some(length) = core::num::NonZero::new(bytes.end - bytes.start) {
+        let _only_advice = rustix::fs::fadvise(file, bytes.start, Some(length), rustix::fs::Advice::DontNeed);
+    }
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "android")))]
+fn write_out_or_evict(_file: &File, _bytes: Range<u64>) {}
 
 /// The name of the directory's lock file.
 const LOCK: &str = "LOCK";

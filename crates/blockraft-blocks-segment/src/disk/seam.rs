@@ -86,6 +86,13 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// The system's error. A failed sync must never be tried again.
     fn sync_data(&self) -> io::Result<()>;
 
+    /// Lets the device begin with the written bytes `offset..offset + length`, so that the next sync is shorter.
+    ///
+    /// Doesn't wait, and makes nothing durable. The default does nothing.
+    fn start_writeback(&self, offset: u64, length: u64) {
+        let _ = (offset, length);
+    }
+
     /// Reserves space for `offset..offset + length` without changing the file's length.
     ///
     /// # Errors

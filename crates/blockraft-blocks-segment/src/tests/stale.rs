@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use blockraft_blocks::{BlockStore, Lookup, PutOutcome, VouchedBlock, VouchedStore};
+use blockraft_blocks::{Block, BlockStore, HashCode, Lookup, PutOutcome, VouchedBlock, VouchedStore};
 use futures::executor::block_on;
 
 use super::{block, small};
+use crate::format::RecordKind;
+use crate::format::segment::RECORDS_FROM;
 use crate::{MemoryDisk, MemoryTable, SegmentStore};
 
 const FIRST: &str = "0000000000000001.segment";
@@ -37,4 +39,22 @@ fn of_two_copies_with_valid_checksums_the_copy_with_the_right_hash_stays() {
     assert_eq!(block_on(store.put(block(1))).unwrap(), PutOutcome::Created);
     assert_eq!(block_on(store.put_vouched(&wrong)).unwrap(), [PutOutcome::AlreadyPresent]);
     assert_eq!(block_on(store.get(name)).unwrap(), Lookup::Present(block(1)));
+}
+
+#[test]
+fn the_check_of_a_long_copy_notices_a_flipped_bit_in_any_piece() {
+    for length in [1, 96 << 10, (96 << 10) + 1, 300_000] {
+        let disk = MemoryDisk::new(1);
+        let store = open(&disk);
+        let block = Block::hash(HashCode::Sha2_256, (0..251).cycle().take(length).collect::<Vec<u8>>());
+        let is_intact = || block_on(store.is_intact(*block.multihash())).unwrap();
+        block_on(store.put(block.clone())).unwrap();
+        let body = RECORDS_FROM + RecordKind::Block(*block.multihash()).header_bytes();
+        for at in [0, length / 2, length - 1] {
+            assert!(is_intact(), "{length}");
+            assert!(disk.flip_bit(FIRST, body + at as u64, 0));
+            assert!(!is_intact(), "byte {at} of {length}");
+            assert!(disk.flip_bit(FIRST, body + at as u64, 0));
+        }
+    }
 }

@@ -1,0 +1,69 @@
+//! Detects streaming writes, whose bytes should leave the page cache once they are durable.
+//!
+//! A stream that stays in the cache displaces the blocks that clients read. The kernel also has to find a free page for
+//! every 4 KiB, which in a virtual machine can cost more than the write itself. Slowly written blocks stay cached.
+
+use core::ops::Range;
+use core::time::Duration;
+use std::time::Instant;
+
+/// The latest writes to a file, which grows at its end.
+#[derive(Debug, Default)]
+pub(super) struct Streaming {
+    /// The written bytes, and the time of the first write.
+    window: Option<(Range<u64>, Instant)>,
+}
+
+impl Streaming {
+    /// Records a write.
+    pub(super) fn written(&mut self, bytes: Range<u64>, now: Instant) {
+        match &mut self.window {
+            Some((window, since)) if window.end == bytes.start && now - *since < WINDOW_TIME_MAX => {
+                window.end = bytes.end;
+            }
+            window => *window = Some((bytes, now)),
+        }
+    }
+
+    /// Records a sync, and returns the bytes to drop from the cache.
+    pub(super) fn synced(&mut self) -> Option<Range<u64>> {
+        let (window, _) = self.window.take_if(|(window, _)| WINDOW_BYTES_MIN <= window.end - window.start)?;
+        // The kernel drops only whole folios, so the previous call left the folio at the window's start.
+        Some(window.start - window.start % FOLIO_BYTES_MAX..window.end)
+    }
+}
+
+/// So many bytes within [`WINDOW_TIME_MAX`] are a stream: 16 MiB a second.
+const WINDOW_BYTES_MIN: u64 = 4 << 20;
+const WINDOW_TIME_MAX: Duration = Duration::from_millis(250);
+
+/// The largest unit of the page cache on systems with pages of 4 KiB.
+const FOLIO_BYTES_MAX: u64 = 2 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, Instant, Range, Streaming};
+
+    const MIB: u64 = 1 << 20;
+
+    /// The dropped ranges of ten synced writes of 1 MiB, from offset 100 on.
+    fn dropped(interval: Duration) -> Vec<Range<u64>> {
+        let (mut streaming, start) = (Streaming::default(), Instant::now());
+        let write = |number: u32| {
+            let offset = 100 + u64::from(number) * MIB;
+            streaming.written(offset..offset + MIB, start + interval * number);
+            streaming.synced()
+        };
+        (0..10).filter_map(write).collect()
+    }
+
+    #[test]
+    fn a_stream_leaves_the_cache_without_gaps() {
+        assert_eq!(dropped(Duration::from_millis(10)), [0..4 * MIB + 100, 4 * MIB..8 * MIB + 100]);
+    }
+
+    #[test]
+    fn slow_writes_stay_in_the_cache() {
+        assert_eq!(dropped(Duration::from_millis(100)), []);
+    }
+}
