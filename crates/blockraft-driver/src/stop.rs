@@ -10,7 +10,7 @@ use crate::state_machine::{ApplyError, FlushError, InstallError};
 
 /// Why a driver stopped.
 ///
-/// All reasons but [`Shutdown`](Self::Shutdown) need an operator: the process should end.
+/// All reasons but [`Shutdown`](Self::Shutdown) and [`Cancelled`](Self::Cancelled) need an operator: the process should end.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum StopReason {

@@ -89,12 +89,10 @@ impl ReadBatch {
         Ok(self.read_until(place, deadline).await?.map(VouchedBlock::from))
     }
 
-    /// Whether this node has a good copy of the block at `place`. A bad copy isn't repaired.
-    ///
-    /// A copy that was written or read without damage within the last two minutes isn't read again.
+    /// Whether this node has a good copy of the block at `place`. Reads the copy, and repairs no bad one.
     pub async fn has_copy(&self, place: usize) -> bool {
         let Some(&multihash) = self.names.get(place) else { return false };
-        let checked = timeout_at(self.reader.deadline(), self.reader.has_checked_copy(multihash));
+        let checked = timeout_at(self.reader.deadline(), self.reader.reads_copy(multihash));
         if matches!(checked.await, Ok(true)) {
             return true;
         }

@@ -125,7 +125,7 @@ pub mod verifier;
 mod abandoned_pins;
 mod addresses;
 mod answer_time;
-mod checked_copies;
+mod commit_notices;
 mod cover;
 mod deferred_stores;
 mod distance;

@@ -14,6 +14,8 @@ use crate::driver::NodeDriver;
 /// Counts the times of all stages.
 #[derive(Debug, Default)]
 pub(crate) struct PutTimer {
+    /// Hashing the blocks of a request, with the wait for a thread. Precedes `put`.
+    pub(crate) hash: Counts,
     /// Waiting while too much was being put.
     pub(crate) room: Counts,
     /// The time until a majority has the bytes of a long block on disk.
@@ -58,7 +60,7 @@ impl Counts {
 impl PutTimer {
     /// All times since the start of the node.
     pub(crate) fn times(&self) -> PutTimes {
-        let Self { room, copies, entry, put, block_write, log_write } = self;
+        let Self { hash, room, copies, entry, put, block_write, log_write } = self;
         let stages = [
             ("put", put),
             ("room", room),
@@ -66,6 +68,7 @@ impl PutTimer {
             ("entry", entry),
             ("block_write", block_write),
             ("log_write", log_write),
+            ("hash", hash),
         ];
         let of_stage =
             |(stage, counts): (&str, &Counts)| StageTimes { stage: stage.to_owned(), times: counts.histogram() };

@@ -27,7 +27,6 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::warn;
 
 use crate::answer::{Answer, Count, ListPage};
-use crate::checked_copies::CheckedCopies;
 use crate::collection_policy::Collection;
 use crate::driver::NodeDriver;
 use crate::read_error::ReadError;
@@ -53,7 +52,6 @@ pub(crate) struct Reader {
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) inline: Arc<InlinePending>,
-    pub(crate) checked: Arc<CheckedCopies>,
     pub(crate) waiting: Arc<Waiting>,
     pub(crate) rounds: mpsc::Sender<ReadIndexAsker>,
     pub(crate) renewals: mpsc::Sender<Renewal>,
@@ -473,20 +471,10 @@ impl Reader {
         }
     }
 
-    /// Whether this node has a good copy, as its checksum told now or within the last two minutes.
-    pub(crate) async fn has_checked_copy(&self, multihash: Multihash) -> bool {
-        let was_checked = self.checked.holds(self.now(), &multihash);
-        was_checked && matches!(self.blocks.has(multihash).await, Ok(true)) || self.reads_copy(multihash).await
-    }
-
     /// Whether the copy can be read and has the right checksum; never, if the store keeps no checksums.
-    async fn reads_copy(&self, multihash: Multihash) -> bool {
+    pub(crate) async fn reads_copy(&self, multihash: Multihash) -> bool {
         let Some(store) = self.blocks.vouched() else { return false };
-        let is_good = matches!(store.get_vouched(multihash).await, Ok(Some(_)));
-        if is_good {
-            self.checked.add(self.now(), multihash);
-        }
-        is_good
+        matches!(store.is_intact(multihash).await, Ok(true))
     }
 
     /// The copy here, if the store keeps checksums and the copy's checksum is right. Otherwise [`copy`](Self::copy)

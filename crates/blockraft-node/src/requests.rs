@@ -29,7 +29,7 @@ use crate::answer_time::AnswerTime;
 use crate::distance::Distance;
 use crate::driver::NodeDriver;
 use crate::releases::Releases;
-use crate::rounds::{Rounds, writes_of};
+use crate::rounds::{Rounds, writes_in};
 use crate::waiting::Waiting;
 
 /// Sends requests to the leader, and answers those of other nodes.
@@ -345,7 +345,7 @@ impl Shared {
             debug!("refused_commands_for_old_member");
             return BatchFate::NotProposed { reason: NotProposed::Invalid, leader: Some(self.identity.node) };
         }
-        let _round = self.proposals.join(decoded.requests().unwrap_or_default().iter().map(writes_of).sum()).await;
+        let _round = self.proposals.join(writes_in(decoded.requests().unwrap_or_default())).await;
         BatchFate::of_proposal(self.driver.propose_in(term, body).await)
     }
 }

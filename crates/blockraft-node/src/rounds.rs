@@ -146,6 +146,11 @@ pub(crate) fn writes_of(request: &AnyRequest) -> usize {
     }
 }
 
+/// The small writes of an entry; zero if the entry has any other command, which must not wait.
+pub(crate) fn writes_in(requests: &[AnyRequest]) -> usize {
+    if requests.iter().all(|request| writes_of(request) == 1) { requests.len() } else { 0 }
+}
+
 /// Blocks of at most this length share rounds, transfers and writes to the store.
 pub(crate) const SMALL_BYTES_MAX: usize = 16 << 10;
 

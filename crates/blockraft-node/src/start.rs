@@ -32,6 +32,7 @@ use crate::abandoned_pins::finish_pins;
 use crate::addresses::keep_addresses;
 use crate::collection::Collector;
 use crate::collection_policy::Collection;
+use crate::commit_notices::CommitNotices;
 use crate::distance::Distance;
 use crate::driver::NodeDriver;
 use crate::import_watch::watch_imports;
@@ -103,6 +104,7 @@ async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) 
     let patience = driver_config.tick * driver_config.replica.core.options().election_ticks_max;
     let connected = rollback_guard.ask_all(patience).await?;
 
+    let put_timer = Arc::<PutTimer>::default();
     let wiring = Wiring {
         identity,
         group,
@@ -114,8 +116,8 @@ async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) 
         decoded: assembly.machine.bodies(),
         waiting: Arc::new(Waiting::default()),
         rollback_guard,
-        verifier: Verifier::new(),
-        put_timer: Arc::default(),
+        verifier: Verifier::timed_by(Arc::clone(&put_timer)),
+        put_timer,
     };
     let (driver, data_plane) = wiring.start_driver((driver_config, seed), log, assembly, consensus)?;
     for node in connected {
@@ -244,7 +246,7 @@ impl Wiring {
             log_sizes: assembly.log_sizes,
             seed,
             log: LogThread::start(log).map_err(StartError::LogThread)?,
-            outbox: Arc::new(GuardedOutbox { rollback_guard: Arc::clone(&self.rollback_guard), outbox }),
+            outbox: CommitNotices::start(GuardedOutbox { rollback_guard: Arc::clone(&self.rollback_guard), outbox }),
             state_machine: assembly.machine,
             gate: assembly.gate,
         };
@@ -369,7 +371,6 @@ impl Wiring {
             rows: self.rows.clone(),
             blocks: Arc::clone(&self.blocks),
             inline: Arc::clone(&self.inline),
-            checked: Arc::default(),
             waiting: Arc::clone(&self.waiting),
             rounds,
             renewals,

@@ -14,6 +14,9 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use crate::put_timer::PutTimer;
 
 /// Bytes, with the multihash claimed by their sender.
 pub type Said = (Multihash, Bytes);
@@ -31,6 +34,7 @@ struct Shared {
     queue: Mutex<Queue>,
     /// Threads that hash at once. With a thread for every core, groups would be single blocks.
     threads_max: usize,
+    timer: Arc<PutTimer>,
 }
 
 #[derive(Debug, Default)]
@@ -55,8 +59,13 @@ impl Verifier {
     /// A verifier independent of all others.
     #[must_use]
     pub fn new() -> Self {
+        Self::timed_by(Arc::default())
+    }
+
+    /// A verifier that counts its times as the stage `hash`.
+    pub(crate) fn timed_by(timer: Arc<PutTimer>) -> Self {
         let cores = thread::available_parallelism().map_or(1, NonZero::get);
-        Self { shared: Arc::new(Shared { queue: Mutex::default(), threads_max: (cores / 2).max(1) }) }
+        Self { shared: Arc::new(Shared { queue: Mutex::default(), threads_max: (cores / 2).max(1), timer }) }
     }
 
     /// The blocks, or errors for bytes with another hash, in the order given; `None` if the runtime is shutting down.
@@ -67,6 +76,13 @@ impl Verifier {
     /// # Panics
     /// Outside of a tokio runtime.
     pub async fn verify(&self, said: Vec<Said>) -> Option<Vec<Result<Block, VerifyError>>> {
+        let begun = Instant::now();
+        let verified = self.hash(said).await;
+        self.shared.timer.hash.end(begun);
+        verified
+    }
+
+    async fn hash(&self, said: Vec<Said>) -> Option<Vec<Result<Block, VerifyError>>> {
         if said.iter().map(|(_, bytes)| bytes.len()).sum::<usize>() < APART_BYTES_MIN {
             return Some(Block::verify_many(said));
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockLimits, Multihash};
 use blockraft_catalog::batch::BatchLimits;
-use blockraft_catalog::{AnyCommand, AnyRequest, Command, Outcome};
+use blockraft_catalog::{AnyCommand, AnyRequest, Command};
 use blockraft_exchange::Input;
 use blockraft_exchange::effect::PutFailure;
 use blockraft_exchange::ticket::PutId;
@@ -115,9 +115,6 @@ impl Writer {
         let limits = NodeLimits { inline_bytes_max: self.inline_bytes_max(), ..self.limits };
         let course = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &limits);
         let done = self.follow(course, Some(Put { block: &block, reader })).await?;
-        if done.settled.outcome == Outcome::Created {
-            reader.checked.add(reader.now(), *block.multihash());
-        }
         self.put_timer.put.end(begun);
         Ok(done.settled.into())
     }

@@ -196,7 +196,8 @@ Example:
 
 Prints the throughput of puts and gets. For each node it also prints, for the puts that clients sent to that node, the median and
 the 99th percentile of the time that each stage took, in ms:
-  put          a whole put at the node
+  hash         hashing the blocks of a request, with the wait for a thread
+  put          a whole put at the node, after the hash
   room         waiting while too much was being put at once
   copies       the bytes of blocks that aren't inside their log entry, until a majority of the nodes had them on disk
   entry        the entry in the log, until a majority had it on disk and the node had applied it

@@ -8,6 +8,7 @@ mod blocks;
 mod cars;
 mod certificates;
 mod cut_imports;
+mod duplicates;
 mod files;
 mod gateway;
 mod harness;

@@ -1,4 +1,4 @@
-//! The bytes of a deleted block rot before they are reclaimed.
+//! Puts of a block whose stored copy has rotted.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -32,4 +32,16 @@ fn a_lone_node_keeps_a_block_that_is_put_over_a_rotten_copy() {
     let got = node.run(&["get", &cid]);
     assert_eq!(got.code, 0, "{}", got.stderr);
     assert_eq!(got.stdout, bytes);
+}
+
+#[test]
+fn a_put_by_name_does_not_rely_on_a_fresh_copy_that_has_rotted() {
+    let node = LoneNode::start();
+    let text = b"a fresh copy";
+    let bytes = text.repeat(30_000);
+    let cid = node.put(&bytes);
+    assert!(rot(node.folder(), text));
+    assert_eq!(node.put(&bytes), cid);
+    let got = node.run(&["get", &cid]);
+    assert!(got.stdout == bytes, "{}", got.stderr);
 }

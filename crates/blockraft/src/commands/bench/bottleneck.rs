@@ -15,6 +15,8 @@ pub(super) type NodeTimes = BTreeMap<String, Histogram>;
 pub(super) enum Bottleneck {
     /// Most of the time passes outside of the nodes.
     Client,
+    /// Hashing the blocks at the nodes that receive them.
+    Hash,
     /// More puts arrive at once than a node works on.
     Room,
     /// The disk with a node's blocks.
@@ -33,6 +35,7 @@ impl fmt::Display for Bottleneck {
             Self::Client => {
                 f.write_str("what is outside of the nodes: the network, or this machine's processor and its queue")
             }
+            Self::Hash => f.write_str("hashing at the nodes: more cores, or cores with SHA instructions, would help"),
             Self::Room => f.write_str("waiting for other puts: fewer --clients would be as fast"),
             Self::BlockDisk(node) => write!(f, "the disk of node {node}, which writes the blocks"),
             Self::LogDisk(node) => write!(f, "the disk of node {node}, which writes the log"),
@@ -55,10 +58,10 @@ pub(super) fn bottleneck(
         medians
     };
     let longest_of = |stage: &str| of_stage(stage).last().map(|(time, _)| *time);
-    if 2 * longest_of("put")? < put {
+    if 2 * (longest_of("put")? + longest_of("hash").unwrap_or_default()) < put {
         return Some(Bottleneck::Client);
     }
-    let stages = ["room", "copies", "entry"].into_iter().filter_map(|stage| Some((longest_of(stage)?, stage)));
+    let stages = ["hash", "room", "copies", "entry"].into_iter().filter_map(|stage| Some((longest_of(stage)?, stage)));
     let (longest, stage) = stages.max()?;
     // A put waits for the leader's disk, and for the fastest disks that make a majority. If a write takes at least half
     // of a stage, the stage waits for the disk.
@@ -69,6 +72,7 @@ pub(super) fn bottleneck(
         majority.max(of_leader).filter(|(time, _)| longest <= 2 * *time).map(|(_, node)| *node)
     };
     Some(match stage {
+        "hash" => Bottleneck::Hash,
         "room" => Bottleneck::Room,
         "copies" => disk("block_write").map_or(Bottleneck::Copies, Bottleneck::BlockDisk),
         _ => disk("log_write").map_or(Bottleneck::Entry, Bottleneck::LogDisk),

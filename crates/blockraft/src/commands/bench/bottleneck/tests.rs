@@ -26,6 +26,7 @@ fn the_longest_stage_and_the_write_that_it_waits_for_are_named() {
     let cases = [
         (nodes([&[("put", 10), ("entry", 9)], fast, fast]), Bottleneck::Client),
         (nodes([&[("put", 100), ("room", 70), ("copies", 20), ("entry", 10)], fast, fast]), Bottleneck::Room),
+        (nodes([&[("hash", 90), ("put", 10), ("entry", 9)], fast, fast]), Bottleneck::Hash),
         (nodes([copies, fast, fast]), Bottleneck::Copies),
         (nodes([copies, slow, slow]), Bottleneck::BlockDisk(NodeId(2))),
         (nodes([entry, fast, fast]), Bottleneck::Entry),
