@@ -123,9 +123,7 @@ impl Client {
         if small_puts.without_given_up(names, deadline).await && deletes.without_given_up(names, deadline).await {
             return Ok(deadline);
         }
-        let mut attempts = self.pool.attempts();
-        attempts.failed(self.pool.current(), Trouble::Busy);
-        Err(attempts.unavailable(&self.pool.roster.slots()))
+        Err(self.pool.too_late(&mut self.pool.attempts()))
     }
 
     pub(crate) fn over(

@@ -37,6 +37,8 @@ pub struct ClientOptions {
     pub connect_time_max: Duration,
     /// How long one request may take, with all its attempts. Default: 30 s.
     ///
+    /// A small write that shares a request with others may take 100 ms longer.
+    ///
     /// An attempt with blocks on a narrow line goes on beyond the limit while 4 KiB a second move, for as long as its
     /// blocks need at that pace.
     ///

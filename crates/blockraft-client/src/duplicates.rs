@@ -1,8 +1,8 @@
 //! Predicts whether the next blocks to put are present already.
 //!
 //! Most blocks are present when a user uploads slightly changed data again. Then asking for the blocks by name saves
-//! sending their bytes; otherwise the question costs a round trip and saves nothing. So the client asks only if most
-//! blocks of its last put were present.
+//! sending their bytes; otherwise the question costs a round trip and saves nothing. So the client asks if most blocks
+//! of its last put were present. Without such a sign, the client asks before its first large put, and then seldom.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
@@ -13,6 +13,8 @@ pub(crate) struct Duplicates {
     /// How many puts still skip the question because the last question saved nothing. A node of the first release
     /// never confirms a name.
     unasked: AtomicU32,
+    /// The same for large puts without a sign of duplicates.
+    unguessed: AtomicU32,
     /// Whether a node ever found all blocks of a question.
     was_found: AtomicBool,
 }
@@ -36,16 +38,28 @@ impl Duplicates {
 
     /// Records a question that saved nothing.
     pub(crate) fn asked_in_vain(&self) {
-        self.unasked.store(UNASKED_AFTER_VAIN, Ordering::Relaxed);
+        if self.are_likely.load(Ordering::Relaxed) {
+            self.unasked.store(UNASKED_AFTER_VAIN, Ordering::Relaxed);
+        }
+        self.unguessed.store(UNGUESSED_AFTER_VAIN, Ordering::Relaxed);
     }
 
-    /// Whether the client should ask for the blocks of a put before sending their bytes.
-    pub(crate) fn are_worth_a_question(&self) -> bool {
-        let skip = |unasked: u32| unasked.checked_sub(1);
-        self.are_likely.load(Ordering::Relaxed)
-            && self.unasked.fetch_update(Ordering::Relaxed, Ordering::Relaxed, skip).is_err()
+    /// Whether the client should ask for the blocks of a put before sending their `bytes`.
+    pub(crate) fn are_worth_a_question(&self, bytes: usize) -> bool {
+        let is_due = |skips: &AtomicU32| {
+            skips.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |skips| skips.checked_sub(1)).is_err()
+        };
+        if self.are_likely.load(Ordering::Relaxed) {
+            is_due(&self.unasked)
+        } else {
+            GUESSED_BYTES_MIN <= bytes && is_due(&self.unguessed)
+        }
     }
 }
 
 /// How many puts skip the question after one that saved nothing.
 const UNASKED_AFTER_VAIN: u32 = 16;
+const UNGUESSED_AFTER_VAIN: u32 = 64;
+
+/// From this size on, a put is worth a question without a sign of duplicates.
+const GUESSED_BYTES_MIN: usize = 256 << 10;

@@ -218,8 +218,18 @@ impl Pool {
                 Err(AttemptError::TooLarge(error)) => return Err(AskError::TooLarge(Arc::new(error))),
             }
         }
-        let unavailable = || AskError::Unavailable(attempts.unavailable(&self.roster.slots()));
-        Err(attempts.unknown().map_or_else(unavailable, |node| AskError::Unknown { node }))
+        let unknown = attempts.unknown();
+        Err(unknown.map_or_else(|| AskError::Unavailable(self.too_late(attempts)), |node| AskError::Unknown { node }))
+    }
+
+    /// The error at the deadline. If no attempt has failed, the operation spent its time behind the client's other
+    /// requests, and the current member counts as busy.
+    pub(crate) fn too_late(&self, attempts: &mut Attempts) -> Unavailable {
+        let slots = self.roster.slots();
+        if attempts.unavailable(&slots).members.is_empty() {
+            attempts.failed(self.current(), Trouble::Busy);
+        }
+        attempts.unavailable(&slots)
     }
 
     /// Sends a request to a member, once.

@@ -14,9 +14,10 @@ use crate::pool::{AskError, Pool, RequestKind};
 
 impl Pool {
     /// The indices of blocks that are present already, in rising order; empty if a question isn't worthwhile. A node
-    /// confirms a block only after reading and hashing its copy.
+    /// confirms a block only after reading and checking its copy.
     pub(crate) async fn already_present(self: &Arc<Self>, blocks: &[Block], is_in_session: bool) -> Vec<usize> {
-        if !self.duplicates.are_worth_a_question() || is_in_session && self.may_change_yet() {
+        let bytes = blocks.iter().map(|block| block.bytes().len()).sum();
+        if !self.duplicates.are_worth_a_question(bytes) || is_in_session && self.may_change_yet() {
             return Vec::new();
         }
         // The bytes are at hand, so sending them is better than waiting long for an answer.

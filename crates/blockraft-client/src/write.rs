@@ -25,7 +25,7 @@ impl Pool {
             let session = self.session(attempts).await?;
             let begun = timeout_at(attempts.deadline(), session.begin(names.to_vec())).await;
             let Ok(begun) = begun else {
-                return Err(AskError::Unavailable(attempts.unavailable(&self.roster.slots())));
+                return Err(AskError::Unavailable(self.too_late(attempts)));
             };
             let turn = begun.turn();
             match self.ask(&operation(turn), RequestKind::Repeatable, attempts).await {
@@ -43,7 +43,7 @@ impl Pool {
     /// The current session, opened if necessary.
     async fn session(self: &Arc<Self>, attempts: &mut Attempts) -> Result<Arc<Session>, AskError> {
         let Ok(mut current) = timeout_at(attempts.deadline(), self.session.0.lock()).await else {
-            return Err(AskError::Unavailable(attempts.unavailable(&self.roster.slots())));
+            return Err(AskError::Unavailable(self.too_late(attempts)));
         };
         if let Some(session) = &*current {
             return Ok(Arc::clone(session));

@@ -180,6 +180,10 @@ impl Receiver {
             Operation::OpenSession => {
                 answered(Answer::SessionOpened { session: SessionId { opened: LogIndex(1), number: 0 } })
             }
+            // A pipe has no catalog, so the client must send the bytes.
+            Operation::Put { blocks } if blocks.first().is_some_and(UnverifiedBlock::is_name) => {
+                Response::Refused(Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number: 0 } })
+            }
             Operation::Put { blocks } | Operation::PutInSession { blocks, .. } => {
                 let outcomes = vec![PutOutcome::Created; blocks.len()];
                 let header = copy_header(&header, &blocks);

@@ -107,3 +107,17 @@ async fn a_question_takes_its_time_from_the_put() {
     client.put(blocks([1]).remove(0)).await.unwrap_err();
     assert!(begun.elapsed() <= request_time_max + Duration::from_millis(10), "it took {:?}", begun.elapsed());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_client_asks_before_a_large_put_and_then_seldom() {
+    let large = |number: u8| Block::hash(HashCode::Sha2_256, vec![number; 256 << 10]);
+    let nodes = Cluster::new([node([*large(0).multihash()].into(), true)]);
+    assert_eq!(nodes.client().put(large(0)).await.unwrap(), PutOutcome::AlreadyPresent);
+    assert_eq!(bytes(&nodes), 0);
+    let client = nodes.client();
+    for number in 1..=20 {
+        assert_eq!(client.put(large(number)).await.unwrap(), PutOutcome::Created);
+    }
+    let is_question = |request: &Request| matches!(request.operation, Operation::Put { .. });
+    assert_eq!(nodes.requests(1).into_iter().filter(is_question).count(), 2);
+}

@@ -207,3 +207,17 @@ async fn callers_of_a_shared_request_learn_that_nothing_was_written() {
         assert!(matches!(outcome, Err(PutError::Unavailable(_))), "{outcome:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn writes_that_wait_until_their_deadline_do_not_call_the_cluster_unreachable() {
+    let full = Response::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull });
+    let nodes = Cluster::new([move |request: &Request| match request.operation {
+        Operation::PutInSession { .. } => Reply::Answer(full.clone()),
+        _ => honest(1, &[])(request),
+    }]);
+    let client = nodes.client();
+    for outcome in join_all((0..2_000).map(|number| client.put(block(number)))).await {
+        let Err(PutError::Unavailable(unavailable)) = outcome else { panic!("{outcome:?}") };
+        assert!(!unavailable.is_unreachable(), "{unavailable:?}");
+    }
+}

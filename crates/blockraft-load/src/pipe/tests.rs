@@ -2,7 +2,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_client::{Client, ClientConfig};
 use blockraft_transport_quic::ClientConnection;
 use blockraft_types::Position;
-use blockraft_wire::client::{Operation, Request};
+use blockraft_wire::client::{GiveUpReason, Operation, Refusal, Request, Response, UnverifiedBlock};
 use bytes::Bytes;
 
 use super::{Disks, Pipe, Storage, copy_header, read_copy};
@@ -60,4 +60,18 @@ fn a_copy_that_changed_on_the_way_is_none() {
     assert_eq!(read_copy(header.clone(), body.clone()).unwrap().len(), 1);
     assert!(read_copy(header.clone(), Bytes::from(vec![0; body.len()])).is_none());
     assert!(read_copy(Bytes::new(), body).is_none());
+}
+
+#[tokio::test]
+async fn a_put_by_name_is_refused_like_that_of_an_absent_block() {
+    let folder = tempfile::tempdir().unwrap();
+    let (config, _) = open(&folder, Storage::Segments).await;
+    let address = &config.members.first().unwrap().address;
+    let connection = ClientConnection::connect(address, &config.credentials, config.cluster).await.unwrap();
+    let multihash = *Block::hash(HashCode::Sha2_256, "hello").multihash();
+    let operation = Operation::Put { blocks: vec![UnverifiedBlock { multihash, bytes: Bytes::new() }] };
+    let (header, body) = Request { position: Position::default(), operation }.encode().unwrap().into_parts();
+    let (header, body) = connection.request(header, body).await.unwrap();
+    let refusal = Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number: 0 } };
+    assert_eq!(Response::decode_parts(header, body).unwrap(), Response::Refused(refusal));
 }
