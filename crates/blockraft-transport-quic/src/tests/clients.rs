@@ -7,6 +7,7 @@ use blockraft_transport::Transport;
 use blockraft_transport::limits::{BULK_BODY_BYTES_MAX, BULK_HEADER_BYTES_MAX};
 use blockraft_types::NodeId;
 use bytes::Bytes;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::client::connection::{ClientConnection, RequestError, StreamCode};
@@ -289,4 +290,23 @@ async fn answered_requests_cost_no_frames_to_stop_their_streams() {
     }
     let stats = client.stats();
     assert_eq!((stats.frame_tx.stop_sending, stats.frame_rx.stop_sending), (0, 0));
+}
+
+#[tokio::test]
+async fn requests_that_wait_for_room_leave_the_credit_to_the_admitted_request() {
+    let cluster = Cluster::new();
+    let mut config = cluster.config(peer(1, 1));
+    config.limits.client_request_bytes_max = 12 << 20;
+    let node = start(config);
+    let client = Arc::new(client(&cluster, &node).await);
+    let body = Bytes::from(vec![7; 5 << 20]);
+    let mut requests = JoinSet::new();
+    for _ in 0..8 {
+        let (client, body) = (Arc::clone(&client), body.clone());
+        requests.spawn(async move { client.request(Bytes::new(), body).await.map(|(_, body)| body.len()) });
+    }
+    tokio::select! {
+        answers = soon("the answers", requests.join_all()) => assert_eq!(answers, [Ok(5 << 20); 8]),
+        () = echo(&node.clients) => unreachable!("the node goes on"),
+    }
 }
