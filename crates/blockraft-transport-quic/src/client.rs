@@ -1,5 +1,6 @@
 //! Requests and answers between clients and nodes: one stream per request, with a separate protocol and certificates.
 
+mod body_queue;
 pub mod connection;
 pub mod listener;
 mod request_room;

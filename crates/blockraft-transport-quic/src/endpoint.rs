@@ -15,10 +15,10 @@ use rand::Rng;
 use ring::hmac;
 
 use crate::limits::{
-    BULK_WINDOW_BYTES, CLIENT_STREAM_WINDOW_BYTES, CLIENT_WINDOW_BYTES, CONTROL_WINDOW_BYTES, DATAGRAM_BYTES_MAX,
-    LOOPBACK_DATAGRAM_BYTES_MAX, QuicLimits, SEND_WINDOW_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
+    BULK_WINDOW_BYTES, CLIENT_STREAM_WINDOW_BYTES, CLIENT_WINDOW_BYTES, CONTROL_WINDOW_BYTES, LOOPBACK_MTU_BYTES_MAX,
+    MTU_BYTES_MAX, QuicLimits, SEND_WINDOW_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
 };
-use crate::socket::{self, PortReleased, RECEIVED_BYTES_MAX, SharedSocket};
+use crate::socket::{self, PortReleased, SharedSocket};
 
 /// The key by which a restarted node tells peers about dead connections.
 ///
@@ -72,8 +72,8 @@ pub(crate) fn endpoint(
     let [a, b, c, d, e, f, g, h, ..] = reset_key.0;
     let id_key = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
     config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
-    config.max_udp_payload_size(RECEIVED_BYTES_MAX).map_err(io::Error::other)?;
     let (socket, released) = SharedSocket::new(socket::bind(listen, limits.socket_buffer_bytes)?)?;
+    config.max_udp_payload_size(socket.datagram_bytes_max).map_err(io::Error::other)?;
     let endpoint = Endpoint::new_with_abstract_socket(config, server, socket, Arc::new(TokioRuntime))?;
     Ok((endpoint, released))
 }
@@ -114,17 +114,14 @@ pub(crate) fn widen(connection: &quinn::Connection, purpose: Purpose) {
 }
 
 /// Congestion control is CUBIC: between nodes of a local network BBR gains nothing, and on a lossy path it starves
-/// beside other traffic. The initial window is one datagram of our largest size, more than RFC 9002 recommends.
-/// With quinn's default of 12,000 bytes, even the closing frame of a connection would wait behind a large datagram.
+/// beside other traffic. The initial window is ten datagrams of our largest size, more than RFC 9002 recommends.
+/// A window of two datagrams lets only one leave, and the receiver delays the acknowledgement of a single datagram.
 fn transport_config(purpose: Purpose, address: IpAddr, limits: &QuicLimits) -> Arc<TransportConfig> {
+    let mtu_bytes_max = if address.to_canonical().is_loopback() { LOOPBACK_MTU_BYTES_MAX } else { MTU_BYTES_MAX };
     let mut mtu = MtuDiscoveryConfig::default();
-    mtu.upper_bound(if address.to_canonical().is_loopback() {
-        LOOPBACK_DATAGRAM_BYTES_MAX
-    } else {
-        DATAGRAM_BYTES_MAX
-    });
+    mtu.upper_bound(mtu_bytes_max);
     let mut congestion = CubicConfig::default();
-    congestion.initial_window(u64::from(LOOPBACK_DATAGRAM_BYTES_MAX));
+    congestion.initial_window(10 * u64::from(mtu_bytes_max));
     let mut config = TransportConfig::default();
     let idle = IdleTimeout::try_from(limits.idle_time_max).unwrap_or_else(|_| IdleTimeout::from(VarInt::MAX));
     config

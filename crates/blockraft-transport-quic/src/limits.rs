@@ -111,13 +111,13 @@ pub const CLIENT_WINDOW_BYTES: u32 = 4 << 20;
 /// Bytes sent and not acknowledged, per connection.
 pub const SEND_WINDOW_BYTES: u64 = 10 << 20;
 
-/// The largest datagram that path MTU discovery tries on a network, in bytes: the payload of a jumbo frame.
-pub const DATAGRAM_BYTES_MAX: u16 = 8_972;
+/// The largest datagram that path MTU discovery tries on a network, in bytes.
+///
+/// quinn hands over ten datagrams at once, and Linux takes 65,507 bytes in one call. With 6,500 bytes, the CPU time per
+/// byte is a third of the time with quinn's default of 1,452.
+pub const MTU_BYTES_MAX: u16 = 6_500;
 
-/// The largest datagram that path MTU discovery tries on loopback, in bytes: nearly UDP's limit.
+/// The same on loopback: nearly UDP's limit.
 ///
 /// On a network, probes of this size would only be lost, and fill the congestion window meanwhile.
-pub const LOOPBACK_DATAGRAM_BYTES_MAX: u16 = 65_000;
-
-/// The largest datagram to or from the first release, in bytes.
-pub const MTU_BYTES_MAX: u16 = 6_500;
+pub const LOOPBACK_MTU_BYTES_MAX: u16 = 65_000;

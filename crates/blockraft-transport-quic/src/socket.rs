@@ -8,8 +8,10 @@ use std::task::{Context, Poll};
 
 use quinn::udp::{RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, Runtime, TokioRuntime, UdpPoller};
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::sync::watch;
+
+use crate::limits::{LOOPBACK_MTU_BYTES_MAX, MTU_BYTES_MAX};
 
 /// A socket for quinn, shared by connections, their tasks and the endpoint's task. The last of them closes the socket
 /// when dropped, which is later than quinn reports.
@@ -18,6 +20,8 @@ pub(crate) struct SharedSocket {
     // Fields are dropped in order of declaration: once the sender is gone, so is the socket.
     inner: Arc<dyn AsyncUdpSocket>,
     _open: watch::Sender<()>,
+    /// The largest datagram that peers may send.
+    pub(crate) datagram_bytes_max: u16,
 }
 
 /// Signals the close of a [`SharedSocket`].
@@ -28,8 +32,9 @@ impl SharedSocket {
     /// Registers `socket` with the current tokio runtime.
     pub(crate) fn new(socket: UdpSocket) -> io::Result<(Arc<Self>, PortReleased)> {
         let (open, released) = watch::channel(());
+        let datagram_bytes_max = datagram_bytes_max(&socket)?;
         let inner = TokioRuntime.wrap_udp_socket(socket)?;
-        Ok((Arc::new(Self { inner, _open: open }), PortReleased(released)))
+        Ok((Arc::new(Self { inner, _open: open, datagram_bytes_max }), PortReleased(released)))
     }
 }
 
@@ -45,7 +50,7 @@ impl AsyncUdpSocket for SharedSocket {
         Box::pin(SharedPoller { inner: Arc::clone(&self.inner).create_io_poller(), _socket: self })
     }
 
-    /// quinn passes ten datagrams at once whatever their size, so large datagrams take several system calls.
+    /// quinn passes ten datagrams at once whatever their size, so those on loopback take several system calls.
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
         let mut parts = parts(transmit);
         parts.next().map_or(Ok(()), |first| self.inner.try_send(&first))?;
@@ -71,15 +76,21 @@ impl AsyncUdpSocket for SharedSocket {
         self.inner.max_transmit_segments()
     }
 
-    /// quinn multiplies this number by [`RECEIVED_BYTES_MAX`] to size its buffers. The kernel joins no more datagrams
-    /// than fit into 64 KiB, so a factor of two is enough.
+    /// quinn multiplies this number by the largest datagram to size its buffers. The kernel joins no more datagrams
+    /// than fit into 64 KiB.
     fn max_receive_segments(&self) -> usize {
-        self.inner.max_receive_segments().min(2)
+        self.inner.max_receive_segments().min(u16::MAX.div_ceil(self.datagram_bytes_max).into())
     }
 
     fn may_fragment(&self) -> bool {
         self.inner.may_fragment()
     }
+}
+
+/// The largest datagram to accept. In a small receive buffer, a few of loopback's datagrams would cause losses.
+fn datagram_bytes_max(socket: &UdpSocket) -> io::Result<u16> {
+    let buffer_bytes = payload_bytes(SockRef::from(socket).recv_buffer_size()?);
+    Ok(if buffer_bytes < LOOPBACK_BUFFER_BYTES_MIN { MTU_BYTES_MAX } else { LOOPBACK_MTU_BYTES_MAX })
 }
 
 /// Splits a batch of datagrams into batches that the kernel accepts.
@@ -130,8 +141,8 @@ const fn payload_bytes(said: usize) -> usize {
 /// The most bytes that Linux sends in one call: the payload of the largest IPv4 packet.
 const SENT_BYTES_MAX: usize = 65_507;
 
-/// The largest datagram that QUIC allows.
-pub(crate) const RECEIVED_BYTES_MAX: u16 = 65_527;
+/// The smallest receive buffer for datagrams of [`LOOPBACK_MTU_BYTES_MAX`].
+const LOOPBACK_BUFFER_BYTES_MIN: usize = 2 << 20;
 
 #[cfg(test)]
 mod tests;

@@ -9,9 +9,9 @@ use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
 use quinn::{ConnectionError, RecvStream, SendStream, TransportErrorCode, VarInt, WriteError};
 use thiserror::Error;
-use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use crate::client::body_queue::BodyQueue;
 use crate::endpoint::{self, Purpose, ResetKey};
 use crate::frame::{Preamble, StreamError, read_bytes, read_end};
 use crate::limits::QuicLimits;
@@ -29,9 +29,7 @@ pub struct ClientConnection {
     endpoint: quinn::Endpoint,
     connection: quinn::Connection,
     node: NodeId,
-    /// Held while a large body is written. The node reads requests in order, as it has room for them. If later bodies
-    /// took the connection's credit, the body that the node reads would never arrive.
-    large_body: Mutex<()>,
+    bodies: BodyQueue,
 }
 
 /// Why there is no connection.
@@ -215,7 +213,7 @@ impl ClientConnection {
     /// Sends a request and waits for the answer.
     ///
     /// Requests on the same connection are independent. With 64 requests under way, the call waits for its turn.
-    /// Bodies over 16 KiB are sent one after the other.
+    /// Large bodies are sent one after the other.
     ///
     /// Cancellation: a dropped call is reported to the node; whether the request was carried out is unknown.
     ///
@@ -226,11 +224,11 @@ impl ClientConnection {
         if BULK_HEADER_BYTES_MAX < header.len() || BULK_BODY_BYTES_MAX < body.len() {
             return Err(RequestError::TooLarge { header_bytes: header.len(), body_bytes: body.len() });
         }
-        let turn = if SMALL_BODY_BYTES_MAX < body.len() { Some(self.large_body.lock().await) } else { None };
+        let mut place = self.bodies.enter(body.len()).await;
         let (send, receive) = self.connection.open_bi().await.map_err(|_| RequestError::NotSent)?;
         let mut exchange = Exchange { send, receive, answered: false };
         let sent = exchange.ask(header, body).await;
-        drop(turn);
+        place.written();
         match sent {
             // The node may answer, or refuse, before reading the whole request.
             Ok(()) | Err(WriteError::Stopped(_)) => exchange.answer().await,
@@ -285,7 +283,7 @@ impl ClientConnection {
         address: &PeerAddress,
     ) -> Result<Self, ConnectError> {
         match handshake::subject(&connection) {
-            Ok(Subject::Node { node, .. }) => Ok(Self { endpoint, connection, node, large_body: Mutex::default() }),
+            Ok(Subject::Node { node, .. }) => Ok(Self { endpoint, connection, node, bodies: BodyQueue::default() }),
             Ok(Subject::Client { .. }) => Err(Refusal::WrongRole),
             Err(refusal) => Err(refusal),
         }
@@ -347,9 +345,6 @@ impl StreamCode {
         })
     }
 }
-
-/// Bodies up to this length never wait for others: on all streams together, they take a quarter of the credit.
-const SMALL_BODY_BYTES_MAX: usize = 16 << 10;
 
 /// TLS's alert for a certificate that has expired or isn't valid yet.
 const CERTIFICATE_EXPIRED: u8 = 45;

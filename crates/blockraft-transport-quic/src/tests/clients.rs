@@ -101,7 +101,7 @@ async fn hundreds_of_requests_at_once_are_all_answered() {
     let node = cluster.start(peer(1, 1));
     let client = Arc::new(client(&cluster, &node).await);
     let asking = async {
-        let mut asking = tokio::task::JoinSet::new();
+        let mut asking = JoinSet::new();
         for number in 0..300u32 {
             let client = Arc::clone(&client);
             asking.spawn(async move {

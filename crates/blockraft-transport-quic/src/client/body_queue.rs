@@ -1,0 +1,85 @@
+//! The order in which the bodies of a connection's requests are sent.
+//!
+//! A node reads requests in order, as it has room for them. Unread bodies hold the connection's credit. If later bodies
+//! took all credit, the body that the node reads would never arrive. So bodies are written one after the other. Short
+//! bodies may overtake with a part of the credit, since on a narrow line they would time out behind long ones.
+
+use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
+
+use crate::limits::{CLIENT_WINDOW_BYTES, STREAMS_MAX};
+
+#[derive(Debug)]
+pub(crate) struct BodyQueue {
+    writing: Mutex<()>,
+    /// A permit for each byte of the bodies that overtake.
+    overtaking: Semaphore,
+}
+
+/// The right to write a body. Keep it until the answer.
+#[derive(Debug, Default)]
+pub(crate) struct Place<'a> {
+    writing: Option<MutexGuard<'a, ()>>,
+    _overtaking: Option<SemaphorePermit<'a>>,
+}
+
+impl Default for BodyQueue {
+    fn default() -> Self {
+        Self { writing: Mutex::default(), overtaking: Semaphore::new(OVERTAKING_BYTES_MAX as usize) }
+    }
+}
+
+impl BodyQueue {
+    /// Waits until a body of `bytes` may be written.
+    pub(crate) async fn enter(&self, bytes: usize) -> Place<'_> {
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+        if bytes <= UNCOUNTED_BYTES_MAX {
+            return Place::default();
+        }
+        if bytes <= OVERTAKING_BYTES_MAX / 2
+            && let Ok(permit) = self.overtaking.try_acquire_many(bytes)
+        {
+            return Place { writing: None, _overtaking: Some(permit) };
+        }
+        Place { writing: Some(self.writing.lock().await), _overtaking: None }
+    }
+}
+
+impl Place<'_> {
+    /// Lets the next body follow.
+    pub(crate) fn written(&mut self) {
+        self.writing = None;
+    }
+}
+
+/// A quarter of the credit.
+const OVERTAKING_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4;
+
+/// Bodies up to this length never wait: on all streams together, they take another quarter of the credit.
+const UNCOUNTED_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4 / STREAMS_MAX;
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    use super::{BodyQueue, Place};
+
+    fn enter_now(queue: &BodyQueue, bytes: usize) -> Option<Place<'_>> {
+        match pin!(queue.enter(bytes)).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(place) => Some(place),
+            Poll::Pending => None,
+        }
+    }
+
+    #[test]
+    fn short_bodies_overtake_a_long_one_within_their_part_of_the_credit() {
+        let queue = BodyQueue::default();
+        let mut long = enter_now(&queue, 4 << 20).unwrap();
+        assert!(enter_now(&queue, 1 << 20).is_none());
+        let _short = [(); 4].map(|()| enter_now(&queue, 256 << 10).unwrap());
+        assert!(enter_now(&queue, 32 << 10).is_none());
+        assert!(enter_now(&queue, 16 << 10).is_some());
+        long.written();
+        assert!(enter_now(&queue, 4 << 20).is_some());
+    }
+}
