@@ -13,8 +13,8 @@ pub(crate) struct Duplicates {
     /// How many puts still skip the question because the last question saved nothing. A node of the first release
     /// never confirms a name.
     unasked: AtomicU32,
-    /// The same for large puts without a sign of duplicates.
-    unguessed: AtomicU32,
+    /// How many large puts still skip the question while duplicates are unlikely.
+    large_unasked: AtomicU32,
     /// Whether a node ever found all blocks of a question.
     was_found: AtomicBool,
 }
@@ -41,25 +41,25 @@ impl Duplicates {
         if self.are_likely.load(Ordering::Relaxed) {
             self.unasked.store(UNASKED_AFTER_VAIN, Ordering::Relaxed);
         }
-        self.unguessed.store(UNGUESSED_AFTER_VAIN, Ordering::Relaxed);
+        self.large_unasked.store(LARGE_UNASKED_AFTER_VAIN, Ordering::Relaxed);
     }
 
     /// Whether the client should ask for the blocks of a put before sending their `bytes`.
     pub(crate) fn are_worth_a_question(&self, bytes: usize) -> bool {
-        let is_due = |skips: &AtomicU32| {
+        let count_down = |skips: &AtomicU32| {
             skips.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |skips| skips.checked_sub(1)).is_err()
         };
         if self.are_likely.load(Ordering::Relaxed) {
-            is_due(&self.unasked)
+            count_down(&self.unasked)
         } else {
-            GUESSED_BYTES_MIN <= bytes && is_due(&self.unguessed)
+            LARGE_BYTES_MIN <= bytes && count_down(&self.large_unasked)
         }
     }
 }
 
 /// How many puts skip the question after one that saved nothing.
 const UNASKED_AFTER_VAIN: u32 = 16;
-const UNGUESSED_AFTER_VAIN: u32 = 64;
+const LARGE_UNASKED_AFTER_VAIN: u32 = 64;
 
 /// From this size on, a put is worth a question without a sign of duplicates.
-const GUESSED_BYTES_MIN: usize = 256 << 10;
+const LARGE_BYTES_MIN: usize = 256 << 10;

@@ -2,8 +2,9 @@
 //!
 //! A leader tells idle followers of each commit with a *commit notice*: a heartbeat that repeats the last round. The
 //! notice, its reply and the followers' work delay the client's answer and its next put, although the next entry
-//! carries the commit index too. To Raft, a held or dropped notice is a slow or lost message. Heartbeats of a new round
-//! never wait, so neither do reads and elections.
+//! carries the commit index too. To Raft, a held or dropped notice is a slow or lost message. If the follower's gate holds
+//! that entry, the next heartbeat announces the commit. A read depends on a new round and perhaps on the notice after
+//! the round, so neither waits.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -34,7 +35,7 @@ struct Peer {
     /// When the last notice was due, unless an append has followed.
     noticed_at: Option<Instant>,
     /// Whether an append followed the last notice within [`HOLD`].
-    is_busy: bool,
+    appends_follow: bool,
     held: Option<Held>,
 }
 
@@ -42,8 +43,8 @@ struct Peer {
 struct Held {
     group: GroupId,
     heartbeat: Heartbeat,
-    /// Whether the task has begun a whole wait since the notice was held.
-    is_timed: bool,
+    /// Whether the task sends the notice at the end of its present wait.
+    is_overdue: bool,
 }
 
 impl<O: Outbox> CommitNotices<O> {
@@ -66,8 +67,8 @@ impl<O: Outbox> CommitNotices<O> {
     fn send_overdue(&self) -> bool {
         let mut peers = self.peers.lock();
         for (to, peer) in &mut *peers {
-            if let Some(held) = peer.held.take_if(|held| core::mem::replace(&mut held.is_timed, true)) {
-                peer.is_busy = false;
+            if let Some(held) = peer.held.take_if(|held| core::mem::replace(&mut held.is_overdue, true)) {
+                peer.appends_follow = false;
                 self.release(*to, &held);
             }
         }
@@ -87,11 +88,13 @@ impl<O: Outbox> Outbox for CommitNotices<O> {
         match &message {
             Message::Heartbeat(heartbeat) => {
                 let round = Some((heartbeat.term, heartbeat.round));
-                let is_timed = peer.held.take().is_some_and(|held| held.is_timed);
-                if core::mem::replace(&mut peer.round, round) == round {
+                let is_overdue = peer.held.take().is_some_and(|held| held.is_overdue);
+                if core::mem::replace(&mut peer.round, round) != round {
+                    peer.appends_follow = false;
+                } else {
                     peer.noticed_at = Some(Instant::now());
-                    if peer.is_busy {
-                        peer.held = Some(Held { group, heartbeat: *heartbeat, is_timed });
+                    if peer.appends_follow {
+                        peer.held = Some(Held { group, heartbeat: *heartbeat, is_overdue });
                         let _or_told_already = self.held.try_send(());
                         return Dispatch::Queued;
                     }
@@ -100,7 +103,7 @@ impl<O: Outbox> Outbox for CommitNotices<O> {
             Message::AppendEntries(_) => {
                 peer.held = None;
                 if let Some(noticed_at) = peer.noticed_at.take() {
-                    peer.is_busy = noticed_at.elapsed() < HOLD;
+                    peer.appends_follow = noticed_at.elapsed() < HOLD;
                 }
             }
             _ => {

@@ -1,7 +1,7 @@
 //! Detects streaming writes, whose bytes should leave the page cache once they are durable.
 //!
 //! A stream that stays in the cache displaces the blocks that clients read. The kernel also has to find a free page for
-//! every 4 KiB, which in a virtual machine can cost more than the write itself. Slowly written blocks stay cached.
+//! every 4 KiB, which in a virtual machine can cost more than the write itself. Other writes stay cached.
 
 use core::ops::Range;
 use core::time::Duration;

@@ -201,7 +201,7 @@ fn a_runtime_ends_while_writes_wait() {
 #[tokio::test(start_paused = true)]
 async fn callers_of_a_shared_request_learn_that_nothing_was_written() {
     let refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
-    let nodes = Cluster::new([move |_: &Request| Reply::Answer(Response::Refused(refusal.clone()))]);
+    let nodes = Cluster::new([move |_: &Request| Reply::Answer(Response::Refused(refusal))]);
     let client = nodes.client();
     for outcome in join_all((0..5).map(|number| client.put(block(number)))).await {
         assert!(matches!(outcome, Err(PutError::Unavailable(_))), "{outcome:?}");

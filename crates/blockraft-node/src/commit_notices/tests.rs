@@ -65,6 +65,7 @@ async fn an_append_or_a_new_round_replaces_a_held_notice() {
     let mut leader = Leader::busy();
     assert_eq!(leader.send(&[heartbeat(1, 2), append(2)]), [append(2)]);
     assert_eq!(leader.send(&[heartbeat(1, 3), heartbeat(2, 3)]), [heartbeat(2, 3)]);
+    assert_eq!(leader.send(&[heartbeat(2, 4)]), [heartbeat(2, 4)], "a read may wait for this notice");
 }
 
 #[tokio::test(start_paused = true)]

@@ -18,7 +18,9 @@ async fn put(connection: &ClientConnection, block: UnverifiedBlock) -> (PutOutco
     let before = connection.bytes_moved();
     let (head, tail) = connection.request(head, tail).await.unwrap();
     let response = Response::decode_parts(head, tail).unwrap();
-    let Response::Answered { answer: Answer::Put { outcomes }, .. } = response else { panic!("{response:?}") };
+    let Response::Answered { answer: Answer::Put { outcomes }, .. } = response else {
+        unreachable!("a healthy cluster answers: {response:?}")
+    };
     (outcomes[0], connection.bytes_moved() - before)
 }
 
