@@ -27,6 +27,7 @@ pub(crate) const STEPS: &[Step] = &[
         run: bare::check,
     },
     Step { name: "deny", about: "licences, banned crates and sources of all dependencies", run: deny::check },
+    Step { name: "lock", about: "the lock file of tests/other-rafts fits our crates", run: lock },
     Step { name: "clippy", about: "no warning in any target", run: clippy },
     Step { name: "doc", about: "the documentation builds without a warning", run: doc },
     Step { name: "test", about: "the README's test command", run: test },
@@ -60,6 +61,13 @@ fn tidy(workspace: &Workspace) -> Result<()> {
 
 fn arrows(workspace: &Workspace) -> Result<()> {
     crate::arrows::Arrows::default().run(workspace)
+}
+
+/// No other step builds that workspace, whose lock file also lists the dependencies of our crates.
+fn lock(workspace: &Workspace) -> Result<()> {
+    let mut cargo = workspace.cargo();
+    cargo.args(["update", "--workspace", "--locked", "--manifest-path", "tests/other-rafts/Cargo.toml"]);
+    process::run(&mut cargo, minutes(5))
 }
 
 fn clippy(workspace: &Workspace) -> Result<()> {

@@ -120,7 +120,7 @@ async fn a_long_transfer_goes_on_when_another_request_gives_up_the_connection() 
         if core::mem::take(&mut is_first) { Reply::After(Duration::from_secs(100), response) } else { Reply::Lost }
     }]);
     nodes.becomes(1, Life::Drowned);
-    let client = nodes.client();
+    let client = nodes.client_that_sends_bytes();
     let other = async {
         while nodes.requests(1).is_empty() {
             tokio::task::yield_now().await;
@@ -146,7 +146,7 @@ async fn a_request_goes_on_past_its_time_while_the_line_is_in_use_for_its_blocks
         let nodes = Cluster::new([slow]);
         nodes.becomes(1, life);
         let begun = Instant::now();
-        assert_eq!(nodes.client().put(block.clone()).await.is_ok(), is_put, "{life:?}");
+        assert_eq!(nodes.client_that_sends_bytes().put(block.clone()).await.is_ok(), is_put, "{life:?}");
         assert!(is_put || begun.elapsed() < Duration::from_secs(31), "{life:?} took {:?}", begun.elapsed());
     }
 }

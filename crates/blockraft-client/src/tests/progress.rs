@@ -22,7 +22,7 @@ async fn put(delivery: Option<Delivery>, replies: Vec<Reply>) -> Ended {
     let mut nodes = Cluster::new([move |_: &Request| replies.next().unwrap()]);
     nodes.delivery = delivery;
     let begun = Instant::now();
-    let is_put = nodes.client().put(Block::hash(HashCode::Sha2_256, vec![7; 512 << 10])).await.is_ok();
+    let is_put = nodes.client_that_sends_bytes().put(Block::hash(HashCode::Sha2_256, vec![7; 512 << 10])).await.is_ok();
     Ended { is_put, seconds: begun.elapsed().as_secs(), questions: nodes.progress_questions.load(Ordering::Relaxed) }
 }
 

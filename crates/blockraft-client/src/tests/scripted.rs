@@ -109,6 +109,13 @@ impl Cluster {
         self.client_with(ClientOptions::default())
     }
 
+    /// A client whose next large puts don't ask for their blocks by name first.
+    pub(super) fn client_that_sends_bytes(&self) -> Client {
+        let client = self.client();
+        client.pool.duplicates.asked_in_vain();
+        client
+    }
+
     /// A client without background requests, so that the nodes receive only the requests of the test.
     pub(super) fn client_with(&self, options: ClientOptions) -> Client {
         let options = ClientOptions { others: Others::Never, ..options };

@@ -11,7 +11,8 @@ fn each_stage_has_its_own_times_and_fits_the_wire() {
     timer.entry.add(Duration::MAX);
     let PutTimes { stages } = timer.times();
     let counted: Vec<(&str, u64)> = stages.iter().map(|stage| (stage.stage.as_str(), stage.times.count())).collect();
-    let expected = [("put", 0), ("room", 0), ("copies", 0), ("entry", 2), ("block_write", 0), ("log_write", 0)];
+    let expected =
+        [("put", 0), ("room", 0), ("copies", 0), ("entry", 2), ("block_write", 0), ("log_write", 0), ("hash", 0)];
     assert_eq!(counted, expected);
     PutTimes { stages }.encode().unwrap();
 }

@@ -56,5 +56,5 @@ const LEGEND: &str = "\
     ratio: of the two medians. pipe's ratio: the same with pipe in blockraft's place, the limit without consensus.\n\
     busy: the share of all cores' time that wasn't idle, for blockraft / other / pipe. Near 100, processors are the limit.\n\
     client: the load generator's share of one core in blockraft's turn. Near 100, its single thread is the limit.\n\
-    The throughput of cold puts includes making and hashing the blocks. Latencies don't, and come in steps of 10 %.\n\
+    Beyond the premade blocks, the throughput of puts includes making and hashing. Latencies don't, and come in steps of 10 %.\n\
     For gets, pipe stands in for raw QUIC, but reads from a store too.";
