@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, Result};
-use blockraft_blocks::{Multihash, VouchedBlock, VouchedStore};
+use blockraft_blocks::{BlockStore, Multihash, VouchedBlock, VouchedStore};
 use blockraft_blocks_segment::{Options, SegmentStore};
 use bytes::Bytes;
 use rocksdb::{DB, WriteBatch, WriteOptions};
@@ -61,6 +61,13 @@ impl Disks {
                 spawn_blocking(move || naive.put(&blocks)).await?
             }
         }
+    }
+
+    /// Whether the block has a copy with the right checksum. The naive design keeps no checksums.
+    pub(crate) async fn is_intact(&self, multihash: Multihash) -> bool {
+        let Self::Segments(store) = self else { return false };
+        // An absent block needs no reader's thread.
+        matches!(store.stat(multihash).await, Ok(Some(_))) && matches!(store.is_intact(multihash).await, Ok(true))
     }
 
     /// The bytes of a block, or `None` if absent, checked like a node's answer to clients that verify the hash

@@ -4,7 +4,7 @@
 //! to the other receivers, hashes it meanwhile, and appends it to a segment store. The others verify the checksum of
 //! the copy and append it too. The put is answered once a majority has synced the block. Without an order, a log and a
 //! catalog, the state after a restart has none of a cluster's guarantees. The difference to a cluster's speed is the
-//! cost of those guarantees. Gets are answered from the store of the asked receiver.
+//! cost of those guarantees. Gets and puts by name are answered from the store of the asked receiver.
 
 use std::future::pending;
 use std::path::{Path, PathBuf};
@@ -180,12 +180,11 @@ impl Receiver {
             Operation::OpenSession => {
                 answered(Answer::SessionOpened { session: SessionId { opened: LogIndex(1), number: 0 } })
             }
-            // A pipe has no catalog, so the client must send the bytes.
             Operation::Put { blocks } if blocks.first().is_some_and(UnverifiedBlock::is_name) => {
-                Response::Refused(Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number: 0 } })
+                self.put_names(&blocks).await
             }
             Operation::Put { blocks } | Operation::PutInSession { blocks, .. } => {
-                let outcomes = vec![PutOutcome::Created; blocks.len()];
+                let outcomes = self.outcomes(&blocks).await;
                 let header = copy_header(&header, &blocks);
                 for other in self.others.get().into_iter().flatten() {
                     let (other, header, body) = (Arc::clone(other), header.clone(), body.clone());
@@ -219,6 +218,27 @@ impl Receiver {
         // If the client is gone, no answer is needed.
         let _gone = responder.respond(header, body).await;
         while copies.join_next().await.is_some() {}
+    }
+
+    /// Reads and checks the copies like a node, but takes no read index.
+    async fn put_names(&self, blocks: &[UnverifiedBlock]) -> Response {
+        for (number, block) in (0..).zip(blocks) {
+            if !self.disks.is_intact(block.multihash).await {
+                return Response::Refused(Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } });
+            }
+        }
+        answered(Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent; blocks.len()] })
+    }
+
+    /// Reports a large duplicate, so that the client goes on by name. Small blocks always count as new: their look-ups
+    /// would slow the baseline down.
+    async fn outcomes(&self, blocks: &[UnverifiedBlock]) -> Vec<PutOutcome> {
+        match blocks {
+            [block] if LARGE_BYTES_MIN <= block.bytes.len() && self.disks.is_intact(block.multihash).await => {
+                vec![PutOutcome::AlreadyPresent]
+            }
+            blocks => vec![PutOutcome::Created; blocks.len()],
+        }
     }
 }
 
@@ -273,6 +293,8 @@ fn answered(answer: Answer) -> Response {
 
 /// The client name of receivers; blocks from this client are not forwarded.
 const COPIER: &str = "copier";
+
+const LARGE_BYTES_MIN: usize = 256 << 10;
 
 /// How many answered puts of a receiver may have pending copies.
 const LATE_MAX: usize = 64;

@@ -2,10 +2,12 @@ use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_client::{Client, ClientConfig};
 use blockraft_transport_quic::ClientConnection;
 use blockraft_types::Position;
-use blockraft_wire::client::{GiveUpReason, Operation, Refusal, Request, Response, UnverifiedBlock};
+use blockraft_wire::client::{
+    Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, Response, UnverifiedBlock,
+};
 use bytes::Bytes;
 
-use super::{Disks, Pipe, Storage, copy_header, read_copy};
+use super::{Disks, LARGE_BYTES_MIN, Pipe, Storage, answered, copy_header, read_copy};
 
 async fn open(folder: &tempfile::TempDir, storage: Storage) -> (ClientConfig, Vec<Disks>) {
     let pipe = Pipe::open_with(folder.path(), 3, storage).await.unwrap();
@@ -63,15 +65,23 @@ fn a_copy_that_changed_on_the_way_is_none() {
 }
 
 #[tokio::test]
-async fn a_put_by_name_is_refused_like_that_of_an_absent_block() {
+async fn a_put_by_name_is_answered_only_for_a_stored_block() {
     let folder = tempfile::tempdir().unwrap();
-    let (config, _) = open(&folder, Storage::Segments).await;
+    let (config, disks) = open(&folder, Storage::Segments).await;
     let address = &config.members.first().unwrap().address;
     let connection = ClientConnection::connect(address, &config.credentials, config.cluster).await.unwrap();
-    let multihash = *Block::hash(HashCode::Sha2_256, "hello").multihash();
-    let operation = Operation::Put { blocks: vec![UnverifiedBlock { multihash, bytes: Bytes::new() }] };
-    let (header, body) = Request { position: Position::default(), operation }.encode().unwrap().into_parts();
-    let (header, body) = connection.request(header, body).await.unwrap();
+    let put = async |block: UnverifiedBlock| {
+        let operation = Operation::Put { blocks: vec![block] };
+        let (header, body) = Request { position: Position::default(), operation }.encode().unwrap().into_parts();
+        let (header, body) = connection.request(header, body).await.unwrap();
+        Response::decode_parts(header, body).unwrap()
+    };
+    let block = Block::hash(HashCode::Sha2_256, vec![7; LARGE_BYTES_MIN]);
+    let name = UnverifiedBlock { multihash: *block.multihash(), bytes: Bytes::new() };
     let refusal = Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number: 0 } };
-    assert_eq!(Response::decode_parts(header, body).unwrap(), Response::Refused(refusal));
+    assert_eq!(put(name.clone()).await, Response::Refused(refusal));
+    disks.first().unwrap().put(vec![block.clone().into()]).await.unwrap();
+    for again in [name, block.into()] {
+        assert_eq!(put(again).await, answered(Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent] }));
+    }
 }

@@ -42,7 +42,7 @@ impl Contestant for Pipe {
     }
 
     fn takes(&self, kind: Kind) -> bool {
-        matches!(kind, Kind::Put | Kind::Get | Kind::Absent)
+        matches!(kind, Kind::Put | Kind::Get | Kind::Absent) || kind == Kind::Duplicate && !self.is_naive
     }
 
     fn start(&self, folder: &Path) -> Result<Box<dyn Servers>> {

@@ -89,8 +89,7 @@ impl Goal {
 
     /// The measurement that shows the ratio without consensus.
     pub(crate) fn limit(&self) -> Option<(Cell, Arm)> {
-        matches!(self.measure, Measure::PutToEtcd | Measure::NaiveCpu | Measure::DeviceBytes)
-            .then_some((self.cell, Arm::Pipe))
+        (!matches!(self.measure, Measure::PutToPipe | Measure::GetToPipe)).then_some((self.cell, Arm::Pipe))
     }
 }
 
