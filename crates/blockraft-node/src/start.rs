@@ -307,9 +307,10 @@ impl Wiring {
             releases: Arc::clone(&releases),
         };
         let released = finish_releases(driver.clone(), writer.clone(), self.rows.clone());
+        let batch_limits = write_batch::limits(&limits);
         tasks.extend([
             tokio::spawn(inbox.run()),
-            tokio::spawn(batch_commands(commands, requests.clone(), write_batch::limits(&limits), distance)),
+            tokio::spawn(batch_commands(commands, requests.clone(), batch_limits, distance, writer.closing.clone())),
             tokio::spawn(confirm_rounds(askers, requests.clone())),
             tokio::spawn(work_token.clone().at(lag)),
             tokio::spawn(work_token.clone().at(abandoned)),

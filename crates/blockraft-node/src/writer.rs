@@ -50,7 +50,7 @@ pub(crate) struct Writer {
     put_bytes: Arc<Semaphore>,
     puts: Arc<Semaphore>,
     /// Cancelled once writes are refused.
-    closing: CancellationToken,
+    pub(crate) closing: CancellationToken,
     /// Where moments are counted from.
     started: Instant,
     put_timer: Arc<PutTimer>,
@@ -176,7 +176,7 @@ impl Writer {
         (mut course, mut step): (WriteCourse, Step),
         put: Option<Put<'_>>,
     ) -> Result<Done, WriteError> {
-        // Held until the write is over.
+        // Held until the write is over. The futures of rare steps are boxed: their size would be copied for every put.
         let (mut _room, mut _round, mut _spread) = (None, None, None);
         let timer = &self.put_timer;
         loop {
@@ -188,10 +188,10 @@ impl Writer {
             };
             step = match step {
                 Step::Confirm => {
-                    let (confirmed, view) = self.confirm(put).await;
+                    let (confirmed, view) = Box::pin(self.confirm(put)).await;
                     course.confirmed(confirmed, view)
                 }
-                Step::CheckCopy => course.checked(check_copy(put).await),
+                Step::CheckCopy => course.checked(Box::pin(check_copy(put)).await),
                 Step::Admit => {
                     _room = Some(self.admit(put).await?);
                     ended(&timer.room);
@@ -213,7 +213,7 @@ impl Writer {
                     course.submitted(fate, view)
                 }
                 Step::Pause { until } => {
-                    self.wait_for_news(self.instant(until)).await;
+                    Box::pin(self.wait_for_news(self.instant(until))).await;
                     course.resumed(self.view())
                 }
                 Step::Answer(answer) => return answer,
@@ -346,19 +346,40 @@ pub(crate) async fn batch_commands(
     requests: Requests,
     limits: BatchLimits,
     distance: Distance,
+    closing: CancellationToken,
+) {
+    let mut gathered = Vec::new();
+    tokio::select! {
+        biased;
+        () = closing.cancelled() => {}
+        () = propose_batches(&mut queue, &mut gathered, requests, limits, Pacer::new(distance)) => {}
+    }
+    // Without an answer, the fate of these commands would be unknown, although no entry has them.
+    queue.close();
+    while let Some(submission) = queue.recv().await {
+        gathered.push(submission);
+    }
+    let askers = gathered.into_iter().map(|submission| submission.asker).collect();
+    tell(askers, &BatchFate::NotProposed { reason: NotProposed::Stopping, leader: None });
+}
+
+async fn propose_batches(
+    queue: &mut mpsc::Receiver<Submission>,
+    gathered: &mut Vec<Submission>,
+    requests: Requests,
+    limits: BatchLimits,
+    mut pacer: Pacer,
 ) {
     let batches = Arc::new(Semaphore::new(BATCHES_MAX));
-    let mut gathered: Vec<Submission> = Vec::new();
-    let mut pacer = Pacer::new(distance);
     let writes = |submission: &Submission| writes_of(&submission.request);
     while let Ok(place) = Arc::clone(&batches).acquire_owned().await {
-        if gathered.is_empty() && pacer.gather(&mut queue, &mut gathered, writes).await.is_none() {
+        if gathered.is_empty() && pacer.gather(queue, gathered, writes).await.is_none() {
             return;
         }
         // Commands whose callers have given up are not carried out.
         gathered.retain(|submission| !submission.asker.is_closed());
         let before: usize = gathered.iter().map(writes).sum();
-        let Filled { body, askers, refused } = write_batch::fill(&mut gathered, limits);
+        let Filled { body, askers, refused } = write_batch::fill(gathered, limits);
         let never = BatchFate::NotProposed { reason: NotProposed::Invalid, leader: None };
         tell(refused, &never);
         if askers.is_empty() {

@@ -10,6 +10,7 @@ use blockraft_driver::config::CompactionPolicy;
 use blockraft_log::MemoryDisk;
 use blockraft_member::config::{Identity, NodeConfig};
 use blockraft_member::start_error::StartError;
+use blockraft_member::write_error::WriteError;
 use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::{
     BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Term,
@@ -244,4 +245,17 @@ async fn a_change_of_members_beyond_the_limit_is_not_begun() {
     let result = timeout(Duration::from_secs(20), reply).await.expect("each question is answered");
     assert_eq!(result, ChangeMembersResult::Unknown);
     node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_write_that_waits_for_its_entry_surely_did_not_happen_once_the_node_finishes() {
+    let node = Kept::nothing().start(lone(1, 1)).await.expect("it starts from nothing");
+    node.put(Block::hash(HashCode::Sha2_256, "first")).await.expect("put");
+    let mut waiting = Box::pin(node.put(Block::hash(HashCode::Sha2_256, "second")));
+    // On this runtime's only thread, the command stays in the queue until the test yields.
+    assert!(futures::poll!(&mut waiting).is_pending());
+    node.finish(Duration::ZERO).await;
+    assert_eq!(waiting.await, Err(WriteError::Stopping));
+    node.shutdown().await;
+    assert_eq!(node.status().catalog.blocks, 1);
 }
