@@ -66,6 +66,13 @@ impl HashCode {
         }
     }
 
+    /// Whether the processor has instructions for the function. A block is then hashed about as fast as it is
+    /// decrypted, and no faster in a group.
+    #[must_use]
+    pub fn is_in_hardware(self) -> bool {
+        self == Self::Sha2_256 && crate::sha256::knows_sha256()
+    }
+
     /// The multicodec name, such as `sha2-256`.
     #[must_use]
     pub const fn name(self) -> &'static str {

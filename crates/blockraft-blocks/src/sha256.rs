@@ -55,14 +55,18 @@ static LANES: LazyLock<usize> = LazyLock::new(|| {
 });
 
 #[cfg(target_arch = "x86_64")]
-fn knows_sha256() -> bool {
+pub(crate) fn knows_sha256() -> bool {
     std::arch::is_x86_feature_detected!("sha")
 }
 
-/// Nearly all 64-bit ARM processors have SHA-256 instructions, and their vectors hold only four words.
-#[cfg(not(target_arch = "x86_64"))]
-const fn knows_sha256() -> bool {
-    true
+#[cfg(target_arch = "aarch64")]
+pub(crate) fn knows_sha256() -> bool {
+    std::arch::is_aarch64_feature_detected!("sha2")
+}
+
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
+pub(crate) const fn knows_sha256() -> bool {
+    false
 }
 
 /// Whether `of_group` computes correct digests for messages with lengths around the borders of SHA-256's blocks.

@@ -83,7 +83,7 @@ impl Verifier {
     }
 
     async fn hash(&self, said: Vec<Said>) -> Option<Vec<Result<Block, VerifyError>>> {
-        if said.iter().map(|(_, bytes)| bytes.len()).sum::<usize>() < APART_BYTES_MIN {
+        if is_quick(&said) {
             return Some(Block::verify_many(said));
         }
         let (answer, verified) = oneshot::channel();
@@ -143,8 +143,18 @@ impl Shared {
     }
 }
 
-/// From this length on, hashing is worth the way to another thread: some ten microseconds.
+/// Whether hashing is too short to be worth a switch to another thread.
+fn is_quick(said: &[Said]) -> bool {
+    let bytes: usize = said.iter().map(|(_, bytes)| bytes.len()).sum();
+    bytes < APART_BYTES_MIN
+        || bytes < APART_IN_HARDWARE_BYTES_MIN && said.iter().all(|(name, _)| name.hash_code().is_in_hardware())
+}
+
+/// From this length on, hashing in software takes about a tenth of a millisecond.
 const APART_BYTES_MIN: usize = 16 << 10;
+
+/// The same in hardware, with room for a chunk of 256 KiB and its envelope.
+const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
 
 /// As many blocks as a processor hashes at once, at most.
 const GROUP_BLOCKS_MAX: usize = 32;

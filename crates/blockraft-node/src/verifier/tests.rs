@@ -2,7 +2,7 @@ use blockraft_blocks::{HashCode, Multihash};
 use bytes::Bytes;
 use futures::future::join_all;
 
-use super::{APART_BYTES_MIN, Said, Verifier};
+use super::{APART_BYTES_MIN, APART_IN_HARDWARE_BYTES_MIN, Said, Verifier, is_quick};
 
 fn said(seed: u8, length: usize) -> Said {
     let bytes = Bytes::from(vec![seed; length]);
@@ -13,7 +13,7 @@ fn said(seed: u8, length: usize) -> Said {
 async fn everybody_gets_their_own_blocks_however_many_ask_at_once() {
     let verifier = Verifier::new();
     let ask = async |seed: u8| {
-        let (first, mut second) = (said(seed, APART_BYTES_MIN), said(seed, 100));
+        let (first, mut second) = (said(seed, APART_IN_HARDWARE_BYTES_MIN), said(seed, 100));
         second.1 = Bytes::from_static(b"other");
         let verified = verifier.verify(vec![first.clone(), second]).await.unwrap();
         assert_eq!(verified[0].as_ref().unwrap().multihash(), &first.0);
@@ -27,13 +27,23 @@ async fn everybody_gets_their_own_blocks_however_many_ask_at_once() {
 #[tokio::test]
 async fn who_has_lost_patience_keeps_nobody_waiting() {
     let verifier = Verifier::new();
-    let asked: Vec<_> = (0..10).map(|seed| Box::pin(verifier.verify(vec![said(seed, APART_BYTES_MIN)]))).collect();
+    let asked: Vec<_> =
+        (0..10).map(|seed| Box::pin(verifier.verify(vec![said(seed, APART_IN_HARDWARE_BYTES_MIN)]))).collect();
     let mut asked = asked;
     for question in &mut asked {
         let _begun = futures::poll!(question);
     }
     drop(asked);
-    let (name, bytes) = said(77, APART_BYTES_MIN);
+    let (name, bytes) = said(77, APART_IN_HARDWARE_BYTES_MIN);
     let verified = verifier.verify(vec![(name, bytes)]).await.unwrap();
     assert_eq!(verified[0].as_ref().unwrap().multihash(), &name);
+}
+
+#[test]
+fn only_a_hash_in_hardware_makes_a_whole_chunk_quick() {
+    assert!(is_quick(&[said(1, APART_BYTES_MIN - 1)]));
+    assert_eq!(is_quick(&[said(1, 256 << 10)]), HashCode::Sha2_256.is_in_hardware());
+    assert!(!is_quick(&[said(1, 256 << 10), said(2, 256 << 10)]));
+    let bytes = Bytes::from(vec![0; APART_BYTES_MIN]);
+    assert!(!is_quick(&[(Multihash::of(HashCode::Sha3_256, &bytes), bytes)]));
 }
