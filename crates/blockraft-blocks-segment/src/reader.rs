@@ -173,7 +173,7 @@ impl Reader {
     /// Forgets the damage of a block that was moved or deleted, unless the damage is in the new copy.
     pub(crate) fn moved(&self, multihash: &Multihash, to: Option<&Location>) {
         let mut damaged = self.damaged.lock();
-        if damaged.get(multihash) != to {
+        if damaged.get(multihash).is_some_and(|known| Some(known) != to) {
             damaged.remove(multihash);
         }
     }

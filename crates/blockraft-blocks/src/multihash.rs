@@ -2,6 +2,7 @@
 
 use core::cmp::Ordering;
 use core::fmt;
+use core::hash::{Hash, Hasher};
 use core::str::FromStr;
 
 use multibase::Base;
@@ -18,7 +19,7 @@ use crate::sha256;
 /// Multihashes are ordered by their bytes, and stores list blocks in the same order. Text is base58btc of the bytes, as
 /// IPFS prints multihashes (`Qm…` for sha2-256). With serde, a multihash is a byte string, or text in human-readable
 /// formats; both are validated when read.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Multihash {
     // No valid multihash is a prefix of another, so comparing the padded arrays compares the bytes.
     bytes: [u8; MULTIHASH_BYTES_MAX],
@@ -86,13 +87,13 @@ impl Multihash {
         let mut bytes = [0; MULTIHASH_BYTES_MAX];
         let mut buffer = unsigned_varint::encode::u64_buffer();
         let code = unsigned_varint::encode::u64(hash.code(), &mut buffer);
-        let parts = code.iter().copied().chain([hash.digest_bytes() as u8]).chain(digest.iter().copied());
         let mut length = 0;
-        for (slot, byte) in bytes.iter_mut().zip(parts) {
-            *slot = byte;
-            length += 1;
+        for part in [code, &[digest.len() as u8], digest] {
+            let place = bytes.get_mut(length..length + part.len()).expect("every hash function's multihash fits");
+            place.copy_from_slice(part);
+            length += part.len();
         }
-        Ok(Self { bytes, length })
+        Ok(Self { bytes, length: length as u8 })
     }
 
     /// Reads a multihash that fills `bytes` exactly.
@@ -134,6 +135,13 @@ impl Multihash {
     #[must_use]
     pub fn names(&self, bytes: &[u8]) -> bool {
         self.hash_code().digest(bytes).digest() == self.digest()
+    }
+}
+
+impl Hash for Multihash {
+    #[inline]
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write(self.as_bytes());
     }
 }
 

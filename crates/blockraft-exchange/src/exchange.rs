@@ -1,6 +1,7 @@
 //! The data plane of a node: events in, effects out.
 
 mod questions;
+mod repairs;
 mod snapshots;
 
 use blockraft_blocks::Multihash;
@@ -77,7 +78,7 @@ impl<P: Payload> Exchange<P> {
             now: 0,
             view: View::new(identity.node),
             tickets: Tickets::new(identity.incarnation, identity.boot),
-            ledger: Ledger::new(&config),
+            ledger: Ledger::new(&config, identity.boot),
             log: LogNames::default(),
             gate: Gate::default(),
             proposals: Proposals::default(),
@@ -86,7 +87,7 @@ impl<P: Payload> Exchange<P> {
             fetches: Fetches::default(),
             serves: Serves::default(),
             repairs: Repairs::default(),
-            inlines: Inlines::new(),
+            inlines: Inlines::new(identity.boot),
             reclamation: Reclamation::new(),
             exports: SnapshotExports::default(),
             import: SnapshotImport::new(),
@@ -217,6 +218,12 @@ impl<P: Payload> Exchange<P> {
     #[must_use = "effects that aren't performed are promises that aren't kept"]
     pub fn take_effects(&mut self) -> Vec<Effect<P>> {
         core::mem::take(&mut self.out)
+    }
+
+    /// As [`take_effects`](Self::take_effects), without an allocation for each call.
+    #[must_use = "effects that aren't performed are promises that aren't kept"]
+    pub fn drain_effects(&mut self) -> impl Iterator<Item = Effect<P>> {
+        self.out.drain(..)
     }
 
     /// Admits entries to this node's log, and returns the number of admitted entries.
@@ -429,33 +436,6 @@ impl<P: Payload> Exchange<P> {
             return false;
         }
         self.ledger.storing_bytes() == 0 || self.ledger.storing_bytes() + length <= self.config.arriving_bytes_max
-    }
-
-    fn repair(&mut self, named: Named) {
-        if self.repairs.is_open(named.name) {
-            return;
-        }
-        if self.repairs.len() >= self.config.repairs_max || self.ledger.is_poisoned() {
-            self.out.push(Effect::RepairFailed { name: named.name });
-            return;
-        }
-        self.repairs.open(named.name, self.now.saturating_add(self.config.repair_ticks_max));
-        // Take the lease first: without a lease the ledger would forget a block recorded as visible and healthy.
-        self.ledger.lease(named.name, Holder::Reader);
-        self.ledger.damaged(named.name, named.length);
-        self.fetches.want(named, Purpose::Repair);
-        self.may_fetch = true;
-    }
-
-    fn end_repair(&mut self, name: Multihash, end: RepairEnd) {
-        if self.repairs.close(name) {
-            self.fetches.unwant(name, Purpose::Repair);
-            self.ledger.release(name, Holder::Reader);
-            self.out.push(match end {
-                RepairEnd::Durable => Effect::Repaired { name },
-                RepairEnd::Failed => Effect::RepairFailed { name },
-            });
-        }
     }
 
     fn want(&mut self, named: Named, purpose: Purpose) {

@@ -5,13 +5,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_types::LogIndex;
+use blockraft_types::{BootNonce, LogIndex};
 
+use crate::name_map::{NameMap, name_map};
 use crate::payload::Payload;
 
 #[derive(Debug)]
 pub(crate) struct Inlines<P> {
-    pending: BTreeMap<LogIndex, BTreeMap<Multihash, P>>,
+    pending: BTreeMap<LogIndex, NameMap<P>>,
+    boot: BootNonce,
     /// Bodies whose write failed for lack of space.
     failed: BTreeSet<(LogIndex, Multihash)>,
     bytes: u64,
@@ -26,13 +28,13 @@ enum Replay {
 }
 
 impl<P: Payload> Inlines<P> {
-    pub(crate) const fn new() -> Self {
-        Self { pending: BTreeMap::new(), failed: BTreeSet::new(), bytes: 0, replay: Replay::Running }
+    pub(crate) const fn new(boot: BootNonce) -> Self {
+        Self { pending: BTreeMap::new(), boot, failed: BTreeSet::new(), bytes: 0, replay: Replay::Running }
     }
 
     pub(crate) fn add(&mut self, index: LogIndex, payload: P) {
         let length = u64::from(payload.length());
-        if self.pending.entry(index).or_default().insert(payload.name(), payload).is_none() {
+        if self.pending.entry(index).or_insert_with(|| name_map(self.boot)).insert(payload.name(), payload).is_none() {
             self.bytes += length;
         }
     }
@@ -40,7 +42,7 @@ impl<P: Payload> Inlines<P> {
     pub(crate) fn durable(&mut self, index: LogIndex, name: Multihash) {
         self.failed.remove(&(index, name));
         if let Some(bodies) = self.pending.get_mut(&index) {
-            if let Some(payload) = bodies.remove(&name) {
+            if let Some(payload) = bodies.swap_remove(&name) {
                 self.bytes -= u64::from(payload.length());
             }
             if bodies.is_empty() {

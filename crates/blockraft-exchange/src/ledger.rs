@@ -9,12 +9,13 @@ pub(crate) mod record;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use blockraft_blocks::Multihash;
-use blockraft_types::LogIndex;
+use blockraft_types::{BootNonce, LogIndex};
 
 use crate::config::Config;
 use crate::effect::{Effect, Space, StoreIntent};
 use crate::input::StoreFailure;
 use crate::ledger::record::{Grace, Holder, Record, Row, State, Waiter, count};
+use crate::name_map::{NameMap, name_map, shrink};
 use crate::payload::{Named, Payload};
 use crate::status::LeaseCounts;
 use crate::ticket::CheckTicket;
@@ -40,7 +41,7 @@ pub(crate) struct Completed {
 
 #[derive(Debug)]
 pub(crate) struct Ledger<P> {
-    records: BTreeMap<Multihash, Record<P>>,
+    records: NameMap<Record<P>>,
     /// Blocks to be reclaimed unless they have a row, by the tick from which they may be reclaimed.
     due: BTreeSet<(u64, Multihash)>,
     /// Deleted blocks, by their delete entry, until the log is compacted past the entry.
@@ -73,9 +74,9 @@ pub(crate) struct Ledger<P> {
 }
 
 impl<P: Payload> Ledger<P> {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(crate) fn new(config: &Config, boot: BootNonce) -> Self {
         Self {
-            records: BTreeMap::new(),
+            records: name_map(boot),
             due: BTreeSet::new(),
             held: BTreeMap::new(),
             held_blocks: 0,
@@ -101,8 +102,9 @@ impl<P: Payload> Ledger<P> {
         }
     }
 
-    pub(crate) const fn tick(&mut self, now: u64) {
+    pub(crate) fn tick(&mut self, now: u64) {
         self.now = now;
+        shrink(&mut self.records);
     }
 
     pub(crate) fn presence(&self, name: Multihash) -> Presence {
@@ -557,7 +559,7 @@ impl<P: Payload> Ledger<P> {
             record.due = due;
         }
         if forget {
-            self.records.remove(&name);
+            self.records.swap_remove(&name);
         }
     }
 }

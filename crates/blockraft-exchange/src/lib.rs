@@ -109,6 +109,7 @@ mod inline;
 mod lane;
 mod ledger;
 mod log_names;
+mod name_map;
 mod proposal;
 mod reclamation;
 mod repair;

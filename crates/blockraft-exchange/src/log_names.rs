@@ -73,12 +73,15 @@ impl LogNames {
     /// often as the entry named them. Their bytes still count.
     pub(crate) fn applied(&mut self, index: LogIndex, visible: &[Multihash]) -> Vec<Named> {
         let Some(entry) = self.entries.get_mut(&index) else { return Vec::new() };
-        let visible: BTreeSet<&Multihash> = visible.iter().collect();
-        let released: Vec<Named> = entry.names.extract_if(.., |named| visible.contains(&named.name)).collect();
-        if entry.names.is_empty() {
-            // Most entries end up empty: free the allocation.
-            entry.names = Vec::new();
-        }
+        // Most entries create exactly the blocks that they name.
+        let released: Vec<Named> = if entry.names.iter().map(|named| &named.name).eq(visible) {
+            core::mem::take(&mut entry.names)
+        } else {
+            let visible: BTreeSet<&Multihash> = visible.iter().collect();
+            let released = entry.names.extract_if(.., |named| visible.contains(&named.name)).collect();
+            entry.names.shrink_to_fit();
+            released
+        };
         self.names = self.names.saturating_sub(released.len());
         released
     }

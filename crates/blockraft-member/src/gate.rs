@@ -74,7 +74,7 @@ impl<P: MemberPayload> NodeGate<P> {
 
     /// Forwards the effects of the data plane, and keeps the changes for the driver.
     fn drain(&mut self) {
-        for effect in self.exchange.take_effects() {
+        for effect in self.exchange.drain_effects() {
             match effect {
                 Effect::GateMoved => self.pending.held = HeldChange::Recheck,
                 Effect::ProposalReady { ticket } => self.pending.released.push(ProposalTicket(ticket.0)),

@@ -5,10 +5,12 @@
 //! entries yet to be applied; in this case the gate lets no more inlined blocks into the log. At start-up no block is
 //! stored yet, and only the size of the log limits the bytes.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
+use std::collections::hash_map::Entry;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_types::LogIndex;
+use foldhash::HashMap;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 /// The blocks, shared by the apply thread, the readers and the tasks that store them.
@@ -21,13 +23,21 @@ pub struct InlinePending {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Each block with the entries that contain it: the same block may be put, deleted and put again.
-    blocks: HashMap<Multihash, (Block, BTreeSet<LogIndex>)>,
+    blocks: HashMap<Multihash, Pending>,
     bytes: usize,
     /// Whether the store recently had no room.
     store_full: bool,
     /// Set when the node stops: no more blocks will be stored, so no thread may wait.
     closed: bool,
+}
+
+/// A block with the entries that contain it: the same block may be put, deleted and put again.
+#[derive(Debug)]
+struct Pending {
+    block: Block,
+    /// Most blocks have one entry, which needs no allocation.
+    entry: LogIndex,
+    further: BTreeSet<LogIndex>,
 }
 
 impl InlinePending {
@@ -53,8 +63,14 @@ impl InlinePending {
     /// Adds a block that is inlined in the entry at `index`.
     pub(crate) fn add(&self, index: LogIndex, block: &Block) {
         let mut state = self.lock();
-        let (_, entries) = state.blocks.entry(*block.multihash()).or_insert_with(|| (block.clone(), BTreeSet::new()));
-        if entries.insert(index) {
+        let is_new = match state.blocks.entry(*block.multihash()) {
+            Entry::Vacant(place) => {
+                place.insert(Pending { block: block.clone(), entry: index, further: BTreeSet::new() });
+                true
+            }
+            Entry::Occupied(mut known) => known.get().entry != index && known.get_mut().further.insert(index),
+        };
+        if is_new {
             state.bytes += block.bytes().len();
         }
     }
@@ -62,7 +78,7 @@ impl InlinePending {
     /// The block, if pending.
     #[must_use]
     pub fn get(&self, multihash: &Multihash) -> Option<Block> {
-        self.lock().blocks.get(multihash).map(|(block, _)| block.clone())
+        self.lock().blocks.get(multihash).map(|pending| pending.block.clone())
     }
 
     /// Whether the block is pending.
@@ -74,9 +90,15 @@ impl InlinePending {
     /// Reports that the block inlined in the entry at `index` is durable in the store.
     pub fn stored(&self, index: LogIndex, multihash: &Multihash) {
         let mut state = self.lock();
-        let Some((block, entries)) = state.blocks.get_mut(multihash) else { return };
-        let freed = if entries.remove(&index) { block.bytes().len() } else { 0 };
-        if entries.is_empty() {
+        let Some(pending) = state.blocks.get_mut(multihash) else { return };
+        let freed = pending.block.bytes().len();
+        if pending.entry != index {
+            if !pending.further.remove(&index) {
+                return;
+            }
+        } else if let Some(next) = pending.further.pop_first() {
+            pending.entry = next;
+        } else {
             state.blocks.remove(multihash);
         }
         state.bytes -= freed;
@@ -105,5 +127,28 @@ impl InlinePending {
 impl State {
     const fn has_room(&self, bytes_max: usize) -> bool {
         self.bytes <= bytes_max || self.store_full || self.closed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::HashCode;
+
+    use super::{Block, InlinePending, LogIndex};
+
+    #[test]
+    fn a_block_is_pending_until_it_is_stored_for_each_of_its_entries() {
+        let block = Block::hash(HashCode::Sha2_256, "twice");
+        for order in [[1, 2, 3], [3, 2, 1], [2, 1, 3]] {
+            let pending = InlinePending::new(0);
+            [1, 2, 1, 3, 2].into_iter().for_each(|index| pending.add(LogIndex(index), &block));
+            pending.stored(LogIndex(4), block.multihash());
+            for index in order {
+                assert!(pending.holds(block.multihash()) && !pending.has_room());
+                pending.stored(LogIndex(index), block.multihash());
+                pending.stored(LogIndex(index), block.multihash());
+            }
+            assert!(!pending.holds(block.multihash()) && pending.has_room());
+        }
     }
 }

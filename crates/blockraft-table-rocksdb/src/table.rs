@@ -7,6 +7,7 @@ use std::sync::Arc;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{Change, KeyRange, Table, View, WriteBatch};
 use rocksdb::{DB, Direction, IteratorMode, ReadOptions, Snapshot};
+use smallvec::SmallVec;
 
 use crate::options::{Options, without_wal};
 
@@ -18,6 +19,8 @@ pub struct RocksTable {
     database: Arc<DB>,
     /// The byte in front of every key of this table.
     prefix: Option<u8>,
+    /// Kept, since making options costs as much as the look-up of an absent key.
+    latest: Arc<ReadOptions>,
 }
 
 /// What to do if no database exists.
@@ -30,8 +33,10 @@ pub enum Missing {
 }
 
 struct RocksView<'a> {
+    table: &'a RocksTable,
+    /// Points to the snapshot, and so must be dropped first.
+    options: ReadOptions,
     snapshot: Snapshot<'a>,
-    prefix: Option<u8>,
 }
 
 impl RocksTable {
@@ -42,13 +47,13 @@ impl RocksTable {
     pub fn open(path: &Path, options: &Options, missing: Missing) -> Result<Self, rocksdb::Error> {
         let mut rocksdb = options.rocksdb()?;
         rocksdb.create_if_missing(missing == Missing::Made);
-        Ok(Self { database: Arc::new(DB::open(&rocksdb, path)?), prefix: None })
+        Ok(Self { database: Arc::new(DB::open(&rocksdb, path)?), prefix: None, latest: Arc::default() })
     }
 
     /// Restricts the table to the database keys that start with `prefix`; callers leave the prefix out.
     #[must_use]
     pub fn behind(self, prefix: u8) -> Self {
-        Self { database: self.database, prefix: Some(prefix) }
+        Self { prefix: Some(prefix), ..self }
     }
 
     /// The database, for operations not offered by [`Table`].
@@ -56,16 +61,22 @@ impl RocksTable {
     pub fn database(&self) -> &DB {
         &self.database
     }
+
+    fn get_with(&self, key: &[u8], options: &ReadOptions) -> Result<Option<Vec<u8>>, ReadError> {
+        self.database.get_opt(prefixed(self.prefix, key), options).map_err(unread)
+    }
 }
 
 impl Table for RocksTable {
     fn view(&self) -> Box<dyn View + '_> {
-        Box::new(RocksView { snapshot: self.database.snapshot(), prefix: self.prefix })
+        let (mut options, snapshot) = (ReadOptions::default(), self.database.snapshot());
+        options.set_snapshot(&snapshot);
+        Box::new(RocksView { table: self, options, snapshot })
     }
 
     /// Reads without a view, because creating a view costs more than the look-up.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
-        self.database.get(prefixed(self.prefix, key)).map_err(unread)
+        self.get_with(key, &self.latest)
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
@@ -92,22 +103,22 @@ impl Table for RocksTable {
 
 impl View for RocksView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
-        self.snapshot.get(prefixed(self.prefix, key)).map_err(unread)
+        self.table.get_with(key, &self.options)
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
         if range.end <= range.first || limit == 0 {
             return Ok(Vec::new());
         }
-        let first = prefixed(self.prefix, range.first);
+        let first = prefixed(self.table.prefix, range.first);
         let mut options = ReadOptions::default();
-        options.set_iterate_upper_bound(prefixed(self.prefix, range.end));
+        options.set_iterate_upper_bound(prefixed(self.table.prefix, range.end).into_vec());
         let rows = self.snapshot.iterator_opt(IteratorMode::From(&first, Direction::Forward), options);
         let mut pairs = Vec::new();
         for row in rows.take(limit) {
             let (key, value) = row.map_err(unread)?;
             // The range starts and ends with the prefix, so all keys in the range have the prefix.
-            let key = key.get(usize::from(self.prefix.is_some())..).unwrap_or_default();
+            let key = key.get(usize::from(self.table.prefix.is_some())..).unwrap_or_default();
             pairs.push((key.to_vec(), value.into_vec()));
         }
         Ok(pairs)
@@ -124,9 +135,12 @@ fn unread(source: rocksdb::Error) -> ReadError {
     ReadError { source: source.into() }
 }
 
-fn prefixed(prefix: Option<u8>, key: &[u8]) -> Vec<u8> {
-    let mut prefixed = Vec::with_capacity(1 + key.len());
+fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<[u8; KEY_BYTES]> {
+    let mut prefixed = SmallVec::new();
     prefixed.extend(prefix);
     prefixed.extend_from_slice(key);
     prefixed
 }
+
+/// Keys up to this length need no allocation.
+const KEY_BYTES: usize = 96;

@@ -112,7 +112,7 @@ const BANS: &[Ban] = &[
         begins: &[&["std", "collections", "HashMap"], &["std", "collections", "HashSet"]],
         crates: &["blockraft-core", "blockraft-catalog", "blockraft-exchange"],
         reason: "its iteration order differs between two runs and two replicas",
-        instead: "use a BTreeMap or BTreeSet",
+        instead: "use a BTreeMap or BTreeSet, or an IndexMap with a seed that is handed in",
     },
 ];
 

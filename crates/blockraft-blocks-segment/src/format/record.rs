@@ -2,6 +2,7 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::multihash::MULTIHASH_BYTES_MAX;
+use smallvec::SmallVec;
 
 use super::fields::Fields;
 use super::segment::Mark;
@@ -92,7 +93,7 @@ impl RecordHeader {
     /// Appends the encoded header, for `offset` in the segment with this mark.
     pub fn encode(&self, mark: Mark, offset: u64, out: &mut Vec<u8>) {
         let multihash = self.kind.multihash_bytes();
-        let mut covered = Vec::with_capacity(HEADER_BYTES_MAX);
+        let mut covered = SmallVec::<[u8; HEADER_BYTES_MAX]>::new();
         covered.extend_from_slice(&[self.kind.code(), multihash.len() as u8, 0, 0]);
         covered.extend_from_slice(&self.length.to_le_bytes());
         covered.extend_from_slice(&self.body_crc.to_le_bytes());

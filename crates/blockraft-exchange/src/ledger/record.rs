@@ -1,6 +1,7 @@
 //! A block as tracked by the ledger: state, leases and waiters.
 
 use blockraft_types::{LogIndex, NodeId, RemoteTicket};
+use smallvec::SmallVec;
 
 use crate::effect::{Space, StoreIntent};
 use crate::status::LeaseCounts;
@@ -49,7 +50,7 @@ pub(super) struct Record<P> {
     pub(super) is_suspected: bool,
     /// The payload to write after the current operation.
     pub(super) again: Option<(P, StoreIntent)>,
-    pub(super) waiters: Vec<Waiter>,
+    pub(super) waiters: SmallVec<[Waiter; 1]>,
     pub(super) check: Option<CheckTicket>,
     pub(super) due: Option<u64>,
     pub(super) counted_as_staged: u64,
@@ -82,7 +83,7 @@ pub(super) enum Grace {
 }
 
 impl<P> Record<P> {
-    pub(super) const fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self {
             state: State::Unknown,
             length: 0,
@@ -95,7 +96,7 @@ impl<P> Record<P> {
             grace: Grace::Granted,
             is_suspected: false,
             again: None,
-            waiters: Vec::new(),
+            waiters: SmallVec::new(),
             check: None,
             due: None,
             counted_as_staged: 0,
