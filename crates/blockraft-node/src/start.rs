@@ -308,9 +308,10 @@ impl Wiring {
         };
         let released = finish_releases(driver.clone(), writer.clone(), self.rows.clone());
         let batch_limits = write_batch::limits(&limits);
+        // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
+        tokio::spawn(batch_commands(commands, requests.clone(), batch_limits, distance, writer.closing.clone()));
         tasks.extend([
             tokio::spawn(inbox.run()),
-            tokio::spawn(batch_commands(commands, requests.clone(), batch_limits, distance, writer.closing.clone())),
             tokio::spawn(confirm_rounds(askers, requests.clone())),
             tokio::spawn(work_token.clone().at(lag)),
             tokio::spawn(work_token.clone().at(abandoned)),

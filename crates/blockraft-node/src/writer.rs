@@ -176,7 +176,7 @@ impl Writer {
         (mut course, mut step): (WriteCourse, Step),
         put: Option<Put<'_>>,
     ) -> Result<Done, WriteError> {
-        // Held until the write is over. The futures of rare steps are boxed: their size would be copied for every put.
+        // Held until the write is over.
         let (mut _room, mut _round, mut _spread) = (None, None, None);
         let timer = &self.put_timer;
         loop {
@@ -186,6 +186,7 @@ impl Writer {
                     stage.end(begun);
                 }
             };
+            // The futures of rare steps are boxed, or they would enlarge the future of every put.
             step = match step {
                 Step::Confirm => {
                     let (confirmed, view) = Box::pin(self.confirm(put)).await;
@@ -340,7 +341,7 @@ impl Drop for OpenPut<'_> {
 }
 
 /// Serves a writer's queue: all waiting commands go into one entry, and the next ones gather while the entry is under
-/// way.
+/// way. Once `closing` is cancelled, refuses the waiting commands and ends.
 pub(crate) async fn batch_commands(
     mut queue: mpsc::Receiver<Submission>,
     requests: Requests,

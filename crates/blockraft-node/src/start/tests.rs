@@ -259,3 +259,13 @@ async fn a_write_that_waits_for_its_entry_surely_did_not_happen_once_the_node_fi
     node.shutdown().await;
     assert_eq!(node.status().catalog.blocks, 1);
 }
+
+#[tokio::test]
+async fn a_write_that_waits_for_its_entry_surely_did_not_happen_if_the_driver_stopped_first() {
+    let node = Kept::nothing().start(lone(1, 1)).await.expect("it starts from nothing");
+    node.shared.driver.shutdown().await;
+    let mut waiting = Box::pin(node.put(Block::hash(HashCode::Sha2_256, "late")));
+    assert!(futures::poll!(&mut waiting).is_pending());
+    node.stopped().await;
+    assert_eq!(waiting.await, Err(WriteError::Stopping));
+}
