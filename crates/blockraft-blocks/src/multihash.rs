@@ -87,13 +87,13 @@ impl Multihash {
         let mut bytes = [0; MULTIHASH_BYTES_MAX];
         let mut buffer = unsigned_varint::encode::u64_buffer();
         let code = unsigned_varint::encode::u64(hash.code(), &mut buffer);
+        let parts = code.iter().copied().chain([hash.digest_bytes() as u8]).chain(digest.iter().copied());
         let mut length = 0;
-        for part in [code, &[digest.len() as u8], digest] {
-            let place = bytes.get_mut(length..length + part.len()).expect("every hash function's multihash fits");
-            place.copy_from_slice(part);
-            length += part.len();
+        for (slot, byte) in bytes.iter_mut().zip(parts) {
+            *slot = byte;
+            length += 1;
         }
-        Ok(Self { bytes, length: length as u8 })
+        Ok(Self { bytes, length })
     }
 
     /// Reads a multihash that fills `bytes` exactly.
@@ -141,6 +141,7 @@ impl Multihash {
 impl Hash for Multihash {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
+        // Neither padding nor length is needed, since no multihash is a prefix of another.
         state.write(self.as_bytes());
     }
 }
