@@ -66,8 +66,8 @@ impl HashCode {
         }
     }
 
-    /// Whether the processor has instructions for the function. A block is then hashed about as fast as it is
-    /// decrypted, and no faster in a group.
+    /// Whether the processor has instructions for the function; only sha2-256 is considered. Blocks are then hashed no
+    /// faster in a group.
     #[must_use]
     pub fn is_in_hardware(self) -> bool {
         self == Self::Sha2_256 && crate::sha256::knows_sha256()

@@ -1,7 +1,7 @@
 //! The baseline for a replicated put: a cluster without consensus.
 //!
-//! A pipe has the client, the network and the disks of a cluster. The receiver of a client's block forwards the block
-//! to the other receivers, hashes it meanwhile, and appends it to a segment store. The others verify the checksum of
+//! A pipe has the client, the network and the disks of a cluster. The receiver of a client's block queues the block
+//! for the other receivers, hashes it like a node, and appends it to a segment store. The others verify the checksum of
 //! the copy and append it too. The put is answered once a majority has synced the block. Without an order, a log and a
 //! catalog, the state after a restart has none of a cluster's guarantees. The difference to a cluster's speed is the
 //! cost of those guarantees. Gets and puts by name are answered from the store of the asked receiver.
@@ -294,6 +294,7 @@ fn answered(answer: Answer) -> Response {
 /// The client name of receivers; blocks from this client are not forwarded.
 const COPIER: &str = "copier";
 
+/// The shortest block that is looked up before its put. For so many bytes, the look-up costs little.
 const LARGE_BYTES_MIN: usize = 256 << 10;
 
 /// How many answered puts of a receiver may have pending copies.

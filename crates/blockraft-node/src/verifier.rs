@@ -1,4 +1,5 @@
-//! Hashes received blocks in groups, apart from the tasks that must stay quick.
+//! Hashes received blocks in groups, apart from the tasks that must stay quick. Only a very short hash is done in
+//! the caller's task.
 //!
 //! A group is hashed in little more time than a single block. But no block waits for a full group: while a group is
 //! hashed, the next one gathers, and it is the larger the busier the node is.

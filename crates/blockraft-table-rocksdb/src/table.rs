@@ -19,7 +19,7 @@ pub struct RocksTable {
     database: Arc<DB>,
     /// The byte in front of every key of this table.
     prefix: Option<u8>,
-    /// Kept, since making options costs as much as the look-up of an absent key.
+    /// The options for reads without a view. Kept, since new options need an allocation.
     latest: Arc<ReadOptions>,
 }
 
