@@ -61,6 +61,10 @@ impl Table for RocksTable {
         self.table.write(batch)
     }
 
+    fn has_room_in_memory(&self) -> bool {
+        self.table.has_room_in_memory()
+    }
+
     /// Writes the memtable out and syncs the files.
     fn flush(&self) -> Result<(), FlushError> {
         self.table.flush()

@@ -282,6 +282,12 @@ impl<T: Table> Catalog<T> {
         self.state
     }
 
+    /// Whether the table [takes a small batch at once](Table::has_room_in_memory).
+    #[must_use]
+    pub fn has_room_in_memory(&self) -> bool {
+        self.shared.table().has_room_in_memory()
+    }
+
     /// A reader, for any thread.
     #[must_use]
     pub fn reader(&self) -> CatalogReader<T> {

@@ -9,6 +9,7 @@ use std::thread::{Builder, JoinHandle};
 
 use blockraft_log::{Anchor, LogReader};
 use blockraft_types::{Entry, Position};
+use parking_lot::Mutex;
 use tracing::error;
 
 use crate::effect::ApplyRange;
@@ -21,7 +22,12 @@ use crate::stop::StopReason;
 /// The loop's handle to the state machine.
 pub(crate) enum ApplyThread {
     /// The state machine has the thread `apply`.
-    Own { jobs: Sender<Job>, thread: JoinHandle<()> },
+    Own {
+        jobs: Sender<Job>,
+        thread: JoinHandle<()>,
+        /// Set if the loop applies quick entries itself.
+        idle: Option<Arc<Mutex<Idle>>>,
+    },
     /// The loop itself applies; `None` after the end.
     InLoop(RefCell<Option<Box<dyn Apply>>>),
 }
@@ -29,6 +35,16 @@ pub(crate) enum ApplyThread {
 /// Carries out jobs until the end or a failure.
 pub(crate) trait Apply: Send {
     fn carry_out(&mut self, job: Job) -> ControlFlow<()>;
+
+    fn is_quick(&self, job: &Job) -> bool;
+}
+
+/// Where the apply thread leaves the state machine between its jobs.
+pub(crate) struct Idle {
+    /// `None` while the thread works, and after the end or a failure.
+    applier: Option<Box<dyn Apply>>,
+    /// Jobs that were sent to the thread and aren't done. No entry may overtake them.
+    jobs: usize,
 }
 
 /// How an apply thread ends.
@@ -54,10 +70,23 @@ impl ApplyThread {
         reader: Arc<dyn LogReader>,
         shared: Arc<Shared<SM::Output, E>>,
     ) -> io::Result<Self> {
+        let mut applier = Applier { machine, reader, shared };
         let (jobs, waiting) = mpsc::channel();
-        let applier = Applier { machine, reader, shared };
-        let thread = Builder::new().name("apply".into()).spawn(move || applier.run(&waiting))?;
-        Ok(Self::Own { jobs, thread })
+        let run = move || while next_jobs(&waiting).is_some_and(|jobs| carry_out_all(&mut applier, jobs)) {};
+        Ok(Self::Own { jobs, thread: Builder::new().name("apply".into()).spawn(run)?, idle: None })
+    }
+
+    /// As [`start`](Self::start), but the caller's thread applies quick entries while the thread is idle.
+    pub(crate) fn start_for_slow_jobs<SM: StateMachine, E: Send + 'static>(
+        machine: SM,
+        reader: Arc<dyn LogReader>,
+        shared: Arc<Shared<SM::Output, E>>,
+    ) -> io::Result<Self> {
+        let idle = Arc::new(Mutex::new(Idle { applier: Some(Box::new(Applier { machine, reader, shared })), jobs: 0 }));
+        let (jobs, waiting) = mpsc::channel();
+        let shared = Arc::clone(&idle);
+        let thread = Builder::new().name("apply".into()).spawn(move || take_turns(&shared, &waiting))?;
+        Ok(Self::Own { jobs, thread, idle: Some(idle) })
     }
 
     /// Without a thread of its own: the caller's thread does the work.
@@ -84,8 +113,20 @@ impl ApplyThread {
 
     fn send(&self, job: Job) {
         match self {
-            // If the thread has ended, the loop already has the reason.
-            Self::Own { jobs, .. } => drop(jobs.send(job)),
+            Self::Own { jobs, idle, .. } => {
+                if let Some(idle) = idle {
+                    let mut idle = idle.lock();
+                    if idle.jobs == 0
+                        && let Some(mut applier) = idle.applier.take_if(|applier| applier.is_quick(&job))
+                    {
+                        idle.applier = applier.carry_out(job).is_continue().then_some(applier);
+                        return;
+                    }
+                    idle.jobs += 1;
+                }
+                // If the thread has ended, the loop already has the reason.
+                drop(jobs.send(job));
+            }
             Self::InLoop(applier) => {
                 let mut applier = applier.borrow_mut();
                 if applier.as_mut().is_some_and(|applier| applier.carry_out(job).is_break()) {
@@ -105,6 +146,34 @@ impl ApplyThread {
     }
 }
 
+/// The thread `apply` if it shares the state machine with the loop.
+fn take_turns(idle: &Mutex<Idle>, waiting: &Receiver<Job>) {
+    loop {
+        let jobs = next_jobs(waiting);
+        // Taken at the end too, so that this thread drops the state machine.
+        let applier = idle.lock().applier.take();
+        let (Some(jobs), Some(mut applier)) = (jobs, applier) else { return };
+        let count = jobs.len();
+        if !carry_out_all(applier.as_mut(), jobs) {
+            return;
+        }
+        let mut idle = idle.lock();
+        idle.applier = Some(applier);
+        idle.jobs -= count;
+    }
+}
+
+/// Waits for a job, and takes all waiting jobs. `None` at an abrupt end, which doesn't wait for jobs queued earlier.
+fn next_jobs(waiting: &Receiver<Job>) -> Option<Vec<Job>> {
+    let jobs: Vec<Job> = core::iter::once(waiting.recv().ok()?).chain(waiting.try_iter()).collect();
+    (!jobs.iter().any(|job| matches!(job, Job::End(Ending::Abrupt)))).then_some(jobs)
+}
+
+/// Returns whether the state machine goes on.
+fn carry_out_all(applier: &mut dyn Apply, jobs: Vec<Job>) -> bool {
+    jobs.into_iter().try_for_each(|job| applier.carry_out(job)).is_continue()
+}
+
 struct Applier<SM: StateMachine, E: Send + 'static> {
     machine: SM,
     reader: Arc<dyn LogReader>,
@@ -112,22 +181,6 @@ struct Applier<SM: StateMachine, E: Send + 'static> {
 }
 
 impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
-    fn run(mut self, jobs: &Receiver<Job>) {
-        let mut jobs_taken = Vec::new();
-        while let Ok(first) = jobs.recv() {
-            jobs_taken.extend(core::iter::once(first).chain(jobs.try_iter()));
-            // An abrupt end doesn't wait for jobs queued earlier.
-            if jobs_taken.iter().any(|job| matches!(job, Job::End(Ending::Abrupt))) {
-                return;
-            }
-            for job in jobs_taken.drain(..) {
-                if self.carry_out(job).is_break() {
-                    return;
-                }
-            }
-        }
-    }
-
     fn apply(&mut self, range: ApplyRange) -> Result<(), StopReason> {
         if let Some(entries) = range.entries {
             return self.apply_entries(&entries);
@@ -218,6 +271,10 @@ impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
             }
         }
     }
+
+    fn is_quick(&self, job: &Job) -> bool {
+        matches!(job, Job::Apply(ApplyRange { entries: Some(entries), .. }) if self.machine.is_quick(entries))
+    }
 }
 
 impl<SM: StateMachine, E: Send + 'static> Drop for Applier<SM, E> {
@@ -230,3 +287,30 @@ impl<SM: StateMachine, E: Send + 'static> Drop for Applier<SM, E> {
 
 /// How much is read and applied at once.
 const READ_BYTES: u64 = 4 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::{Apply, ApplyRange, ApplyThread, Arc, ControlFlow, Idle, Job, Mutex, Position, mpsc};
+
+    struct Unreached;
+
+    impl Apply for Unreached {
+        fn carry_out(&mut self, _job: Job) -> ControlFlow<()> {
+            panic!("a job overtook an earlier one")
+        }
+
+        fn is_quick(&self, job: &Job) -> bool {
+            matches!(job, Job::Apply(_))
+        }
+    }
+
+    #[test]
+    fn a_quick_job_waits_behind_a_job_that_the_thread_has_not_taken_yet() {
+        let (jobs, waiting) = mpsc::channel();
+        let idle = Some(Arc::new(Mutex::new(Idle { applier: Some(Box::new(Unreached)), jobs: 0 })));
+        let apply = ApplyThread::Own { jobs, thread: std::thread::spawn(|| {}), idle };
+        apply.flush();
+        apply.apply(ApplyRange { first: Position::ZERO.index, last: Position::ZERO, entries: Some(Vec::new()) });
+        assert!(matches!(waiting.try_iter().collect::<Vec<_>>().as_slice(), [Job::Flush, Job::Apply(_)]));
+    }
+}

@@ -13,8 +13,9 @@ pub type Cause = Box<dyn Error + Send + Sync + 'static>;
 ///
 /// # Threads
 ///
-/// The driver's apply thread owns the state machine; every call blocks only that thread. Readers of the state are up to
-/// the implementation: put shared data behind an `Arc` before handing the state machine over.
+/// The driver's apply thread owns the state machine; a call blocks only that thread, unless it is
+/// [quick](Self::is_quick). Readers of the state are up to the implementation: put shared data behind an `Arc` before
+/// handing the state machine over.
 ///
 /// # What an implementation must never do
 ///
@@ -41,6 +42,16 @@ pub trait StateMachine: Send + 'static {
     ///
     /// [`ApplyError`] is final: the driver stops and names the entry.
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<Self::Output>, ApplyError>;
+
+    /// Whether [`apply`](Self::apply) usually takes only microseconds for `entries`, and waits for no write to a
+    /// disk. By default never.
+    ///
+    /// A loop that [runs as a future](crate::Driver::start_as_future_with_apply_thread) applies such entries itself while
+    /// the apply thread is idle, which saves two switches of threads. Meanwhile the driver sends no heartbeat. If that
+    /// call fails, the loop also drops the state machine.
+    fn is_quick(&self, _entries: &[Entry]) -> bool {
+        false
+    }
 
     /// Replaces the state by the gate's snapshot at `anchor`, which lies complete beside the present state.
     ///

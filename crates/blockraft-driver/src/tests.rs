@@ -9,6 +9,7 @@ mod fates;
 mod futures;
 mod held_appends;
 mod in_loop;
+mod quick_entries;
 mod ranges;
 mod restoring;
 

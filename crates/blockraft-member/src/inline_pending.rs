@@ -45,7 +45,7 @@ impl InlinePending {
         Self { state: Mutex::default(), room: Condvar::new(), bytes_max }
     }
 
-    /// Waits while the limit is exceeded, unless the store is full. Call this method only from the apply thread, after
+    /// Waits while the limit is exceeded, unless the store is full. Call this method only before applying, after
     /// the data plane has heard of all previously added blocks: it doesn't store unknown blocks, and the wait would
     /// never end.
     pub(crate) fn wait_for_room(&self) {

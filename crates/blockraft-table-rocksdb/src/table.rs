@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{Change, KeyRange, Table, View, WriteBatch};
+use rocksdb::properties::{ACTUAL_DELAYED_WRITE_RATE, IS_WRITE_STOPPED, NUM_IMMUTABLE_MEM_TABLE};
 use rocksdb::{DB, Direction, IteratorMode, ReadOptions, Snapshot};
 use smallvec::SmallVec;
 
@@ -93,6 +94,12 @@ impl Table for RocksTable {
             }
         }
         self.database.write_opt(rocksdb, &without_wal()).map_err(|source| WriteError { source: source.into() })
+    }
+
+    /// RocksDB holds writers up while both memtables are full, and while compaction is behind.
+    fn has_room_in_memory(&self) -> bool {
+        let is_zero = |property| matches!(self.database.property_int_value(property), Ok(Some(0)));
+        [NUM_IMMUTABLE_MEM_TABLE, IS_WRITE_STOPPED, ACTUAL_DELAYED_WRITE_RATE].into_iter().all(is_zero)
     }
 
     /// Writes out and syncs the memtable.

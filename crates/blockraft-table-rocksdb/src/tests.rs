@@ -3,7 +3,7 @@
 use core::ops::Range;
 use std::fs;
 
-use blockraft_table::{Table, suite};
+use blockraft_table::{Change, Table, WriteBatch, suite};
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rocksdb::{BlockBasedOptions, SstFileWriter};
 use tempfile::TempDir;
@@ -24,6 +24,18 @@ fn it_keeps_every_claim_of_the_seam() {
     for prefix in [None, Some(0), Some(1), Some(u8::MAX - 1)] {
         suite::run(&|| Box::new(Place(tempfile::tempdir().unwrap(), prefix))).unwrap();
     }
+}
+
+#[test]
+fn a_table_that_holds_writers_up_has_no_room_in_memory() {
+    let place = tempfile::tempdir().unwrap();
+    let table = RocksTable::open(place.path(), &Options::default(), Missing::Made).unwrap();
+    table.write(WriteBatch { changes: vec![Change::Set { key: vec![1], value: vec![2] }] }).unwrap();
+    assert!(table.has_room_in_memory());
+    // A single file now counts as a backlog, and no compaction removes the file.
+    table.database().set_options(&[("level0_slowdown_writes_trigger", "1")]).unwrap();
+    table.flush().unwrap();
+    assert!(!table.has_room_in_memory());
 }
 
 #[test]

@@ -51,6 +51,12 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
     /// Whether the batch was written is unknown.
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError>;
 
+    /// Whether a small batch would now be written to memory alone, without a wait for the disk or for a view. By default
+    /// never. The call itself must not wait for the disk.
+    fn has_room_in_memory(&self) -> bool {
+        false
+    }
+
     /// Makes all batches written before the call durable.
     ///
     /// # Errors
@@ -159,6 +165,10 @@ impl<T: Table + ?Sized> Table for Arc<T> {
         (**self).write(batch)
     }
 
+    fn has_room_in_memory(&self) -> bool {
+        (**self).has_room_in_memory()
+    }
+
     fn flush(&self) -> Result<(), FlushError> {
         (**self).flush()
     }
@@ -175,6 +185,10 @@ impl<T: Table + ?Sized> Table for Box<T> {
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
         (**self).write(batch)
+    }
+
+    fn has_room_in_memory(&self) -> bool {
+        (**self).has_room_in_memory()
     }
 
     fn flush(&self) -> Result<(), FlushError> {

@@ -41,7 +41,8 @@ impl Driver {
         Self::future_with(config, parts, sleep_until, apply_in_loop)
     }
 
-    /// As [`start_as_future`](Self::start_as_future), but the state machine has the thread `apply`, and may block.
+    /// As [`start_as_future`](Self::start_as_future), but the state machine has the thread `apply`, and may block. The
+    /// loop applies only entries that are [quick](StateMachine::is_quick).
     ///
     /// The future resolves after the last turn of the loop. [`DriverHandle::stopped`] also waits for the state machine.
     ///
@@ -53,7 +54,7 @@ impl Driver {
         parts: DriverParts<SM, G>,
         sleep_until: impl FnMut(Instant) -> S + Send,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        Self::future_with(config, parts, sleep_until, ApplyThread::start)
+        Self::future_with(config, parts, sleep_until, ApplyThread::start_for_slow_jobs)
     }
 
     fn future_with<SM: StateMachine, G: AppendGate, S: Future + Send>(

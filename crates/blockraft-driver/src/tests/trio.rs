@@ -23,17 +23,19 @@ use crate::outbox::TransportOutbox;
 use crate::state_machine::{ApplyError, FlushError, StateMachine};
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};
 
-/// Answers each entry with its body, fails on `POISON`, and panics on `PANIC`.
+/// Answers each entry with its body, fails on `POISON`, and panics on `PANIC`. All bodies but `SLOW` are quick.
 #[derive(Debug)]
 pub(super) struct Echo {
     applied: Anchor,
     /// While locked, no entry is applied.
     applying: Arc<Mutex<()>>,
+    /// The bodies that the thread `apply` has applied.
+    on_thread: Arc<parking_lot::Mutex<Vec<Bytes>>>,
 }
 
 impl Echo {
     pub(super) fn at(applied: Anchor) -> Self {
-        Self { applied, applying: Arc::default() }
+        Self { applied, applying: Arc::default(), on_thread: Arc::default() }
     }
 }
 
@@ -51,9 +53,17 @@ impl StateMachine for Echo {
             if entry.body == POISON {
                 return Err(ApplyError { index: entry.head.position.index, source: "it is poison".into() });
             }
+            assert_eq!(entry.head.position.index, self.applied.position.index.next());
+            if std::thread::current().name() == Some("apply") {
+                self.on_thread.lock().push(entry.body.clone());
+            }
             self.applied = anchor_of(entry);
         }
         Ok(entries.iter().map(|entry| entry.body.clone()).collect())
+    }
+
+    fn is_quick(&self, entries: &[Entry]) -> bool {
+        entries.iter().all(|entry| entry.body != SLOW)
     }
 
     fn flush(&mut self) -> Result<Anchor, FlushError> {
@@ -67,6 +77,7 @@ pub(super) struct Member {
     pub(super) handle: Handle,
     pub(super) faults: LogFaults,
     pub(super) applying: Arc<Mutex<()>>,
+    pub(super) on_thread: Arc<parking_lot::Mutex<Vec<Bytes>>>,
     /// The loop of a member without threads.
     pub(super) task: Option<JoinHandle<()>>,
     pump: JoinHandle<()>,
@@ -97,6 +108,8 @@ pub(super) enum Threads {
     Shared,
     /// The loop is a task on the test's runtime.
     None,
+    /// The same, but the state machine has a thread.
+    Apply,
 }
 
 impl Trio {
@@ -125,10 +138,10 @@ impl Trio {
         let store = FaultyLog::new(self.disks[&node].open(), faults.clone());
         let log = match self.threads {
             Threads::Own => LogThread::start(Box::new(store)),
-            Threads::Shared | Threads::None => LogThread::start_in_loop(Box::new(store)),
+            Threads::Shared | Threads::None | Threads::Apply => LogThread::start_in_loop(Box::new(store)),
         };
         let state_machine = Echo::at(birth(&self.membership));
-        let applying = Arc::clone(&state_machine.applying);
+        let (applying, on_thread) = (Arc::clone(&state_machine.applying), Arc::clone(&state_machine.on_thread));
         let parts = DriverParts {
             node,
             group: GROUP,
@@ -149,9 +162,15 @@ impl Trio {
                     Driver::start_as_future(self.config, parts, |at| tokio::time::sleep_until(at.into())).unwrap();
                 (handle, Some(tokio::spawn(future)))
             }
+            Threads::Apply => {
+                let sleep_until = |at: std::time::Instant| tokio::time::sleep_until(at.into());
+                let (handle, future) =
+                    Driver::start_as_future_with_apply_thread(self.config, parts, sleep_until).unwrap();
+                (handle, Some(tokio::spawn(future)))
+            }
         };
         let pump = tokio::spawn(pump(transport, handle.clone()));
-        self.members.insert(node, Member { handle, faults, applying, task, pump });
+        self.members.insert(node, Member { handle, faults, applying, on_thread, task, pump });
     }
 
     pub(super) fn handle(&self, node: NodeId) -> Handle {
@@ -231,3 +250,4 @@ pub(super) async fn within<T>(future: impl Future<Output = T>) -> T {
 pub(super) const POISON: &[u8] = b"poison";
 
 pub(super) const PANIC: &[u8] = b"panic";
+pub(super) const SLOW: &[u8] = b"slow";

@@ -46,6 +46,9 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64, rounds: u32) -> Result<Co
         let turns = (rounds + 1) * u32::try_from(arms.len())?;
         let end = Instant::now() + (Duration::from_secs(seconds) + SPARE_TIME) * turns;
         let mut measured = Rounds::begin(stage, &contestants, cell, warm_up_bytes(cell), end)?;
+        if cell.clients == 1 && cell.block_bytes <= AGED_BLOCK_BYTES_MAX {
+            measured.age();
+        }
         (0..rounds).for_each(|_| measured.measure(seconds));
         let (scores, failed) = measured.end()?;
         for &arm in arms {
@@ -69,6 +72,9 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64, rounds: u32) -> Result<Co
 fn warm_up_bytes(cell: Cell) -> u64 {
     (WARM_UP_PUTS * u64::from(cell.clients) * cell.block_bytes).min(WARM_UP_BYTES_MAX)
 }
+
+/// A lone client with such blocks waits mostly for the log, and wouldn't fill its first file during the run.
+const AGED_BLOCK_BYTES_MAX: u64 = 16 << 10;
 
 /// For each client.
 const WARM_UP_PUTS: u64 = 16;

@@ -66,6 +66,13 @@ impl<'a> Rounds<'a> {
         Ok(rounds)
     }
 
+    /// Lets each contestant take enough puts to go through several files of its log. A new log lengthens a file with
+    /// every sync, which costs a lone client more than in a server that has run for a minute.
+    pub(crate) fn age(&mut self) {
+        let (cell, end) = (Cell { kind: Kind::Put, block_bytes: 16 << 10, clients: 2 }, self.end);
+        self.each(|stage, started, _| measure(stage, started, cell, AGEING_SECONDS_MAX, AGEING_BYTES, end).map(drop));
+    }
+
     /// Measures each contestant once, for `seconds`.
     pub(crate) fn measure(&mut self, seconds: u64) {
         let (cell, end) = (self.cell, self.end);
@@ -157,6 +164,10 @@ const PREMADE_BYTES_PER_SECOND: u64 = 250 << 20;
 
 /// The most bytes that a measurement may put, however fast the disk.
 pub(crate) const BYTES_MAX: u64 = 1 << 30;
+
+/// Three of blockraft's memtables, whose write-ahead files are then reused.
+const AGEING_BYTES: u64 = 24 << 20;
+const AGEING_SECONDS_MAX: u64 = 5;
 
 /// How long a contestant may take until it accepts puts.
 const START_TIME_MAX: Duration = Duration::from_secs(30);
