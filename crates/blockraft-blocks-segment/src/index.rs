@@ -64,6 +64,15 @@ impl Index {
         value.map(|value| decode_location(&value).ok_or_else(|| damaged("row"))).transpose()
     }
 
+    /// As [`get`](Self::get), for each block.
+    pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> io::Result<Vec<Option<Location>>> {
+        let keys: Vec<Vec<u8>> = multihashes.iter().map(row_key).collect();
+        let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
+        let values = self.table.view().get_many(&keys).map_err(|error| io_error(error.source))?;
+        let decode = |value: Vec<u8>| decode_location(&value).ok_or_else(|| damaged("row"));
+        values.into_iter().map(|value| value.map(decode).transpose()).collect()
+    }
+
     /// Blocks behind `after`, in order.
     pub(crate) fn list(&self, after: Option<Multihash>, limit: usize) -> io::Result<Vec<(Multihash, Location)>> {
         let first = after.map_or_else(|| vec![ROW], |after| next_key(&row_key(&after)));
@@ -84,11 +93,11 @@ impl Index {
 
     /// Empties the table before a rebuild.
     pub(crate) fn clear(&self) -> io::Result<()> {
+        let mut first = Vec::new();
         loop {
-            let rows = self.scan(&[], &[u8::MAX], 4_096)?;
-            if rows.is_empty() {
-                return Ok(());
-            }
+            let rows = self.scan(&first, &[u8::MAX], 4_096)?;
+            let Some((last, _)) = rows.last() else { return Ok(()) };
+            first = next_key(last);
             self.change(rows.into_iter().map(|(key, _)| Change::Remove { key }))?;
         }
     }

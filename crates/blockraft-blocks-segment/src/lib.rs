@@ -31,7 +31,8 @@
 //! # Threads
 //!
 //! `blocks-write` owns all writing, compaction included. `blocks-read-0` to `blocks-read-3` read and verify. Look-ups
-//! in the index (`has`, `stat`, `list`) run on the caller's thread. All further threads belong to RocksDB.
+//! in the index (`has`, `stat`, `list`) run on the caller's thread. Now and then `table-write` passes the
+//! index's recent changes to RocksDB. All further threads belong to RocksDB.
 //!
 //! # Where it stands
 //!

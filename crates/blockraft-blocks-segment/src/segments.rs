@@ -254,7 +254,7 @@ impl Segments {
         let free_bytes = self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))?;
         let reserve_bytes = self.options.reserve_bytes;
         let mut room = free_bytes + self.active.reserved_bytes();
-        let mut batch = IndexChanges::default();
+        let mut batch = self.locate_together(writes)?;
         let mut written = Vec::with_capacity(writes.len());
         for write in writes {
             written.push(match write {
@@ -275,6 +275,22 @@ impl Segments {
         }
         self.commit(batch)?;
         Ok(written)
+    }
+
+    /// Begins a batch for `writes`. The blocks of many writes are located with one look-up.
+    fn locate_together(&self, writes: &[VouchedWrite]) -> Result<IndexChanges, Failure> {
+        if writes.len() < LOCATED_TOGETHER_MIN {
+            return Ok(IndexChanges::default());
+        }
+        let name = |write: &VouchedWrite| match write {
+            VouchedWrite::Put(block) | VouchedWrite::PutReserved(block) => *block.multihash(),
+            VouchedWrite::Delete(multihash) => *multihash,
+        };
+        let mut names: Vec<Multihash> = writes.iter().map(name).collect();
+        names.sort_unstable();
+        let found = self.index.get_many(&names).map_err(Failure::to(|| "read the block index"))?;
+        let changes = names.into_iter().zip(found).map(|(name, location)| (name, (location, location))).collect();
+        Ok(IndexChanges { changes, ..IndexChanges::default() })
     }
 
     /// Stores a block if afterwards at least `kept_bytes` of `room` are left.
@@ -475,3 +491,6 @@ impl IndexChanges {
         self.changes.entry(multihash).or_default().1 = location;
     }
 }
+
+/// Fewer blocks are looked up one by one, which needs no view of the index.
+const LOCATED_TOGETHER_MIN: usize = 8;

@@ -1,7 +1,7 @@
 //! The catalog's table on RocksDB.
 //!
 //! The table is a separate database with one column family and without a write-ahead log: the Raft log has this role. A
-//! batch costs no sync; a flush writes the memtable out.
+//! batch costs no sync; a flush writes the write-behind buffers and the memtable out.
 //!
 //! The crate is not a general key-value store, and not suited for writes that must be durable at once.
 //!
@@ -44,9 +44,10 @@
 //!
 //! # Limits
 //!
-//! [`RocksTableOptions`] limits the memory to two memtables and the cache, plus a few MiB for RocksDB itself. Memory
-//! doesn't grow with the catalog. A cache of 32 MiB has room for the filters of about ten million blocks; with more
-//! blocks, a look-up of an absent block reads a few KiB. [`RocksTable::open_bounded`] limits the number of open files.
+//! [`RocksTableOptions`] limits the memory to two memtables, the write-behind buffers and the cache, plus a few MiB for
+//! RocksDB itself. Memory doesn't grow with the catalog. A cache of 32 MiB has room for the filters of about ten
+//! million blocks; with more blocks, a look-up of an absent block reads a few KiB. [`RocksTable::open_bounded`] limits
+//! the number of open files.
 
 pub mod options;
 pub mod place;

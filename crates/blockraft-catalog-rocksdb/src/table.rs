@@ -2,9 +2,10 @@
 
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 
 use blockraft_catalog::table::{FlushError, ReadError, Table, View, WriteBatch, WriteError};
-use blockraft_table_rocksdb::RocksTable as OrderedTable;
+use blockraft_table_rocksdb::{BufferedTable, RocksTable as OrderedTable};
 
 use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
 use crate::place::{self, CreateError, OpenError};
@@ -14,7 +15,7 @@ use crate::place::{self, CreateError, OpenError};
 /// Clones are handles to the same open database, which closes with the last handle.
 #[derive(Clone)]
 pub struct RocksTable {
-    table: OrderedTable,
+    table: Arc<BufferedTable>,
 }
 
 impl RocksTable {
@@ -25,7 +26,7 @@ impl RocksTable {
     /// # Errors
     /// The place is not empty, or could not be written.
     pub fn create(path: &Path, options: &RocksTableOptions) -> Result<Self, CreateError> {
-        place::create(path, options).map(|table| Self { table })
+        place::create(path, options).map(|table| Self::buffered(table, options))
     }
 
     /// Opens the table at `path`, formatted by [`create`](Self::create).
@@ -44,7 +45,11 @@ impl RocksTable {
     /// # Errors
     /// As [`open`](Self::open).
     pub fn open_bounded(path: &Path, options: &RocksTableOptions, open_files_max: u32) -> Result<Self, OpenError> {
-        place::open(path, options, open_files_max).map(|table| Self { table })
+        place::open(path, options, open_files_max).map(|table| Self::buffered(table, options))
+    }
+
+    fn buffered(table: OrderedTable, options: &RocksTableOptions) -> Self {
+        Self { table: Arc::new(BufferedTable::new(table, options.with_open_files(OPEN_FILES_MAX).buffer_bytes())) }
     }
 }
 
@@ -65,7 +70,7 @@ impl Table for RocksTable {
         self.table.has_room_in_memory()
     }
 
-    /// Writes the memtable out and syncs the files.
+    /// Writes the buffers and the memtable out, and syncs the files.
     fn flush(&self) -> Result<(), FlushError> {
         self.table.flush()
     }

@@ -8,7 +8,7 @@ use blockraft_types::{LogIndex, Position};
 use crate::bond::Bond;
 use crate::keys::Keys;
 use crate::links::Links;
-use crate::moment::{RowError, bond_in, links_in, row_in};
+use crate::moment::{RowError, bond_in, links_in, row_in, rows_of};
 use crate::outcome::Outcome;
 use crate::pin::{PinLimits, PinMode};
 use crate::reach::{Extent, Lack, Reach, Sight};
@@ -24,6 +24,8 @@ pub(crate) struct DagRun<'a> {
     rows: BTreeMap<Multihash, Option<Row>>,
     bonds: BTreeMap<Multihash, Option<Bond>>,
     links: BTreeMap<Vertex, Option<Links>>,
+    /// The view's rows from the last [`look_ahead`](Self::look_ahead), sorted by block.
+    ahead: Vec<(Multihash, Option<Row>)>,
     /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
     /// age.
     renewal: Option<Position>,
@@ -47,8 +49,20 @@ impl<'a> DagRun<'a> {
             rows: BTreeMap::new(),
             bonds: BTreeMap::new(),
             links: BTreeMap::new(),
+            ahead: Vec::new(),
             renewal: None,
         }
+    }
+
+    /// Looks up the blocks of coming puts together, which costs less than one by one.
+    pub(crate) fn look_ahead(&mut self, mut names: Vec<Multihash>) {
+        if names.len() < LOOKED_AHEAD_MIN {
+            return;
+        }
+        names.sort_unstable();
+        // After an error each put looks for itself, and reports the error if it needs the row.
+        let rows = rows_of(self.view.as_ref(), self.keys, &names).unwrap_or_default();
+        self.ahead = names.into_iter().zip(rows).collect();
     }
 
     /// Prepares for a command; `None` before the first collection by age.
@@ -204,7 +218,7 @@ impl<'a> DagRun<'a> {
 
     /// The changes to write to the table.
     pub(crate) fn finish(self) -> Vec<Change> {
-        let Self { view: _, keys, limits: _, rows, bonds, links, renewal: _ } = self;
+        let Self { view: _, keys, limits: _, rows, bonds, links, ahead: _, renewal: _ } = self;
         let changed = |key, value| match value {
             Some(value) => Change::Set { key, value },
             None => Change::Remove { key },
@@ -225,7 +239,8 @@ impl<'a> DagRun<'a> {
     }
 
     fn row(&self, multihash: &Multihash) -> Result<Option<Row>, RowError> {
-        match self.rows.get(multihash) {
+        let ahead = || self.ahead.get(self.ahead.binary_search_by(|(name, _)| name.cmp(multihash)).ok()?);
+        match self.rows.get(multihash).or_else(|| ahead().map(|(_, row)| row)) {
             Some(row) => Ok(*row),
             None => row_in(self.view.as_ref(), self.keys, multihash),
         }
@@ -261,3 +276,6 @@ impl<'a> DagRun<'a> {
         }
     }
 }
+
+/// Fewer blocks gain nothing from a shared look-up.
+const LOOKED_AHEAD_MIN: usize = 4;

@@ -95,6 +95,21 @@ pub(crate) fn rows_in(
 
 pub(crate) fn row_in(view: &dyn View, keys: Keys, multihash: &Multihash) -> Result<Option<Row>, RowError> {
     let record = view.get(&keys.row(multihash)).map_err(|source| RowError::Table { source })?;
+    decode_row(multihash, record)
+}
+
+/// As [`row_in`], for each block.
+pub(crate) fn rows_of(view: &dyn View, keys: Keys, multihashes: &[Multihash]) -> Result<Vec<Option<Row>>, RowError> {
+    if let [multihash] = multihashes {
+        return Ok(vec![row_in(view, keys, multihash)?]);
+    }
+    let keys: Vec<Vec<u8>> = multihashes.iter().map(|multihash| keys.row(multihash)).collect();
+    let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
+    let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
+    multihashes.iter().zip(records).map(|(multihash, record)| decode_row(multihash, record)).collect()
+}
+
+fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<Row>, RowError> {
     let row = record.map(|record| Row::decode(&record)).transpose();
     row.map_err(|source| RowError::Row { multihash: *multihash, source })
 }

@@ -11,7 +11,7 @@ use crate::bond::Bond;
 use crate::imports::Imports;
 use crate::keys::Keys;
 use crate::links::Links;
-use crate::moment::{RowError, bond_in, bonds_in, links_in, moment_of, row_in, rows_in, sight_in};
+use crate::moment::{RowError, bond_in, bonds_in, links_in, moment_of, row_in, rows_in, rows_of, sight_in};
 use crate::pin_changes::ChangedPins;
 use crate::reach::{Extent, Missing, Reach};
 use crate::record::LoadError;
@@ -115,8 +115,7 @@ impl<T: Table> CatalogReader<T> {
     pub fn visible_many(&self, multihashes: &[Multihash]) -> Result<AsOf<Vec<Option<Row>>>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let rows = multihashes.iter().map(|multihash| row_in(view.as_ref(), keys, multihash));
-        Ok(AsOf { position, value: rows.collect::<Result<_, _>>()? })
+        Ok(AsOf { position, value: rows_of(view.as_ref(), keys, multihashes)? })
     }
 
     /// For each block, whether a row of the state in force or of a snapshot in the other slot names the block, so that

@@ -69,6 +69,11 @@ impl Run<'_> {
             }
             (EntryKind::Blank | EntryKind::Membership(_), _) => Vec::new(),
         };
+        let put = |request: &AnyRequest| match request.command {
+            AnyCommand::Basic(Command::Put { multihash, .. }) => Some(multihash),
+            _ => None,
+        };
+        self.dag.look_ahead(requests.iter().filter_map(put).collect());
         let mut outcomes = Vec::with_capacity(requests.len());
         let mut effects = Vec::new();
         for (number, AnyRequest { turn, command }) in (0..).zip(requests) {

@@ -3,6 +3,8 @@
 //! The database has a single column family and no write-ahead log: the users of a table have a log or segments, from
 //! which the latest writes can be restored. A batch costs no sync; a flush writes out the memtable.
 //!
+//! A [`BufferedTable`] in front of the table makes small batches with random keys cheaper.
+//!
 //! The table is not a general key-value store, and unsuitable if every write must be durable at once.
 //!
 //! # Where it stands
@@ -35,11 +37,16 @@
 //!
 //! [`Options`] limits the memory: two memtables and the cache, plus a few MiB used by RocksDB itself, independent of
 //! the size of the table. A cache of 32 MiB has room for the filters of about ten million keys; with more keys, a
-//! look-up of an absent key reads a few KiB. The number of open files is limited too.
+//! look-up of an absent key reads a few KiB. The number of open files is limited too. A [`BufferedTable`] adds
+//! its buffers.
 
+mod buffer;
+pub mod buffered;
+mod buffered_view;
 pub mod options;
 pub mod table;
 
+pub use buffered::BufferedTable;
 pub use options::{BackgroundErrors, Options};
 pub use table::{Missing, RocksTable};
 

@@ -39,6 +39,12 @@ impl Default for Options {
 }
 
 impl Options {
+    /// The size for a [`BufferedTable`](crate::BufferedTable) in front of the table: an eighth of a memtable.
+    #[must_use]
+    pub const fn buffer_bytes(&self) -> usize {
+        self.memtable_bytes / 8
+    }
+
     /// The options for opening a database.
     pub(crate) fn rocksdb(&self) -> Result<rocksdb::Options, rocksdb::Error> {
         let mut rocksdb = rocksdb::Options::default();

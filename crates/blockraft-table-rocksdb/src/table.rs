@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{Change, KeyRange, Table, View, WriteBatch};
-use rocksdb::properties::{ACTUAL_DELAYED_WRITE_RATE, IS_WRITE_STOPPED, NUM_IMMUTABLE_MEM_TABLE};
 use rocksdb::{DB, Direction, IteratorMode, ReadOptions, Snapshot};
 use smallvec::SmallVec;
 
+use crate::buffer::Value;
 use crate::options::{Options, without_wal};
 
 /// A [`Table`] in its own RocksDB database.
@@ -63,6 +63,23 @@ impl RocksTable {
         &self.database
     }
 
+    /// As [`Table::write`], without an allocation for each change.
+    pub(crate) fn write_borrowed(&self, changes: &[(&[u8], Value<'_>)]) -> Result<(), WriteError> {
+        let bytes = changes.iter().map(|(key, value)| CHANGE_BYTES + key.len() + value.map_or(0, <[u8]>::len)).sum();
+        let mut rocksdb = rocksdb::WriteBatch::with_capacity_bytes(bytes);
+        for (key, value) in changes {
+            match value {
+                Some(value) => rocksdb.put(prefixed(self.prefix, key), value),
+                None => rocksdb.delete(prefixed(self.prefix, key)),
+            }
+        }
+        self.write_batch(rocksdb)
+    }
+
+    fn write_batch(&self, batch: rocksdb::WriteBatch) -> Result<(), WriteError> {
+        self.database.write_opt(batch, &without_wal()).map_err(|source| WriteError { source: source.into() })
+    }
+
     fn get_with(&self, key: &[u8], options: &ReadOptions) -> Result<Option<Vec<u8>>, ReadError> {
         self.database.get_opt(prefixed(self.prefix, key), options).map_err(unread)
     }
@@ -93,13 +110,7 @@ impl Table for RocksTable {
                 Change::RemoveRange { .. } => {}
             }
         }
-        self.database.write_opt(rocksdb, &without_wal()).map_err(|source| WriteError { source: source.into() })
-    }
-
-    /// RocksDB holds writers up while both memtables are full, and while compaction is behind.
-    fn has_room_in_memory(&self) -> bool {
-        let is_zero = |property| matches!(self.database.property_int_value(property), Ok(Some(0)));
-        [NUM_IMMUTABLE_MEM_TABLE, IS_WRITE_STOPPED, ACTUAL_DELAYED_WRITE_RATE].into_iter().all(is_zero)
+        self.write_batch(rocksdb)
     }
 
     /// Writes out and syncs the memtable.
@@ -111,6 +122,11 @@ impl Table for RocksTable {
 impl View for RocksView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         self.table.get_with(key, &self.options)
+    }
+
+    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
+        let keys = keys.iter().map(|key| prefixed(self.table.prefix, key));
+        self.table.database.multi_get_opt(keys, &self.options).into_iter().map(|value| value.map_err(unread)).collect()
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
@@ -151,3 +167,6 @@ fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<[u8; KEY_BYTES]> {
 
 /// Keys up to this length need no allocation.
 const KEY_BYTES: usize = 96;
+
+/// What RocksDB's batch adds to a short key and value, with the prefix.
+const CHANGE_BYTES: usize = 5;

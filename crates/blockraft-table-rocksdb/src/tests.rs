@@ -3,12 +3,12 @@
 use core::ops::Range;
 use std::fs;
 
-use blockraft_table::{Change, Table, WriteBatch, suite};
+use blockraft_table::{Table, suite};
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rocksdb::{BlockBasedOptions, SstFileWriter};
 use tempfile::TempDir;
 
-use crate::{Missing, Options, RocksTable};
+use crate::{BufferedTable, Missing, Options, RocksTable};
 
 struct Place(TempDir, Option<u8>);
 
@@ -27,15 +27,17 @@ fn it_keeps_every_claim_of_the_seam() {
 }
 
 #[test]
-fn a_table_that_holds_writers_up_has_no_room_in_memory() {
-    let place = tempfile::tempdir().unwrap();
-    let table = RocksTable::open(place.path(), &Options::default(), Missing::Made).unwrap();
-    table.write(WriteBatch { changes: vec![Change::Set { key: vec![1], value: vec![2] }] }).unwrap();
-    assert!(table.has_room_in_memory());
-    // A single file now counts as a backlog, and no compaction removes the file.
-    table.database().set_options(&[("level0_slowdown_writes_trigger", "1")]).unwrap();
-    table.flush().unwrap();
-    assert!(!table.has_room_in_memory());
+fn it_keeps_every_claim_behind_a_buffer() {
+    struct Buffered(TempDir);
+
+    impl suite::Directory for Buffered {
+        fn open(&self) -> Box<dyn Table> {
+            let table = RocksTable::open(self.0.path(), &Options::default(), Missing::Made).unwrap();
+            Box::new(BufferedTable::new(table.behind(1), 500))
+        }
+    }
+
+    suite::run(&|| Box::new(Buffered(tempfile::tempdir().unwrap()))).unwrap();
 }
 
 #[test]

@@ -52,7 +52,7 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError>;
 
     /// Whether a small batch would now be written to memory alone, without a wait for the disk or for a view. By default
-    /// never. The call itself must not wait for the disk.
+    /// never. The call itself must not wait for the disk. Another thread may make the answer wrong before the write.
     fn has_room_in_memory(&self) -> bool {
         false
     }
@@ -71,6 +71,14 @@ pub trait View {
     /// # Errors
     /// The table couldn't be read. An absent key is no error.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError>;
+
+    /// The value of each key, in order. By default with one [`get`](Self::get) for each.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
+        keys.iter().map(|key| self.get(key)).collect()
+    }
 
     /// The pairs with keys in `range`, sorted by the bytes of the keys, at most `limit` pairs.
     ///

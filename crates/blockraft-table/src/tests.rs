@@ -23,6 +23,7 @@ enum Flaw {
     KeysAreText,
     RemovedKeysComeBack,
     RangesKeepTheirFirst,
+    ValuesComeByKey,
 }
 
 #[derive(Clone, Debug)]
@@ -115,6 +116,14 @@ impl View for FlawedView<'_> {
         Ok(value.filter(|value| self.flawed.flaw != Flaw::EmptyValuesAreAbsent || !value.is_empty()))
     }
 
+    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
+        let mut keys = keys.to_vec();
+        if self.flawed.flaw == Flaw::ValuesComeByKey {
+            keys.sort_unstable();
+        }
+        keys.into_iter().map(|key| self.get(key)).collect()
+    }
+
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
         match self.flawed.flaw {
             Flaw::ViewsMove => self.flawed.table.view().scan(range, limit),
@@ -159,6 +168,7 @@ fn every_flaw_breaks_a_claim() {
         (Flaw::EmptyValuesAreAbsent, &["keys and values are any bytes"][..]),
         (Flaw::KeysAreText, &["a scan gives the pairs of its range in the order of bytes"][..]),
         (Flaw::RangesKeepTheirFirst, &["a range of keys goes with one change"][..]),
+        (Flaw::ValuesComeByKey, &["a table does what an ordered map does"][..]),
         (Flaw::RemovedKeysComeBack, &["a batch is visible once it was written"][..]),
     ] {
         let violation = judge(flaw).expect_err(&format!("{flaw:?} went unnoticed"));

@@ -78,7 +78,7 @@ impl<T: blockraft_table::Table> Table for T {
 }
 
 /// Adapts the older trait to [`blockraft_table::Table`]. Views are not snapshots: the index, the only user, reads one
-/// key or one range per view.
+/// range per view, or several keys on the thread that writes.
 #[derive(Debug)]
 pub(crate) struct Adapted(pub(crate) Arc<dyn Table>);
 

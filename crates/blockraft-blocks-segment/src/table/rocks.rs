@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use blockraft_table::table::{Cause, FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, Table, View, WriteBatch};
-use blockraft_table_rocksdb::{BackgroundErrors, Missing, Options, RocksTable as OrderedTable};
+use blockraft_table_rocksdb::{BackgroundErrors, BufferedTable, Missing, Options, RocksTable as OrderedTable};
 use rocksdb::ErrorKind;
 use tracing::warn;
 
 /// A separate RocksDB database.
 pub struct RocksTable {
-    table: OrderedTable,
+    table: BufferedTable,
     /// Exists once the database was found damaged.
     condemned: PathBuf,
 }
@@ -59,7 +59,7 @@ impl RocksTable {
             }
             opened => opened,
         };
-        Ok(Self { table: table.map_err(io::Error::other)?, condemned })
+        Ok(Self { table: BufferedTable::new(table.map_err(io::Error::other)?, options.buffer_bytes()), condemned })
     }
 
     /// Marks the database as unreadable, so that the next opening wipes it instead of finding the same damage. The
@@ -113,6 +113,10 @@ impl Table for RocksTable {
 impl View for Watched<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         self.view.get(key).inspect_err(|error| self.table.unreadable(&error.source))
+    }
+
+    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
+        self.view.get_many(keys).inspect_err(|error| self.table.unreadable(&error.source))
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {

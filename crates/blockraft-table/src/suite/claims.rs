@@ -220,6 +220,10 @@ fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<()
             &get(view.as_ref(), &key)?,
             &map.get(&key).cloned(),
         )?;
+        let keys: Vec<Vec<u8>> = (0..round % 9).map(|_| dice.key()).collect();
+        let values = view.get_many(&keys.iter().map(Vec::as_slice).collect::<Vec<_>>()).map_err(told("get_many"))?;
+        let expected = keys.iter().map(|key| map.get(key).cloned()).collect();
+        expect(&format!("the values of {keys:02x?} in round {round}"), &values, &expected)?;
         let (first, end, limit) = (dice.key(), dice.key(), dice.below(9));
         let found = scan(view.as_ref(), KeyRange { first: &first, end: &end }, limit)?;
         let expected = map.iter().filter(|(key, _)| first <= **key && **key < end).take(limit);

@@ -1,0 +1,195 @@
+//! A table that gathers small batches in memory, and passes them on as one sorted batch.
+//!
+//! RocksDB's memtable is a skip list. The keys of blocks are random, so each insertion misses the processor's caches
+//! many times. Thousands of sorted keys share most of these misses.
+
+use core::panic::{RefUnwindSafe, UnwindSafe};
+use std::fmt;
+use std::sync::Arc;
+use std::thread::{Builder, JoinHandle};
+
+use blockraft_table::table::{FlushError, ReadError, WriteError};
+use blockraft_table::{Table, View, WriteBatch};
+use parking_lot::{Mutex, RwLock};
+
+use crate::buffer::{Buffer, Value};
+use crate::buffered_view::BufferedView;
+use crate::table::RocksTable;
+
+/// A [`Table`] with a write-behind buffer. Reads see the buffer.
+///
+/// A thread `table-write` passes a full buffer on while the next buffer fills. A later write or flush reports the
+/// thread's error, and from then on every write fails. A flush and the drop pass all changes on. So does a batch that
+/// removes a range or is as large as a buffer, and then goes straight to the table.
+pub struct BufferedTable<T: Table = RocksTable> {
+    shared: Arc<Shared<T>>,
+    /// Locked for every write.
+    writing: Mutex<Writing>,
+    bytes_max: usize,
+}
+
+#[derive(Default)]
+struct Writing {
+    /// The thread that passes the full buffer on.
+    passing: Option<Passing>,
+    has_failed: bool,
+}
+
+type Passing = JoinHandle<Result<(), WriteError>>;
+
+/// Writes borrowed changes as one batch.
+type WriteBorrowed<T> = fn(&T, &[(&[u8], Value<'_>)]) -> Result<(), WriteError>;
+
+struct Shared<T> {
+    table: T,
+    write: WriteBorrowed<T>,
+    buffers: RwLock<Buffers>,
+}
+
+#[derive(Default)]
+struct Buffers {
+    filling: Arc<RwLock<Buffer>>,
+    /// Older than `filling`. Kept until the table has its changes, and so also after a failure.
+    full: Option<Arc<RwLock<Buffer>>>,
+}
+
+// Safe to use after a panic of the table, which leaves the buffers as they were.
+impl<T: Table + RefUnwindSafe> UnwindSafe for BufferedTable<T> {}
+impl<T: Table + RefUnwindSafe> RefUnwindSafe for BufferedTable<T> {}
+
+impl BufferedTable {
+    /// Buffers the writes to `table`, which must have no other writer.
+    ///
+    /// A buffer is full with `bytes_max`, at most 64 MiB, and its last batch may add as much again. With its indexes,
+    /// a full buffer takes up to about three times these bytes. There are two buffers, and an open view may keep two
+    /// earlier ones.
+    #[must_use]
+    pub fn new(table: RocksTable, bytes_max: usize) -> Self {
+        Self::over(table, RocksTable::write_borrowed, bytes_max)
+    }
+}
+
+impl<T: Table> BufferedTable<T> {
+    fn over(table: T, write: WriteBorrowed<T>, bytes_max: usize) -> Self {
+        let shared = Arc::new(Shared { table, write, buffers: RwLock::default() });
+        Self { shared, writing: Mutex::default(), bytes_max: bytes_max.min(BYTES_MAX) }
+    }
+
+    /// Runs `write` unless a write has failed.
+    fn guarded(&self, write: impl FnOnce(&mut Option<Passing>) -> Result<(), WriteError>) -> Result<(), WriteError> {
+        let mut writing = self.writing.lock();
+        if writing.has_failed {
+            return Err(WriteError { source: "an earlier write to the table failed".into() });
+        }
+        write(&mut writing.passing).inspect_err(|_| writing.has_failed = true)
+    }
+
+    fn add(&self, passing: &mut Option<Passing>, batch: WriteBatch) -> Result<(), WriteError> {
+        let bytes: Option<usize> = batch.changes.iter().map(Buffer::bytes_of).sum();
+        if bytes.is_none_or(|bytes| self.bytes_max <= bytes) {
+            self.pass_all_on(passing)?;
+            return self.shared.table.write(batch);
+        }
+        join(passing.take_if(|thread| thread.is_finished()))?;
+        if self.is_full() {
+            self.rotate(passing)?;
+            let shared = Arc::clone(&self.shared);
+            // If no thread can be started, the next rotation passes the buffer on.
+            *passing = Builder::new().name("table-write".into()).spawn(move || shared.pass_on()).ok();
+        }
+        self.shared.buffers.read().filling.write().add(&batch.changes);
+        Ok(())
+    }
+
+    /// Waits until the table has the full buffer, and then makes the filling buffer the full one.
+    fn rotate(&self, passing: &mut Option<Passing>) -> Result<(), WriteError> {
+        join(passing.take())?;
+        self.shared.pass_on()?;
+        let filling = Arc::clone(&self.shared.buffers.read().filling);
+        if filling.read().version() != 0 {
+            let next = Arc::new(RwLock::new(filling.read().successor()));
+            *self.shared.buffers.write() = Buffers { filling: next, full: Some(filling) };
+        }
+        Ok(())
+    }
+
+    fn pass_all_on(&self, passing: &mut Option<Passing>) -> Result<(), WriteError> {
+        self.rotate(passing)?;
+        self.shared.pass_on()
+    }
+
+    fn is_full(&self) -> bool {
+        self.bytes_max <= self.shared.buffers.read().filling.read().bytes()
+    }
+}
+
+impl<T: Table> Shared<T> {
+    /// Moves the changes of the full buffer, if any, to the table.
+    fn pass_on(&self) -> Result<(), WriteError> {
+        let Some(full) = self.buffers.read().full.clone() else { return Ok(()) };
+        // No writer waits for the lock of a full buffer.
+        (self.write)(&self.table, &full.read().sorted())?;
+        self.buffers.write().full = None;
+        Ok(())
+    }
+}
+
+impl<T: Table> Table for BufferedTable<T> {
+    fn view(&self) -> Box<dyn View + '_> {
+        // The locks hold back rotations and additions. The table's view may have the full buffer's changes already,
+        // which is harmless. Batches go straight to the table only while both buffers are empty.
+        let buffers = self.shared.buffers.read();
+        let filling = buffers.filling.read();
+        let mut view = self.shared.table.view();
+        if let Some(full) = &buffers.full {
+            view = BufferedView::over(view, full, full.read().version());
+        }
+        BufferedView::over(view, &buffers.filling, filling.version())
+    }
+
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
+        let buffers = self.shared.buffers.read();
+        let changed = buffers.filling.read().copy(usize::MAX, key);
+        let changed = changed.or_else(|| buffers.full.as_ref()?.read().copy(usize::MAX, key));
+        drop(buffers);
+        changed.map_or_else(|| self.shared.table.get(key), Ok)
+    }
+
+    fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
+        self.guarded(|passing| self.add(passing, batch))
+    }
+
+    fn has_room_in_memory(&self) -> bool {
+        let is_read = self.shared.buffers.read().filling.is_locked();
+        !is_read && !self.writing.is_locked() && !self.is_full()
+    }
+
+    fn flush(&self) -> Result<(), FlushError> {
+        self.guarded(|passing| self.pass_all_on(passing)).map_err(|WriteError { source }| FlushError { source })?;
+        self.shared.table.flush()
+    }
+}
+
+impl<T: Table> Drop for BufferedTable<T> {
+    fn drop(&mut self) {
+        // Only a flush promises durability.
+        let _ = self.guarded(|passing| self.pass_all_on(passing));
+    }
+}
+
+impl<T: Table> fmt::Debug for BufferedTable<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.shared.table.fmt(f)
+    }
+}
+
+fn join(passing: Option<Passing>) -> Result<(), WriteError> {
+    let panicked = |_| Err(WriteError { source: "the thread table-write panicked".into() });
+    passing.map_or(Ok(()), |thread| thread.join().unwrap_or_else(panicked))
+}
+
+/// Keeps the offsets of a buffer within 32 bits.
+const BYTES_MAX: usize = 64 << 20;
+
+#[cfg(test)]
+mod tests;
