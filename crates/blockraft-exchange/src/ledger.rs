@@ -177,7 +177,7 @@ impl<P: Payload> Ledger<P> {
             State::Storing(..) => record.waiters.push(waiter),
             State::Statting | State::Reclaiming => {
                 record.waiters.push(waiter);
-                if record.again.replace((payload, StoreIntent::Keep)).is_none() {
+                if record.again.replace(Box::new((payload, StoreIntent::Keep))).is_none() {
                     self.storing_bytes += u64::from(named.length);
                 }
             }
@@ -493,7 +493,7 @@ impl<P: Payload> Ledger<P> {
 
     fn store_again(&mut self, name: Multihash, out: &mut Vec<Effect<P>>) {
         let Some(record) = self.records.get_mut(&name) else { return };
-        let Some((payload, intent)) = record.again.take() else { return };
+        let Some((payload, intent)) = record.again.take().map(|again| *again) else { return };
         if self.poisoned {
             let named = payload.named();
             self.storing_bytes = self.storing_bytes.saturating_sub(u64::from(named.length));

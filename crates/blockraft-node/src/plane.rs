@@ -95,34 +95,32 @@ impl Plane {
                 small.append(&mut deferred);
             }
             if !small.is_empty() {
-                let plane = self.clone();
-                drop(tokio::spawn(async move { plane.store_together(small).await }));
+                self.spawn(|plane| async move { plane.store_together(small).await });
             }
             if self.deferred.add(deferred) {
-                let plane = self.clone();
-                drop(tokio::spawn(async move { plane.store_deferred().await }));
+                self.spawn(|plane| async move { plane.store_deferred().await });
             }
         }
     }
 
     fn perform(&self, effect: Effect<VouchedBlock>) {
-        let plane = self.clone();
         match effect {
             Effect::Store { payload, space, .. } => {
-                drop(tokio::spawn(async move { plane.store(payload, space).await }));
+                self.spawn(|plane| async move { plane.store(payload, space).await });
             }
-            Effect::Stat { name } => drop(tokio::spawn(async move { plane.stat(name).await })),
-            Effect::Delete { name } => drop(tokio::spawn(async move { plane.delete(name).await })),
-            Effect::ListStore { after, limit } => drop(tokio::spawn(async move { plane.list(after, limit).await })),
+            Effect::Stat { name } => self.spawn(|plane| async move { plane.stat(name).await }),
+            Effect::Delete { name } => self.spawn(|plane| async move { plane.delete(name).await }),
+            Effect::ListStore { after, limit } => self.spawn(|plane| async move { plane.list(after, limit).await }),
             Effect::CheckRows { ticket, names } => {
+                let plane = self.clone();
                 drop(tokio::task::spawn_blocking(move || plane.check_rows(ticket, names)));
             }
             Effect::Send { to, message } => self.send(to, &message),
             Effect::Push { to, ticket, payload } => {
-                drop(tokio::spawn(async move { plane.push(to, ticket, &payload).await }));
+                self.spawn(|plane| async move { plane.push(to, ticket, &payload).await });
             }
             Effect::Serve { to, serve, ticket, name } => {
-                drop(tokio::spawn(async move { plane.serve(to, serve, ticket, name).await }));
+                self.spawn(|plane| async move { plane.serve(to, serve, ticket, name).await });
             }
             Effect::InlineStored { index, name } => self.inline.stored(index, &name),
             Effect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
@@ -133,10 +131,10 @@ impl Plane {
                 self.exports.begin(export, self.driver.clone());
             }
             Effect::SendChunk { to, export, remote, after, rows_max, payload_bytes_max } => {
-                drop(tokio::spawn(async move {
+                self.spawn(|plane| async move {
                     let chunk = plane.exports.read(export, after, rows_max, payload_bytes_max).await;
                     plane.send_chunk(to, export, remote, chunk).await;
-                }));
+                });
             }
             Effect::CloseExport { export } => self.exports.close(export),
             Effect::ImportChunk { chunk } => self.import(Job::Import(chunk)),
@@ -149,6 +147,10 @@ impl Plane {
             | Effect::ProposalRefused { .. }
             | Effect::SnapshotComplete { .. } => {}
         }
+    }
+
+    fn spawn<F: Future<Output = ()> + Send + 'static>(&self, work: impl FnOnce(Self) -> F) {
+        drop(tokio::spawn(work(self.clone())));
     }
 
     /// A method, since a closure that names fields takes those alone, and the token would be gone before the work is done.

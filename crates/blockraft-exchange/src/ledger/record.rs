@@ -48,8 +48,8 @@ pub(super) struct Record<P> {
     pub(super) grace: Grace,
     /// Bytes may exist without an answer from the store: an entry named the block, or a write failed half-way.
     pub(super) is_suspected: bool,
-    /// The payload to write after the current operation.
-    pub(super) again: Option<(P, StoreIntent)>,
+    /// The payload to write after the current operation. Boxed, since it is rare and would enlarge every record.
+    pub(super) again: Option<Box<(P, StoreIntent)>>,
     pub(super) waiters: SmallVec<[Waiter; 1]>,
     pub(super) check: Option<CheckTicket>,
     pub(super) due: Option<u64>,

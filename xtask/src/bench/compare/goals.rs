@@ -18,6 +18,7 @@ use crate::bench::compare::pipe::Pipe;
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::rounds::Rounds;
 use crate::bench::compare::score::{self, Compared};
+use crate::bench::kind::Kind;
 use crate::bench::stage::Stage;
 use crate::live::words;
 
@@ -49,7 +50,12 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64, rounds: u32) -> Result<Co
         if cell.clients == 1 && cell.block_bytes <= AGED_BLOCK_BYTES_MAX {
             measured.age();
         }
-        (0..rounds).for_each(|_| measured.measure(seconds));
+        for round in 0..rounds {
+            if is_renewed_before(cell, round, seconds) {
+                measured.renew(&contestants, warm_up_bytes(cell))?;
+            }
+            measured.measure(seconds);
+        }
         let (scores, failed) = measured.end()?;
         for &arm in arms {
             if let Some(score) = scores.iter().find(|score| score.name == contestant(arm).name()) {
@@ -67,6 +73,19 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64, rounds: u32) -> Result<Co
     compared.failed.extend(unsound.map(|judged| format!("{}: {}", judged.goal, judged.verdict().name())));
     Ok(compared)
 }
+
+/// Whether the contestants get empty folders before `round`, counted from zero. Under a virtual disk, the host's cache
+/// may be full after some gigabytes, and then all contestants stall.
+fn is_renewed_before(cell: Cell, round: u32, seconds: u64) -> bool {
+    let is_bulky = cell.kind == Kind::Put && BULKY_BYTES_MIN <= u64::from(cell.clients) * cell.block_bytes;
+    is_bulky && 0 < round && u64::from(round).is_multiple_of((BULKY_SECONDS_MAX / seconds.max(1)).max(1))
+}
+
+/// With so many bytes under way, a contestant writes hundreds of megabytes a second.
+const BULKY_BYTES_MIN: u64 = 2 << 20;
+
+/// How long a contestant takes such puts into the same folders.
+const BULKY_SECONDS_MAX: u64 = 3;
 
 /// A short warm-up, since a run has some fifty of them.
 fn warm_up_bytes(cell: Cell) -> u64 {

@@ -40,20 +40,40 @@ impl<'a> Rounds<'a> {
         warm_up_bytes: u64,
         end: Instant,
     ) -> Result<Self> {
-        let folder = stage.folder().join(FOLDER);
-        fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
         let mut rounds = Self { stage, cell, end, entrants: Vec::new(), count: 0, failed: Vec::new() };
+        let mut scores = Vec::new();
         for (place, contestant) in contestants.iter().enumerate() {
-            if !contestant.takes(cell.kind) {
+            if contestant.takes(cell.kind) {
+                scores.push((place, Score::of(contestant.name())));
+            } else {
                 eprintln!("{} takes no part: it has no {}s", contestant.name(), cell.kind.name());
-                continue;
-            }
-            match contestant.start(&folder.join(place.to_string())) {
-                Ok(started) => rounds.entrants.push((place, started, Score::of(contestant.name()))),
-                Err(error) => rounds.failed.push(format!("{}, {cell}: {error:#}", contestant.name())),
             }
         }
-        rounds.each(|stage, started, _| {
+        rounds.start(contestants, scores, warm_up_bytes)?;
+        Ok(rounds)
+    }
+
+    /// Replaces all servers by new ones with empty folders, as in [`begin`](Self::begin). The scores stay.
+    pub(crate) fn renew(&mut self, contestants: &[&dyn Contestant], warm_up_bytes: u64) -> Result<()> {
+        let scores = self.stop()?;
+        self.start(contestants, scores, warm_up_bytes)
+    }
+
+    fn start(
+        &mut self,
+        contestants: &[&dyn Contestant],
+        scores: Vec<(usize, Score)>,
+        warm_up_bytes: u64,
+    ) -> Result<()> {
+        let (cell, end, folder) = (self.cell, self.end, self.stage.folder().join(FOLDER));
+        fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
+        for (place, score) in scores {
+            match contestants[place].start(&folder.join(place.to_string())) {
+                Ok(started) => self.entrants.push((place, started, score)),
+                Err(error) => self.failed.push(format!("{}, {cell}: {error:#}", score.name)),
+            }
+        }
+        self.each(|stage, started, _| {
             let mut last = None;
             let warm = wait::until(START_TIME_MAX, || {
                 let warmed =
@@ -63,7 +83,15 @@ impl<'a> Rounds<'a> {
             });
             warm.ok_or_else(|| last.take().expect("whoever isn't warm failed")).context("it takes no load")
         });
-        Ok(rounds)
+        Ok(())
+    }
+
+    /// Ends the servers and removes their files. Returns the places and scores.
+    fn stop(&mut self) -> Result<Vec<(usize, Score)>> {
+        let scores = self.entrants.drain(..).map(|(place, _, score)| (place, score)).collect();
+        let folder = self.stage.folder().join(FOLDER);
+        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
+        Ok(scores)
     }
 
     /// Lets each contestant take enough puts to go through several files of its log. A new log lengthens a file with
@@ -89,11 +117,9 @@ impl<'a> Rounds<'a> {
 
     /// Ends the servers and removes their files. Returns the scores, and the contestants that dropped out.
     pub(crate) fn end(mut self) -> Result<(Vec<Score>, Vec<String>)> {
-        self.entrants.sort_by_key(|(place, ..)| *place);
-        let scores = self.entrants.into_iter().map(|(_, _, score)| score).collect();
-        let folder = self.stage.folder().join(FOLDER);
-        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
-        Ok((scores, self.failed))
+        let mut scores = self.stop()?;
+        scores.sort_by_key(|(place, _)| *place);
+        Ok((scores.into_iter().map(|(_, score)| score).collect(), self.failed))
     }
 
     /// Calls `act` for each contestant in turn. After a failure a contestant is out, with all its measurements in the

@@ -87,3 +87,14 @@ fn a_broken_measurement_never_holds() {
     assert_eq!(silent_disk, ["device bytes / payload: NOT MEASURED"]);
     assert!(goal::all().into_iter().all(|goal| Results::default().judge(goal).verdict() == Verdict::Unmeasured));
 }
+
+#[test]
+fn only_bulky_puts_get_empty_folders_and_every_three_seconds() {
+    let renewed = |kind, clients, seconds| -> Vec<u32> {
+        let cell = Cell { kind, block_bytes: 256 << 10, clients };
+        (0..7).filter(|round| super::is_renewed_before(cell, *round, seconds)).collect()
+    };
+    assert_eq!(renewed(Kind::Put, 16, 1), [3, 6]);
+    assert_eq!(renewed(Kind::Put, 16, 10), [1, 2, 3, 4, 5, 6]);
+    assert!(renewed(Kind::Put, 1, 1).is_empty() && renewed(Kind::Get, 16, 1).is_empty());
+}
