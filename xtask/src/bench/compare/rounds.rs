@@ -106,6 +106,10 @@ impl<'a> Rounds<'a> {
         let (cell, end) = (self.cell, self.end);
         self.count += 1;
         let steps = self.count;
+        // The order changes, so that no contestant always suffers from the late disk writes of the same predecessor.
+        if !self.entrants.is_empty() {
+            self.entrants.rotate_left(1);
+        }
         self.each(|stage, started, score| {
             // A follower costs a lone client more hops than the leader, so an election must not choose the role.
             if cell.clients < MEMBERS {
@@ -126,10 +130,6 @@ impl<'a> Rounds<'a> {
     /// cell.
     fn each(&mut self, mut act: impl FnMut(&mut Stage, &mut dyn Servers, &mut Score) -> Result<()>) {
         let Self { stage, cell, entrants, failed, .. } = self;
-        // The order changes, so that no contestant always suffers from the late disk writes of the same predecessor.
-        if !entrants.is_empty() {
-            entrants.rotate_left(1);
-        }
         entrants.retain_mut(|(_, started, score)| match act(stage, started.as_mut(), score) {
             Ok(()) => true,
             Err(error) => {

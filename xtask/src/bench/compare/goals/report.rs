@@ -58,6 +58,6 @@ const LEGEND: &str = "\
     client: the load generator's share of one core in blockraft's turn. Near 100, its single thread is the limit.\n\
     Beyond the premade blocks, the throughput of puts includes making and hashing. Latencies don't, and come in steps of 10 %.\n\
     Before a lone client puts blocks of up to 16 KiB, every contestant takes 24 MiB, or 5 s of puts, to age its log.\n\
-    With 2 MiB of puts or more under way, all contestants start again with empty folders after every 3 s of load.\n\
+    Where all clients together put 2 MiB or more at once, contestants get empty folders after 3 s of load, or each round.\n\
     For duplicates, pipe reads and checks its copy without a read index; the cold put is blockraft's.\n\
     For gets, pipe stands in for raw QUIC, but reads from a store too.";
