@@ -38,7 +38,7 @@ use crate::snapshot_tasks::Exports;
 use crate::waiting::{Repair, Waiting};
 use crate::work_tracker::WorkToken;
 
-/// What the hands hold. Cheap to clone: every effect gets one.
+/// What performs the effects. Cheap to clone: every task gets a clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Plane {
     pub(crate) driver: NodeDriver,
