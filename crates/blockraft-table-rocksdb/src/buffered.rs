@@ -81,7 +81,9 @@ impl<T: Table> BufferedTable<T> {
         if writing.has_failed {
             return Err(WriteError { source: "an earlier write to the table failed".into() });
         }
-        write(&mut writing.passing).inspect_err(|_| writing.has_failed = true)
+        // Set beforehand, so that a panic counts as a failure, and the drop doesn't repeat the write.
+        writing.has_failed = true;
+        write(&mut writing.passing).inspect(|()| writing.has_failed = false)
     }
 
     fn add(&self, passing: &mut Option<Passing>, batch: WriteBatch) -> Result<(), WriteError> {

@@ -1,7 +1,10 @@
 //! A buffered table beside a plain one, and over a table that is slow or fails.
 
+use core::mem::ManuallyDrop;
+use core::panic::AssertUnwindSafe;
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::collections::VecDeque;
+use std::panic::catch_unwind;
 
 use blockraft_table::memory::Fault;
 use blockraft_table::suite::{self, Directory, PowerCut};
@@ -175,6 +178,17 @@ fn the_failure_of_a_buffer_is_reported_and_final() {
     assert_eq!(all(&buffered), expected);
     drop(buffered);
     assert_eq!(all(&table), []);
+}
+
+#[test]
+fn a_panic_of_the_table_is_final_too() {
+    let buffered = BufferedTable::over(MemoryTable::new(), |_, _| panic!("the table is broken"), 1_000);
+    buffered.write(set(0, 1)).unwrap();
+    assert!(catch_unwind(AssertUnwindSafe(|| buffered.flush())).is_err());
+    // Not dropped before the check: a second panic during a failed assertion would abort all tests.
+    let buffered = ManuallyDrop::new(buffered);
+    assert!(buffered.write(set(1, 1)).is_err());
+    drop(ManuallyDrop::into_inner(buffered));
 }
 
 #[test]
