@@ -100,6 +100,7 @@ pub(crate) fn row_in(view: &dyn View, keys: Keys, multihash: &Multihash) -> Resu
 
 /// As [`row_in`], for each block.
 pub(crate) fn rows_of(view: &dyn View, keys: Keys, multihashes: &[Multihash]) -> Result<Vec<Option<Row>>, RowError> {
+    // Most reads ask for one block, and the lists below would only cost them allocations.
     if let [multihash] = multihashes {
         return Ok(vec![row_in(view, keys, multihash)?]);
     }
