@@ -6,7 +6,6 @@
 use core::panic::{RefUnwindSafe, UnwindSafe};
 use std::fmt;
 use std::sync::Arc;
-use std::thread::{Builder, JoinHandle};
 
 use blockraft_table::table::{FlushError, ReadError, WriteError};
 use blockraft_table::{Table, View, WriteBatch};
@@ -15,6 +14,7 @@ use parking_lot::{Mutex, RwLock};
 use crate::buffer::{Buffer, Value};
 use crate::buffered_view::BufferedView;
 use crate::table::RocksTable;
+use crate::worker::Worker;
 
 /// A [`Table`] with a write-behind buffer. Reads see the buffer.
 ///
@@ -30,12 +30,10 @@ pub struct BufferedTable<T: Table = RocksTable> {
 
 #[derive(Default)]
 struct Writing {
-    /// The thread that passes the full buffer on.
-    passing: Option<Passing>,
+    /// Passes the full buffer on. Started when the first buffer is full.
+    worker: Option<Worker>,
     has_failed: bool,
 }
-
-type Passing = JoinHandle<Result<(), WriteError>>;
 
 /// Writes borrowed changes as one batch.
 type WriteBorrowed<T> = fn(&T, &[(&[u8], Value<'_>)]) -> Result<(), WriteError>;
@@ -76,36 +74,39 @@ impl<T: Table> BufferedTable<T> {
     }
 
     /// Runs `write` unless a write has failed.
-    fn guarded(&self, write: impl FnOnce(&mut Option<Passing>) -> Result<(), WriteError>) -> Result<(), WriteError> {
+    fn guarded(&self, write: impl FnOnce(&mut Option<Worker>) -> Result<(), WriteError>) -> Result<(), WriteError> {
         let mut writing = self.writing.lock();
         if writing.has_failed {
             return Err(WriteError { source: "an earlier write to the table failed".into() });
         }
         // Set beforehand, so that a panic counts as a failure, and the drop doesn't repeat the write.
         writing.has_failed = true;
-        write(&mut writing.passing).inspect(|()| writing.has_failed = false)
+        write(&mut writing.worker).inspect(|()| writing.has_failed = false)
     }
 
-    fn add(&self, passing: &mut Option<Passing>, batch: WriteBatch) -> Result<(), WriteError> {
+    fn add(&self, worker: &mut Option<Worker>, batch: WriteBatch) -> Result<(), WriteError> {
         let bytes: Option<usize> = batch.changes.iter().map(Buffer::bytes_of).sum();
         if bytes.is_none_or(|bytes| self.bytes_max <= bytes) {
-            self.pass_all_on(passing)?;
+            self.pass_all_on(worker)?;
             return self.shared.table.write(batch);
         }
-        join(passing.take_if(|thread| thread.is_finished()))?;
+        worker.as_mut().map_or(Ok(()), Worker::check)?;
         if self.is_full() {
-            self.rotate(passing)?;
-            let shared = Arc::clone(&self.shared);
+            self.rotate(worker)?;
+            if worker.is_none() {
+                let shared = Arc::clone(&self.shared);
+                *worker = Worker::start(move || shared.pass_on());
+            }
             // If no thread can be started, the next rotation passes the buffer on.
-            *passing = Builder::new().name("table-write".into()).spawn(move || shared.pass_on()).ok();
+            worker.iter_mut().for_each(Worker::run);
         }
         self.shared.buffers.read().filling.write().add(&batch.changes);
         Ok(())
     }
 
     /// Waits until the table has the full buffer, and then makes the filling buffer the full one.
-    fn rotate(&self, passing: &mut Option<Passing>) -> Result<(), WriteError> {
-        join(passing.take())?;
+    fn rotate(&self, worker: &mut Option<Worker>) -> Result<(), WriteError> {
+        worker.as_mut().map_or(Ok(()), Worker::wait)?;
         self.shared.pass_on()?;
         let filling = Arc::clone(&self.shared.buffers.read().filling);
         if filling.read().version() != 0 {
@@ -115,8 +116,8 @@ impl<T: Table> BufferedTable<T> {
         Ok(())
     }
 
-    fn pass_all_on(&self, passing: &mut Option<Passing>) -> Result<(), WriteError> {
-        self.rotate(passing)?;
+    fn pass_all_on(&self, worker: &mut Option<Worker>) -> Result<(), WriteError> {
+        self.rotate(worker)?;
         self.shared.pass_on()
     }
 
@@ -158,7 +159,7 @@ impl<T: Table> Table for BufferedTable<T> {
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
-        self.guarded(|passing| self.add(passing, batch))
+        self.guarded(|worker| self.add(worker, batch))
     }
 
     fn has_room_in_memory(&self) -> bool {
@@ -167,7 +168,7 @@ impl<T: Table> Table for BufferedTable<T> {
     }
 
     fn flush(&self) -> Result<(), FlushError> {
-        self.guarded(|passing| self.pass_all_on(passing)).map_err(|WriteError { source }| FlushError { source })?;
+        self.guarded(|worker| self.pass_all_on(worker)).map_err(|WriteError { source }| FlushError { source })?;
         self.shared.table.flush()
     }
 }
@@ -175,7 +176,7 @@ impl<T: Table> Table for BufferedTable<T> {
 impl<T: Table> Drop for BufferedTable<T> {
     fn drop(&mut self) {
         // Only a flush promises durability.
-        let _ = self.guarded(|passing| self.pass_all_on(passing));
+        let _ = self.guarded(|worker| self.pass_all_on(worker));
     }
 }
 
@@ -183,11 +184,6 @@ impl<T: Table> fmt::Debug for BufferedTable<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.shared.table.fmt(f)
     }
-}
-
-fn join(passing: Option<Passing>) -> Result<(), WriteError> {
-    let panicked = |_| Err(WriteError { source: "the thread table-write panicked".into() });
-    passing.map_or(Ok(()), |thread| thread.join().unwrap_or_else(panicked))
 }
 
 /// Keeps the offsets of a buffer within 32 bits.

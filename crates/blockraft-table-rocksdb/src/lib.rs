@@ -45,6 +45,7 @@ pub mod buffered;
 mod buffered_view;
 pub mod options;
 pub mod table;
+mod worker;
 
 pub use buffered::BufferedTable;
 pub use options::{BackgroundErrors, Options};

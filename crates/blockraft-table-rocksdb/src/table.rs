@@ -160,7 +160,9 @@ fn unread(source: rocksdb::Error) -> ReadError {
 
 fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<[u8; KEY_BYTES]> {
     let mut prefixed = SmallVec::new();
-    prefixed.extend(prefix);
+    if let Some(prefix) = prefix {
+        prefixed.push(prefix);
+    }
     prefixed.extend_from_slice(key);
     prefixed
 }

@@ -5,6 +5,7 @@ use core::panic::AssertUnwindSafe;
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::collections::VecDeque;
 use std::panic::catch_unwind;
+use std::thread::{self, ThreadId};
 
 use blockraft_table::memory::Fault;
 use blockraft_table::suite::{self, Directory, PowerCut};
@@ -189,6 +190,31 @@ fn a_panic_of_the_table_is_final_too() {
     let buffered = ManuallyDrop::new(buffered);
     assert!(buffered.write(set(1, 1)).is_err());
     drop(ManuallyDrop::into_inner(buffered));
+}
+
+#[test]
+fn a_panic_of_the_thread_is_reported() {
+    let buffered = BufferedTable::over(MemoryTable::new(), |_, _| panic!("the table is broken"), 1_000);
+    let next = fill(&buffered, 0);
+    buffered.write(set(next, 1)).unwrap();
+    assert!(buffered.flush().is_err() && buffered.write(set(0, 2)).is_err());
+}
+
+#[test]
+fn one_thread_passes_all_full_buffers_on_and_ends_with_the_table() {
+    static WRITERS: Mutex<Vec<ThreadId>> = Mutex::new(Vec::new());
+    let table = Arc::new(MemoryTable::new());
+    let write = |table: &Arc<MemoryTable>, changes: &[(&[u8], Value<'_>)]| {
+        WRITERS.lock().push(thread::current().id());
+        write_copies(table, changes)
+    };
+    let buffered = BufferedTable::over(Arc::clone(&table), write, 1_000);
+    (0..200).for_each(|number| buffered.write(set(number, 1)).unwrap());
+    drop(buffered);
+    assert_eq!(Arc::strong_count(&table), 1);
+    let mut writers = WRITERS.lock();
+    assert_eq!(writers.pop(), Some(thread::current().id()));
+    assert!(3 < writers.len() && writers.iter().all(|writer| *writer == writers[0]), "{writers:?}");
 }
 
 #[test]

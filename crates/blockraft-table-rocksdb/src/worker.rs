@@ -1,0 +1,65 @@
+//! A thread that repeats one job on request.
+
+use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
+use std::thread::{Builder, JoinHandle};
+
+use blockraft_table::table::WriteError;
+
+/// The thread `table-write`, which ends with this value.
+///
+/// One thread serves all runs: an allocator keeps freed memory per thread, so changing threads would each keep the
+/// memory of a memtable.
+pub(crate) struct Worker {
+    // Dropped first, which ends the thread.
+    requests: SyncSender<()>,
+    results: Receiver<Result<(), WriteError>>,
+    is_running: bool,
+    _thread: Joined,
+}
+
+/// Waits for the thread on drop, so that the job's table is closed afterwards.
+struct Joined(Option<JoinHandle<()>>);
+
+impl Worker {
+    /// `None` if no thread can be started.
+    pub(crate) fn start(job: impl Fn() -> Result<(), WriteError> + Send + 'static) -> Option<Self> {
+        let ((requests, requested), (done, results)) = (sync_channel(1), sync_channel(1));
+        let serve = move || while requested.recv().is_ok() && done.send(job()).is_ok() {};
+        let thread = Builder::new().name("table-write".into()).spawn(serve).ok()?;
+        Some(Self { requests, results, is_running: false, _thread: Joined(Some(thread)) })
+    }
+
+    /// Begins a run. The caller has [waited](Self::wait) for the previous run.
+    pub(crate) fn run(&mut self) {
+        self.is_running = true;
+        // If the thread is gone, the wait for the result says so.
+        let _ = self.requests.send(());
+    }
+
+    /// Waits for the current run, if any, and returns its error.
+    pub(crate) fn wait(&mut self) -> Result<(), WriteError> {
+        if core::mem::take(&mut self.is_running) { self.results.recv().unwrap_or_else(|_| panicked()) } else { Ok(()) }
+    }
+
+    /// Returns the error of the current run, if that run has ended.
+    pub(crate) fn check(&mut self) -> Result<(), WriteError> {
+        let result = match self.results.try_recv() {
+            Ok(result) => result,
+            Err(TryRecvError::Empty) => return Ok(()),
+            Err(TryRecvError::Disconnected) => panicked(),
+        };
+        self.is_running = false;
+        result
+    }
+}
+
+impl Drop for Joined {
+    fn drop(&mut self) {
+        // A panic of the job was reported as the result of its run.
+        let _ = self.0.take().map(JoinHandle::join);
+    }
+}
+
+fn panicked() -> Result<(), WriteError> {
+    Err(WriteError { source: "the thread table-write panicked".into() })
+}
