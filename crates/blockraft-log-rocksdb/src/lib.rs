@@ -71,6 +71,7 @@ mod reader;
 mod record;
 pub mod salvage;
 pub mod store;
+mod table_eviction;
 mod watermark;
 
 pub use config::RocksLogConfig;

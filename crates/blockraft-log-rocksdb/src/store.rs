@@ -21,6 +21,7 @@ use crate::key;
 use crate::open::{self, FormatError, Member, OpenError};
 use crate::reader::Shared;
 use crate::record::{GroupRecord, encode_entry};
+use crate::table_eviction::TableEviction;
 use crate::watermark::{MARK_BYTES, Mark, Watermark, Written};
 
 /// A [`LogStore`] in its own directory.
@@ -30,6 +31,7 @@ pub struct RocksLog {
     members: BTreeMap<GroupId, Member>,
     totals: WriteTotals,
     synced: WriteOptions,
+    eviction: TableEviction,
     shared: Shared,
 }
 
@@ -110,6 +112,7 @@ impl RocksLog {
             members: opened.members,
             totals: WriteTotals::default(),
             synced: engine::synced(),
+            eviction: TableEviction::new(config.memtable_bytes, &opened.shared.db),
             shared: opened.shared,
         })
     }
@@ -227,6 +230,7 @@ impl RocksLog {
         self.shared.db.write_opt(writes, &self.synced)?;
         self.totals.syncs += 1;
         self.totals.bytes_written += bytes;
+        self.eviction.written(bytes, &self.shared.db);
         Ok(())
     }
 
