@@ -117,9 +117,13 @@ pub(crate) fn widen(connection: &quinn::Connection, purpose: Purpose) {
 /// beside other traffic. The initial window is ten datagrams of our largest size, more than RFC 9002 recommends.
 /// A window of two datagrams lets only one leave, and the receiver delays the acknowledgement of a single datagram.
 fn transport_config(purpose: Purpose, address: IpAddr, limits: &QuicLimits) -> Arc<TransportConfig> {
-    let mtu_bytes_max = if address.to_canonical().is_loopback() { LOOPBACK_MTU_BYTES_MAX } else { MTU_BYTES_MAX };
+    let is_loopback = address.to_canonical().is_loopback();
+    let mtu_bytes_max = if is_loopback { LOOPBACK_MTU_BYTES_MAX } else { MTU_BYTES_MAX };
     let mut mtu = MtuDiscoveryConfig::default();
     mtu.upper_bound(mtu_bytes_max);
+    if is_loopback {
+        mtu.minimum_change(LOOPBACK_MTU_STEP_BYTES);
+    }
     let mut congestion = CubicConfig::default();
     congestion.initial_window(10 * u64::from(mtu_bytes_max));
     let mut config = TransportConfig::default();
@@ -171,3 +175,7 @@ fn unidirectional_streams(purpose: Purpose) -> VarInt {
         Purpose::Bulk => STREAMS_MAX,
     })
 }
+
+/// The smallest step of path MTU discovery on loopback. quinn reads the padding of a probe byte by byte, so the dozen
+/// probes of a fine search take each end milliseconds. This step needs four, and still reaches [`MTU_BYTES_MAX`].
+const LOOPBACK_MTU_STEP_BYTES: u16 = 5_000;
