@@ -5,7 +5,9 @@ use core::time::Duration;
 use blockraft_blocks::{Block, BlockLimits, HashCode};
 use blockraft_exchange::Config;
 use blockraft_node::{Consistency, Node, Outcome, WriteError};
+use blockraft_tests::tuning::impatient;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_types::Turns;
 use futures::future::{join, join_all};
 use tokio::time::timeout;
 
@@ -209,5 +211,47 @@ async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied(
     for block in &blocks {
         read_everywhere(&cluster, block).await;
     }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn small_blocks_of_one_call_are_put_across_an_election_and_cost_no_entry_again() {
+    let mut cluster = Cluster::start(3).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let mut turns = Turns::new(cluster.node(follower).open_session().await.expect("a session"));
+    cluster.crash(leader).await;
+    let node = cluster.node(follower);
+    let blocks: Vec<Block> = (1..=20).map(|seed| block(seed, 600)).collect();
+    let first = turns.begin(20).expect("none is unanswered");
+    for written in node.put_many_in(turns.turn(first), blocks.clone()).await {
+        assert_eq!(written.map(|written| written.outcome), Ok(Outcome::Created));
+    }
+    for block in &blocks {
+        read_everywhere(&cluster, block).await;
+    }
+    let log_bytes = || node.status().driver.log_bytes;
+    let logged = eventually("the status has the puts", PATIENCE, || Some(log_bytes()).filter(|bytes| 12_000 < *bytes));
+    let logged = logged.await;
+    // The node looks a few blocks up one by one, and more blocks together.
+    for count in [2, 20] {
+        for written in node.put_many(blocks[..count].to_vec()).await {
+            assert_eq!(written.map(|written| written.outcome), Ok(Outcome::AlreadyPresent));
+        }
+    }
+    node.put(block(99, 8)).await.expect("put");
+    let grown = eventually("the log grows", PATIENCE, || Some(log_bytes() - logged).filter(|grown| *grown != 0)).await;
+    assert!(grown < 600, "the log grew by {grown} bytes");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn small_blocks_of_one_call_end_at_the_deadline_without_a_quorum() {
+    let cluster = Cluster::start_tuned(3, impatient).await;
+    let leader = cluster.leader().await;
+    cluster.isolate(leader);
+    let puts = cluster.node(leader).put_many((1..=5).map(|seed| block(seed, 600)).collect());
+    let written = timeout(PATIENCE, puts).await.expect("the puts have a deadline");
+    let has_failed = |written| matches!(written, Err(WriteError::Unknown { .. } | WriteError::NotProposed { .. }));
+    assert_eq!(written.into_iter().map(has_failed).collect::<Vec<_>>(), [true; 5]);
     cluster.stop().await;
 }

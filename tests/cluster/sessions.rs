@@ -300,3 +300,24 @@ async fn a_session_whose_node_stops_calls_unknown_what_it_never_learnt() {
     assert!(matches!(ended, Err(WriteError::Unknown { .. })), "{ended:?}");
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn small_blocks_of_one_call_have_a_turn_each_and_are_put_once() {
+    let cluster = Cluster::start(3).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let mut turns = open(cluster.node(follower)).await;
+    let first = turns.begin(11).expect("none is unanswered");
+    let blocks: Vec<Block> = (0..10).chain([3]).map(|seed| block(seed, 600)).collect();
+    let written = cluster.node(follower).put_many_in(turns.turn(first), blocks.clone()).await;
+    let outcomes: Vec<_> = written.iter().map(|written| written.as_ref().expect("put").outcome).collect();
+    assert_eq!(outcomes, [vec![Outcome::Created; 10], vec![Outcome::AlreadyPresent]].concat());
+
+    for block in &blocks {
+        cluster.node(leader).delete(*block.multihash()).await.expect("delete");
+    }
+    assert_eq!(cluster.node(leader).put_many_in(turns.turn(first), blocks.clone()).await, written);
+    for block in &blocks {
+        is_absent_everywhere(&cluster, block).await;
+    }
+    cluster.stop().await;
+}

@@ -87,7 +87,7 @@ impl<P: Payload> Exchange<P> {
             fetches: Fetches::default(),
             serves: Serves::default(),
             repairs: Repairs::default(),
-            inlines: Inlines::new(identity.boot),
+            inlines: Inlines::new(),
             reclamation: Reclamation::new(),
             exports: SnapshotExports::default(),
             import: SnapshotImport::new(),
@@ -190,8 +190,8 @@ impl<P: Payload> Exchange<P> {
                 }
             }
             Input::InlineApplied { index, payload } => {
-                self.inlines.add(index, payload.clone());
-                self.ledger.store(payload, Waiter::Inline { index }, Space::Common, &mut self.out);
+                let place = self.inlines.add(index, payload.clone());
+                self.ledger.store(payload, Waiter::Inline(place), Space::Common, &mut self.out);
             }
             Input::Compacted { through } => {
                 self.compacted = self.compacted.max(through);
@@ -334,8 +334,8 @@ impl<P: Payload> Exchange<P> {
 
     /// Retries bodies that failed for lack of space: one body every `retry_ticks`, and two more after each success.
     fn retry_inline(&mut self, count: usize) {
-        for (index, payload) in self.inlines.take_failed(count) {
-            self.ledger.store(payload, Waiter::Inline { index }, Space::Reserve, &mut self.out);
+        for (place, payload) in self.inlines.take_failed(count) {
+            self.ledger.store(payload, Waiter::Inline(place), Space::Reserve, &mut self.out);
         }
     }
 
@@ -504,13 +504,13 @@ impl<P: Payload> Exchange<P> {
                 };
                 self.send_receipt(to, ticket, named, verdict);
             }
-            Waiter::Inline { index } => match result {
+            Waiter::Inline(place) => match result {
                 Ok(()) => {
-                    self.inlines.durable(index, named.name);
-                    self.out.push(Effect::InlineStored { index, name: named.name });
+                    self.inlines.durable(place);
+                    self.out.push(Effect::InlineStored { index: place.index, name: named.name });
                     self.retry_inline(2);
                 }
-                Err(_) => self.inlines.failed(index, named.name),
+                Err(_) => self.inlines.failed(place),
             },
             Waiter::Fetch => {}
         }

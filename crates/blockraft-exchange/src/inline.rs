@@ -4,20 +4,31 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_blocks::Multihash;
-use blockraft_types::{BootNonce, LogIndex};
+use blockraft_types::LogIndex;
 
-use crate::name_map::{NameMap, name_map};
 use crate::payload::Payload;
 
 #[derive(Debug)]
 pub(crate) struct Inlines<P> {
-    pending: BTreeMap<LogIndex, NameMap<P>>,
-    boot: BootNonce,
+    pending: BTreeMap<LogIndex, Bodies<P>>,
     /// Bodies whose write failed for lack of space.
-    failed: BTreeSet<(LogIndex, Multihash)>,
+    failed: BTreeSet<InlinePlace>,
     bytes: u64,
     replay: Replay,
+}
+
+/// Identifies a pending body without a search by name. A block that an entry has twice gets two places.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct InlinePlace {
+    pub(crate) index: LogIndex,
+    number: usize,
+}
+
+/// The bodies of an entry, in the order of their reports; `None` once durable.
+#[derive(Debug)]
+struct Bodies<P> {
+    payloads: Vec<Option<P>>,
+    left: usize,
 }
 
 /// Whether replay may still report further bodies.
@@ -28,39 +39,37 @@ enum Replay {
 }
 
 impl<P: Payload> Inlines<P> {
-    pub(crate) const fn new(boot: BootNonce) -> Self {
-        Self { pending: BTreeMap::new(), boot, failed: BTreeSet::new(), bytes: 0, replay: Replay::Running }
+    pub(crate) const fn new() -> Self {
+        Self { pending: BTreeMap::new(), failed: BTreeSet::new(), bytes: 0, replay: Replay::Running }
     }
 
-    pub(crate) fn add(&mut self, index: LogIndex, payload: P) {
-        let length = u64::from(payload.length());
-        if self.pending.entry(index).or_insert_with(|| name_map(self.boot)).insert(payload.name(), payload).is_none() {
-            self.bytes += length;
+    pub(crate) fn add(&mut self, index: LogIndex, payload: P) -> InlinePlace {
+        self.bytes += u64::from(payload.length());
+        let bodies = self.pending.entry(index).or_insert(Bodies { payloads: Vec::new(), left: 0 });
+        bodies.payloads.push(Some(payload));
+        bodies.left += 1;
+        InlinePlace { index, number: bodies.payloads.len() - 1 }
+    }
+
+    pub(crate) fn durable(&mut self, place: InlinePlace) {
+        let Some(bodies) = self.pending.get_mut(&place.index) else { return };
+        let Some(payload) = bodies.payloads.get_mut(place.number).and_then(Option::take) else { return };
+        self.bytes -= u64::from(payload.length());
+        bodies.left -= 1;
+        if bodies.left == 0 {
+            self.pending.remove(&place.index);
         }
     }
 
-    pub(crate) fn durable(&mut self, index: LogIndex, name: Multihash) {
-        self.failed.remove(&(index, name));
-        if let Some(bodies) = self.pending.get_mut(&index) {
-            if let Some(payload) = bodies.swap_remove(&name) {
-                self.bytes -= u64::from(payload.length());
-            }
-            if bodies.is_empty() {
-                self.pending.remove(&index);
-            }
-        }
-    }
-
-    pub(crate) fn failed(&mut self, index: LogIndex, name: Multihash) {
-        if self.pending.get(&index).is_some_and(|bodies| bodies.contains_key(&name)) {
-            self.failed.insert((index, name));
-        }
+    pub(crate) fn failed(&mut self, place: InlinePlace) {
+        self.failed.insert(place);
     }
 
     /// Takes up to `count` failed bodies for another attempt, lowest index first.
-    pub(crate) fn take_failed(&mut self, count: usize) -> Vec<(LogIndex, P)> {
+    pub(crate) fn take_failed(&mut self, count: usize) -> Vec<(InlinePlace, P)> {
         let failed = core::iter::from_fn(|| self.failed.pop_first()).take(count);
-        failed.filter_map(|(index, name)| Some((index, self.pending.get(&index)?.get(&name)?.clone()))).collect()
+        let payload = |place: InlinePlace| self.pending.get(&place.index)?.payloads.get(place.number)?.clone();
+        failed.filter_map(|place| Some((place, payload(place)?))).collect()
     }
 
     /// The highest index the log may be compacted to without losing a body.

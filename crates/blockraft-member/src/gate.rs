@@ -111,6 +111,11 @@ impl<P: MemberPayload> NodeGate<P> {
         }
     }
 
+    /// An entry waits for these blocks. An earlier entry may have inlined one, whose write to the store is held back.
+    fn want_inlined(&self, names: &[Named]) {
+        names.iter().for_each(|named| self.inline.want(&named.name));
+    }
+
     fn lacks_room_for_inline(&self) -> bool {
         self.exchange.is_full() && !self.exchange.has_room_for_inline()
     }
@@ -136,6 +141,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         let readable: Vec<EntryNames> = storable.map_while(|(entry, body)| needed(entry, &body)).collect();
         self.holds_inlined = !may_inline && readable.len() < entries.len();
         let admitted = self.exchange.reserve_append(&readable);
+        readable.iter().skip(admitted).take(1).for_each(|held| self.want_inlined(&held.names));
         self.drain();
         admitted
     }
@@ -157,14 +163,22 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         self.drain();
         match admission {
             blockraft_exchange::Admission::Enter => Admission::Enter,
-            blockraft_exchange::Admission::Wait => Admission::Wait,
+            blockraft_exchange::Admission::Wait => {
+                self.want_inlined(&names);
+                Admission::Wait
+            }
             blockraft_exchange::Admission::Refuse(reason) => Admission::Refuse(refusal(reason)),
         }
     }
 
     fn handle(&mut self, event: Self::Event) -> GateChanges {
-        if let Input::Applied { index, .. } = event {
-            self.told = self.told.max(index);
+        match &event {
+            Input::Applied { index, .. } => self.told = self.told.max(*index),
+            Input::Put { payload, .. } | Input::Arrived { payload, .. } => self.inline.want(&payload.name()),
+            Input::InlineApplied { payload, .. } if self.exchange.is_awaited(payload.name()) => {
+                self.inline.want(&payload.name());
+            }
+            _ => {}
         }
         self.step(event);
         core::mem::take(&mut self.pending)

@@ -12,12 +12,14 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_types::LogIndex;
 use foldhash::HashMap;
 use parking_lot::{Condvar, Mutex, MutexGuard};
+use tokio::sync::Notify;
 
 /// The blocks, shared by the apply thread, the readers and the tasks that store them.
 #[derive(Debug)]
 pub struct InlinePending {
     state: Mutex<State>,
     room: Condvar,
+    wanted: Notify,
     bytes_max: usize,
 }
 
@@ -38,11 +40,12 @@ struct Pending {
     /// Most blocks have one entry, which needs no allocation.
     entry: LogIndex,
     further: BTreeSet<LogIndex>,
+    is_wanted: bool,
 }
 
 impl InlinePending {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { state: Mutex::default(), room: Condvar::new(), bytes_max }
+        Self { state: Mutex::default(), room: Condvar::new(), wanted: Notify::new(), bytes_max }
     }
 
     /// Waits while the limit is exceeded, unless the store is full. Call this method only before applying, after
@@ -65,7 +68,12 @@ impl InlinePending {
         let mut state = self.lock();
         let is_new = match state.blocks.entry(*block.multihash()) {
             Entry::Vacant(place) => {
-                place.insert(Pending { block: block.clone(), entry: index, further: BTreeSet::new() });
+                place.insert(Pending {
+                    block: block.clone(),
+                    entry: index,
+                    further: BTreeSet::new(),
+                    is_wanted: false,
+                });
                 true
             }
             Entry::Occupied(mut known) => known.get().entry != index && known.get_mut().further.insert(index),
@@ -104,6 +112,26 @@ impl InlinePending {
         state.bytes -= freed;
         drop(state);
         self.room.notify_all();
+    }
+
+    /// Reports that an entry or a put waits for this block to be durable. Does nothing unless the block is pending.
+    pub(crate) fn want(&self, multihash: &Multihash) {
+        if let Some(pending) = self.lock().blocks.get_mut(multihash) {
+            pending.is_wanted = true;
+            self.wanted.notify_one();
+        }
+    }
+
+    /// Whether the block's write to the store may be delayed: the block is pending, and nothing waits for the write.
+    #[must_use]
+    pub fn may_wait(&self, multihash: &Multihash) -> bool {
+        self.lock().blocks.get(multihash).is_some_and(|pending| !pending.is_wanted)
+    }
+
+    /// Resolves if something has begun to wait for a pending block since the last call. For the one caller that delays
+    /// writes.
+    pub async fn wanted(&self) {
+        self.wanted.notified().await;
     }
 
     /// Sets whether the store is full.

@@ -13,8 +13,8 @@ use parking_lot::{Mutex, MutexGuard};
 pub(crate) struct DeferredStores(Mutex<Vec<VouchedBlock>>);
 
 impl DeferredStores {
-    /// Adds blocks. If the result is true, the caller must [take](Self::take) and store all waiting blocks, [`DELAY`]
-    /// later.
+    /// Adds blocks. If the result is true, the caller must [take](Self::take) and store all waiting blocks, at most
+    /// [`DELAY`] later.
     #[must_use]
     pub(crate) fn add(&self, blocks: Vec<VouchedBlock>) -> bool {
         let mut waiting = self.lock();
@@ -35,9 +35,8 @@ impl DeferredStores {
 }
 
 /// How long blocks gather. A client may put such a block again through a node that has already stored it. The entry
-/// then names the block without its bytes, and waits up to this long at nodes that haven't stored it. So do all
-/// later entries.
-pub(crate) const DELAY: Duration = Duration::from_millis(20);
+/// then names the block without its bytes, which ends the delay at the other nodes.
+pub(crate) const DELAY: Duration = Duration::from_millis(50);
 
 #[cfg(test)]
 mod tests {

@@ -40,6 +40,7 @@ use crate::status::Status;
 use crate::verifier::Verifier;
 use crate::work_tracker::WorkTracker;
 use crate::writer::Writer;
+use crate::writer::put_group::SIDE_BY_SIDE_MAX;
 
 /// A handle to a running node.
 ///
@@ -103,7 +104,13 @@ impl Node {
 
     /// Puts blocks concurrently, with separate results in the order given.
     pub async fn put_many(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
-        stream::iter(blocks).map(|block| self.put(block)).buffered(SIDE_BY_SIDE_MAX).collect().await
+        self.put_all(None, blocks).await
+    }
+
+    async fn put_all(&self, turn: Option<Turn>, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+        let results = self.shared.writer.put_many(&self.shared.reader, turn, blocks).await;
+        results.iter().flatten().for_each(|written| self.shared.reader.freshness.returned(written.position));
+        results
     }
 
     /// Opens a session through the log: its commands are carried out once, however often and through whichever nodes
@@ -149,8 +156,7 @@ impl Node {
 
     /// Puts blocks concurrently as commands of a session: the first in `turn`, the others in the turns behind.
     pub async fn put_many_in(&self, turn: Turn, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
-        let put = |(number, block)| self.put_in(turn.plus(number), block);
-        stream::iter((0..).zip(blocks)).map(put).buffered(SIDE_BY_SIDE_MAX).collect().await
+        self.put_all(Some(turn), blocks).await
     }
 
     /// The block, or `None` if absent at the requested consistency.
@@ -473,6 +479,3 @@ impl fmt::Debug for Node {
         f.debug_struct("Node").field("identity", &self.shared.identity).finish_non_exhaustive()
     }
 }
-
-/// Blocks of one call in progress at once.
-const SIDE_BY_SIDE_MAX: usize = 64;

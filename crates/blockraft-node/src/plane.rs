@@ -80,8 +80,8 @@ impl Plane {
                         parcels.entry(to).or_default().pushes.push((ticket, payload));
                     }
                     Effect::Store { payload, space: Space::Common, .. } if payload.bytes().len() <= SMALL_BYTES_MAX => {
-                        let is_logged = self.inline.holds(payload.multihash());
-                        if is_logged { &mut deferred } else { &mut small }.push(payload);
+                        let may_wait = self.inline.may_wait(payload.multihash());
+                        if may_wait { &mut deferred } else { &mut small }.push(payload);
                     }
                     effect => self.perform(effect),
                 }
@@ -216,13 +216,15 @@ impl Plane {
         }
     }
 
-    /// Stores what gathers until then. A node that stops leaves that to its next start, which finds the bytes in the log.
+    /// Stores the held blocks after a delay. After a stop, the next start finds their bytes in the log.
     async fn store_deferred(&self) {
         tokio::select! {
             biased;
-            _ = self.driver.stopped() => {}
-            () = sleep(DELAY) => self.store_together(self.deferred.take()).await,
+            _ = self.driver.stopped() => return,
+            () = self.inline.wanted() => {}
+            () = sleep(DELAY) => {}
         }
+        self.store_together(self.deferred.take()).await;
     }
 
     async fn stat(&self, name: Multihash) {

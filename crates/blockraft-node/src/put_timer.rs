@@ -43,12 +43,17 @@ impl Default for Counts {
 impl Counts {
     /// Counts the time since `begun`.
     pub(crate) fn end(&self, begun: Instant) {
-        self.add(begun.elapsed());
+        self.end_many(begun, 1);
     }
 
-    fn add(&self, time: Duration) {
+    /// Counts the time since `begun` for each of `puts`.
+    pub(crate) fn end_many(&self, begun: Instant, puts: usize) {
+        self.add(begun.elapsed(), puts as u64);
+    }
+
+    fn add(&self, time: Duration, puts: u64) {
         if let Some(count) = self.0.get(Histogram::step_of(time)) {
-            count.fetch_add(1, Ordering::Relaxed);
+            count.fetch_add(puts, Ordering::Relaxed);
         }
     }
 

@@ -313,6 +313,14 @@ impl Reader {
         self.rows.seems_visible(multihash)
     }
 
+    /// As [`sees`](Self::sees), for any of the blocks.
+    pub(crate) fn sees_any(&self, multihashes: &[Multihash]) -> bool {
+        if multihashes.len() < LOOKED_UP_TOGETHER_MIN {
+            return multihashes.iter().any(|multihash| self.sees(multihash));
+        }
+        self.rows.visible_many(multihashes).is_ok_and(|rows| rows.value.iter().any(Option::is_some))
+    }
+
     /// Checks this node's copy of a visible block. If the copy isn't whole, the data plane is told to overwrite it.
     pub(crate) async fn check_copy(&self, block: &Block) -> Copy {
         let Self { inline, blocks, rows, driver, .. } = self;
@@ -549,6 +557,9 @@ const ROUND_ASKERS_MAX: usize = 1_024;
 
 /// Pause before the leader is asked again, unless role, term or leader changes.
 const READ_INDEX_PAUSE: Duration = Duration::from_millis(50);
+
+/// Fewer blocks are looked up one by one, which needs no view of the catalog.
+const LOOKED_UP_TOGETHER_MIN: usize = 8;
 
 /// How long a put waits for a look at the existing copy. A slower disk doesn't prove that the copy is whole.
 const COPY_READ_TIMEOUT: Duration = Duration::from_secs(1);

@@ -1,5 +1,7 @@
 //! Writes of the node's clients: follows their [courses](WriteCourse), and puts waiting commands into one entry.
 
+pub(crate) mod put_group;
+
 use core::num::NonZeroU64;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
@@ -112,7 +114,7 @@ impl Writer {
     /// Puts a block. See [`Node::put`](crate::Node::put) and [`Node::put_in`](crate::Node::put_in).
     pub(crate) async fn put(&self, reader: &Reader, turn: Option<Turn>, block: Block) -> Result<Written, WriteError> {
         let begun = Instant::now();
-        let limits = NodeLimits { inline_bytes_max: self.inline_bytes_max(), ..self.limits };
+        let limits = NodeLimits { inline_bytes_max: self.inline_bytes_max_beside(0, 0), ..self.limits };
         let course = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &limits);
         let done = self.follow(course, Some(Put { block: &block, reader })).await?;
         self.put_timer.put.end(begun);
@@ -160,12 +162,12 @@ impl Writer {
             || self.put_bytes.available_permits() <= self.limits.put_bytes_max as usize / 2
     }
 
-    /// The current length limit for inlined blocks.
-    fn inline_bytes_max(&self) -> u32 {
-        let puts = self.limits.puts_max.saturating_sub(self.puts.available_permits());
+    /// The length limit for inlined blocks, once so many further puts and bytes are under way.
+    fn inline_bytes_max_beside(&self, puts: usize, bytes: usize) -> u32 {
+        let puts = puts + self.limits.puts_max.saturating_sub(self.puts.available_permits());
         let take_groups = |peer: PeerStatus| GROUPS_SINCE <= self.transport.wire_version(peer.node);
         let connected = || self.transport.peers().into_iter().filter(|peer| peer.connected.is_some());
-        let bytes = (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
+        let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
         let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes, || connected().all(take_groups));
         bytes_max.min(self.limits.inline_bytes_max)
     }
@@ -279,7 +281,6 @@ impl Writer {
     /// Adds a command to the next batch, and waits for its fate.
     async fn submit(&self, request: AnyRequest, deadline: Instant) -> (CommandFate, View) {
         let (asker, fate) = oneshot::channel();
-        let not_proposed = |reason| CommandFate::NotProposed { reason, leader: None };
         match timeout_at(deadline, self.commands.send(Submission { request, asker })).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return (not_proposed(NotProposed::Stopping), self.stopping()),
@@ -287,8 +288,8 @@ impl Writer {
         }
         match timeout_at(deadline, fate).await {
             Ok(Ok(fate)) => (fate, self.view()),
-            Ok(Err(_)) => (CommandFate::Unknown { reason: "the node stopped while it was under way" }, self.stopping()),
-            Err(_) => (CommandFate::Unknown { reason: "it is still under way" }, self.view()),
+            Ok(Err(_)) => (STOPPED, self.stopping()),
+            Err(_) => (LATE, self.view()),
         }
     }
 
@@ -315,6 +316,10 @@ impl Writer {
     fn instant(&self, moment: Moment) -> Instant {
         self.started + moment.0
     }
+}
+
+const fn not_proposed(reason: NotProposed) -> CommandFate {
+    CommandFate::NotProposed { reason, leader: None }
 }
 
 /// Checks this node's copy of the block.
@@ -401,6 +406,12 @@ fn tell(askers: Vec<oneshot::Sender<CommandFate>>, fate: &BatchFate) {
         let _ = asker.send(fate.of_command(number));
     }
 }
+
+/// The fate of a command whose batch ended with the node.
+const STOPPED: CommandFate = CommandFate::Unknown { reason: "the node stopped while it was under way" };
+
+/// The fate of a command at its deadline.
+const LATE: CommandFate = CommandFate::Unknown { reason: "it is still under way" };
 
 /// The node's entries under way at once. Beyond this limit, commands gather into larger batches. Entries sent to a
 /// deposed leader no longer count.

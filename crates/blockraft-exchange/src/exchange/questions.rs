@@ -1,5 +1,6 @@
 //! Read-only questions to an exchange.
 
+use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
 use crate::debt::Debt;
@@ -59,6 +60,12 @@ impl<P: Payload> Exchange<P> {
     #[must_use]
     pub fn waiting_for(&self) -> Option<LogIndex> {
         self.gate.waiting_for()
+    }
+
+    /// Whether a held entry or a proposal waits for the block.
+    #[must_use]
+    pub fn is_awaited(&self, name: Multihash) -> bool {
+        self.gate.lacks(name) || 0 < self.proposals.waiting_for(name)
     }
 
     /// At the leader, the lag of every member according to the last [measurement](crate::Input::Measured); empty

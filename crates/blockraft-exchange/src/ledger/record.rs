@@ -4,6 +4,7 @@ use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 use smallvec::SmallVec;
 
 use crate::effect::{Space, StoreIntent};
+use crate::inline::InlinePlace;
 use crate::status::LeaseCounts;
 use crate::ticket::CheckTicket;
 
@@ -27,8 +28,8 @@ pub(crate) enum Waiter {
     Put,
     /// A peer waiting for the receipt of a push.
     Receipt { to: NodeId, ticket: RemoteTicket },
-    /// An inlined body of the entry.
-    Inline { index: LogIndex },
+    /// An inlined body of an entry.
+    Inline(InlinePlace),
     /// A fetch or a repair.
     Fetch,
 }

@@ -1,5 +1,9 @@
+use core::pin::pin;
+use core::task::{Context, Waker};
+
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::{Command, batch};
+use blockraft_exchange::ticket::PutId;
 use blockraft_exchange::{Config, Identity};
 use blockraft_types::{BodyDigest, BootNonce, EntryKind, Incarnation, NodeId, Term};
 
@@ -174,4 +178,37 @@ fn a_block_that_is_not_what_it_is_called_never_enters_the_log() {
         *inline = Bytes::from_static(&[9; 100]);
     }
     assert_eq!(gate.admit(&[entry_of(4, lie)]), 0);
+}
+
+#[test]
+fn an_entry_that_waits_for_a_pending_block_asks_for_its_write() {
+    let inline = Arc::new(InlinePending::new(1_000));
+    let mut gate = gate(&inline);
+    let was_wanted = || pin!(inline.wanted()).poll(&mut Context::from_waker(Waker::noop())).is_ready();
+    let by_name = |seed| Command::Put { multihash: *put(seed).0.multihash(), length: 100, inline: None };
+    inline.add(LogIndex(4), &put(1).0);
+    gate.step(Input::InlineApplied { index: LogIndex(4), payload: BlockPayload(put(1).0) });
+    for (seed, is_pending) in [(2, false), (1, true)] {
+        assert_eq!(gate.admit(&[entry_of(5, by_name(seed))]), 0);
+        assert_eq!(was_wanted(), is_pending);
+        assert_eq!(gate.admit_proposal(ProposalTicket(seed.into()), &batch_of(by_name(seed))), Admission::Wait);
+        assert_eq!(was_wanted(), is_pending);
+    }
+    assert_eq!(gate.admit(&[entry_of(5, put(1).1)]), 1);
+    assert!(!was_wanted());
+}
+
+#[test]
+fn an_inlined_block_is_not_delayed_if_an_entry_or_a_put_waits_for_it() {
+    let inline = Arc::new(InlinePending::new(1_000));
+    let mut gate = gate(&inline);
+    let blocks = [1, 2, 3].map(|seed| put(seed).0);
+    let by_name = Command::Put { multihash: *blocks[0].multihash(), length: 100, inline: None };
+    assert_eq!(gate.admit(&[entry_of(5, by_name)]), 0);
+    for block in &blocks {
+        inline.add(LogIndex(4), block);
+        drop(gate.handle(Input::InlineApplied { index: LogIndex(4), payload: BlockPayload(block.clone()) }));
+    }
+    drop(gate.handle(Input::Put { op: PutId(1), payload: BlockPayload(blocks[1].clone()) }));
+    assert_eq!(blocks.map(|block| inline.may_wait(block.multihash())), [false, false, true]);
 }

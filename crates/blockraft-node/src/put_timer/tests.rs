@@ -7,8 +7,8 @@ use super::{PutTimer, in_words};
 #[test]
 fn each_stage_has_its_own_times_and_fits_the_wire() {
     let timer = PutTimer::default();
-    timer.entry.add(Duration::from_millis(4));
-    timer.entry.add(Duration::MAX);
+    timer.entry.add(Duration::from_millis(4), 1);
+    timer.entry.add(Duration::MAX, 1);
     let PutTimes { stages } = timer.times();
     let counted: Vec<(&str, u64)> = stages.iter().map(|stage| (stage.stage.as_str(), stage.times.count())).collect();
     let expected =
@@ -20,8 +20,8 @@ fn each_stage_has_its_own_times_and_fits_the_wire() {
 #[test]
 fn a_stage_is_told_by_its_median_and_its_slowest() {
     let timer = PutTimer::default();
-    (0..100).for_each(|_| timer.put.add(Duration::from_micros(1_000)));
-    (0..2).for_each(|_| timer.put.add(Duration::from_micros(8_000)));
+    timer.put.add(Duration::from_micros(1_000), 100);
+    timer.put.add(Duration::from_micros(8_000), 2);
     let put = timer.times().stages.swap_remove(0);
     assert_eq!(in_words(&(put.stage, put.times)), "put=1.0/8.2ms");
 }
