@@ -14,6 +14,7 @@ use crate::attempts::Attempts;
 use crate::config::{ClientConfig, ClientOptions, Member, Others};
 use crate::dial::{Dialer, QuicDialer};
 use crate::first_member::{self, NoFirstMember};
+use crate::leader_route::LeaderRoute;
 use crate::pool::Pool;
 use crate::roster::Roster;
 use crate::unavailable::{Trouble, Unavailable};
@@ -102,6 +103,15 @@ impl Client {
         self.pool.observe(position);
     }
 
+    /// Sets whether deletes and puts of up to 4 KiB may go straight to the leader, which saves a round trip.
+    ///
+    /// By default they may, unless the configuration [prefers](ClientConfig::prefer) a member. The client takes this
+    /// route while nearly all its requests are such writes, over a second connection that stays open. The leader's limit of
+    /// connections counts it. With [`Others::Never`] the client never learns who leads.
+    pub fn route_small_writes_to_leader(&self, is_allowed: bool) {
+        self.pool.leader_route.allow(is_allowed);
+    }
+
     /// The known members: first the configured members in their order, then the members learnt from the cluster.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
@@ -137,7 +147,7 @@ impl Client {
             NoFirstMember::Unknown { node } => ConnectError::UnknownPreference { node },
         })?;
         let roster = Roster::new(dialer, members, options.others);
-        Ok(Self { pool: Arc::new(Pool::new(roster, first, options)) })
+        Ok(Self { pool: Arc::new(Pool::new(roster, first, LeaderRoute::new(prefer.is_none()), options)) })
     }
 
     async fn reach(&self) -> Result<(), Unavailable> {

@@ -16,6 +16,8 @@ pub struct ClientConfig {
     /// The client's certificate and key, and the authority that signs the certificates of the cluster's nodes.
     pub credentials: Credentials,
     /// The member to begin with; `None` draws a random member, so that many clients spread over the cluster.
+    ///
+    /// With a preference, small writes don't go [straight to the leader](crate::Client::route_small_writes_to_leader).
     pub prefer: Option<NodeId>,
     /// Limits and timeouts.
     pub options: ClientOptions,

@@ -2,9 +2,11 @@
 //!
 //! A [`Client`] knows the members of one cluster and sends its requests to one of them. When the member dies, stops or
 //! is cut off, the client continues with another, even with members that only the cluster named and not the
-//! configuration. The client hashes every received block. It remembers the highest position of all answers, so that
-//! reads never go back in time. Writes belong to a session: a write without an answer can be repeated, and the cluster
-//! carries it out once. The client has no cache and doesn't interpret the content of blocks.
+//! configuration. A run of small writes goes [straight to the leader](Client::route_small_writes_to_leader).
+//!
+//! The client hashes every received block. It remembers the highest position of all answers, so that reads never go
+//! back in time. Writes belong to a session: a write without an answer can be repeated, and the cluster carries it out
+//! once. The client has no cache and doesn't interpret the content of blocks.
 //!
 //! ```text
 //!   put · get · has · stat · delete · list          status_of · status_all
@@ -76,8 +78,9 @@
 //! unanswered write of the session and the newest lie at most 4,096 blocks; further writes wait.
 //!
 //! The client runs three kinds of tasks: dialling a member, once per connection; sending small writes that share a
-//! request; asking for the current members, at most every two seconds and only while the client is used. If all known
-//! members are replaced while a client is idle, the client finds no member and needs a new address.
+//! request; asking for the current members, every two seconds while the client is used, and every 100 ms while a small
+//! write waits at the leader. If all known members are replaced while a client is idle, the client finds no member and
+//! needs a new address.
 
 pub mod access;
 mod attempts;
@@ -93,6 +96,7 @@ pub mod folder;
 mod gathering;
 pub mod get;
 pub mod import;
+mod leader_route;
 pub mod list;
 pub mod members;
 pub mod named_pins;

@@ -8,20 +8,21 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_transport_quic::RequestError;
 use blockraft_types::{NodeId, Position};
 use blockraft_wire::EncodeError;
-use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal};
+use blockraft_wire::client::{Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::attempts::Attempts;
-use crate::config::ClientOptions;
+use crate::config::{ClientOptions, Others};
 use crate::delete::outcome::{DeleteError, DeleteOutcome};
 use crate::duplicates::Duplicates;
 use crate::gathering::Gathering;
+use crate::leader_route::LeaderRoute;
 use crate::progress::until_stalled;
 use crate::put::error::PutError;
 use crate::question::{Question, Reply};
-use crate::roster::Roster;
+use crate::roster::{ASKED_EVERY, Roster};
 use crate::session::CurrentSession;
 use crate::slot::Slot;
 use crate::unavailable::{Trouble, Unavailable};
@@ -33,6 +34,7 @@ pub(crate) struct Pool {
     pub(crate) options: ClientOptions,
     /// The id of the member that gets the next request.
     current: AtomicU64,
+    pub(crate) leader_route: LeaderRoute,
     seen: Mutex<Seen>,
     turns: Semaphore,
     pub(crate) session: CurrentSession,
@@ -61,6 +63,8 @@ pub(crate) enum RequestKind {
     Repeatable,
     /// The request may be repeated only if it was certainly not carried out.
     Write,
+    /// A read by the client itself, which doesn't wait for a place among the callers' requests.
+    Background,
 }
 
 /// An answer and its member.
@@ -99,11 +103,12 @@ pub(crate) enum AttemptError {
 }
 
 impl Pool {
-    pub(crate) fn new(roster: Roster, first: NodeId, options: ClientOptions) -> Self {
+    pub(crate) fn new(roster: Roster, first: NodeId, leader_route: LeaderRoute, options: ClientOptions) -> Self {
         Self {
             roster,
             options,
             current: AtomicU64::new(first.0),
+            leader_route,
             seen: Mutex::default(),
             turns: Semaphore::new(options.requests_max.max(1)),
             session: CurrentSession::default(),
@@ -158,11 +163,35 @@ impl Pool {
         tokio::spawn(async move {
             let deadline = Instant::now() + pool.options.connect_time_max;
             if let Ok(Answer::Status(status)) =
-                pool.attempt(&slot, &Operation::Status, RequestKind::Read, deadline).await
+                pool.attempt(&slot, &Operation::Status, RequestKind::Background, deadline).await
             {
-                pool.roster.learn(&status);
+                pool.learn(&status);
             }
         });
+    }
+
+    /// Takes over the members and the leader that a node reports.
+    pub(crate) fn learn(&self, status: &NodeStatus) {
+        if self.options.others == Others::Learn {
+            self.roster.learn(status);
+            self.leader_route.learn(status);
+        }
+    }
+
+    /// Resolves when a member reports another leader. A leader that is cut off from its peers may still look
+    /// alive, and would hold a write until its own deadline.
+    async fn until_replaced(self: &Arc<Self>, leader: NodeId) {
+        while self.leader_route.leader() == Some(leader) {
+            sleep(LEADER_CHECKED_EVERY).await;
+            // The current member may have died unnoticed, since it gets no writes.
+            let slots = self.roster.slots();
+            let others = slots.iter().filter(|slot| slot.member.node != leader && !slot.is_avoided());
+            if let Some(slot) = others.min_by_key(|slot| !slot.is_ready())
+                && self.roster.is_due(LEADER_CHECKED_EVERY)
+            {
+                self.ask_for_others(Arc::clone(slot));
+            }
+        }
     }
 
     /// Repeats a request until a member answers, an error is final, or the time is over.
@@ -172,8 +201,10 @@ impl Pool {
         kind: RequestKind,
         attempts: &mut Attempts,
     ) -> Result<Answered<Q::Answer>, AskError> {
+        let mut leader = self.leader_route.choose(operation.small_writes(), self.current(), &self.roster);
         while !attempts.is_over() {
-            let Some(slot) = self.next(attempts) else {
+            let is_routed = leader.is_some();
+            let Some(slot) = leader.take().or_else(|| self.next(attempts)) else {
                 let unavailable = attempts.unavailable(&self.roster.slots());
                 let members = &unavailable.members;
                 if let Some(too_old) = members.first()
@@ -190,10 +221,20 @@ impl Pool {
                 continue;
             };
             let node = slot.member.node;
-            match self.attempt_among(&slot, operation, kind, attempts).await {
+            let attempted = tokio::select! {
+                biased;
+                attempted = self.attempt_among(&slot, operation, kind, attempts) => attempted,
+                () = self.until_replaced(node), if is_routed => Err(AttemptError::Unknown(Trouble::NoAnswer)),
+            };
+            if is_routed && !matches!(attempted, Ok(_) | Err(AttemptError::Refused(_))) {
+                self.leader_route.failed();
+            }
+            match attempted {
                 Ok(answer) => {
-                    self.current.store(node.0, Ordering::Relaxed);
-                    if self.roster.is_due() {
+                    if !is_routed {
+                        self.current.store(node.0, Ordering::Relaxed);
+                    }
+                    if self.roster.is_due(ASKED_EVERY) {
                         self.ask_for_others(slot);
                     }
                     return Ok(Answered { node, answer });
@@ -204,7 +245,7 @@ impl Pool {
                     attempts.pause().await;
                 }
                 Err(AttemptError::Unknown(trouble)) => match kind {
-                    RequestKind::Read => attempts.failed(node, trouble),
+                    RequestKind::Read | RequestKind::Background => attempts.failed(node, trouble),
                     RequestKind::Repeatable => {
                         attempts.left_open(node);
                         attempts.failed(node, trouble);
@@ -253,14 +294,14 @@ impl Pool {
     ) -> Result<Q::Answer, AttemptError> {
         let deadline = attempts.deadline();
         let _turn = tokio::select! {
-            turn = self.turns.acquire() => turn,
+            turn = self.turns.acquire_many(u32::from(kind != RequestKind::Background)) => turn,
             () = sleep_until(deadline) => return Err(AttemptError::Later(Trouble::Busy)),
         };
         let patience = DIAL_PATIENCE.min(deadline.saturating_duration_since(Instant::now()));
         let link = slot.link(patience).await.map_err(AttemptError::Elsewhere)?;
         // A member that died unnoticed is found before the write is sent, since afterwards the outcome would be
         // unknown.
-        if kind != RequestKind::Read {
+        if matches!(kind, RequestKind::Repeatable | RequestKind::Write) {
             tokio::select! {
                 proven = slot.prove(&link, self.options.silence_min) => proven.map_err(AttemptError::Elsewhere)?,
                 () = sleep_until(deadline) => return Err(AttemptError::Elsewhere(Trouble::NoAnswer)),
@@ -269,7 +310,7 @@ impl Pool {
         let (header, body) = operation.encode(self.position()).map_err(AttemptError::TooLarge)?.into_parts();
         let bytes = body.len() as u64 + operation.answer_bytes();
         let silence = match kind {
-            RequestKind::Read | RequestKind::Repeatable => slot.knock_patience(),
+            RequestKind::Read | RequestKind::Repeatable | RequestKind::Background => slot.knock_patience(),
             RequestKind::Write => self.options.silence_max,
         };
         let answered = tokio::select! {
@@ -333,3 +374,6 @@ const TOO_OLD: Refusal = Refusal::GiveUp { reason: GiveUpReason::Malformed };
 
 /// How long a caller waits for a dial before it asks another member; the dial goes on.
 const DIAL_PATIENCE: Duration = Duration::from_millis(250);
+
+/// How often a client asks who leads, while a write waits at the leader.
+const LEADER_CHECKED_EVERY: Duration = Duration::from_millis(100);

@@ -13,6 +13,7 @@ use crate::batches::{self, Weight};
 use crate::client::Client;
 use crate::gathering::Kind;
 use crate::pool::{AskError, RequestKind};
+use crate::question::SMALL_BYTES_MAX;
 
 pub use error::PutError;
 
@@ -151,10 +152,6 @@ static SMALL_PUTS: Kind<Client, Block, Result<PutOutcome, PutError>> = Kind {
     },
     unknown: |client| Err(PutError::Unknown { node: client.pool.current() }),
 };
-
-/// The longest block that shares a request with blocks of other callers. Nodes treat all blocks up to this length
-/// alike.
-const SMALL_BYTES_MAX: usize = 4 << 10;
 
 fn refuse_oversized(
     blocks: &mut Vec<Block>,

@@ -23,6 +23,12 @@ pub(crate) trait Question: Sync {
         &[]
     }
 
+    /// The number of writes, if the request is short, may be repeated, and has only deletes or blocks that ride in the
+    /// log. Otherwise zero.
+    fn small_writes(&self) -> usize {
+        0
+    }
+
     /// Reads a response; `None` if the response doesn't match the request.
     fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<Self::Answer>>;
 
@@ -58,6 +64,18 @@ impl Question for Operation {
         match self {
             Self::Put { blocks } | Self::PutInSession { blocks, .. } => blocks.as_slice(),
             _ => &[],
+        }
+    }
+
+    fn small_writes(&self) -> usize {
+        match self {
+            Self::PutInSession { blocks, .. } => {
+                let mut lengths = blocks.iter().map(|block| block.bytes.len());
+                let is_short = lengths.clone().sum::<usize>() <= SMALL_WRITES_BYTES_MAX;
+                if is_short && lengths.all(|length| length <= SMALL_BYTES_MAX) { blocks.len() } else { 0 }
+            }
+            Self::DeleteInSession { multihashes, .. } => multihashes.len(),
+            _ => 0,
         }
     }
 
@@ -141,6 +159,14 @@ fn fits(operation: &Operation, answer: &Answer) -> bool {
         ) => false,
     }
 }
+
+/// The longest block that shares a request with blocks of other callers. Nodes treat all blocks up to this length
+/// alike.
+pub(crate) const SMALL_BYTES_MAX: usize = 4 << 10;
+
+/// The most bytes of blocks in a request of small writes. A node under a heavier load stops inlining blocks, and then
+/// any member takes them in equally well.
+const SMALL_WRITES_BYTES_MAX: usize = 64 << 10;
 
 /// The longest block that every cluster accepts.
 const GOT_BLOCK_BYTES: u64 = 2 << 20;

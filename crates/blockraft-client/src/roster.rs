@@ -79,10 +79,10 @@ impl Roster {
         state.slots = slots.into();
     }
 
-    /// Whether to ask a member for the current members now. If so, the interval begins again.
-    pub(crate) fn is_due(&self) -> bool {
+    /// Whether `interval` has passed since a member was asked for the current members. If so, the interval begins again.
+    pub(crate) fn is_due(&self, interval: Duration) -> bool {
         let mut state = self.state.lock();
-        let is_due = self.others == Others::Learn && ASKED_EVERY <= state.asked_at.elapsed();
+        let is_due = self.others == Others::Learn && interval <= state.asked_at.elapsed();
         if is_due {
             state.asked_at = Instant::now();
         }
@@ -92,4 +92,4 @@ impl Roster {
 
 /// How often a client in use asks for the current members. All members may get new addresses, one right after the
 /// other: if the client hasn't heard of the first new address when the last member moves, it finds no member any more.
-const ASKED_EVERY: Duration = Duration::from_secs(2);
+pub(crate) const ASKED_EVERY: Duration = Duration::from_secs(2);

@@ -97,6 +97,16 @@ impl Slot {
         }
     }
 
+    /// Dials the member, unless it is connected or being dialled.
+    pub(crate) fn dial_in_background(&self) {
+        drop(self.dialing());
+    }
+
+    /// Whether a request can be sent at once, and the member isn't avoided.
+    pub(crate) fn is_ready(&self) -> bool {
+        !self.is_avoided() && self.open_link().is_some_and(|link| link.is_open())
+    }
+
     /// How long a liveness check waits for an answer: two round trips, since a distant member takes longer than one
     /// nearby.
     pub(crate) fn knock_patience(&self) -> Duration {

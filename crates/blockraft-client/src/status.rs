@@ -85,7 +85,7 @@ impl Client {
             if answers.is_empty() {
                 break;
             }
-            answers.iter().filter_map(|(_, status)| status.as_ref().ok()).for_each(|said| self.pool.roster.learn(said));
+            answers.iter().filter_map(|(_, status)| status.as_ref().ok()).for_each(|said| self.pool.learn(said));
             asked.extend(answers);
         }
         // An answer may have named a new address for a silent node.

@@ -4,6 +4,7 @@ mod duplicates;
 mod failover;
 mod folder;
 mod gathering;
+mod leader_route;
 mod members;
 mod outcomes;
 mod progress;

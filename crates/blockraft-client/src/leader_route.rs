@@ -1,0 +1,97 @@
+//! Decides when small writes go straight to the leader.
+//!
+//! A small block rides in its log entry, and so passes through the leader anyway. A follower in between costs a round
+//! trip. Large blocks and reads stay with the client's current member, so that their load spreads over the cluster.
+//!
+//! A follower learns of a commit later than the leader, and a read there waits for the client's earlier writes. So only
+//! a client whose requests are nearly all small writes takes this route.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use blockraft_types::{NodeId, Term};
+use blockraft_wire::client::NodeStatus;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::roster::Roster;
+use crate::slot::Slot;
+
+/// The leader as the members report it, and the client's recent requests.
+#[derive(Debug)]
+pub(crate) struct LeaderRoute(Mutex<State>);
+
+#[derive(Debug)]
+struct State {
+    is_allowed: bool,
+    /// The leader of the latest reported term.
+    leader: Option<(Term, NodeId)>,
+    /// Rises with small writes, and falls with other requests.
+    score: usize,
+    /// When a request last failed on this route.
+    failed_at: Option<Instant>,
+    /// Which leader was last dialled, and when.
+    dialled: Option<(NodeId, Instant)>,
+}
+
+impl LeaderRoute {
+    pub(crate) const fn new(is_allowed: bool) -> Self {
+        Self(Mutex::new(State { is_allowed, leader: None, score: 0, failed_at: None, dialled: None }))
+    }
+
+    pub(crate) fn allow(&self, is_allowed: bool) {
+        self.0.lock().is_allowed = is_allowed;
+    }
+
+    /// Takes over the leader that a node reports, unless a later term's leader is known.
+    pub(crate) fn learn(&self, status: &NodeStatus) {
+        let reported = status.groups.first().and_then(|group| Some((group.term, group.leader?)));
+        let mut state = self.0.lock();
+        state.leader = state.leader.max(reported);
+    }
+
+    pub(crate) fn leader(&self) -> Option<NodeId> {
+        self.0.lock().leader.map(|(_, leader)| leader)
+    }
+
+    /// Counts a request with so many small writes, and returns the leader if the request should go there instead of to
+    /// `current`. No request waits for a connection to the leader: the client may be unable to reach that node.
+    pub(crate) fn choose(&self, small_writes: usize, current: NodeId, roster: &Roster) -> Option<Arc<Slot>> {
+        let mut state = self.0.lock();
+        if small_writes == 0 {
+            state.score = state.score.saturating_sub(OTHER_REQUEST_COST);
+            return None;
+        }
+        let is_wanted = state.is_allowed && SCORE_MIN <= state.score && !state.failed_at.is_some_and(is_recent);
+        state.score = SCORE_MAX.min(state.score + small_writes);
+        let (_, leader) = state.leader.filter(|(_, leader)| is_wanted && *leader != current)?;
+        let slot = roster.slot(leader)?;
+        if slot.is_ready() {
+            return Some(slot);
+        }
+        if !state.dialled.is_some_and(|(dialled, at)| dialled == leader && is_recent(at)) {
+            state.dialled = Some((leader, Instant::now()));
+            slot.dial_in_background();
+        }
+        None
+    }
+
+    /// Closes the route for a while, after a request has failed at the leader.
+    pub(crate) fn failed(&self) {
+        self.0.lock().failed_at = Some(Instant::now());
+    }
+}
+
+fn is_recent(moment: Instant) -> bool {
+    moment.elapsed() < PAUSE
+}
+
+/// So many small writes are worth a second connection.
+const SCORE_MIN: usize = 16;
+const SCORE_MAX: usize = 2 * SCORE_MIN;
+
+/// So many small writes make up for one other request.
+const OTHER_REQUEST_COST: usize = 16;
+
+/// How long the route stays closed after a failure, and the time between two dials of one leader.
+const PAUSE: Duration = Duration::from_secs(10);
