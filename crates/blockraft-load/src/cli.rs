@@ -12,7 +12,7 @@ use blockraft_load::crowd::Manner;
 use blockraft_load::disks::Storage;
 use blockraft_load::kind::Kind;
 use blockraft_load::line::LineOptions;
-use blockraft_load::measure::LoadOptions;
+use blockraft_load::measure::{LoadOptions, Preparation};
 use blockraft_load::pins::PinOptions;
 use blockraft_load::pipe::Pipe;
 use blockraft_load::relay::{Relay, Route};
@@ -96,6 +96,9 @@ enum Command {
         /// Make and hash new blocks of up to this total size before the clock starts; at most 150,000 blocks
         #[arg(long, default_value_t = 0)]
         premade_bytes: u64,
+        /// Put 32 short blocks through each connection before the clock starts
+        #[arg(long)]
+        warm_up: bool,
     },
     /// Measure one kind of operation; all except puts begin by putting up to 64 MiB
     Measure {
@@ -110,6 +113,9 @@ enum Command {
         /// Make and hash new blocks of up to this total size before the clock starts; at most 150,000 blocks
         #[arg(long, default_value_t = 0)]
         premade_bytes: u64,
+        /// Put 32 short blocks through each connection before the clock starts
+        #[arg(long)]
+        warm_up: bool,
     },
     /// Put new blocks, and count the blocks that the cluster removes meanwhile
     Turnover {
@@ -293,15 +299,17 @@ impl Cli {
             Command::Compare { cluster, tree: TreeArguments { tree, bytes_max }, node } => {
                 store::compare(recorded_client::load(&cluster.dir)?, CompareOptions { tree, bytes_max, node }).await
             }
-            Command::Writes { whom, load, premade_bytes } => {
-                measure::run_premade(whom.target()?, Kind::Put, load.options(), premade_bytes).await
+            Command::Writes { whom, load, premade_bytes, warm_up } => {
+                let preparation = Preparation { premade_bytes, warms_up: warm_up };
+                measure::run_prepared(whom.target()?, Kind::Put, load.options(), preparation).await
             }
-            Command::Measure { kind, gateways, whom, load, premade_bytes } => {
+            Command::Measure { kind, gateways, whom, load, premade_bytes, warm_up } => {
                 let target = match whom.target()? {
                     Target::Cluster(config) if !gateways.is_empty() => Target::Gateways(config, gateways),
                     target => target,
                 };
-                measure::run_premade(target, kind, load.options(), premade_bytes).await
+                let preparation = Preparation { premade_bytes, warms_up: warm_up };
+                measure::run_prepared(target, kind, load.options(), preparation).await
             }
             Command::Turnover { cluster, load } => {
                 turnover::run(recorded_client::load(&cluster.dir)?, load.options()).await

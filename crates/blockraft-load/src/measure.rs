@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
+use blockraft_blocks::{Block, HashCode};
+use futures::future::try_join_all;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -56,11 +58,35 @@ pub async fn run_premade(
     options: LoadOptions,
     premade_bytes: u64,
 ) -> Result<()> {
-    let target = target.into();
+    run_prepared(target.into(), kind, options, Preparation { premade_bytes, warms_up: false }).await
+}
+
+/// The work before the clock starts.
+#[derive(Clone, Copy, Debug)]
+pub struct Preparation {
+    /// As for [`run_premade`].
+    pub premade_bytes: u64,
+    /// Whether each connection first puts a few short blocks.
+    pub warms_up: bool,
+}
+
+/// As [`run`], after the preparation.
+///
+/// # Errors
+/// As [`run`].
+pub async fn run_prepared(
+    target: Target,
+    kind: Kind,
+    options: LoadOptions,
+    Preparation { premade_bytes, warms_up }: Preparation,
+) -> Result<()> {
     let premade_bytes = if kind == Kind::Put { premade_bytes.min(options.bytes_max) } else { 0 };
     // Hashing blocks the thread, so open connections could time out.
     let premade = premake(options.seed, options.block_bytes, premade_bytes);
     let connections = connect(&target, options.clients).await?;
+    if warms_up {
+        warm_up(&connections, options.seed).await?;
+    }
     let operations = Operations::prepare(kind, options.seed, options.block_bytes, &connections).await?;
     let operations = Arc::new(operations.with_premade(premade));
     let clock = Clock::start();
@@ -99,6 +125,19 @@ async fn connect(target: &Target, clients: u32) -> Result<Vec<Connection>> {
         connections.push(target.connect(number).await?);
     }
     Ok(connections)
+}
+
+/// Lets each connection open its session, find its path's datagram size, and learn who leads.
+async fn warm_up(connections: &[Connection], seed: u64) -> Result<()> {
+    let puts = connections.iter().enumerate().map(|(place, connection)| async move {
+        for number in 0..WARM_UP_PUTS {
+            connection.put(Block::hash(HashCode::Sha2_256, format!("warm-up {seed} {place} {number}"))).await?;
+        }
+        anyhow::Ok(())
+    });
+    try_join_all(puts).await.context("can't warm the connections up")?;
+    sleep(WARM_UP_PAUSE).await;
+    Ok(())
 }
 
 #[derive(Clone, Copy)]
@@ -206,6 +245,12 @@ fn step(took_us: u64) -> u32 {
 
 /// The maximum number of connections of a load.
 const CONNECTIONS_MAX: u32 = 15;
+
+/// The puts of each connection's warm-up.
+const WARM_UP_PUTS: usize = 32;
+
+/// Lets the servers finish the writes of the warm-up, which must not count as costs of the load.
+const WARM_UP_PAUSE: Duration = Duration::from_millis(150);
 
 /// How many acknowledgements may wait to be counted before clients must wait.
 const QUEUE_ACKNOWLEDGEMENTS: usize = 4_096;

@@ -87,6 +87,7 @@ impl RecordedClient {
             }
         };
         let client = Client::connect(config).await.with_context(|| format!("client {number} can't connect"))?;
+        client.route_small_writes_to_leader(node.is_none());
         Ok(Self { number, node, client, clock })
     }
 

@@ -47,7 +47,10 @@ impl Target {
             Self::Cluster(config) => {
                 let prefer = config.members.get(number % config.members.len().max(1)).map(|member| member.node);
                 let config = ClientConfig { prefer, ..ClientConfig::clone(config) };
-                Ok(Connection::Cluster(Client::connect(config).await?))
+                let client = Client::connect(config).await?;
+                // The preference only spreads the connections evenly. Otherwise the client is as users get it.
+                client.route_small_writes_to_leader(true);
+                Ok(Connection::Cluster(client))
             }
             Self::Gateways(config, gateways) => {
                 let gateway = gateways.get(number % gateways.len().max(1)).context("no gateway is named")?;

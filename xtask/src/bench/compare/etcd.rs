@@ -24,6 +24,8 @@ use crate::process;
 pub(crate) struct Etcd {
     name: String,
     program: PathBuf,
+    /// Whether all clients talk to the leader. etcd's own clients take the members in turn.
+    is_at_leader: bool,
 }
 
 /// The running members.
@@ -54,7 +56,12 @@ impl Etcd {
             }
         };
         let version = process::capture(Command::new(&program).arg("--version"))?;
-        Ok(Self { name: name(&version), program })
+        Ok(Self { name: name(&version), program, is_at_leader: false })
+    }
+
+    /// The same program, with all clients at its leader.
+    pub(crate) fn at_leader(&self) -> Self {
+        Self { name: format!("{} at its leader", self.name), program: self.program.clone(), is_at_leader: true }
     }
 }
 
@@ -72,7 +79,12 @@ impl Contestant for Etcd {
         let members = members
             .map(|(number, (peer, client))| self.start_member(folder, number, *peer, *client, &cluster.join(",")));
         let members = members.collect::<Result<Vec<Member>>>()?;
-        Ok(Box::new(Cluster { members, clients: clients.to_vec() }))
+        let mut cluster = Cluster { members, clients: clients.to_vec() };
+        if self.is_at_leader {
+            cluster.seat_client(0)?;
+            cluster.clients.truncate(1);
+        }
+        Ok(Box::new(cluster))
     }
 }
 
@@ -89,7 +101,8 @@ impl Servers for Cluster {
     fn seat_client(&mut self, steps: usize) -> Result<()> {
         let find = || self.clients.iter().position(|client| is_leader(*client).unwrap_or(false));
         let leader = wait::until(START_TIME_MAX, find).context("etcd has no leader")?;
-        self.clients.rotate_left((leader + steps) % MEMBERS);
+        let place = (leader + steps) % self.clients.len();
+        self.clients.rotate_left(place);
         Ok(())
     }
 }

@@ -28,12 +28,14 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64, rounds: u32) -> Result<Co
     let programs = &stage.programs;
     let (nodes, etcd) = (Nodes::present(programs), Etcd::find_or_fetch()?);
     let (pipe, naive) = (Pipe::new(&programs.load), Pipe::naive(&programs.load));
+    let etcd_at_leader = etcd.at_leader();
     let contestant = |arm: Arm| -> &dyn Contestant {
         match arm {
             Arm::Pipe => &pipe,
             Arm::Blockraft => &nodes,
             Arm::Naive => &naive,
             Arm::Etcd => &etcd,
+            Arm::EtcdAtLeader => &etcd_at_leader,
         }
     };
     println!("{}\n", method::words(stage.folder(), rounds));

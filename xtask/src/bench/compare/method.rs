@@ -10,10 +10,13 @@ pub(crate) fn words(folder: &Path, rounds: u32) -> String {
     format!(
         "Medians of {rounds} rounds (lowest to highest); in each round every contestant is measured once, in turn.\n\
          Three copies each, all on {disk} and loopback; a put is answered when a majority has synced it.\n\
-         Clients are tasks of one process on up to 15 open connections; each does one thing, and waits.\n\
+         Clients are tasks of one process on up to 15 connections, spread over the members; each does one thing, and waits.\n\
+         Each connection puts 32 short blocks before the clock starts.\n\
          New blocks are overlapping slices of random bytes, hashed before the clock starts: 250 MiB for each second, at \
          most 150,000 blocks. Further blocks are made and hashed during the run.\n\
          A lone client talks to a follower, the other follower and the leader, a round each.\n\
+         From any member, blockraft's client sends deletes and puts of up to 4 KiB straight to the leader, over a further \
+         connection. etcd's clients don't.\n\
          pipe: the same client, QUIC and stores as blockraft, three receivers in one process, no consensus.\n\
          naive: the same, but for the stores: a log in RocksDB, synced, and a store in RocksDB, both with all bytes; what its \
          memtables hold at the end isn't counted.\n\

@@ -158,7 +158,8 @@ fn measure(
     let folder = stage.folder().to_owned();
     let left = || end.saturating_duration_since(Instant::now());
     let premade_bytes = seconds.saturating_mul(PREMADE_BYTES_PER_SECOND);
-    let words = [started.target(), ["--premade-bytes".into(), premade_bytes.to_string().into()]].concat();
+    let mut words = started.target().to_vec();
+    words.extend(["--premade-bytes".into(), premade_bytes.to_string().into(), "--warm-up".into()]);
     let run = stage.run_on(&words, cell.kind, load)?;
     // The counters start at the first event. By then new blocks are hashed, and required blocks are put.
     let first = run.next(left());

@@ -34,6 +34,7 @@ pub(crate) enum Arm {
     Blockraft,
     Naive,
     Etcd,
+    EtcdAtLeader,
 }
 
 /// All goals, in the order of the table.
@@ -62,7 +63,8 @@ pub(crate) fn all() -> Vec<Goal> {
 /// Each cell that the goals need, once, with its arms. A cell of duplicate puts is next to its cell of cold puts.
 pub(crate) fn cells(goals: &[Goal]) -> Vec<(Cell, BTreeSet<Arm>)> {
     let mut cells: Vec<(Cell, BTreeSet<Arm>)> = Vec::new();
-    let needed = goals.iter().flat_map(|goal| [Some((goal.cell, Arm::Blockraft)), goal.other(), goal.limit()]);
+    let needed =
+        goals.iter().flat_map(|goal| [Some((goal.cell, Arm::Blockraft)), goal.other(), goal.limit(), goal.beside()]);
     for (cell, arm) in needed.flatten() {
         match cells.iter_mut().find(|(known, _)| *known == cell) {
             Some((_, arms)) => arms.extend([arm]),
@@ -85,6 +87,12 @@ impl Goal {
             }
             Measure::DeviceBytes => None,
         }
+    }
+
+    /// A measurement that is only printed: etcd with its clients at the leader, where blockraft's clients go too.
+    fn beside(&self) -> Option<(Cell, Arm)> {
+        let is_routed = self.measure == Measure::PutToEtcd && self.cell.block_bytes <= ROUTED_BYTES_MAX;
+        is_routed.then_some((self.cell, Arm::EtcdAtLeader))
     }
 
     /// The measurement that shows the ratio without consensus.
@@ -120,3 +128,6 @@ impl Measure {
 
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
+
+/// The longest block that blockraft's client sends straight to the leader.
+const ROUTED_BYTES_MAX: u64 = 4 * KIB;
