@@ -139,20 +139,28 @@ impl Rounds {
 
 /// One for a small put or a delete, otherwise zero. Other commands gain nothing from rounds, and never wait for one.
 pub(crate) fn writes_of(request: &AnyRequest) -> usize {
-    match request.command {
-        AnyCommand::Basic(Command::Put { length, .. }) => usize::from(length as usize <= SMALL_BYTES_MAX),
-        AnyCommand::Basic(Command::Delete { .. }) => 1,
-        _ => 0,
-    }
+    usize::from(is_write_up_to(SMALL_BYTES_MAX, request))
 }
 
-/// The small writes of an entry; zero if the entry has any other command, which must not wait.
+/// The writes of an entry, for the leader's rounds; zero if the entry has a command that must not wait.
 pub(crate) fn writes_in(requests: &[AnyRequest]) -> usize {
-    if requests.iter().all(|request| writes_of(request) == 1) { requests.len() } else { 0 }
+    if requests.iter().all(|request| is_write_up_to(PROPOSED_BYTES_MAX, request)) { requests.len() } else { 0 }
+}
+
+/// Whether the command is a delete, or a put of at most `bytes_max`.
+const fn is_write_up_to(bytes_max: usize, request: &AnyRequest) -> bool {
+    match request.command {
+        AnyCommand::Basic(Command::Put { length, .. }) => length as usize <= bytes_max,
+        AnyCommand::Basic(Command::Delete { .. }) => true,
+        _ => false,
+    }
 }
 
 /// Blocks of at most this length share rounds, transfers and writes to the store.
 pub(crate) const SMALL_BYTES_MAX: usize = 16 << 10;
+
+/// Entries for blocks of at most this length share the leader's rounds. Beside a longer block, an entry costs little.
+const PROPOSED_BYTES_MAX: usize = 512 << 10;
 
 /// Fewer concurrent writes don't wait for each other.
 const WRITES_MIN: usize = 4;

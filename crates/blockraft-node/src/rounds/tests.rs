@@ -85,4 +85,8 @@ fn an_entry_with_any_other_command_counts_as_urgent() {
     let delete = || request(Command::Delete { multihash: Multihash::of(HashCode::Sha2_256, b"") });
     assert_eq!(writes_in(&[delete(), delete()]), 2);
     assert_eq!(writes_in(&[delete(), request(Command::OpenSession)]), 0);
+    let multihash = Multihash::of(HashCode::Sha2_256, b"any");
+    let put = |length| request(Command::Put { multihash, length, inline: None });
+    assert_eq!(writes_in(&[delete(), put(256 << 10)]), 2);
+    assert_eq!(writes_in(&[delete(), put(1 << 20)]), 0);
 }
