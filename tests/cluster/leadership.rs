@@ -9,7 +9,7 @@ use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_node::{Consistency, Outcome, StopReason, WriteError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually};
-use blockraft_types::NodeId;
+use blockraft_types::{NodeId, Turns};
 use futures::FutureExt;
 use futures::future::{join, join_all};
 use tokio::time::timeout;
@@ -189,5 +189,24 @@ async fn a_deposed_leader_that_lives_is_waited_for_and_stands_in_nobodys_way() {
     for written in timeout(PATIENCE, asked).await.expect("the old leader has caught up") {
         assert_eq!(written.map(|written| written.outcome), Ok(Outcome::Created));
     }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_of_a_session_does_not_wait_for_a_deposed_leader() {
+    let cluster = Cluster::start_tuned(3, |config| {
+        calm(config);
+        config.driver.unknown_after_ticks = u32::MAX;
+        config.limits.request_timeout = PATIENCE * 10;
+    })
+    .await;
+    let (slow, through) = (cluster.leader().await, cluster.follower().await);
+    let node = cluster.node(through);
+    let mut turns = Turns::new(node.open_session().await.expect("a session"));
+    let sequence = turns.begin(1).expect("none is unanswered");
+    let stall = cluster.member(slow).log_faults.stall();
+    let written = timeout(PATIENCE, node.put_in(turns.turn(sequence), block(1, 600))).await;
+    drop(stall);
+    assert_eq!(written.expect("the new leader answers").map(|written| written.outcome), Ok(Outcome::Created));
     cluster.stop().await;
 }

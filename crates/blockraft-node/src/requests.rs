@@ -104,17 +104,24 @@ impl Requests {
 
     /// Proposes a batch here if this node leads, or else at the leader. Tries once. `place` is released when the batch
     /// no longer stands in the way of others.
-    pub(crate) async fn commit(&self, body: Bytes, place: OwnedSemaphorePermit) -> BatchFate {
+    pub(crate) async fn commit(&self, body: Bytes, repeat: Repeat, place: OwnedSemaphorePermit) -> BatchFate {
         let shared = &self.shared;
         let role = *shared.driver.roles().borrow();
         match Route::of(shared.identity.node, role) {
             Route::Here { term } => shared.propose(term, body).await,
-            Route::To { leader, term } => self.forward(leader, term, body, place).await,
+            Route::To { leader, term } => self.forward(leader, term, body, repeat, place).await,
             Route::Nowhere => BatchFate::unsent(None),
         }
     }
 
-    async fn forward(&self, leader: NodeId, term: Term, commands: Bytes, place: OwnedSemaphorePermit) -> BatchFate {
+    async fn forward(
+        &self,
+        leader: NodeId,
+        term: Term,
+        commands: Bytes,
+        repeat: Repeat,
+        place: OwnedSemaphorePermit,
+    ) -> BatchFate {
         let shared = &self.shared;
         let ticket = self.ticket();
         let mut asked = shared.waiting.forwards.wait((ticket.counter, leader));
@@ -125,6 +132,9 @@ impl Requests {
         let answered = tokio::select! {
             biased;
             answered = timeout(shared.request_timeout, asked.answer()) => answered,
+            () = self.superseded(term), if repeat == Repeat::Safe => {
+                return BatchFate::Unknown { reason: "another leader was elected" };
+            }
             () = self.silenced(leader, term, place) => {
                 return BatchFate::Unknown { reason: "another leader was elected, and this one says nothing any more" };
             }
@@ -313,6 +323,14 @@ impl Requests {
     }
 }
 
+/// Whether the commands of a batch may be submitted again after an unknown fate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Repeat {
+    /// Every command has a turn in a session. The batch doesn't wait for the answer of a deposed leader.
+    Safe,
+    Unsafe,
+}
+
 /// Why no read index was taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReadIndexFailure {
@@ -360,8 +378,8 @@ async fn change_members(driver: &NodeDriver, change: MembershipChange) -> Change
 }
 
 /// How long a deposed leader may be silent before it counts as dead; longer where answers are measured to take longer.
-/// After a leader was killed, its callers wait for the election and for this time. A living leader answers at once,
-/// unless it is stopped or starved.
+/// After a leader was killed, callers without a session wait for the election and for this time. A living leader
+/// answers at once, unless it is stopped or starved.
 const SILENCE_MAX: Duration = Duration::from_millis(200);
 
 /// How often a deposed leader is asked for a sign of life.

@@ -34,7 +34,7 @@ use crate::late_puts::LatePuts;
 use crate::put_timer::{Counts, PutTimer};
 use crate::read_error::ReadError;
 use crate::reader::Reader;
-use crate::requests::Requests;
+use crate::requests::{Repeat, Requests};
 use crate::rounds::{Pacer, Rounds, SMALL_BYTES_MAX, writes_of};
 use crate::waiting::Waiting;
 
@@ -385,6 +385,8 @@ async fn propose_batches(
         // Commands whose callers have given up are not carried out.
         gathered.retain(|submission| !submission.asker.is_closed());
         let before: usize = gathered.iter().map(writes).sum();
+        let have_turns = gathered.iter().all(|submission| submission.request.turn.is_some());
+        let repeat = if have_turns { Repeat::Safe } else { Repeat::Unsafe };
         let Filled { body, askers, refused } = write_batch::fill(gathered, limits);
         let never = BatchFate::NotProposed { reason: NotProposed::Invalid, leader: None };
         tell(refused, &never);
@@ -393,7 +395,7 @@ async fn propose_batches(
         }
         let (requests, round) = (requests.clone(), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
         tokio::spawn(async move {
-            let fate = requests.commit(body, place).await;
+            let fate = requests.commit(body, repeat, place).await;
             drop(round);
             tell(askers, &fate);
         });
