@@ -181,16 +181,20 @@ impl Pool {
     /// Resolves when a member reports another leader. A leader that is cut off from its peers may still look
     /// alive, and would hold a write until its own deadline.
     async fn until_replaced(self: &Arc<Self>, leader: NodeId) {
+        let mut checks = 0;
         while self.leader_route.leader() == Some(leader) {
             sleep(LEADER_CHECKED_EVERY).await;
-            // The current member may have died unnoticed, since it gets no writes.
-            let slots = self.roster.slots();
-            let others = slots.iter().filter(|slot| slot.member.node != leader && !slot.is_avoided());
-            if let Some(slot) = others.min_by_key(|slot| !slot.is_ready())
+            // The current member comes first. It may be dead, or cut off with the leader, so the others follow in turn.
+            let (slots, current) = (self.roster.slots(), self.current());
+            let mut others: Vec<_> =
+                slots.iter().filter(|slot| slot.member.node != leader && !slot.is_avoided()).collect();
+            others.sort_by_key(|slot| slot.member.node != current);
+            if let Some(slot) = others.iter().cycle().nth(checks / CHECKS_PER_MEMBER)
                 && self.roster.is_due(LEADER_CHECKED_EVERY)
             {
                 self.ask_for_others(Arc::clone(slot));
             }
+            checks += 1;
         }
     }
 
@@ -377,3 +381,6 @@ const DIAL_PATIENCE: Duration = Duration::from_millis(250);
 
 /// How often a client asks who leads, while a write waits at the leader.
 const LEADER_CHECKED_EVERY: Duration = Duration::from_millis(100);
+
+/// How often one member is asked in a row. A briefly slow write must not make the client connect to all members.
+const CHECKS_PER_MEMBER: usize = 5;

@@ -1,7 +1,7 @@
 //! Small writes that go straight to the leader.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
@@ -21,6 +21,8 @@ struct Setting {
     client: Client,
     /// The leader that nodes 1 and 3 report, in the term of the same number.
     leader: Arc<AtomicU64>,
+    /// Whether node 1 is cut off with node 2, and so reports the old leader.
+    is_cut_off: Arc<AtomicBool>,
     next: u64,
 }
 
@@ -28,13 +30,16 @@ impl Setting {
     /// `reply` gets the count of node 2's writes, and may replace that node's answer.
     async fn new(others: Others, reply: fn(usize) -> Option<Reply>) -> Self {
         let leader = Arc::new(AtomicU64::new(2));
+        let is_cut_off = Arc::new(AtomicBool::new(false));
         let script = |node: u64| {
+            let is_cut_off = Arc::clone(&is_cut_off);
             let (leader, mut rest, mut writes) = (Arc::clone(&leader), honest(1, &[]), 0);
             move |request: &Request| {
                 writes += usize::from(is_write(request));
                 match (&request.operation, status(1, &[1, 2, 3])) {
                     (Operation::Status, Answer::Status(mut status)) => {
-                        let leader = if node == 2 { 2 } else { leader.load(Ordering::Relaxed) };
+                        let is_behind = node == 2 || node == 1 && is_cut_off.load(Ordering::Relaxed);
+                        let leader = if is_behind { 2 } else { leader.load(Ordering::Relaxed) };
                         (status.groups[0].term, status.groups[0].leader) = (Term(leader), Some(NodeId(leader)));
                         answered(1, Answer::Status(status))
                     }
@@ -47,7 +52,7 @@ impl Setting {
         client.route_small_writes_to_leader(true);
         // The first answer after this time makes the client ask who leads.
         advance(Duration::from_secs(3)).await;
-        Self { nodes, client, leader, next: 0 }
+        Self { nodes, client, leader, is_cut_off, next: 0 }
     }
 
     fn block(&mut self, bytes: usize) -> Block {
@@ -192,5 +197,16 @@ async fn a_client_whose_member_has_died_hears_of_a_new_leader_from_another() {
     setting.leader.store(3, Ordering::Relaxed);
     let begun = Instant::now();
     assert_eq!(setting.put(8).await, 3);
+    assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_whose_member_is_cut_off_with_the_leader_hears_of_the_new_leader() {
+    let mut setting = Setting::new(Others::Learn, slow).await;
+    assert_eq!(setting.puts(30).await, 2);
+    setting.is_cut_off.store(true, Ordering::Relaxed);
+    setting.leader.store(3, Ordering::Relaxed);
+    let begun = Instant::now();
+    assert_ne!(setting.put(8).await, 2);
     assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
 }
