@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_node::{Consistency, Outcome, StopReason, WriteError};
+use blockraft_node::{Consistency, NodeConfig, Outcome, StopReason, WriteError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually};
 use blockraft_types::{NodeId, Turns};
@@ -17,6 +17,13 @@ use tokio::time::timeout;
 fn block(seed: u32, bytes: usize) -> Block {
     let pattern = seed.to_le_bytes();
     Block::hash(HashCode::Blake3, pattern.iter().copied().cycle().take(bytes).collect::<Vec<u8>>())
+}
+
+/// No timeout ends a write that waits for a leader.
+fn never_giving_up(config: &mut NodeConfig) {
+    calm(config);
+    config.driver.unknown_after_ticks = u32::MAX;
+    config.limits.request_timeout = PATIENCE * 10;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -162,12 +169,7 @@ async fn what_a_leader_that_fell_silent_was_asked_for_is_unknown_once_another_on
 /// A deposed leader with a stalled disk learns the outcome of its proposals as soon as the disk recovers.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deposed_leader_that_lives_is_waited_for_and_stands_in_nobodys_way() {
-    let cluster = Cluster::start_tuned(3, |config| {
-        calm(config);
-        config.driver.unknown_after_ticks = u32::MAX;
-        config.limits.request_timeout = PATIENCE * 10;
-    })
-    .await;
+    let cluster = Cluster::start_tuned(3, never_giving_up).await;
     let (slow, through) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(through);
     let stall = cluster.member(slow).log_faults.stall();
@@ -194,12 +196,7 @@ async fn a_deposed_leader_that_lives_is_waited_for_and_stands_in_nobodys_way() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_write_of_a_session_does_not_wait_for_a_deposed_leader() {
-    let cluster = Cluster::start_tuned(3, |config| {
-        calm(config);
-        config.driver.unknown_after_ticks = u32::MAX;
-        config.limits.request_timeout = PATIENCE * 10;
-    })
-    .await;
+    let cluster = Cluster::start_tuned(3, never_giving_up).await;
     let (slow, through) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(through);
     let mut turns = Turns::new(node.open_session().await.expect("a session"));

@@ -106,8 +106,8 @@ impl Client {
     /// Sets whether deletes and puts of up to 4 KiB may go straight to the leader, which saves a round trip.
     ///
     /// By default they may, unless the configuration [prefers](ClientConfig::prefer) a member. The client takes this
-    /// route while nearly all its requests are such writes, over a second connection that stays open. The leader's limit of
-    /// connections counts it. With [`Others::Never`] the client never learns who leads.
+    /// route while nearly all its requests are such writes, with at most 64 KiB of blocks each. The connection to the
+    /// leader stays open, and counts against that node's limit. With [`Others::Never`] the client never learns who leads.
     pub fn route_small_writes_to_leader(&self, is_allowed: bool) {
         self.pool.leader_route.allow(is_allowed);
     }

@@ -60,6 +60,8 @@ pub struct ClientOptions {
     /// How many batches of one call are under way at once. Default: 4.
     pub batches_max: usize,
     /// How many requests are under way at once; further requests wait. Default: 48, since a connection carries 64.
+    ///
+    /// The client's own questions for the members and the leader don't count.
     pub requests_max: usize,
     /// Whether the client uses members outside of its configuration. Default: [`Others::Learn`].
     pub others: Others,

@@ -297,8 +297,10 @@ impl Pool {
         attempts: &mut Attempts,
     ) -> Result<Q::Answer, AttemptError> {
         let deadline = attempts.deadline();
+        // Writes that wait at a replaced leader may hold all places, and only a background request ends their wait.
+        let places = u32::from(kind != RequestKind::Background);
         let _turn = tokio::select! {
-            turn = self.turns.acquire_many(u32::from(kind != RequestKind::Background)) => turn,
+            turn = self.turns.acquire_many(places) => turn,
             () = sleep_until(deadline) => return Err(AttemptError::Later(Trouble::Busy)),
         };
         let patience = DIAL_PATIENCE.min(deadline.saturating_duration_since(Instant::now()));

@@ -137,7 +137,7 @@ impl Rounds {
     }
 }
 
-/// One for a small put or a delete, otherwise zero. Other commands gain nothing from rounds, and never wait for one.
+/// One for a small put or a delete, otherwise zero. Other commands never wait for a round of their own node.
 pub(crate) fn writes_of(request: &AnyRequest) -> usize {
     usize::from(is_write_up_to(SMALL_BYTES_MAX, request))
 }
