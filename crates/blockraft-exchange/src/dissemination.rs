@@ -4,7 +4,7 @@
 //! every active configuration, including the leader.
 //!
 //! Pushes are advisory: a full lane is skipped, and the peer fetches the payload when the entry arrives. A put queues
-//! for room in a lane only when no quorum is possible otherwise.
+//! for room only in the leader's lane, or in all full lanes when no quorum is possible without one of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,6 +36,8 @@ pub(crate) struct Dissemination<P> {
     sending: BTreeMap<(Multihash, NodeId), u64>,
     lanes: BTreeMap<NodeId, Lane>,
     bytes: u64,
+    /// The part of `bytes` that the local store hasn't answered.
+    storing_bytes: u64,
 }
 
 #[derive(Debug)]
@@ -119,6 +121,7 @@ impl<P: Payload> Dissemination<P> {
             sending: BTreeMap::new(),
             lanes: BTreeMap::new(),
             bytes: 0,
+            storing_bytes: 0,
         }
     }
 
@@ -141,6 +144,7 @@ impl<P: Payload> Dissemination<P> {
             transfer.puts.insert(op);
         } else {
             self.bytes += u64::from(payload.length());
+            self.storing_bytes += u64::from(payload.length());
             round.ledger.lease(name, Holder::Proposer);
             let transfer = Transfer {
                 payload: payload.clone(),
@@ -166,6 +170,9 @@ impl<P: Payload> Dissemination<P> {
         transfer.puts.remove(&op);
         if transfer.puts.is_empty() {
             self.bytes -= u64::from(transfer.payload.length());
+            if transfer.is_local_pending {
+                self.storing_bytes -= u64::from(transfer.payload.length());
+            }
             self.transfers.remove(&put.name);
             self.unready.remove(&put.name);
             round.ledger.release(put.name, Holder::Proposer);
@@ -175,7 +182,9 @@ impl<P: Payload> Dissemination<P> {
     /// Records the local store's answer.
     pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        transfer.is_local_pending = false;
+        if core::mem::take(&mut transfer.is_local_pending) {
+            self.storing_bytes -= u64::from(transfer.payload.length());
+        }
         match result {
             Ok(()) => {
                 transfer.holders.insert(round.view.me());
@@ -202,10 +211,13 @@ impl<P: Payload> Dissemination<P> {
         round: &mut Round<'_, P>,
     ) {
         let matches = |push: &Push| push.to == from && push.name == name;
-        if !self.pushes.get(&counter).is_some_and(matches) {
-            return;
-        }
+        let Some(Push { length, .. }) = self.pushes.get(&counter).copied().filter(matches) else { return };
         self.end_push(counter);
+        let lane = self.lanes.entry(from).or_default();
+        match verdict {
+            Verdict::Durable => lane.kept(length),
+            Verdict::Refused(_) => lane.wasted(length, round.now, round.config),
+        }
         if let Some(transfer) = self.transfers.get_mut(&name) {
             match verdict {
                 Verdict::Durable => {
@@ -243,6 +255,7 @@ impl<P: Payload> Dissemination<P> {
         let lost: Vec<u64> =
             self.pushes.iter().filter(|(_, push)| push.to == peer).map(|(counter, _)| *counter).collect();
         if let Some(lane) = self.lanes.get_mut(&peer) {
+            lane.widen();
             for name in core::mem::take(&mut lane.waiting) {
                 if let Some(transfer) = self.transfers.get_mut(&name) {
                     transfer.asked.remove(&peer);
@@ -269,8 +282,8 @@ impl<P: Payload> Dissemination<P> {
         for (counter, push) in overdue {
             // A lane still holding the bytes keeps its debt; otherwise a stalled peer would cost more and more memory.
             if push.stage == PushStage::Sent {
+                self.lanes.entry(push.to).or_default().wasted(push.length, round.now, round.config);
                 self.fail_push(counter, round);
-                self.fill(push.to, round);
                 continue;
             }
             if let Some(push) = self.pushes.get_mut(&counter) {
@@ -282,6 +295,11 @@ impl<P: Payload> Dissemination<P> {
             {
                 transfer.asked.insert(push.to, Ask::Late { counter });
             }
+        }
+        // Overdue pushes have made room, and pauses may have ended.
+        let queues = self.lanes.iter().filter(|(_, lane)| !lane.waiting.is_empty());
+        for peer in queues.map(|(peer, _)| *peer).collect::<Vec<_>>() {
+            self.fill(peer, round);
         }
         let late = |put: &Put| put.stage == PutStage::Waiting && put.deadline <= round.now;
         // As long as bytes of the block are on their way, the put may succeed. A receipt mustn't outlive the staged block.
@@ -320,6 +338,11 @@ impl<P: Payload> Dissemination<P> {
         self.bytes
     }
 
+    /// The bytes of open puts that wait for the local store.
+    pub(crate) const fn storing_bytes(&self) -> u64 {
+        self.storing_bytes
+    }
+
     pub(crate) fn lanes(&self) -> Vec<LaneStatus> {
         self.lanes.iter().map(|(peer, lane)| lane.status(*peer)).collect()
     }
@@ -351,7 +374,7 @@ impl<P: Payload> Dissemination<P> {
                 continue;
             }
             let lane = self.lanes.entry(peer).or_default();
-            if lane.waiting.is_empty() && lane.has_room(length, round.config.lane_bytes_max) {
+            if lane.waiting.is_empty() && lane.has_room(length, round.now, round.config) {
                 to_push.push(peer);
             } else {
                 lane.skip(length);
@@ -363,19 +386,19 @@ impl<P: Payload> Dissemination<P> {
         }
     }
 
-    /// Queues the put for skipped lanes if the current and expected holders form no quorum with the leader.
+    /// Queues the put for the leader's skipped lane, and for all skipped lanes if the current and expected holders form no
+    /// quorum. A place in a queue promises no holder: the peer of that lane may have stalled.
     fn queue_where_needed(&mut self, name: Multihash, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let mut hoped: BTreeSet<NodeId> = transfer.holders.clone();
         hoped.extend(transfer.is_local_pending.then(|| round.view.me()));
-        let on_the_way = |ask: &Ask| matches!(ask, Ask::Pushed { .. } | Ask::Queued);
+        let on_the_way = |ask: &Ask| matches!(ask, Ask::Pushed { .. });
         hoped.extend(transfer.asked.iter().filter(|(_, ask)| on_the_way(ask)).map(|(peer, _)| *peer));
         let mut queued = Vec::new();
         for peer in round.view.targets() {
             let is_leader = round.view.leader() == Some(peer);
             if transfer.asked.get(&peer) == Some(&Ask::Skipped) && (is_leader || !round.view.is_quorum(&hoped)) {
                 transfer.asked.insert(peer, Ask::Queued);
-                hoped.insert(peer);
                 self.lanes.entry(peer).or_default().waiting.push_back(name);
                 queued.push(peer);
             }
@@ -412,7 +435,7 @@ impl<P: Payload> Dissemination<P> {
                 .filter(|transfer| transfer.asked.get(&peer) == Some(&Ask::Queued))
                 .map(|transfer| transfer.payload.length());
             if let Some(length) = queued
-                && !lane.has_room(length, round.config.lane_bytes_max)
+                && !lane.has_room(length, round.now, round.config)
             {
                 return;
             }

@@ -435,7 +435,8 @@ impl<P: Payload> Exchange<P> {
             self.ledger.evict(length);
             return false;
         }
-        self.ledger.storing_bytes() == 0 || self.ledger.storing_bytes() + length <= self.config.arriving_bytes_max
+        let arriving = self.ledger.storing_bytes().saturating_sub(self.dissemination.storing_bytes());
+        arriving == 0 || arriving + length <= self.config.arriving_bytes_max
     }
 
     fn want(&mut self, named: Named, purpose: Purpose) {

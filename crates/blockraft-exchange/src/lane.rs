@@ -1,10 +1,14 @@
 //! The bulk lane to a peer, as seen by the sender: the bytes in the lane, and the puts waiting for room.
+//!
+//! A peer with a slow disk refuses a push only after the bytes have crossed the network, or answers too late. Such wasted
+//! bytes narrow the lane, and durable bytes widen it again. A lane without any width takes single pushes, with pauses.
 
 use std::collections::VecDeque;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 
+use crate::config::Config;
 use crate::status::LaneStatus;
 
 #[derive(Debug, Default)]
@@ -14,12 +18,39 @@ pub(crate) struct Lane {
     /// Blocks that need this peer for their quorum, in the order of their puts.
     pub(crate) waiting: VecDeque<Multihash>,
     skipped_bytes: u64,
+    /// How much narrower than `lane_bytes_max` the lane is.
+    narrowed_bytes: u64,
+    /// The pauses since the last durable push.
+    pauses: u32,
+    /// The tick at which the last pause ends.
+    paused_until: u64,
 }
 
 impl Lane {
-    /// Whether a push of `length` bytes may start. An empty lane accepts a payload of any size.
-    pub(crate) const fn has_room(&self, length: u32, bytes_max: u64) -> bool {
-        self.pushes == 0 || self.bytes + length as u64 <= bytes_max
+    /// Whether a push of `length` bytes may start. Outside of a pause, an empty lane accepts a payload of any size.
+    pub(crate) const fn has_room(&self, length: u32, now: u64, config: &Config) -> bool {
+        let width = config.lane_bytes_max - self.narrowed_bytes;
+        self.paused_until <= now && (self.pushes == 0 || self.bytes + length as u64 <= width)
+    }
+
+    /// Records a push that the peer refused, or didn't answer in time.
+    pub(crate) fn wasted(&mut self, length: u32, now: u64, config: &Config) {
+        self.narrowed_bytes = self.narrowed_bytes.saturating_add(length.into()).min(config.lane_bytes_max);
+        if self.narrowed_bytes == config.lane_bytes_max {
+            let pause = config.retry_ticks.max(1).saturating_mul(1 << self.pauses.min(DOUBLINGS_MAX));
+            (self.pauses, self.paused_until) = (self.pauses.saturating_add(1), now.saturating_add(pause));
+        }
+    }
+
+    /// Records a push that is durable at the peer.
+    pub(crate) fn kept(&mut self, length: u32) {
+        self.narrowed_bytes = self.narrowed_bytes.saturating_sub(length.div_ceil(KEPT_PER_WASTED).into());
+        (self.pauses, self.paused_until) = (0, 0);
+    }
+
+    /// Gives the lane its whole width, for a new connection.
+    pub(crate) const fn widen(&mut self) {
+        (self.narrowed_bytes, self.pauses, self.paused_until) = (0, 0, 0);
     }
 
     pub(crate) const fn take(&mut self, length: u32) {
@@ -46,3 +77,9 @@ impl Lane {
         }
     }
 }
+
+/// So many durable bytes make up for one wasted byte.
+const KEPT_PER_WASTED: u32 = 8;
+
+/// How often the pause doubles, from `retry_ticks` on.
+const DOUBLINGS_MAX: u32 = 3;

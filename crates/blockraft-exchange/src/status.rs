@@ -24,7 +24,7 @@ pub struct Status {
     pub staged_blocks: usize,
     /// Bytes of staged blocks.
     pub staged_bytes: u64,
-    /// Bytes of payloads being written, from any source. Beyond `arriving_bytes_max`, pushes are refused.
+    /// Bytes of payloads being written, from any source. `arriving_bytes_max` limits those that are no puts of this node.
     pub arriving_bytes: u64,
     /// Open puts.
     pub puts: usize,

@@ -8,4 +8,5 @@ mod reserving;
 mod simulation;
 mod snapshots;
 mod stale;
+mod stalled_peers;
 mod world;
