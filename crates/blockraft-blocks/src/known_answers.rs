@@ -33,7 +33,7 @@ fn compare(checksum: fn(&[u8]) -> u32, hash: fn(&[&[u8]]) -> Vec<Digest>) -> Res
             return Err(WrongAnswer { function: "CRC32C", bytes });
         }
         let is_known = |digest: &Digest| multibase::Base::Base16Lower.encode(digest) == known_digest;
-        if ![1, GROUP].into_iter().all(|count| hash(&vec![message.as_slice(); count]).iter().all(is_known)) {
+        if ![1, GROUP / 2, GROUP].into_iter().all(|count| hash(&vec![message.as_slice(); count]).iter().all(is_known)) {
             return Err(WrongAnswer { function: "SHA-256", bytes });
         }
     }

@@ -1,36 +1,67 @@
-//! SHA-256 (FIPS 180-4) of several messages at once, each in a lane of the processor's vectors.
+//! SHA-256 (FIPS 180-4) of several messages at once, each in a lane of an x86-64 processor's vectors.
 //!
 //! A single message can't be spread over lanes, since each step needs the result of the step before. The code replaces
 //! a library that would add minutes to every build of the workspace.
 
-use pulp::bytemuck::{cast_slice, cast_slice_mut};
-use pulp::{Arch, Simd, WithSimd};
+use core::arch::x86_64::__m256i;
 
-/// A SHA-256 digest.
-pub(crate) type Digest = [u8; 32];
+use pulp::bytemuck::{cast, cast_slice, cast_slice_mut};
+use pulp::x86::{V3, V4};
+use pulp::{Simd, WithSimd};
 
-/// The number of lanes, and so of messages hashed at once.
-pub(crate) fn count() -> usize {
-    Arch::new().dispatch(Count)
+use crate::sha256::Digest;
+
+/// The vector instructions of a processor.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Lanes {
+    /// Eight lanes.
+    Avx2(V3),
+    /// Sixteen lanes. Rotations and logic of three operands halve the instructions, also for eight lanes.
+    Avx512(V4),
 }
 
-/// The digests of at most [`count`] messages, in order.
-pub(crate) fn of_group(messages: &[&[u8]]) -> Vec<Digest> {
-    Arch::new().dispatch(Group(messages))
-}
+impl Lanes {
+    /// The kinds that this processor has, the fastest first.
+    pub(crate) fn available() -> impl Iterator<Item = Self> {
+        [V4::try_new().map(Self::Avx512), V3::try_new().map(Self::Avx2)].into_iter().flatten()
+    }
 
-struct Count;
+    /// The number of lanes, and so of messages hashed at once.
+    pub(crate) const fn count(self) -> usize {
+        match self {
+            Self::Avx2(_) => V3::U32_LANES,
+            Self::Avx512(_) => V4::U32_LANES,
+        }
+    }
 
-impl WithSimd for Count {
-    type Output = usize;
+    /// Whether a group with so many `bytes` takes less time than its messages one after the other. A group takes as long
+    /// as its `longest` message does in a lane, and a lane is slower than the ordinary way.
+    pub(crate) const fn pays(self, bytes: usize, longest: usize) -> bool {
+        match self {
+            Self::Avx2(_) => longest.saturating_mul(3) <= bytes,
+            Self::Avx512(_) => longest.saturating_add(longest / 2) < bytes,
+        }
+    }
 
-    #[inline(always)]
-    fn with_simd<S: Simd>(self, _: S) -> usize {
-        S::U32_LANES
+    /// The digests of at most [`count`](Self::count) messages, in order.
+    pub(crate) fn of_group(self, messages: &[&[u8]]) -> Vec<Digest> {
+        match self {
+            Self::Avx2(avx2) => Simd::vectorize(avx2, Group { vectors: avx2, avx2, messages }),
+            // The short vectors are faster, and don't lower the processor's clock as much.
+            Self::Avx512(avx512) if messages.len() <= V3::U32_LANES => {
+                Simd::vectorize(avx512, Group { vectors: *avx512, avx2: *avx512, messages })
+            }
+            Self::Avx512(avx512) => Simd::vectorize(avx512, Group { vectors: avx512, avx2: *avx512, messages }),
+        }
     }
 }
 
-struct Group<'a>(&'a [&'a [u8]]);
+/// Messages to be hashed in `vectors`, with all instructions that the caller of [`WithSimd`] enables.
+struct Group<'a, S> {
+    vectors: S,
+    avx2: V3,
+    messages: &'a [&'a [u8]],
+}
 
 /// A message in blocks. The last one or two hold the end of the message, the padding and the length.
 struct Padded<'a> {
@@ -68,29 +99,34 @@ impl<'a> Padded<'a> {
     }
 }
 
-impl WithSimd for Group<'_> {
+impl<S: Simd> WithSimd for Group<'_, S> {
     type Output = Vec<Digest>;
 
     #[inline(always)]
-    fn with_simd<S: Simd>(self, simd: S) -> Vec<Digest> {
-        let messages: Vec<Padded<'_>> = self.0.iter().map(|message| Padded::new(message)).collect();
+    fn with_simd<Enabled: Simd>(self, _: Enabled) -> Vec<Digest> {
+        let simd = self.vectors;
+        let messages: Vec<Padded<'_>> = self.messages.iter().map(|message| Padded::new(message)).collect();
         let zero = simd.splat_u32s(0);
         let mut state = STATE.map(|word| simd.splat_u32s(word));
         for number in 0..messages.iter().map(Padded::blocks).max().unwrap_or(0) {
             // The state of a finished message no longer changes.
             let mut goes_on = [zero];
-            let mut words = [zero; 16];
-            let of_lanes = cast_slice_mut::<_, u32>(&mut goes_on);
-            let of_words = cast_slice_mut::<_, u32>(&mut words);
-            for (lane, (goes_on, message)) in of_lanes.iter_mut().zip(&messages).enumerate() {
-                let Some(block) = message.block(number) else { continue };
-                *goes_on = u32::MAX;
-                let of_message = of_words.iter_mut().skip(lane).step_by(S::U32_LANES);
-                for (word, bytes) in of_message.zip(block.as_chunks().0) {
-                    *word = u32::from_be_bytes(*bytes);
+            let mut blocks = [&[0; 64]; V4::U32_LANES];
+            let lanes = blocks.iter_mut().zip(cast_slice_mut::<_, u32>(&mut goes_on));
+            for ((block, goes_on), message) in lanes.zip(&messages) {
+                if let Some(found) = message.block(number) {
+                    (*block, *goes_on) = (found, u32::MAX);
                 }
             }
             let [goes_on] = goes_on;
+            let mut words = [zero; 16];
+            let parts = S::U32_LANES / 8;
+            for (part, blocks) in blocks.as_chunks().0.iter().take(parts).enumerate() {
+                let of_part = cast_slice_mut::<_, [u32; 8]>(&mut words).iter_mut().skip(part).step_by(parts);
+                for (word, found) in of_part.zip(transposed(self.avx2, blocks)) {
+                    *word = cast(found);
+                }
+            }
             let changes = compress(simd, state, words);
             for (word, change) in state.iter_mut().zip(changes) {
                 *word = simd.add_u32s(*word, simd.and_u32s(change, goes_on));
@@ -104,6 +140,32 @@ impl WithSimd for Group<'_> {
         }
         digests
     }
+}
+
+/// The sixteen big-endian words of eight blocks, each block in a lane.
+#[inline(always)]
+fn transposed(simd: V3, blocks: &[&Block; 8]) -> [__m256i; 16] {
+    let avx2 = simd.avx2;
+    let big_endian: __m256i = cast([[3_u8, 2, 1, 0, 7, 6, 5, 4, 11, 10, 9, 8, 15, 14, 13, 12]; 2]);
+    let mut words = [big_endian; 16];
+    for (quarter, words) in words.as_chunks_mut().0.iter_mut().enumerate() {
+        // The instructions below treat the halves of a vector separately, so a row has four words of two blocks.
+        let mut rows = [big_endian; 4];
+        for (lane, row) in rows.iter_mut().enumerate() {
+            let halves = [blocks[lane].as_chunks::<16>().0[quarter], blocks[lane + 4].as_chunks().0[quarter]];
+            *row = avx2._mm256_shuffle_epi8(cast(halves), big_endian);
+        }
+        let [a, b, c, d] = rows;
+        let (early_ab, late_ab) = (avx2._mm256_unpacklo_epi32(a, b), avx2._mm256_unpackhi_epi32(a, b));
+        let (early_cd, late_cd) = (avx2._mm256_unpacklo_epi32(c, d), avx2._mm256_unpackhi_epi32(c, d));
+        *words = [
+            avx2._mm256_unpacklo_epi64(early_ab, early_cd),
+            avx2._mm256_unpackhi_epi64(early_ab, early_cd),
+            avx2._mm256_unpacklo_epi64(late_ab, late_cd),
+            avx2._mm256_unpackhi_epi64(late_ab, late_cd),
+        ];
+    }
+    words
 }
 
 /// The values that a block of each message adds to its state.

@@ -1,0 +1,56 @@
+//! Sorts messages into groups for the lanes of the processor's vectors.
+
+use std::sync::LazyLock;
+
+use crate::sha256::lanes::Lanes;
+use crate::sha256::{Digest, knows_sha256, of};
+
+/// The digests of the messages, in order; `None` if this processor hashes one message after the other.
+pub(super) fn of_many(messages: &[&[u8]]) -> Option<Vec<Digest>> {
+    LANES.map(|lanes| in_lanes(lanes, messages))
+}
+
+fn in_lanes(lanes: Lanes, messages: &[&[u8]]) -> Vec<Digest> {
+    // A group takes as long as its longest message.
+    let mut sorted: Vec<(usize, &[u8])> = messages.iter().copied().enumerate().collect();
+    sorted.sort_by_key(|(_, message)| message.len());
+    let mut digests = vec![[0; 32]; messages.len()];
+    for group in sorted.chunks(lanes.count()) {
+        let group_messages: Vec<&[u8]> = group.iter().map(|(_, message)| *message).collect();
+        for ((place, _), found) in group.iter().zip(of_group(lanes, &group_messages)) {
+            if let Some(digest) = digests.get_mut(*place) {
+                *digest = found;
+            }
+        }
+    }
+    digests
+}
+
+/// Hashes at most as many messages as there are lanes, with the longest message last.
+fn of_group(lanes: Lanes, messages: &[&[u8]]) -> Vec<Digest> {
+    let longest = messages.last().map_or(0, |message| message.len());
+    if lanes.pays(messages.iter().map(|message| message.len()).sum(), longest) {
+        lanes.of_group(messages)
+    } else {
+        messages.iter().map(|message| of(message)).collect()
+    }
+}
+
+/// The fastest lanes that compute correct digests; none if the processor has SHA-256 instructions.
+static LANES: LazyLock<Option<Lanes>> = LazyLock::new(|| {
+    Lanes::available().find(|lanes| !knows_sha256() && are_sound(lanes.count(), |group| lanes.of_group(group)))
+});
+
+/// Whether `of_group` computes correct digests for messages with lengths around the borders of SHA-256's blocks. Groups
+/// of half the lanes may take other code than full groups.
+fn are_sound(lanes: usize, of_group: impl Fn(&[&[u8]]) -> Vec<Digest>) -> bool {
+    let bytes: Vec<u8> = (0..=u8::MAX).collect();
+    let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 127, 128, 129, 183, 184, 192, 200];
+    let messages: Vec<&[u8]> =
+        (0..lengths.len()).filter_map(|from| bytes.get(from..from + lengths.get(from)?)).collect();
+    let is_sound = |group: &[&[u8]]| group.iter().map(|message| of(message)).eq(of_group(group));
+    messages.len() == lengths.len() && messages.chunks(lanes).chain(messages.chunks(lanes / 2)).all(is_sound)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,39 @@
+use super::{Lanes, are_sound, in_lanes};
+use crate::sha256::{of, of_many};
+
+#[test]
+fn the_lanes_of_this_processor_are_sound() {
+    assert_eq!(Lanes::available().next().is_some(), std::arch::is_x86_feature_detected!("avx2"));
+    for lanes in Lanes::available() {
+        assert!(are_sound(lanes.count(), |group| lanes.of_group(group)), "{lanes:?}");
+        // A lane that is wrong for a single length, in groups of a single width, has to be noticed.
+        for width in [lanes.count() / 2, lanes.count()] {
+            let wrong = |group: &[&[u8]]| {
+                let mut digests = lanes.of_group(group);
+                digests
+                    .iter_mut()
+                    .zip(group)
+                    .filter(|(_, message)| message.len() == 119 && group.len() == width)
+                    .for_each(|(digest, _)| digest[31] ^= 1);
+                digests
+            };
+            assert!(!are_sound(lanes.count(), wrong), "{width} of {lanes:?}");
+        }
+    }
+}
+
+#[test]
+fn each_lane_counts_for_itself_whatever_the_others_hold() {
+    let bytes: Vec<u8> = (0..5_000_u32).map(|number| (number.wrapping_mul(2_654_435_761) >> 24) as u8).collect();
+    let lengths = (0..300).chain([4_999, 64, 63, 4_000, 4_032]);
+    let messages: Vec<&[u8]> = lengths.map(|length| &bytes[bytes.len() - length..]).collect();
+    let alone: Vec<_> = messages.iter().map(|message| of(message)).collect();
+    assert_eq!(of_many(&messages), alone);
+    for lanes in Lanes::available() {
+        assert!(in_lanes(lanes, &messages) == alone, "{lanes:?}");
+        for width in 1..=lanes.count() {
+            let together: Vec<_> = messages.chunks(width).flat_map(|group| lanes.of_group(group)).collect();
+            assert!(together == alone, "{width} of {lanes:?}");
+        }
+    }
+}
