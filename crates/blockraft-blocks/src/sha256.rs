@@ -5,18 +5,9 @@
 mod groups;
 #[cfg(target_arch = "x86_64")]
 mod lanes;
+mod single;
 
-use ring::digest::{SHA256, digest};
-
-/// A SHA-256 digest.
-pub(crate) type Digest = [u8; 32];
-
-/// Hashes one message.
-pub(crate) fn of(message: &[u8]) -> Digest {
-    let mut bytes = [0; 32];
-    bytes.copy_from_slice(digest(&SHA256, message).as_ref());
-    bytes
-}
+pub(crate) use crate::sha256::single::{Digest, knows_sha256, of};
 
 /// Hashes messages, and returns the digests in order.
 pub(crate) fn of_many(messages: &[&[u8]]) -> Vec<Digest> {
@@ -27,19 +18,4 @@ pub(crate) fn of_many(messages: &[&[u8]]) -> Vec<Digest> {
         return digests;
     }
     messages.iter().map(|message| of(message)).collect()
-}
-
-#[cfg(target_arch = "x86_64")]
-pub(crate) fn knows_sha256() -> bool {
-    std::arch::is_x86_feature_detected!("sha")
-}
-
-#[cfg(target_arch = "aarch64")]
-pub(crate) fn knows_sha256() -> bool {
-    std::arch::is_aarch64_feature_detected!("sha2")
-}
-
-#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
-pub(crate) const fn knows_sha256() -> bool {
-    false
 }

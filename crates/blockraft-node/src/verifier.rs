@@ -157,7 +157,7 @@ const APART_BYTES_MIN: usize = 16 << 10;
 /// The same in hardware, with room for a chunk of 256 KiB and its envelope.
 const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
 
-/// As many blocks as a processor hashes at once, at most.
+/// Twice the lanes of the widest vectors.
 const GROUP_BLOCKS_MAX: usize = 32;
 
 #[cfg(test)]

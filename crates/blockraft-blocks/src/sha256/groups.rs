@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use crate::sha256::lanes::Lanes;
-use crate::sha256::{Digest, knows_sha256, of};
+use crate::sha256::single::{Digest, knows_sha256, of};
 
 /// The digests of the messages, in order; `None` if this processor hashes one message after the other.
 pub(super) fn of_many(messages: &[&[u8]]) -> Option<Vec<Digest>> {
@@ -26,14 +26,9 @@ fn in_lanes(lanes: Lanes, messages: &[&[u8]]) -> Vec<Digest> {
     digests
 }
 
-/// Hashes at most as many messages as there are lanes, with the longest message last.
+/// Hashes at most as many messages as there are lanes.
 fn of_group(lanes: Lanes, messages: &[&[u8]]) -> Vec<Digest> {
-    let longest = messages.last().map_or(0, |message| message.len());
-    if lanes.pays(messages.iter().map(|message| message.len()).sum(), longest) {
-        lanes.of_group(messages)
-    } else {
-        messages.iter().map(|message| of(message)).collect()
-    }
+    if lanes.pays(messages) { lanes.of_group(messages) } else { messages.iter().map(|message| of(message)).collect() }
 }
 
 /// The fastest lanes that compute correct digests; none if the processor has SHA-256 instructions.

@@ -9,14 +9,14 @@ use pulp::bytemuck::{cast, cast_slice, cast_slice_mut};
 use pulp::x86::{V3, V4};
 use pulp::{Simd, WithSimd};
 
-use crate::sha256::Digest;
+use crate::sha256::single::Digest;
 
 /// The vector instructions of a processor.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Lanes {
     /// Eight lanes.
     Avx2(V3),
-    /// Sixteen lanes. Rotations and logic of three operands halve the instructions, also for eight lanes.
+    /// Sixteen lanes. Instructions for rotations and for logic with three inputs halve the work, also for eight lanes.
     Avx512(V4),
 }
 
@@ -34,13 +34,16 @@ impl Lanes {
         }
     }
 
-    /// Whether a group with so many `bytes` takes less time than its messages one after the other. A group takes as long
-    /// as its `longest` message does in a lane, and a lane is slower than the ordinary way.
-    pub(crate) const fn pays(self, bytes: usize, longest: usize) -> bool {
-        match self {
-            Self::Avx2(_) => longest.saturating_mul(3) <= bytes,
-            Self::Avx512(_) => longest.saturating_add(longest / 2) < bytes,
-        }
+    /// Whether the messages take less time as a group than one after the other. A group takes as long as its longest
+    /// message does in a lane, which is longer than hashing that message alone.
+    pub(crate) fn pays(self, messages: &[&[u8]]) -> bool {
+        let lengths = || messages.iter().map(|message| message.len());
+        let longest = lengths().max().unwrap_or(0);
+        let bytes_min = match self {
+            Self::Avx512(_) if messages.len() <= V3::U32_LANES => longest.saturating_add(longest / 2),
+            Self::Avx512(_) | Self::Avx2(_) => longest.saturating_mul(3),
+        };
+        bytes_min <= lengths().sum()
     }
 
     /// The digests of at most [`count`](Self::count) messages, in order.

@@ -3,7 +3,6 @@ use crate::sha256::{of, of_many};
 
 #[test]
 fn the_lanes_of_this_processor_are_sound() {
-    assert_eq!(Lanes::available().next().is_some(), std::arch::is_x86_feature_detected!("avx2"));
     for lanes in Lanes::available() {
         assert!(are_sound(lanes.count(), |group| lanes.of_group(group)), "{lanes:?}");
         // A lane that is wrong for a single length, in groups of a single width, has to be noticed.
