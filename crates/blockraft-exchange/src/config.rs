@@ -5,7 +5,7 @@ use thiserror::Error;
 /// Limits and timeouts of an exchange; all times are in ticks of the node's loop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// Unanswered payload bytes in the bulk lane to one peer. A full lane is skipped unless the quorum needs the peer;
+    /// Unanswered payload bytes in the bulk lane to one peer. A full lane is skipped unless the quorum may need the peer;
     /// in that case puts queue for room in the lane. One push may exceed the limit. Pushes that the peer refuses or doesn't
     /// answer lower the limit, down to single pushes with pauses of up to eight times `retry_ticks`.
     pub lane_bytes_max: u64,
@@ -21,7 +21,7 @@ pub struct Config {
     pub retry_ticks: u64,
     /// Announced pushes remembered per peer; further announcements are ignored.
     pub announced_max: usize,
-    /// Payload bytes being written at the same time, besides this node's puts; beyond the limit, pushes from peers are refused.
+    /// Payload bytes being written at the same time, besides this node's open puts; beyond the limit, pushes from peers are refused.
     pub arriving_bytes_max: u64,
     /// Staged payload bytes: stored or being written on this node, but named by no entry and no row. Beyond the limit,
     /// pushes are refused and the oldest staged blocks are evicted. Puts of this node (at most `put_bytes_max`) and

@@ -4,7 +4,10 @@
 //! every active configuration, including the leader.
 //!
 //! Pushes are advisory: a full lane is skipped, and the peer fetches the payload when the entry arrives. A put queues
-//! for room only in the leader's lane, or in all full lanes when no quorum is possible without one of them.
+//! for room only in the leader's lane, or in all full lanes when the other members form no quorum.
+//!
+//! The local write waits while the store's queue is full. A put at a follower can end without that write; the gate then
+//! fetches the block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,11 +15,11 @@ use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 
 use crate::config::Config;
-use crate::effect::{Effect, PutFailure};
+use crate::effect::{Effect, PutFailure, Space};
 use crate::input::{PushOutcome, StoreFailure};
 use crate::lane::Lane;
 use crate::ledger::Ledger;
-use crate::ledger::record::Holder;
+use crate::ledger::record::{Holder, Waiter};
 use crate::message::{Message, PushBegun, Verdict};
 use crate::payload::Payload;
 use crate::status::LaneStatus;
@@ -31,12 +34,14 @@ pub(crate) struct Dissemination<P> {
     puts: BTreeMap<PutId, Put>,
     /// Transfers not ready yet, so that a tick can skip the others.
     unready: BTreeSet<Multihash>,
+    /// Transfers whose local write hasn't begun.
+    unwritten: BTreeSet<Multihash>,
     pushes: BTreeMap<u64, Push>,
     /// The pushes whose bytes the lanes still hold. A put leaves them behind when a quorum has the block.
     sending: BTreeMap<(Multihash, NodeId), u64>,
     lanes: BTreeMap<NodeId, Lane>,
     bytes: u64,
-    /// The part of `bytes` that the local store hasn't answered.
+    /// The part of `bytes` that the local store is writing.
     storing_bytes: u64,
 }
 
@@ -117,6 +122,7 @@ impl<P: Payload> Dissemination<P> {
             transfers: BTreeMap::new(),
             puts: BTreeMap::new(),
             unready: BTreeSet::new(),
+            unwritten: BTreeSet::new(),
             pushes: BTreeMap::new(),
             sending: BTreeMap::new(),
             lanes: BTreeMap::new(),
@@ -135,7 +141,7 @@ impl<P: Payload> Dissemination<P> {
         self.puts.len() < config.puts_max && (self.bytes == 0 || self.bytes + u64::from(length) <= config.put_bytes_max)
     }
 
-    /// Accepts a put. The caller stores the payload first, with [`Waiter::Put`](crate::ledger::record::Waiter::Put).
+    /// Accepts a put.
     pub(crate) fn put(&mut self, op: PutId, payload: &P, round: &mut Round<'_, P>) {
         let name = payload.name();
         let deadline = round.now.saturating_add(round.config.put_ticks_max);
@@ -144,19 +150,40 @@ impl<P: Payload> Dissemination<P> {
             transfer.puts.insert(op);
         } else {
             self.bytes += u64::from(payload.length());
-            self.storing_bytes += u64::from(payload.length());
+            self.unwritten.insert(name);
             round.ledger.lease(name, Holder::Proposer);
             let transfer = Transfer {
                 payload: payload.clone(),
                 puts: BTreeSet::from([op]),
                 holders: BTreeSet::new(),
                 asked: BTreeMap::new(),
-                is_local_pending: true,
+                is_local_pending: false,
             };
             self.transfers.insert(name, transfer);
         }
+        self.write(name, round);
         self.unready.insert(name);
         self.advance(name, round);
+    }
+
+    /// Begins waiting local writes while the store's queue has room.
+    pub(crate) fn write_waiting(&mut self, round: &mut Round<'_, P>) {
+        while self.unwritten.first().copied().is_some_and(|name| self.write(name, round)) {}
+    }
+
+    /// Hands the payload to the local store, and tells whether its queue had room. The queue keeps the bytes of closed puts.
+    fn write(&mut self, name: Multihash, round: &mut Round<'_, P>) -> bool {
+        let Some(transfer) = self.transfers.get_mut(&name) else { return false };
+        let (length, queued) = (u64::from(transfer.payload.length()), round.ledger.storing_bytes());
+        if 0 < queued && round.config.put_bytes_max.saturating_add(round.config.arriving_bytes_max) < queued + length {
+            return false;
+        }
+        round.ledger.store(transfer.payload.clone(), Waiter::Put, Space::Common, round.out);
+        if self.unwritten.remove(&name) {
+            transfer.is_local_pending = true;
+            self.storing_bytes += length;
+        }
+        true
     }
 
     pub(crate) fn is_open(&self, op: PutId) -> bool {
@@ -174,6 +201,7 @@ impl<P: Payload> Dissemination<P> {
                 self.storing_bytes -= u64::from(transfer.payload.length());
             }
             self.transfers.remove(&put.name);
+            self.unwritten.remove(&put.name);
             self.unready.remove(&put.name);
             round.ledger.release(put.name, Holder::Proposer);
         }
@@ -182,6 +210,8 @@ impl<P: Payload> Dissemination<P> {
     /// Records the local store's answer.
     pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        // The write of an earlier put of the block counts too.
+        self.unwritten.remove(&name);
         if core::mem::take(&mut transfer.is_local_pending) {
             self.storing_bytes -= u64::from(transfer.payload.length());
         }
@@ -296,6 +326,7 @@ impl<P: Payload> Dissemination<P> {
                 transfer.asked.insert(push.to, Ask::Late { counter });
             }
         }
+        self.lanes.values_mut().for_each(|lane| lane.tick(round.now));
         // Overdue pushes have made room, and pauses may have ended.
         let queues = self.lanes.iter().filter(|(_, lane)| !lane.waiting.is_empty());
         for peer in queues.map(|(peer, _)| *peer).collect::<Vec<_>>() {
@@ -338,7 +369,7 @@ impl<P: Payload> Dissemination<P> {
         self.bytes
     }
 
-    /// The bytes of open puts that wait for the local store.
+    /// The bytes of open puts that the local store is writing.
     pub(crate) const fn storing_bytes(&self) -> u64 {
         self.storing_bytes
     }
@@ -362,6 +393,10 @@ impl<P: Payload> Dissemination<P> {
 
     fn push_where_there_is_room(&mut self, name: Multihash, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        if round.ledger.is_full() && !transfer.holders.contains(&round.view.me()) {
+            // The local write will probably fail, and the put with it.
+            return;
+        }
         let length = transfer.payload.length();
         let mut to_push = Vec::new();
         for peer in round.view.targets() {
@@ -391,9 +426,9 @@ impl<P: Payload> Dissemination<P> {
     fn queue_where_needed(&mut self, name: Multihash, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let mut hoped: BTreeSet<NodeId> = transfer.holders.clone();
-        hoped.extend(transfer.is_local_pending.then(|| round.view.me()));
-        let on_the_way = |ask: &Ask| matches!(ask, Ask::Pushed { .. });
-        hoped.extend(transfer.asked.iter().filter(|(_, ask)| on_the_way(ask)).map(|(peer, _)| *peer));
+        hoped.extend((transfer.is_local_pending && !round.ledger.is_stalled()).then(|| round.view.me()));
+        let pushed = transfer.asked.iter().filter(|(_, ask)| matches!(ask, Ask::Pushed { .. })).map(|(peer, _)| *peer);
+        hoped.extend(pushed.filter(|peer| !self.lanes.get(peer).is_some_and(Lane::is_doubtful)));
         let mut queued = Vec::new();
         for peer in round.view.targets() {
             let is_leader = round.view.leader() == Some(peer);
@@ -409,10 +444,12 @@ impl<P: Payload> Dissemination<P> {
     }
 
     fn tell_ready(&mut self, name: Multihash, round: &mut Round<'_, P>) {
-        let Some(transfer) = self.transfers.get(&name) else { return };
+        let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if !round.view.may_propose(&transfer.holders) {
             return;
         }
+        // These peers fetch the block when the entry arrives, and a later push would be a second copy.
+        transfer.asked.values_mut().filter(|ask| **ask == Ask::Queued).for_each(|ask| *ask = Ask::Skipped);
         for op in &transfer.puts {
             if let Some(put) = self.puts.get_mut(op)
                 && put.stage == PutStage::Waiting

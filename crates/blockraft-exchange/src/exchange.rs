@@ -134,7 +134,10 @@ impl<P: Payload> Exchange<P> {
                 self.may_fetch = true;
                 self.disseminate(|puts, round| puts.disconnected(peer, round));
             }
-            Input::Stored { name, result } => self.ledger.stored(name, result),
+            Input::Stored { name, result } => {
+                self.ledger.stored(name, result);
+                self.disseminate(|puts, round| puts.write_waiting(round));
+            }
             Input::Statted { name, length } => self.ledger.statted(name, length, &mut self.out),
             Input::Removed { name, result } => self.ledger.removed(name, result, &mut self.out),
             Input::StoreListed { entries, next } => {
@@ -355,7 +358,6 @@ impl<P: Payload> Exchange<P> {
             self.out.push(Effect::PutFailed { op, reason });
             return;
         }
-        self.ledger.store(payload.clone(), Waiter::Put, Space::Common, &mut self.out);
         self.disseminate(|puts, round| puts.put(op, &payload, round));
     }
 

@@ -8,6 +8,8 @@
 //! time-out or a refusal the next peer is asked; after the last peer, the round starts again after a pause. So a fetch
 //! succeeds as soon as a connected peer has the block and answers. A peer still delivering other payloads of a
 //! snapshot, however slowly, is not overdue: a second request would only transfer the payload twice.
+//!
+//! Once the store has no room for a fetched payload, a credit allows single fetches with pauses, until a write succeeds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,6 +67,8 @@ enum Rank {
 pub(crate) struct Credit {
     pub(crate) count: usize,
     pub(crate) bytes: u64,
+    /// If the last write failed: the earliest tick of the next fetch.
+    paused_until: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -185,13 +189,18 @@ impl Fetches {
     /// retried after a pause.
     pub(crate) fn written(&mut self, name: Multihash, presence: Presence, retry_at: u64) {
         let Some(want) = self.wants.get_mut(&name) else { return };
-        if matches!(want.stage, Stage::Storing { .. }) {
-            if presence != Presence::Durable {
-                want.retry_at = retry_at;
-                want.found_no_room = true;
+        let Stage::Storing { pool } = want.stage else { return };
+        if presence == Presence::Durable {
+            self.credit(pool).paused_until = None;
+        } else {
+            let may_try_reserve = pool == Pool::Gate && !want.found_no_room;
+            want.retry_at = retry_at;
+            want.found_no_room = true;
+            if !may_try_reserve {
+                self.credit(pool).paused_until = Some(retry_at);
             }
-            self.give_up(name);
         }
+        self.give_up(name);
     }
 
     /// Handles a peer's refusal to deliver the payload.
@@ -272,7 +281,7 @@ impl Fetches {
                 }
             };
             let is_too_fast = pool == Pool::Snapshot && self.snapshot_tokens <= 0;
-            if is_too_fast || !credit.has_room(want.length, limit) {
+            if is_too_fast || !credit.has_room(want.length, round.now, limit) {
                 *open = false;
                 continue;
             }
@@ -423,8 +432,11 @@ impl Want {
 }
 
 impl Credit {
-    const fn has_room(&self, length: u32, (count_max, bytes_max): (usize, u64)) -> bool {
-        self.count == 0 || (self.count < count_max && self.bytes + length as u64 <= bytes_max)
+    const fn has_room(&self, length: u32, now: u64, (count_max, bytes_max): (usize, u64)) -> bool {
+        match self.paused_until {
+            Some(until) => self.count == 0 && until <= now,
+            None => self.count == 0 || (self.count < count_max && self.bytes + length as u64 <= bytes_max),
+        }
     }
 
     const fn take(&mut self, length: u32) {

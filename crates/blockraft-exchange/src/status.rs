@@ -24,7 +24,7 @@ pub struct Status {
     pub staged_blocks: usize,
     /// Bytes of staged blocks.
     pub staged_bytes: u64,
-    /// Bytes of payloads being written, from any source. `arriving_bytes_max` limits those that are no puts of this node.
+    /// Bytes of payloads being written, from any source, this node's puts included.
     pub arriving_bytes: u64,
     /// Open puts.
     pub puts: usize,
@@ -107,7 +107,7 @@ pub struct LaneStatus {
     pub bytes: u64,
     /// Pushes handed to the lane and not answered.
     pub pushes: usize,
-    /// Puts queued for room because the quorum needs this peer.
+    /// Puts queued for room because the quorum may need this peer.
     pub waiting: usize,
     /// Bytes of puts not pushed since the start because the lane was full. The peer fetches the payloads when their
     /// entries arrive.

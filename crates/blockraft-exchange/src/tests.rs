@@ -9,4 +9,5 @@ mod simulation;
 mod snapshots;
 mod stale;
 mod stalled_peers;
+mod troubled_store;
 mod world;

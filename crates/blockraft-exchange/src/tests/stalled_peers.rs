@@ -2,7 +2,7 @@
 
 use blockraft_types::NodeId;
 
-use super::desk::{B, C, Desk, ME, block, config, pushes, receipts, stores};
+use super::desk::{B, C, Desk, ME, block, config, pushes};
 use crate::input::PushOutcome;
 use crate::message::{RefusalReason, Verdict};
 use crate::{Config, Input, PutId};
@@ -95,18 +95,41 @@ fn puts_that_found_all_lanes_full_take_whichever_has_room() {
 }
 
 #[test]
-fn own_puts_that_wait_for_the_disk_leave_room_for_pushes() {
-    let mut desk = Desk::with(ME, Config { arriving_bytes_max: 200, ..config() });
-    for number in 1..=4 {
-        desk.step(Input::Put { op: PutId(number), payload: block(number) });
+fn a_lane_has_its_whole_width_again_after_a_time_without_waste() {
+    let mut desk = with_open_puts(B);
+    stall(&mut desk, 100, Some(REFUSED));
+    for number in 0..2 * LANE as u64 {
+        desk.step(Input::PutClosed { op: PutId(number) });
     }
-    desk.stored(block(3));
-    desk.step(Input::PutClosed { op: PutId(4) });
-    desk.stored(block(4));
-    desk.effects();
-    for number in 5..=7 {
-        desk.pushed(C, block(number), number);
+    desk.ticks(8 * config().retry_ticks + 2 * config().push_ticks_max);
+    put(&mut desk, 100..200);
+    assert_eq!(deliver(&mut desk, B, None), LANE);
+}
+
+/// The peer fetches the block when the entry arrives, and a push would be a second copy.
+#[test]
+fn a_ready_put_leaves_the_queues() {
+    let mut desk = with_open_puts(ME);
+    let first = desk.effects();
+    for (ticket, payload) in pushes(&first, B) {
+        desk.receipt(B, ticket, payload, Verdict::Durable);
     }
-    let effects = desk.effects();
-    assert_eq!((stores(&effects), receipts(&effects)), (vec![block(5), block(6)], vec![(C, REFUSED)]));
+    assert_eq!(deliver(&mut desk, B, Some(Verdict::Durable)), LANE);
+    for (ticket, payload) in pushes(&first, C) {
+        desk.receipt(C, ticket, payload, Verdict::Durable);
+    }
+    assert_eq!(pushes(&desk.effects(), C), []);
+}
+
+#[test]
+fn a_put_doesnt_rely_on_a_peer_that_wasted_the_last_push() {
+    let mut desk = Desk::with(ME, Config { lane_bytes_max: 150, ..config() });
+    put(&mut desk, 0..1);
+    let first = desk.effects();
+    desk.receipt(B, pushes(&first, B)[0].0, block(0), REFUSED);
+    put(&mut desk, 1..2);
+    let second = desk.effects();
+    assert_eq!((pushes(&second, B).len(), pushes(&second, C).len()), (1, 0));
+    desk.receipt(C, pushes(&first, C)[0].0, block(0), Verdict::Durable);
+    assert_eq!(pushes(&desk.effects(), C).len(), 1);
 }
