@@ -11,7 +11,8 @@ pub struct Config {
     pub lane_bytes_max: u64,
     /// Open puts at this node; further puts are refused.
     pub puts_max: usize,
-    /// Payload bytes of open puts, kept in memory until the puts are closed; further puts are refused.
+    /// Payload bytes of open puts, kept in memory until the puts are closed; further puts are refused. The local write
+    /// of a put waits while the store's backlog would exceed this limit plus `arriving_bytes_max`.
     pub put_bytes_max: u64,
     /// How long a put waits for its quorum. While bytes of its block are on their way, it waits longer: up to `grace_ticks`.
     pub put_ticks_max: u64,

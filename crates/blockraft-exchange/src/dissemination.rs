@@ -4,10 +4,10 @@
 //! every active configuration, including the leader.
 //!
 //! Pushes are advisory: a full lane is skipped, and the peer fetches the payload when the entry arrives. A put queues
-//! for room only in the leader's lane, or in all full lanes when the other members form no quorum.
+//! for room only in the leader's lane, or in all full lanes while no quorum of holders is in sight.
 //!
-//! The local write waits while the store's queue is full. A put at a follower can end without that write; the gate then
-//! fetches the block.
+//! The local write waits while the store has a large backlog. A put at a follower can end without that write; the gate then
+//! fetches the block. On a full disk, the pushes wait for the local write to succeed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,8 +34,9 @@ pub(crate) struct Dissemination<P> {
     puts: BTreeMap<PutId, Put>,
     /// Transfers not ready yet, so that a tick can skip the others.
     unready: BTreeSet<Multihash>,
-    /// Transfers whose local write hasn't begun.
-    unwritten: BTreeSet<Multihash>,
+    /// Transfers whose local write hasn't begun, by their place in the order of arrival.
+    unwritten: BTreeMap<u64, Multihash>,
+    unwritten_bytes: u64,
     pushes: BTreeMap<u64, Push>,
     /// The pushes whose bytes the lanes still hold. A put leaves them behind when a quorum has the block.
     sending: BTreeMap<(Multihash, NodeId), u64>,
@@ -51,6 +52,8 @@ struct Transfer<P> {
     puts: BTreeSet<PutId>,
     holders: BTreeSet<NodeId>,
     asked: BTreeMap<NodeId, Ask>,
+    /// The key in `Dissemination::unwritten`.
+    place: Option<u64>,
     is_local_pending: bool,
 }
 
@@ -122,7 +125,8 @@ impl<P: Payload> Dissemination<P> {
             transfers: BTreeMap::new(),
             puts: BTreeMap::new(),
             unready: BTreeSet::new(),
-            unwritten: BTreeSet::new(),
+            unwritten: BTreeMap::new(),
+            unwritten_bytes: 0,
             pushes: BTreeMap::new(),
             sending: BTreeMap::new(),
             lanes: BTreeMap::new(),
@@ -146,44 +150,65 @@ impl<P: Payload> Dissemination<P> {
         let name = payload.name();
         let deadline = round.now.saturating_add(round.config.put_ticks_max);
         self.puts.insert(op, Put { name, deadline, stage: PutStage::Waiting });
-        if let Some(transfer) = self.transfers.get_mut(&name) {
-            transfer.puts.insert(op);
-        } else {
-            self.bytes += u64::from(payload.length());
-            self.unwritten.insert(name);
+        let length = u64::from(payload.length());
+        let transfer = self.transfers.entry(name).or_insert_with(|| {
+            self.bytes += length;
             round.ledger.lease(name, Holder::Proposer);
-            let transfer = Transfer {
+            Transfer {
                 payload: payload.clone(),
-                puts: BTreeSet::from([op]),
+                puts: BTreeSet::new(),
                 holders: BTreeSet::new(),
                 asked: BTreeMap::new(),
+                place: None,
                 is_local_pending: false,
-            };
-            self.transfers.insert(name, transfer);
+            }
+        });
+        transfer.puts.insert(op);
+        if transfer.place.is_none() {
+            let place = self.unwritten.last_key_value().map_or(0, |(last, _)| last + 1);
+            transfer.place = Some(place);
+            self.unwritten.insert(place, name);
+            self.unwritten_bytes += length;
         }
-        self.write(name, round);
+        self.write_waiting(name, round);
         self.unready.insert(name);
         self.advance(name, round);
     }
 
-    /// Begins waiting local writes while the store's queue has room.
-    pub(crate) fn write_waiting(&mut self, round: &mut Round<'_, P>) {
-        while self.unwritten.first().copied().is_some_and(|name| self.write(name, round)) {}
+    /// Begins waiting local writes, after a put or a store operation of the block `name`.
+    ///
+    /// The backlog of the store has a limit of its own, because a write holds its payload even after the put has closed.
+    pub(crate) fn write_waiting(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        if !self.unwritten.is_empty() && round.ledger.needs_no_write(name) {
+            self.write(name, round);
+        }
+        let backlog_max = round.config.put_bytes_max.saturating_add(round.config.arriving_bytes_max);
+        while let Some((_, &first)) = self.unwritten.first_key_value()
+            && let Some(transfer) = self.transfers.get(&first)
+            && let backlog = round.ledger.storing_bytes()
+            && (backlog == 0 || backlog + u64::from(transfer.payload.length()) <= backlog_max)
+        {
+            self.write(first, round);
+        }
     }
 
-    /// Hands the payload to the local store, and tells whether its queue had room. The queue keeps the bytes of closed puts.
-    fn write(&mut self, name: Multihash, round: &mut Round<'_, P>) -> bool {
-        let Some(transfer) = self.transfers.get_mut(&name) else { return false };
-        let (length, queued) = (u64::from(transfer.payload.length()), round.ledger.storing_bytes());
-        if 0 < queued && round.config.put_bytes_max.saturating_add(round.config.arriving_bytes_max) < queued + length {
-            return false;
-        }
-        round.ledger.store(transfer.payload.clone(), Waiter::Put, Space::Common, round.out);
-        if self.unwritten.remove(&name) {
-            transfer.is_local_pending = true;
+    /// Hands the payload to the ledger, if the local write is waiting.
+    fn write(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        let Some(place) = transfer.place.take() else { return };
+        let length = u64::from(transfer.payload.length());
+        self.unwritten.remove(&place);
+        self.unwritten_bytes -= length;
+        if !core::mem::replace(&mut transfer.is_local_pending, true) {
             self.storing_bytes += length;
         }
-        true
+        round.ledger.store(transfer.payload.clone(), Waiter::Put, Space::Common, round.out);
+    }
+
+    /// The staged blocks and bytes of this node, with the puts whose local write hasn't begun.
+    pub(crate) fn staged(&self, ledger: &Ledger<P>) -> (usize, u64) {
+        let (blocks, bytes) = ledger.staged();
+        (blocks + self.unwritten.len(), bytes + self.unwritten_bytes)
     }
 
     pub(crate) fn is_open(&self, op: PutId) -> bool {
@@ -200,8 +225,11 @@ impl<P: Payload> Dissemination<P> {
             if transfer.is_local_pending {
                 self.storing_bytes -= u64::from(transfer.payload.length());
             }
+            if let Some(place) = transfer.place {
+                self.unwritten.remove(&place);
+                self.unwritten_bytes -= u64::from(transfer.payload.length());
+            }
             self.transfers.remove(&put.name);
-            self.unwritten.remove(&put.name);
             self.unready.remove(&put.name);
             round.ledger.release(put.name, Holder::Proposer);
         }
@@ -210,8 +238,6 @@ impl<P: Payload> Dissemination<P> {
     /// Records the local store's answer.
     pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        // The write of an earlier put of the block counts too.
-        self.unwritten.remove(&name);
         if core::mem::take(&mut transfer.is_local_pending) {
             self.storing_bytes -= u64::from(transfer.payload.length());
         }
@@ -422,7 +448,8 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Queues the put for the leader's skipped lane, and for all skipped lanes if the current and expected holders form no
-    /// quorum. A place in a queue promises no holder: the peer of that lane may have stalled.
+    /// quorum. Expected are this node while its store makes progress, and peers with a push on a lane that isn't doubtful.
+    /// A place in a queue promises no holder: the peer of that lane may have stalled.
     fn queue_where_needed(&mut self, name: Multihash, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let mut hoped: BTreeSet<NodeId> = transfer.holders.clone();
@@ -448,7 +475,7 @@ impl<P: Payload> Dissemination<P> {
         if !round.view.may_propose(&transfer.holders) {
             return;
         }
-        // These peers fetch the block when the entry arrives, and a later push would be a second copy.
+        // A peer without a push fetches the block when the entry arrives, and a later push would be a second copy.
         transfer.asked.values_mut().filter(|ask| **ask == Ask::Queued).for_each(|ask| *ask = Ask::Skipped);
         for op in &transfer.puts {
             if let Some(put) = self.puts.get_mut(op)

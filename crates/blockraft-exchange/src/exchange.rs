@@ -134,10 +134,7 @@ impl<P: Payload> Exchange<P> {
                 self.may_fetch = true;
                 self.disseminate(|puts, round| puts.disconnected(peer, round));
             }
-            Input::Stored { name, result } => {
-                self.ledger.stored(name, result);
-                self.disseminate(|puts, round| puts.write_waiting(round));
-            }
+            Input::Stored { name, result } => self.ledger.stored(name, result),
             Input::Statted { name, length } => self.ledger.statted(name, length, &mut self.out),
             Input::Removed { name, result } => self.ledger.removed(name, result, &mut self.out),
             Input::StoreListed { entries, next } => {
@@ -252,7 +249,7 @@ impl<P: Payload> Exchange<P> {
 
     /// Decides at the leader whether a proposal with these blocks may enter the log.
     ///
-    /// `origin` is the node that accepted the put, unless it is this node: the origin certainly has the bytes.
+    /// `origin` is the node that accepted the put, unless it is this node: the origin is asked first for missing bytes.
     ///
     /// After `Enter`, `Wait` and `ProposalReady` the payloads stay leased until `ProposalClosed`.
     pub fn reserve_proposal(&mut self, ticket: ProposalTicket, names: &[Named], origin: Option<NodeId>) -> Admission {
@@ -344,7 +341,7 @@ impl<P: Payload> Exchange<P> {
 
     fn put(&mut self, op: PutId, payload: P) {
         let length = payload.length();
-        if self.ledger.staged().1 + u64::from(length) > self.config.staged_bytes_max {
+        if self.dissemination.staged(&self.ledger).1 + u64::from(length) > self.config.staged_bytes_max {
             self.ledger.evict(u64::from(length));
         }
         let refusal = if self.ledger.is_poisoned() {
@@ -430,7 +427,7 @@ impl<P: Payload> Exchange<P> {
         let length = u64::from(named.length);
         // Puts of this node have a separate budget. Otherwise nodes full of their own puts would refuse each other's
         // pushes and wait forever.
-        let (blocks, bytes) = self.ledger.staged();
+        let (blocks, bytes) = self.dissemination.staged(&self.ledger);
         let blocks = blocks.saturating_sub(self.dissemination.puts());
         let bytes = bytes.saturating_sub(self.dissemination.bytes());
         if blocks >= self.config.staged_blocks_max || bytes + length > self.config.staged_bytes_max {
@@ -529,6 +526,7 @@ impl<P: Payload> Exchange<P> {
         } else if self.fetches.is_wanted(name) {
             self.ledger.stat(name, &mut self.out);
         }
+        self.disseminate(|puts, round| puts.write_waiting(name, round));
     }
 
     fn durable(&mut self, named: Named) {

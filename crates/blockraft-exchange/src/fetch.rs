@@ -9,7 +9,8 @@
 //! succeeds as soon as a connected peer has the block and answers. A peer still delivering other payloads of a
 //! snapshot, however slowly, is not overdue: a second request would only transfer the payload twice.
 //!
-//! Once the store has no room for a fetched payload, a credit allows single fetches with pauses, until a write succeeds.
+//! Once the store has no room for a fetched payload (for the gate: not even in the reserve), that credit allows single
+//! fetches with pauses, until one of them is written.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +31,7 @@ use crate::view::View;
 pub(crate) enum Purpose {
     /// An entry at this index waits at the gate.
     Gate(LogIndex),
-    /// A proposal waits; the node, if known, certainly has the bytes.
+    /// A proposal waits; the node, if known, probably has the bytes.
     Proposal(Option<NodeId>),
     Repair,
     /// A snapshot names the block.
@@ -67,7 +68,7 @@ enum Rank {
 pub(crate) struct Credit {
     pub(crate) count: usize,
     pub(crate) bytes: u64,
-    /// If the last write failed: the earliest tick of the next fetch.
+    /// While fetches are single: the earliest tick of the next fetch.
     paused_until: Option<u64>,
 }
 
@@ -196,6 +197,9 @@ impl Fetches {
             let may_try_reserve = pool == Pool::Gate && !want.found_no_room;
             want.retry_at = retry_at;
             want.found_no_room = true;
+            // Smaller blocks may fit, so they go first. At the gate, the index decides instead.
+            self.arrivals += 1;
+            want.arrival = self.arrivals;
             if !may_try_reserve {
                 self.credit(pool).paused_until = Some(retry_at);
             }

@@ -44,7 +44,7 @@ impl Lane {
         self.backoff.paused_until <= now && (self.pushes == 0 || self.bytes + length as u64 <= width)
     }
 
-    /// Whether the peer wasted its last push, and so may waste the next.
+    /// Whether the peer wasted its last push a short time ago, and so may waste the next.
     pub(crate) const fn is_doubtful(&self) -> bool {
         self.backoff.is_doubtful
     }
@@ -69,7 +69,7 @@ impl Lane {
         self.backoff = Backoff { narrowed_bytes, until: self.backoff.until, ..Backoff::default() };
     }
 
-    /// Gives the lane its whole width, for a new connection.
+    /// Gives the lane its whole width.
     pub(crate) fn widen(&mut self) {
         self.backoff = Backoff::default();
     }

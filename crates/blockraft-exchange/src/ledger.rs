@@ -121,6 +121,12 @@ impl<P: Payload> Ledger<P> {
         self.records.get(&name).is_some_and(|record| record.state == State::Durable && self.now < record.trusted_until)
     }
 
+    /// Whether another payload of the block would start no write: the copy is trusted, or is being written.
+    pub(crate) fn needs_no_write(&self, name: Multihash) -> bool {
+        self.is_trusted(name)
+            || self.records.get(&name).is_some_and(|record| matches!(record.state, State::Storing(..)))
+    }
+
     /// The length of the durable copy.
     pub(crate) fn durable_length(&self, name: Multihash) -> Option<u32> {
         self.records.get(&name).filter(|_| self.presence(name) == Presence::Durable).map(|record| record.length)

@@ -14,7 +14,7 @@ impl<P: Payload> Exchange<P> {
     /// A node that checks before reading a client's bytes stays within the memory limits.
     #[must_use]
     pub fn has_room_for_put(&self, length: u32) -> bool {
-        let (blocks, bytes) = self.ledger.staged();
+        let (blocks, bytes) = self.dissemination.staged(&self.ledger);
         let may_stage = blocks < self.config.staged_blocks_max.saturating_add(self.config.puts_max)
             && bytes + u64::from(length) <= self.config.staged_bytes_max.saturating_add(self.config.put_bytes_max);
         may_stage && !self.ledger.is_poisoned() && self.dissemination.has_room(length, &self.config)

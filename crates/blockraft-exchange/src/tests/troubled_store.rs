@@ -69,6 +69,45 @@ fn a_put_is_written_once_the_store_has_room() {
     assert!(is_any_ready(&desk.effects()));
 }
 
+/// A leader whose store has the greatest backlog, of the closed puts of blocks 0 to 10.
+fn backlogged(config: Config) -> Desk {
+    let mut desk = Desk::with(ME, Config { put_bytes_max: 1_000, arriving_bytes_max: 100, ..config });
+    for number in 0..11 {
+        put_at_peers(&mut desk, number);
+        desk.step(Input::PutClosed { op: PutId(number) });
+    }
+    desk
+}
+
+#[test]
+fn waiting_writes_begin_in_the_order_of_their_puts() {
+    let mut desk = backlogged(config());
+    (20..30).for_each(|number| drop(put_at_peers(&mut desk, number)));
+    (0..10).for_each(|number| desk.stored(block(number)));
+    assert_eq!(stores(&desk.effects()), (20..30).map(block).collect::<Vec<_>>());
+}
+
+#[test]
+fn waiting_writes_count_as_staged() {
+    let mut desk = backlogged(Config { staged_bytes_max: 300, ..config() });
+    put_at_peers(&mut desk, 20);
+    assert!(desk.exchange.has_room_for_put(100));
+    put_at_peers(&mut desk, 21);
+    assert!(!desk.exchange.has_room_for_put(100));
+}
+
+#[test]
+fn a_put_that_needs_no_write_overtakes_the_waiting_writes() {
+    let mut desk = backlogged(config());
+    put_at_peers(&mut desk, 20);
+    put_at_peers(&mut desk, 21);
+    assert!(!is_any_ready(&put_at_peers(&mut desk, 3)));
+    desk.stored(block(3));
+    assert!(is_any_ready(&desk.effects()), "the put joined the earlier write");
+    desk.step(Input::PutClosed { op: PutId(3) });
+    assert!(is_any_ready(&put_at_peers(&mut desk, 3)), "the copy is trusted");
+}
+
 #[test]
 fn a_node_with_a_full_store_pushes_only_what_it_could_store() {
     let mut desk = Desk::led_by(B);
@@ -113,4 +152,20 @@ fn a_full_store_gets_single_fetches_with_pauses_until_a_write_succeeds() {
         let freed = fetched(20, Ok(()));
         assert!(freed.iter().sum::<usize>() == 50 && freed.iter().any(|count| 1 < *count), "{freed:?}");
     }
+}
+
+#[test]
+fn repairs_take_turns_on_a_full_store() {
+    let mut desk = Desk::with(B, Config { other_fetches_max: 1, ..config() });
+    (0..3).for_each(|number| desk.step(Input::Repair { name: block(number).name, length: 100 }));
+    let mut tried = Vec::new();
+    for _ in 0..3 {
+        let [(from, ticket, name)] = fetches(&desk.store_knows_nothing())[..] else { panic!("after {tried:?}") };
+        let payload = Named { name, length: 100 };
+        desk.step(Input::Arrived { from, header: BulkHeader::Fetched { ticket, name }, payload });
+        desk.step(Input::Stored { name, result: FULL });
+        desk.ticks(config().retry_ticks);
+        tried.push(name);
+    }
+    assert_eq!(tried, [0, 1, 2].map(|number| block(number).name));
 }
