@@ -4,7 +4,7 @@
 //! every active configuration, including the leader.
 //!
 //! Pushes are advisory: a full lane is skipped, and the peer fetches the payload when the entry arrives. A put queues
-//! for room only in the leader's lane, or in all full lanes while no quorum of holders is in sight.
+//! for room only in the leader's lane, or in all full lanes while the expected holders form no quorum.
 //!
 //! The local write waits while the store has a large backlog. A put at a follower can end without that write; the gate then
 //! fetches the block. On a full disk, the pushes wait for the local write to succeed.
@@ -36,6 +36,7 @@ pub(crate) struct Dissemination<P> {
     unready: BTreeSet<Multihash>,
     /// Transfers whose local write hasn't begun, by their place in the order of arrival.
     unwritten: BTreeMap<u64, Multihash>,
+    /// The payload bytes of `unwritten`.
     unwritten_bytes: u64,
     pushes: BTreeMap<u64, Push>,
     /// The pushes whose bytes the lanes still hold. A put leaves them behind when a quorum has the block.
@@ -145,7 +146,7 @@ impl<P: Payload> Dissemination<P> {
         self.puts.len() < config.puts_max && (self.bytes == 0 || self.bytes + u64::from(length) <= config.put_bytes_max)
     }
 
-    /// Accepts a put.
+    /// Accepts a put, and begins its local write and its pushes as far as there is room.
     pub(crate) fn put(&mut self, op: PutId, payload: &P, round: &mut Round<'_, P>) {
         let name = payload.name();
         let deadline = round.now.saturating_add(round.config.put_ticks_max);

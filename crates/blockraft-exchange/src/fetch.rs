@@ -197,7 +197,7 @@ impl Fetches {
             let may_try_reserve = pool == Pool::Gate && !want.found_no_room;
             want.retry_at = retry_at;
             want.found_no_room = true;
-            // Smaller blocks may fit, so they go first. At the gate, the index decides instead.
+            // The want goes to the end of its queue, since other blocks may fit. At the gate, the index decides instead.
             self.arrivals += 1;
             want.arrival = self.arrivals;
             if !may_try_reserve {

@@ -55,6 +55,20 @@ fn a_follower_with_a_stalled_store_takes_puts_without_keeping_their_bytes() {
 }
 
 #[test]
+fn a_put_doesnt_rely_on_a_stalled_local_store() {
+    for is_stalled in [false, true] {
+        let mut desk = Desk::with(B, Config { lane_bytes_max: 150, ..config() });
+        desk.step(Input::Put { op: PutId(0), payload: block(0) });
+        let first = desk.effects();
+        desk.receipt(B, pushes(&first, B)[0].0, block(0), Verdict::Durable);
+        desk.ticks(if is_stalled { config().stall_ticks } else { 0 });
+        desk.step(Input::Put { op: PutId(1), payload: block(1) });
+        desk.receipt(C, pushes(&first, C)[0].0, block(0), Verdict::Durable);
+        assert_eq!(pushes(&desk.effects(), C).len(), usize::from(is_stalled));
+    }
+}
+
+#[test]
 fn a_put_is_written_once_the_store_has_room() {
     let mut desk = Desk::with(ME, Config { put_bytes_max: 100, arriving_bytes_max: 100, ..config() });
     for number in 0..2 {
