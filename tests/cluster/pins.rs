@@ -57,6 +57,29 @@ async fn a_pin_goes_on_at_another_node_when_the_leader_dies_in_its_middle() {
 }
 
 /// Logs of a few entries, and chunks of a few rows.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unpin_at_a_follower_that_is_behind_releases_the_first_gradual_pin_too() {
+    let cluster = Cluster::start(3).await;
+    let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let root = put_star(leader, 3).await;
+    leader.pin(root, PinMode::Recursive).await.expect("pinned");
+    let stall = cluster.member(follower).log_faults.stall();
+    let opened = leader.open_pin(root, PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
+    leader.advance_pin(opened.pin, PATIENCE).await.expect("all blocks are there");
+    let before = leader.status().last_applied();
+    let catch_up = async {
+        eventually("the unpin", PATIENCE, || (before < leader.status().last_applied()).then_some(())).await;
+        // The answer to this write follows the answer to the unpin, on the same connection.
+        cluster.node(follower).delete(*block(99).multihash()).await.expect("deleted");
+        drop(stall);
+    };
+    let (unpinned, ()) = tokio::join!(cluster.node(follower).unpin(root, PinMode::Recursive), catch_up);
+    assert_eq!(unpinned.expect("unpinned").outcome, Outcome::Unpinned);
+    let found = leader.gradual_pin(opened.pin, Consistency::Linearizable).await.expect("read");
+    assert_eq!(found.value, None);
+    cluster.stop().await;
+}
+
 fn forgetful(config: &mut NodeConfig) {
     calm(config);
     config.driver.replica.compaction =

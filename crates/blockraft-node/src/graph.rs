@@ -162,15 +162,20 @@ impl Node {
     /// blocks of a large graph are given back in steps, which may go on for a while after the answer. A gradual pin with
     /// a name stays: see [`release_pin`](Self::release_pin).
     ///
+    /// A node that hasn't applied the cluster's first gradual pin, and can't catch up within the time of a request,
+    /// removes only the immediate pin.
+    ///
     /// # Errors
     /// See [`WriteError`].
     pub async fn unpin(&self, root: Vertex, mode: PinMode) -> Result<Written, WriteError> {
         let (written, _) = self.command(Command::Unpin { root, mode }).await?;
-        if written.outcome == Outcome::Unpinned && !self.shared.rows.knows_gradual_pins().unwrap_or(true) {
-            // Without gradual pins in the cluster, a node that is far behind answers at once.
+        // A follower must apply the entry first: even the cluster's first gradual pin may be among the entries before.
+        let gradual = self.shared.reader.nameless_pin(root, mode, written.position.index).await;
+        let has_gradual_pins = || self.shared.rows.knows_gradual_pins().unwrap_or(true);
+        if gradual.is_err() && written.outcome == Outcome::Unpinned && !has_gradual_pins() {
+            // As in the first release, a node that is far behind can unpin.
             return Ok(written);
         }
-        let gradual = self.shared.reader.nameless_pin(root, mode, written.position.index).await;
         // The immediate pin may be gone, and the fate of the other isn't known.
         let gradual = gradual.map_err(|_| WriteError::Unknown { reason: "looking for a gradual pin failed" })?;
         let Some(pin) = gradual else { return Ok(written) };
