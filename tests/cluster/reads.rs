@@ -11,25 +11,52 @@ use blockraft_types::NodeId;
 use futures::poll;
 use tokio::runtime::Builder;
 use tokio::task::spawn_blocking;
-use tokio::time::{advance, pause, resume, timeout};
+use tokio::time::{Instant, advance, pause, resume, timeout};
 
-/// The question crosses the distance four times: to the leader, to the others and back, and back to the follower.
+const ONE_WAY: Duration = Duration::from_millis(300);
+
+fn far(config: &mut NodeConfig) {
+    let options =
+        Options { election_ticks_min: 150, election_ticks_max: 300, commit_stall_ticks: 1_000, ..Options::default() };
+    config.driver.replica.core = Config::new(options).expect("heartbeats are more frequent than elections");
+}
+
+/// With a round of heartbeats, the question crosses the distance four times. A follower that can't state its term, as
+/// beside an earlier release, is the control.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_far_from_the_leader_answers_absent() {
-    let far = |config: &mut NodeConfig| {
-        let options = Options {
-            election_ticks_min: 150,
-            election_ticks_max: 300,
-            commit_stall_ticks: 1_000,
-            ..Options::default()
-        };
-        config.driver.replica.core = Config::new(options).expect("heartbeats are more frequent than elections");
-    };
-    let cluster = Cluster::start_apart(3, Duration::from_millis(300), far).await;
-    let follower = cluster.follower().await;
+async fn a_follower_far_from_the_leader_answers_absent_after_one_round_trip() {
+    let cluster = Cluster::start_apart(3, ONE_WAY, far).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     let unknown = Multihash::of(HashCode::Blake3, b"nobody put this");
-    let read = cluster.node(follower).get(unknown, Consistency::Linearizable).await;
-    assert_eq!(read.map(|read| read.value), Ok(None));
+    let timed_read = async || {
+        let begun = Instant::now();
+        let read = cluster.node(follower).get(unknown, Consistency::Linearizable).await;
+        assert_eq!(read.map(|read| read.value), Ok(None));
+        begun.elapsed()
+    };
+    // The first read waits for the term's first commit, and a busy machine may delay others.
+    timeout(PATIENCE, async { while 4 * ONE_WAY <= timed_read().await {} }).await.expect("a read without a round");
+    cluster.versions.set(follower, leader, Some(1));
+    assert!(4 * ONE_WAY <= timed_read().await);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_listed_blocks_with_the_right_checksum_count_as_intact_copies() {
+    let cluster = Cluster::start(1).await;
+    let id = cluster.leader().await;
+    let blocks = [1, 2, 3].map(|seed| Block::hash(HashCode::Sha2_256, vec![seed; 50_000]));
+    let [intact, damaged, deleted] = blocks.each_ref().map(|block| *block.multihash());
+    let node = cluster.node(id);
+    for block in blocks {
+        node.put(block).await.expect("put");
+    }
+    assert!(node.has_intact_copies(&[intact, damaged, deleted]).await);
+    assert!(cluster.member(id).blocks.damage(&damaged));
+    node.delete(deleted).await.expect("delete");
+    assert!(node.has_intact_copies(&[intact]).await);
+    assert!(!node.has_intact_copies(&[intact, damaged]).await);
+    assert!(!node.has_intact_copies(&[intact, deleted]).await);
     cluster.stop().await;
 }
 

@@ -87,13 +87,12 @@ impl Multihash {
         let mut bytes = [0; MULTIHASH_BYTES_MAX];
         let mut buffer = unsigned_varint::encode::u64_buffer();
         let code = unsigned_varint::encode::u64(hash.code(), &mut buffer);
-        let parts = code.iter().copied().chain([hash.digest_bytes() as u8]).chain(digest.iter().copied());
-        let mut length = 0;
-        for (slot, byte) in bytes.iter_mut().zip(parts) {
-            *slot = byte;
-            length += 1;
-        }
-        Ok(Self { bytes, length })
+        // The array has room for the code and the digest of every hash function.
+        let (head, rest) = bytes.split_at_mut(code.len());
+        head.copy_from_slice(code);
+        rest[0] = digest.len() as u8;
+        rest[1..=digest.len()].copy_from_slice(digest);
+        Ok(Self { bytes, length: (code.len() + 1 + digest.len()) as u8 })
     }
 
     /// Reads a multihash that fills `bytes` exactly.

@@ -52,6 +52,15 @@ impl VouchedBlock {
         Ok(Self(Origin::Received { multihash, bytes, checksum }))
     }
 
+    /// Takes the checksum of `bytes`, which a trusted member has hashed to `multihash`.
+    ///
+    /// For bytes that arrive under another checksum. The caller must check that checksum *after* this call, and discard
+    /// the block if the check fails.
+    #[must_use]
+    pub fn under_other_checksum(multihash: Multihash, bytes: Bytes) -> Self {
+        Self(Origin::Received { multihash, checksum: crc_fast::crc32_iscsi(&bytes), bytes })
+    }
+
     /// The block's multihash.
     #[must_use]
     pub const fn multihash(&self) -> &Multihash {

@@ -287,7 +287,7 @@ pub fn encode<R: Into<Request>>(
 /// Decodes the body of an entry without commands for gradual pins; [`decode_any`] decodes every body.
 ///
 /// Inlined blocks are slices of `body`. Allocates at most four times the body's bytes and 4 MiB. The hashes of inlined
-/// blocks are not checked here: the first node to receive a block checked the hash, and the gate of each member checks
+/// blocks are not checked here: the first node to receive a block checked the hash, and the leader's gate checks
 /// again.
 ///
 /// # Errors

@@ -346,6 +346,13 @@ impl Leader {
         self.reads.push(ticket);
     }
 
+    /// The read index, if `follower` and this leader are a quorum. See [`crate::Raft::read_index_with`].
+    pub(crate) fn read_index_with(&self, member: &Member, follower: NodeId) -> Option<LogIndex> {
+        let is_counted = self.progress.get(&follower).is_some_and(|progress| !progress.is_fenced());
+        let are_quorum = member.electorate().agrees(|node| node == member.id || node == follower && is_counted);
+        (are_quorum && self.may_read(member)).then(|| member.commit_index())
+    }
+
     /// Whether reads can be answered: until an entry of the own term is committed, a leader doesn't know the commit
     /// index (Raft paper, section 8).
     fn may_read(&self, member: &Member) -> bool {

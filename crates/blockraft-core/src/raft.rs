@@ -476,6 +476,19 @@ impl Raft {
         self.member.commit_index()
     }
 
+    /// A read index without a round of heartbeats, for a read during which `follower` was in `term`.
+    ///
+    /// The follower must have looked at its own term *after* the read began. Its statement then proves as much as its
+    /// answer to a heartbeat. `None` unless this member leads in `term`, has committed an entry of that term, and forms
+    /// a quorum with the follower; the caller then uses [`Input::Read`].
+    #[must_use]
+    pub fn read_index_with(&self, follower: NodeId, term: Term) -> Option<LogIndex> {
+        match &self.role {
+            RoleState::Leader(leader) if term == self.term() => leader.read_index_with(&self.member, follower),
+            RoleState::Leader(_) | RoleState::Follower(_) | RoleState::Candidate(_) => None,
+        }
+    }
+
     /// The last entry of the log.
     #[must_use]
     pub const fn last(&self) -> Position {

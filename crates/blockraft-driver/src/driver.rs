@@ -309,7 +309,11 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         let (mut reads, mut failure) = (Vec::new(), None);
         for item in items.drain(..) {
             match item {
-                Item::Read(answer) => reads.push(answer),
+                Item::Read(following, answer) => match following.and_then(|of| self.replica.read_index_with(of)) {
+                    // The caller may have dropped the future.
+                    Some(index) => drop(answer.send(Ok(index))),
+                    None => reads.push(answer),
+                },
                 Item::Shutdown => self.leave(),
                 Item::Failed(reason) => failure = failure.or(Some(reason)),
                 item => self.take(item),
@@ -379,7 +383,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
             Item::Applied(index) => Event::Applied { index },
             Item::Flushed(index) => Event::Flushed { index },
             Item::Installed(anchor) => Event::Installed { anchor },
-            Item::Read(_) | Item::Shutdown | Item::Failed(_) => unreachable!("the turn takes these itself"),
+            Item::Read(..) | Item::Shutdown | Item::Failed(_) => unreachable!("the turn takes these itself"),
         };
         self.replica.step(event);
     }

@@ -17,7 +17,7 @@ use crate::inbox::{Inbox, Item};
 use crate::outbox::Dispatch;
 use crate::proposal::{Committed, NotProposed, ProposeError, Unknown};
 use crate::proposals::{Promise, Proposals};
-use crate::read::ReadError;
+use crate::read::{Following, ReadError};
 use crate::state_machine::StateMachine;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stop::{StopReason, Stopped};
@@ -153,10 +153,25 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// See [`ReadError`].
     pub fn read_index(&self) -> impl Future<Output = Result<LogIndex, ReadError>> + Send + use<SM, G> {
+        self.read_index_for(None)
+    }
+
+    /// As [`read_index`](Self::read_index), for a follower's read, with the follower's state if known.
+    ///
+    /// The follower must have taken that state after the read began. The answer needs no round of confirmation if the
+    /// follower is in the leader's term, has applied all committed entries, and forms a quorum with the leader.
+    ///
+    /// # Errors
+    ///
+    /// See [`ReadError`].
+    pub fn read_index_for(
+        &self,
+        following: Option<Following>,
+    ) -> impl Future<Output = Result<LogIndex, ReadError>> + Send + use<SM, G> {
         let handle = self.clone();
         async move {
             let (sender, answer) = oneshot::channel();
-            handle.shared.inbox.push(Item::Read(sender)).map_err(|_| ReadError::Stopped)?;
+            handle.shared.inbox.push(Item::Read(following, sender)).map_err(|_| ReadError::Stopped)?;
             answer.await.unwrap_or(Err(ReadError::Stopped))
         }
     }
@@ -262,7 +277,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
     /// Role, term and leader, to be watched.
     ///
-    /// Only the newest value is kept.
+    /// Only the newest value is kept. A new term is published before this member sends a vote in that term.
     #[must_use]
     pub fn roles(&self) -> watch::Receiver<RoleStatus> {
         self.shared.role.subscribe()

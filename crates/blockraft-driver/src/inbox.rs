@@ -14,7 +14,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::change::ChangePromise;
 use crate::effect::{RangeRead, RangeResult};
 use crate::proposals::Promise;
-use crate::read::ReadError;
+use crate::read::{Following, ReadError};
 use crate::stop::StopReason;
 
 /// The loop's queue. Any thread may push; only the loop takes.
@@ -57,7 +57,7 @@ struct Load {
 pub(crate) enum Item<O, E> {
     Message { from: NodeId, message: Message, bodies: Vec<Bytes> },
     Propose { term: Option<Term>, body: Bytes, promise: Promise<O> },
-    Read(oneshot::Sender<Result<LogIndex, ReadError>>),
+    Read(Option<Following>, oneshot::Sender<Result<LogIndex, ReadError>>),
     Change { change: MembershipChange, promise: ChangePromise },
     Gate(E),
     Transfer { to: NodeId },

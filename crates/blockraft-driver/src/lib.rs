@@ -187,7 +187,7 @@ pub use handle::DriverHandle;
 pub use log_thread::LogThread;
 pub use outbox::{Dispatch, Outbox, TransportOutbox};
 pub use proposal::{Committed, NotProposed, ProposeError, Unknown};
-pub use read::ReadError;
+pub use read::{Following, ReadError};
 pub use replica::Replica;
 pub use restore::{ReconcileError, Reconciled, Remains, RestoreFailure, reconcile, restore};
 pub use state_machine::{ApplyError, FlushError, InstallError, StateMachine};

@@ -1,7 +1,18 @@
-//! The errors of a read index.
+//! What a follower states for a read index, and the errors of a read index.
 
-use blockraft_types::NodeId;
+use blockraft_types::{LogIndex, NodeId, Term};
 use thiserror::Error;
+
+/// The state of a follower that asks for a read index, taken after the read began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Following {
+    /// The follower.
+    pub node: NodeId,
+    /// The follower's term, not older than any vote that the follower has sent.
+    pub term: Term,
+    /// The last entry that the follower has applied.
+    pub applied: LogIndex,
+}
 
 /// Why a read index wasn't confirmed.
 ///

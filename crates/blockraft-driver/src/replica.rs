@@ -33,6 +33,7 @@ use crate::inquiry::Inquiry;
 use crate::persists::Persists;
 use crate::proposal::NotProposed;
 use crate::ranges::Ranges;
+use crate::read::Following;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::writes::Writes;
 
@@ -80,6 +81,7 @@ pub struct Replica<G: AppendGate> {
 struct Proposal {
     /// The only term in which the proposal may enter the log.
     term: Option<Term>,
+    head: BodyHead,
     body: Bytes,
 }
 
@@ -143,7 +145,7 @@ impl<G: AppendGate> Replica<G> {
             }
             Event::Received { from, message, bodies: _ } => self.raft.step(Input::Message { from, message }),
             Event::Undelivered { to } => self.raft.step(Input::Unreachable { peer: to }),
-            Event::Propose { ticket, term, body } => self.propose(ticket, Proposal { term, body }),
+            Event::Propose { ticket, term, body } => self.propose(ticket, term, body),
             Event::ChangeMembership { ticket, change } => self.raft.step(Input::ChangeMembership { ticket, change }),
             Event::Read { ticket } => self.raft.step(Input::Read { ticket }),
             Event::TransferLeadership { to } => self.raft.step(Input::TransferLeadership { to }),
@@ -210,6 +212,15 @@ impl<G: AppendGate> Replica<G> {
     #[must_use]
     pub const fn role(&self) -> RoleStatus {
         self.role
+    }
+
+    /// A read index that needs no round of heartbeats: see [`Raft::read_index_with`].
+    ///
+    /// `None` also if the follower hasn't applied the index. The round of [`Event::Read`] then reports the commit to the
+    /// follower, which would otherwise wait for that news.
+    #[must_use]
+    pub fn read_index_with(&self, following: Following) -> Option<LogIndex> {
+        self.raft.read_index_with(following.node, following.term).filter(|index| *index <= following.applied)
     }
 
     /// The group.
@@ -354,10 +365,16 @@ impl<G: AppendGate> Replica<G> {
         self.handed = self.handed.min(first.previous());
     }
 
-    fn propose(&mut self, ticket: ProposalTicket, proposal: Proposal) {
+    fn propose(&mut self, ticket: ProposalTicket, term: Option<Term>, body: Bytes) {
         if self.role.role != Role::Leader {
             return self.refuse(ticket, NotProposed::NotLeader);
         }
+        // The digest comes before the gate's check: a follower that finds the same digest has the checked bytes.
+        let Some(head) = BodyHead::of(&body) else {
+            let (bytes, bytes_max) = (body.len() as u64, u64::from(u32::MAX));
+            return self.refuse(ticket, NotProposed::TooLarge { bytes, bytes_max });
+        };
+        let proposal = Proposal { term, head, body };
         match self.gate.admit_proposal(ticket, &proposal.body) {
             Admission::Enter => self.enter_proposal(ticket, proposal),
             Admission::Wait => {
@@ -367,18 +384,13 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    fn enter_proposal(&mut self, ticket: ProposalTicket, Proposal { term, body }: Proposal) {
+    fn enter_proposal(&mut self, ticket: ProposalTicket, Proposal { term, head, body }: Proposal) {
         // The core's own term: the last reported role may be behind by a batch.
         let present = self.raft.term();
         if term.is_some_and(|term| term != present) {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
             return self.refuse(ticket, NotProposed::OtherTerm { term: present });
         }
-        let Some(head) = BodyHead::of(&body) else {
-            self.gate.observe(LogEvent::ProposalRefused { ticket });
-            let (bytes, bytes_max) = (body.len() as u64, u64::from(u32::MAX));
-            return self.refuse(ticket, NotProposed::TooLarge { bytes, bytes_max });
-        };
         self.entering.insert(ticket, Body { ticket, digest: head.digest, bytes: body });
         self.raft.propose(ticket, &[head]);
     }
@@ -463,6 +475,7 @@ impl<G: AppendGate> Replica<G> {
             recovered,
             alarms,
         } = ready;
+        // The new term precedes the batch that a vote waits for: see `Following`.
         if let Some(state) = state.take() {
             self.change_role(RoleStatus { role: state.role, term: state.term, leader: state.leader });
         }

@@ -61,8 +61,9 @@
 //!
 //! 1. **One loop.** One thread steps the Raft core and the exchange. Take and perform all effects after every step.
 //! 2. **Durable means durable.** `Stored`, `Removed` and `Statted` report only state that survives a power cut.
-//! 3. **Verify first.** Create a payload only from bytes that hash to its name, and check bytes received under a
-//!    [`BulkHeader`] against the name in the header. Drop bytes that fail the check (the fetch then times out).
+//! 3. **Verify first.** Create a payload only from bytes that this node or a trusted member has hashed to the payload's
+//!    name. Check bytes received under a [`BulkHeader`] against the name in the header, or against the sender's
+//!    checksum. Drop bytes that fail the check (the fetch then times out).
 //! 4. **Before the core sees an append**, call [`Exchange::reserve_append`] and pass only the admitted prefix on. Hold
 //!    the rest, in order, until [`Effect::GateMoved`]. Report held or admitted entries that are given up as
 //!    [`Input::AppendDropped`].

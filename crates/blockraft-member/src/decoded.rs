@@ -1,16 +1,19 @@
 //! A cache of decoded entry bodies, shared by the gate, the data plane and the catalog.
 //!
-//! A body is decoded, and the inlined blocks are hashed, on arrival or before the proposal, so that the consensus loop
-//! with its heartbeats needn't do the work. Bodies read from the log after a restart are decoded at their first use.
+//! A body is decoded on arrival or before the proposal, so that the consensus loop with its heartbeats needn't do the
+//! work. Bodies read from the log after a restart are decoded at their first use.
+//!
+//! A leader hashes the inlined blocks before it proposes them. A follower trusts that hash if the body has the digest
+//! that the leader took before.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use blockraft_blocks::Block;
+use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::batch::{self, DecodeBatchError};
 use blockraft_catalog::{AnyCommand, AnyRequest, Command};
 use blockraft_exchange::Named;
-use blockraft_types::{BodyDigest, Entry, EntryKind};
+use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -18,8 +21,8 @@ use parking_lot::{Mutex, MutexGuard};
 #[derive(Debug)]
 pub struct Decoded {
     requests: Result<Vec<AnyRequest>, DecodeBatchError>,
-    /// The inlined blocks with the right hash.
-    inlined: Vec<Block>,
+    /// The inlined blocks, except those that were found to have another hash.
+    inlined: Vec<VouchedBlock>,
     /// The number of all inlined blocks.
     inlined_count: usize,
 }
@@ -46,14 +49,19 @@ impl Decoded {
     #[must_use]
     pub fn new(body: &Bytes) -> Self {
         let requests = batch::decode_any(body);
-        let said = requests.iter().flatten().filter_map(|request| match &request.command {
-            AnyCommand::Basic(Command::Put { multihash, inline: Some(bytes), .. }) => Some((*multihash, bytes.clone())),
-            _ => None,
-        });
-        let verified = Block::verify_many(said.collect());
+        let verified = Block::verify_many(requests.iter().flatten().filter_map(inlined_in).collect());
         let inlined_count = verified.len();
-        let inlined = verified.into_iter().flatten().collect();
+        let inlined = verified.into_iter().flatten().map(VouchedBlock::from).collect();
         Self { requests, inlined, inlined_count }
+    }
+
+    /// Decodes a body whose inlined blocks a leader has hashed; `None` unless the body has `digest`.
+    fn vouched(digest: BodyDigest, body: &Bytes) -> Option<Self> {
+        let requests = batch::decode_any(body);
+        let inlined = requests.iter().flatten().filter_map(inlined_in);
+        let inlined: Vec<_> = inlined.map(|(name, bytes)| VouchedBlock::under_other_checksum(name, bytes)).collect();
+        // Checked last, the digest also proves the checksums.
+        (BodyDigest::of(body) == digest).then_some(Self { requests, inlined_count: inlined.len(), inlined })
     }
 
     /// Decodes the body of `entry`.
@@ -88,9 +96,9 @@ impl Decoded {
         self.requests().map(<[AnyRequest]>::len).filter(|commands| self.puts().count() == *commands)
     }
 
-    /// The valid inlined blocks of the body.
+    /// The inlined blocks, except those that were found to have another hash.
     #[must_use]
-    pub fn inlined(&self) -> &[Block] {
+    pub fn inlined(&self) -> &[VouchedBlock] {
         &self.inlined
     }
 
@@ -100,7 +108,7 @@ impl Decoded {
         0 < self.inlined_count
     }
 
-    /// Whether all inlined blocks have the right hash.
+    /// Whether all inlined blocks have the right hash, as found here or by the leader that sent the body.
     #[must_use]
     pub const fn is_true(&self) -> bool {
         self.inlined.len() == self.inlined_count
@@ -127,9 +135,21 @@ impl Decoded {
 }
 
 impl DecodedBodies {
-    /// Decodes a body that arrived or is about to be proposed.
+    /// Decodes a body that is about to be proposed, and hashes its inlined blocks.
     pub fn decode(&self, body: &Bytes) -> Arc<Decoded> {
         self.keep(BodyDigest::of(body), body)
+    }
+
+    /// Decodes the body of an entry from a leader, without hashing the inlined blocks. Ignores a body that doesn't
+    /// match its head.
+    pub fn receive(&self, head: &EntryHead, body: &Bytes) {
+        let is_known = self.kept().bodies.contains_key(&head.body_digest);
+        if head.kind == EntryKind::Command
+            && !is_known
+            && let Some(decoded) = Decoded::vouched(head.body_digest, body)
+        {
+            self.add(head.body_digest, decoded, body);
+        }
     }
 
     /// Returns the decoded body of an entry that will be needed again.
@@ -161,7 +181,11 @@ impl DecodedBodies {
             return Arc::clone(decoded);
         }
         // The lock is released meanwhile. If two threads decode the same body, both results are right.
-        let decoded = Arc::new(Decoded::new(body));
+        self.add(digest, Decoded::new(body), body)
+    }
+
+    fn add(&self, digest: BodyDigest, decoded: Decoded, body: &Bytes) -> Arc<Decoded> {
+        let decoded = Arc::new(decoded);
         let commands = decoded.requests().map_or(0, <[AnyRequest]>::len);
         self.kept().add(digest, Arc::clone(&decoded), body.len() + commands * size_of::<AnyRequest>());
         decoded
@@ -195,6 +219,14 @@ impl Kept {
             self.order.pop_front();
         }
         Some(decoded)
+    }
+}
+
+/// The name and bytes of the block that a command inlines.
+fn inlined_in(request: &AnyRequest) -> Option<(Multihash, Bytes)> {
+    match &request.command {
+        AnyCommand::Basic(Command::Put { multihash, inline: Some(bytes), .. }) => Some((*multihash, bytes.clone())),
+        _ => None,
     }
 }
 

@@ -140,6 +140,7 @@ impl Stopped<'_> {
             let riding = unstored.inlined(&found.log, applied).await.map_err(RecoverError::ReadLog)?;
             for (_, block) in riding {
                 if !found.rows.visible(block.multihash()).is_ok_and(|row| row.value.is_none()) {
+                    let block = block.verify().map_err(|wrong| RecoverError::StoreBlocks(wrong.into()))?;
                     blocks.put_reserved(block).await.map_err(RecoverError::StoreBlocks)?;
                 }
             }

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
 
-use blockraft_blocks::{Block, Multihash};
+use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_types::LogIndex;
 use foldhash::HashMap;
 use parking_lot::{Condvar, Mutex, MutexGuard};
@@ -36,7 +36,7 @@ struct State {
 /// A block with the entries that contain it: the same block may be put, deleted and put again.
 #[derive(Debug)]
 struct Pending {
-    block: Block,
+    block: VouchedBlock,
     /// Most blocks have one entry, which needs no allocation.
     entry: LogIndex,
     further: BTreeSet<LogIndex>,
@@ -64,7 +64,7 @@ impl InlinePending {
     }
 
     /// Adds a block that is inlined in the entry at `index`.
-    pub(crate) fn add(&self, index: LogIndex, block: &Block) {
+    pub(crate) fn add(&self, index: LogIndex, block: &VouchedBlock) {
         let mut state = self.lock();
         let is_new = match state.blocks.entry(*block.multihash()) {
             Entry::Vacant(place) => {
@@ -83,9 +83,15 @@ impl InlinePending {
         }
     }
 
-    /// The block, if pending.
+    /// The block, if pending and intact. Hashes the block, unless this node has done so before.
     #[must_use]
     pub fn get(&self, multihash: &Multihash) -> Option<Block> {
+        self.get_vouched(multihash)?.verify().ok()
+    }
+
+    /// The block, if pending, for a caller that hashes the bytes anyway.
+    #[must_use]
+    pub fn get_vouched(&self, multihash: &Multihash) -> Option<VouchedBlock> {
         self.lock().blocks.get(multihash).map(|pending| pending.block.clone())
     }
 
@@ -162,11 +168,21 @@ impl State {
 mod tests {
     use blockraft_blocks::HashCode;
 
-    use super::{Block, InlinePending, LogIndex};
+    use super::{Block, InlinePending, LogIndex, VouchedBlock};
+
+    #[test]
+    fn a_vouched_block_with_another_hash_is_no_block() {
+        let right = Block::hash(HashCode::Sha2_256, "right");
+        for (bytes, expected) in [("right", Some(right.clone())), ("wrong", None)] {
+            let pending = InlinePending::new(0);
+            pending.add(LogIndex(1), &VouchedBlock::under_other_checksum(*right.multihash(), bytes.into()));
+            assert_eq!(pending.get(right.multihash()), expected);
+        }
+    }
 
     #[test]
     fn a_block_is_pending_until_it_is_stored_for_each_of_its_entries() {
-        let block = Block::hash(HashCode::Sha2_256, "twice");
+        let block = VouchedBlock::from(Block::hash(HashCode::Sha2_256, "twice"));
         for order in [[1, 2, 3], [3, 2, 1], [2, 1, 3]] {
             let pending = InlinePending::new(0);
             [1, 2, 1, 3, 2].into_iter().for_each(|index| pending.add(LogIndex(index), &block));

@@ -156,8 +156,8 @@ fn inputs_of<P: MemberPayload>(applied: &AppliedAny, body: &Decoded) -> Vec<Inpu
             _ => None,
         },
     ));
-    let inlined = body.inlined().iter();
-    let inlined = inlined.map(|block| Input::InlineApplied { index, payload: block.clone().into() });
+    let inlined = body.inlined().iter().filter_map(|block| P::try_from(block.clone()).ok());
+    let inlined = inlined.map(|payload| Input::InlineApplied { index, payload });
     inlined.chain([Input::Applied { index, created, deleted }]).collect()
 }
 

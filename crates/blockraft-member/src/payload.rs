@@ -1,13 +1,14 @@
 //! The data plane's handle for a block.
 
-use blockraft_blocks::{Block, Multihash};
+use blockraft_blocks::block::VerifyError;
+use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_exchange::Payload;
 
-/// A handle that can be made from an inlined block: a [`VouchedBlock`](blockraft_blocks::VouchedBlock), or a
-/// [`BlockPayload`] where every block was hashed.
-pub trait MemberPayload: Payload + From<Block> + Send + 'static {}
+/// A handle that can be made from an inlined block: a [`VouchedBlock`], or a [`BlockPayload`] where every block is
+/// hashed.
+pub trait MemberPayload: Payload + TryFrom<VouchedBlock> + Send + 'static {}
 
-impl<P: Payload + From<Block> + Send + 'static> MemberPayload for P {}
+impl<P: Payload + TryFrom<VouchedBlock> + Send + 'static> MemberPayload for P {}
 
 /// A block with shared bytes.
 ///
@@ -28,5 +29,13 @@ impl Payload for BlockPayload {
 impl From<Block> for BlockPayload {
     fn from(block: Block) -> Self {
         Self(block)
+    }
+}
+
+impl TryFrom<VouchedBlock> for BlockPayload {
+    type Error = VerifyError;
+
+    fn try_from(block: VouchedBlock) -> Result<Self, VerifyError> {
+        block.verify().map(Self)
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::store::ReadError as StoreReadError;
-use blockraft_blocks::{Block, BlockStore, Lookup, Multihash};
+use blockraft_blocks::{BlockStore, Lookup, Multihash, VouchedBlock};
 use blockraft_catalog::moment::RowError;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, Row};
@@ -66,14 +66,17 @@ impl<P: MemberPayload> Replay<'_, P> {
     pub(crate) async fn run(
         self,
         state: &LogState,
-        (applied, rescued): (LogIndex, Vec<(LogIndex, Block)>),
+        (applied, rescued): (LogIndex, Vec<(LogIndex, VouchedBlock)>),
     ) -> Result<Found, ReadError> {
         let Self { exchange, inline, log } = self;
         let mut found = Found { beside: Vec::new(), sizes: Vec::new() };
-        let hold = |exchange: &mut Exchange<P>, unstored: Vec<(LogIndex, Block)>| {
+        let hold = |exchange: &mut Exchange<P>, unstored: Vec<(LogIndex, VouchedBlock)>| {
             for (index, block) in unstored {
                 inline.add(index, &block);
-                exchange.step(Input::InlineApplied { index, payload: block.into() });
+                // Replayed blocks are hashed already.
+                if let Ok(payload) = P::try_from(block) {
+                    exchange.step(Input::InlineApplied { index, payload });
+                }
             }
         };
         hold(exchange, rescued);
@@ -104,7 +107,7 @@ impl Unstored<'_> {
         &self,
         state: &LogState,
         applied: LogIndex,
-    ) -> Result<Vec<(LogIndex, Block)>, ReadError> {
+    ) -> Result<Vec<(LogIndex, VouchedBlock)>, ReadError> {
         let (mut found, mut next) = (Vec::new(), state.anchor.position.index.next());
         while let Some(entries) = self.piece(next, state)? {
             let bodies: Vec<Decoded> = entries.iter().map(Decoded::of).collect();
@@ -125,7 +128,7 @@ impl Unstored<'_> {
     }
 
     /// The blocks without an intact copy in the store. Each copy is read, since it may be older than the block's entry.
-    async fn without_copy(&self, inlined: Vec<(LogIndex, Block)>) -> Vec<(LogIndex, Block)> {
+    async fn without_copy(&self, inlined: Vec<(LogIndex, VouchedBlock)>) -> Vec<(LogIndex, VouchedBlock)> {
         let mut without = Vec::new();
         for piece in inlined.chunks(STAT_NAMES_MAX) {
             let names: Vec<Multihash> = piece.iter().map(|(_, block)| *block.multihash()).collect();
@@ -138,7 +141,7 @@ impl Unstored<'_> {
 }
 
 /// The inlined blocks of applied entries.
-fn inlined(entries: &[Entry], bodies: &[Decoded], applied: LogIndex) -> Vec<(LogIndex, Block)> {
+fn inlined(entries: &[Entry], bodies: &[Decoded], applied: LogIndex) -> Vec<(LogIndex, VouchedBlock)> {
     let indexes = entries.iter().map(|entry| entry.head.position.index);
     let applied = indexes.zip(bodies).filter(|(index, _)| *index <= applied);
     applied.flat_map(|(index, body)| body.inlined().iter().map(move |block| (index, block.clone()))).collect()

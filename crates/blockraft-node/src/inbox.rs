@@ -15,7 +15,7 @@ use blockraft_member::decoded::DecodedBodies;
 use blockraft_member::snapshot::received_chunk;
 use blockraft_transport::{Bulk, Incoming, Peer, Transport};
 use blockraft_types::{BodyDigest, EntryKind, GroupId, Message, NodeId};
-use blockraft_wire::node::{self, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult};
+use blockraft_wire::node::{self, AskerState, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult};
 use blockraft_wire::{Kind, frame, raft};
 use bytes::Bytes;
 use tokio::sync::watch;
@@ -23,7 +23,7 @@ use tokio::task::spawn_blocking;
 use tracing::{debug, info, warn};
 
 use crate::driver::NodeDriver;
-use crate::exchange_frame::{self, Pushed, Transfer};
+use crate::exchange_frame::{self, Pushed, Transfer, VOUCHED_ENTRIES_SINCE};
 use crate::requests::Requests;
 use crate::rollback_guard::RollbackGuard;
 use crate::verifier::Verifier;
@@ -93,7 +93,9 @@ impl Inbox {
         let node = from.node;
         let read = match frame::kind(&bytes) {
             Ok(Kind::Raft) => self.raft(from, bytes),
-            Ok(Kind::Node) => node::decode(bytes).map(|message| self.node_message(from, message)),
+            Ok(Kind::Node) => {
+                node::decode_with_state(bytes).map(|(message, state)| self.node_message(from, message, state))
+            }
             Ok(Kind::Exchange) => self.exchange(node, bytes),
             Ok(kind @ (Kind::ClientRequest | Kind::ClientResponse)) => {
                 warn!(peer = node.0, %kind, "refused_frame");
@@ -123,15 +125,20 @@ impl Inbox {
         let _ = self.driver.gate_payload(Input::Arrived { from, header, payload }, bytes).await;
     }
 
-    /// Decodes commands and hashes their blocks before the consensus loop gets them: the loop has heartbeats to send.
-    fn decode_bodies(&self, message: &Message, bodies: &[Bytes]) {
+    /// Decodes commands before the consensus loop gets them: the loop has heartbeats to send.
+    fn decode_bodies(&self, from: NodeId, message: &Message, bodies: &[Bytes]) {
         let Message::AppendEntries(append) = message else { return };
         if append.term < self.driver.roles().borrow().term {
             // The core will refuse the message.
             return;
         }
-        for (_, body) in append.heads.iter().zip(bodies).filter(|(head, _)| head.kind == EntryKind::Command) {
-            self.decoded.decode(body);
+        let trusts_hashes = self.keeps_checksums && VOUCHED_ENTRIES_SINCE <= self.transport.wire_version(from);
+        for (head, body) in append.heads.iter().zip(bodies).filter(|(head, _)| head.kind == EntryKind::Command) {
+            if trusts_hashes {
+                self.decoded.receive(head, body);
+            } else {
+                self.decoded.decode(body);
+            }
         }
     }
 
@@ -140,7 +147,7 @@ impl Inbox {
             if message.group == self.group {
                 self.rollback_guard.heard(from, &message.message, &self.memberships.borrow().membership);
                 if self.rollback_guard.may_talk(from.node) {
-                    self.decode_bodies(&message.message, &message.bodies);
+                    self.decode_bodies(from.node, &message.message, &message.bodies);
                     self.driver.receive(from.node, message.message, message.bodies);
                 }
             } else {
@@ -150,11 +157,13 @@ impl Inbox {
         Ok(())
     }
 
-    fn node_message(&self, from: Peer, message: NodeMessage) {
+    fn node_message(&self, from: Peer, message: NodeMessage, state: Option<AskerState>) {
         match message {
             NodeMessage::Forward(forward) if forward.group == self.group => self.requests.serve_forward(from, forward),
             NodeMessage::ReadIndex(question) if question.group == self.group => {
-                self.requests.serve_read_index(from, question);
+                // The state counts as an answer to a heartbeat, and so obeys the guard of consensus messages.
+                let state = state.filter(|_| self.rollback_guard.may_talk(from.node));
+                self.requests.serve_read_index(from, question, state);
             }
             NodeMessage::ChangeMembers(question) if question.group == self.group => {
                 self.requests.serve_change(from, question);

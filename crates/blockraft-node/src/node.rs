@@ -209,6 +209,15 @@ impl Node {
         ReadBatch::begin(self.shared.reader.clone(), multihashes, consistency).await
     }
 
+    /// Whether this node lists all the blocks, and its store has a copy of each with the right checksum.
+    ///
+    /// Reads the copies, but takes no read index: only a [batch](Self::batch) tells whether the blocks are present.
+    /// False proves no damage: a block may not be stored yet, the store may keep no checksums, or too many checks may be
+    /// under way.
+    pub async fn has_intact_copies(&self, multihashes: &[Multihash]) -> bool {
+        self.shared.reader.has_intact_copies(multihashes).await
+    }
+
     /// Whether the block is present.
     ///
     /// # Errors

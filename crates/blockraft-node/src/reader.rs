@@ -61,6 +61,8 @@ pub(crate) struct Reader {
     pub(crate) uptime: Uptime,
     /// Places on the blocking pool: see [`scan`](Self::scan).
     pub(crate) scans: Arc<Semaphore>,
+    /// Places for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.
+    pub(crate) checks: Arc<Semaphore>,
 }
 
 impl Reader {
@@ -485,11 +487,26 @@ impl Reader {
         matches!(store.is_intact(multihash).await, Ok(true))
     }
 
+    /// See [`Node::has_intact_copies`](crate::Node::has_intact_copies).
+    pub(crate) async fn has_intact_copies(&self, multihashes: &[Multihash]) -> bool {
+        let Ok(_place) = self.checks.try_acquire() else { return false };
+        let deadline = self.deadline();
+        if !self.rows_of(multihashes, deadline).await.is_ok_and(|rows| rows.value.iter().all(Option::is_some)) {
+            return false;
+        }
+        for multihash in multihashes {
+            if timeout_at(deadline, self.reads_copy(*multihash)).await != Ok(true) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// The copy here, if the store keeps checksums and the copy's checksum is right. Otherwise [`copy`](Self::copy)
     /// finds the cause.
     pub(crate) async fn vouched_copy(&self, multihash: Multihash, deadline: Instant) -> Option<VouchedBlock> {
-        if let Some(block) = self.inline.get(&multihash) {
-            return Some(block.into());
+        if let Some(block) = self.inline.get_vouched(&multihash) {
+            return Some(block);
         }
         timeout_at(deadline, self.blocks.vouched()?.get_vouched(multihash)).await.ok()?.ok()?
     }
@@ -548,6 +565,9 @@ fn storage(error: RowError) -> ReadError {
 
 /// Reads of many rows at once on the blocking pool.
 pub(crate) const SCANS_MAX: usize = 4;
+
+/// Calls of [`Reader::has_intact_copies`] at once.
+pub(crate) const CHECKS_MAX: usize = 4;
 
 /// Rows read on the caller's thread: fewer than a switch to another thread is worth.
 const LOOKED_UP_HERE_MAX: usize = 64;

@@ -7,20 +7,22 @@ use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 use std::sync::{Arc, Weak};
 
-use blockraft_driver::ChangeOutcome;
 use blockraft_driver::change::ChangeError;
 use blockraft_driver::read::ReadError as DriverReadError;
 use blockraft_driver::status::RoleStatus;
+use blockraft_driver::{ChangeOutcome, Following};
 use blockraft_member::config::Identity;
 use blockraft_member::decoded::DecodedBodies;
 use blockraft_member::forwarding::{BatchFate, Route};
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Role, Term};
+use blockraft_wire::frame::EncodeError;
 use blockraft_wire::node::{
-    self, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
-    NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
+    self, AskerState, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult,
+    NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
 };
 use bytes::Bytes;
+use futures::FutureExt;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
@@ -28,6 +30,7 @@ use tracing::debug;
 use crate::answer_time::AnswerTime;
 use crate::distance::Distance;
 use crate::driver::NodeDriver;
+use crate::exchange_frame::ASKER_STATE_SINCE;
 use crate::releases::Releases;
 use crate::rounds::{Rounds, writes_in};
 use crate::waiting::Waiting;
@@ -218,7 +221,17 @@ impl Requests {
         let shared = &self.shared;
         let ticket = self.ticket();
         let mut place = shared.waiting.read_indexes.wait((ticket.counter, leader));
-        if !self.send(leader, &NodeMessage::ReadIndex(ReadIndex { group: shared.group, ticket })) {
+        let question = ReadIndex { group: shared.group, ticket };
+        // Only a node that would answer the leader's heartbeat may state its term. A stopped driver answers none. The
+        // rollback guard has passed already, or this node would know no leader.
+        let is_running = shared.driver.stopped().now_or_never().is_none();
+        let frame = if is_running && ASKER_STATE_SINCE <= shared.transport.wire_version(leader) {
+            let term = shared.driver.roles().borrow().term;
+            node::encode_with_state(question, AskerState { term, applied: shared.driver.applied_index() })
+        } else {
+            node::encode(&NodeMessage::ReadIndex(question))
+        };
+        if !self.send_frame(leader, frame) {
             return None;
         }
         let begun = Instant::now();
@@ -278,14 +291,15 @@ impl Requests {
     }
 
     /// Answers a question for a read index.
-    pub(crate) fn serve_read_index(&self, from: Peer, question: ReadIndex) {
+    pub(crate) fn serve_read_index(&self, from: Peer, question: ReadIndex, state: Option<AskerState>) {
+        let following = state.map(|AskerState { term, applied }| Following { node: from.node, term, applied });
         let requests = self.clone();
         let Ok(permit) = Arc::clone(&self.shared.serving).try_acquire_owned() else {
             return self.reply_read_index(from.node, question.ticket, ReadIndexResult::Overloaded);
         };
         tokio::spawn(async move {
             let shared = &requests.shared;
-            let result = match timeout(READ_INDEX_TIMEOUT, shared.driver.read_index()).await {
+            let result = match timeout(READ_INDEX_TIMEOUT, shared.driver.read_index_for(following)).await {
                 Ok(Ok(index)) => {
                     let term = shared.driver.roles().borrow().term;
                     ReadIndexResult::Index { position: Position { term, index } }
@@ -309,7 +323,11 @@ impl Requests {
     }
 
     fn send(&self, to: NodeId, message: &NodeMessage) -> bool {
-        let sent = node::encode(message).map(|frame| self.shared.transport.send(to, frame));
+        self.send_frame(to, node::encode(message))
+    }
+
+    fn send_frame(&self, to: NodeId, frame: Result<Bytes, EncodeError>) -> bool {
+        let sent = frame.map(|frame| self.shared.transport.send(to, frame));
         let sent = matches!(sent, Ok(Ok(())));
         if !sent {
             debug!(peer = to.0, "node_message_dropped");

@@ -44,7 +44,7 @@ use crate::paused_imports::PausedImports;
 use crate::pin_watch::finish_releases;
 use crate::plane::Plane;
 use crate::put_timer::{PutTimer, trace_times};
-use crate::reader::{ReadIndexAsker, Reader, Renewal, SCANS_MAX, confirm_rounds};
+use crate::reader::{CHECKS_MAX, ReadIndexAsker, Reader, Renewal, SCANS_MAX, confirm_rounds};
 use crate::releases::Releases;
 use crate::renewals::{RENEWALS_MAX, renew_blocks};
 use crate::replication_lag::watch_lag;
@@ -380,6 +380,7 @@ impl Wiring {
             freshness: Arc::new(Freshness::new(election_timeout)),
             uptime: Uptime::begin(),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
+            checks: Arc::new(Semaphore::new(CHECKS_MAX)),
         }
     }
 

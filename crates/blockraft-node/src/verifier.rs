@@ -1,5 +1,5 @@
-//! Hashes received blocks in groups, apart from the tasks that must stay quick. Only a very short hash is done in
-//! the caller's task.
+//! Hashes received blocks in groups, apart from the tasks that must stay quick. Only a short hash is done in the
+//! caller's task: always if it is very short, and otherwise if no other block would share the group.
 //!
 //! A group is hashed in little more time than a single block. But no block waits for a full group: while a group is
 //! hashed, the next one gathers, and it is the larger the busier the node is.
@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::num::NonZero;
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use blockraft_blocks::block::VerifyError;
 use blockraft_blocks::{Block, Multihash};
@@ -42,6 +43,8 @@ struct Shared {
 struct Queue {
     waiting: VecDeque<Question>,
     threads: usize,
+    /// When the last request came that wasn't quick.
+    asked_at: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -84,7 +87,7 @@ impl Verifier {
     }
 
     async fn hash(&self, said: Vec<Said>) -> Option<Vec<Result<Block, VerifyError>>> {
-        if is_quick(&said) {
+        if is_quick(&said) || self.shared.queue().is_lone(&said, Instant::now()) {
             return Some(Block::verify_many(said));
         }
         let (answer, verified) = oneshot::channel();
@@ -144,9 +147,21 @@ impl Shared {
     }
 }
 
+impl Queue {
+    /// Notes a request, and tells whether it is short and would find no company in a group.
+    fn is_lone(&mut self, said: &[Said], now: Instant) -> bool {
+        let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| LONE_PAUSE <= now - asked_at);
+        is_quiet && self.threads == 0 && bytes_of(said) <= LONE_BYTES_MAX
+    }
+}
+
+fn bytes_of(said: &[Said]) -> usize {
+    said.iter().map(|(_, bytes)| bytes.len()).sum()
+}
+
 /// Whether hashing is too short to be worth a switch to another thread.
 fn is_quick(said: &[Said]) -> bool {
-    let bytes: usize = said.iter().map(|(_, bytes)| bytes.len()).sum();
+    let bytes = bytes_of(said);
     bytes < APART_BYTES_MIN
         || bytes < APART_IN_HARDWARE_BYTES_MIN && said.iter().all(|(name, _)| name.hash_code().is_in_hardware())
 }
@@ -156,6 +171,11 @@ const APART_BYTES_MIN: usize = 16 << 10;
 
 /// The same in hardware, with room for a chunk of 256 KiB and its envelope.
 const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
+
+/// After so long a pause, a request of at most this length is hashed in the caller's task. The two switches of threads
+/// would take about as long as the hash.
+const LONE_PAUSE: Duration = Duration::from_millis(1);
+const LONE_BYTES_MAX: usize = 32 << 10;
 
 /// Twice the lanes of the widest vectors.
 const GROUP_BLOCKS_MAX: usize = 32;

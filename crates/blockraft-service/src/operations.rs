@@ -14,6 +14,8 @@ use blockraft_wire::client::{
     Operation, Presence, PutOutcome, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason,
     UnverifiedBlock,
 };
+use futures::FutureExt;
+use futures::future::try_join;
 use tracing::warn;
 
 use crate::answer_room::Share;
@@ -81,19 +83,23 @@ async fn put_names(served: &Served, share: &mut Share, multihashes: Vec<Multihas
         let number = u32::try_from(place).unwrap_or(u32::MAX);
         Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } }
     };
-    let batch = served.node.batch(multihashes, NodeConsistency::Linearizable).await;
-    let batch = batch.map_err(|error| unread(served, &error))?;
+    // The copies are read while the read index is under way.
+    let batch = served.node.batch(multihashes.clone(), NodeConsistency::Linearizable);
+    let are_intact = served.node.has_intact_copies(&multihashes).map(Ok);
+    let (batch, are_intact) = try_join(batch, are_intact).await.map_err(|error| unread(served, &error))?;
     let lengths: Vec<Option<u32>> = batch.lengths().collect();
     if let Some(place) = lengths.iter().position(Option::is_none) {
         return Err(lacks(place));
     }
-    // Blocks are read one at a time, so room for the longest suffices.
-    let longest = lengths.iter().flatten().max().map_or(0, |length| *length as usize);
-    let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
-    share.take(longest).await.map_err(|_| overloaded)?;
-    for place in 0..lengths.len() {
-        if !batch.has_copy(place).await {
-            return Err(lacks(place));
+    if !are_intact {
+        // Blocks are read one at a time, so room for the longest suffices.
+        let longest = lengths.iter().flatten().max().map_or(0, |length| *length as usize);
+        let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
+        share.take(longest).await.map_err(|_| overloaded)?;
+        for place in 0..lengths.len() {
+            if !batch.has_copy(place).await {
+                return Err(lacks(place));
+            }
         }
     }
     let NodeAnswer { value: present, position } = batch.finish_put().await.map_err(|error| unread(served, &error))?;

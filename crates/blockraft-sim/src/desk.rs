@@ -251,7 +251,7 @@ impl Desk {
                 }
             }
             NodeMessage::ReadIndex(question) => {
-                life.read_index(stage, Asker::Peer { from, ticket: question.ticket });
+                life.read_index(stage, Asker::Peer { from, ticket: question.ticket }, None);
             }
             NodeMessage::ForwardReply(reply) => {
                 if !self.asked(stage, life, reply.ticket) {

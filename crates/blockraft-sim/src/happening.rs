@@ -8,7 +8,7 @@ use blockraft_driver::RangeRead;
 use blockraft_exchange::message::{BulkHeader, Message as ExchangeMessage};
 use blockraft_exchange::ticket::{CheckTicket, ServeTicket};
 use blockraft_types::{LogIndex, Message, RemoteTicket};
-use blockraft_wire::node::NodeMessage;
+use blockraft_wire::node::{AskerState, NodeMessage, ReadIndex};
 use bytes::Bytes;
 
 use crate::chance::Chance;
@@ -110,6 +110,7 @@ pub(crate) enum Frame {
     Raft { message: Message, bodies: Vec<Bytes> },
     Exchange(ExchangeMessage),
     Node(NodeMessage),
+    ReadIndex(ReadIndex, AskerState),
     Bulk { header: BulkHeader, body: Bytes },
 }
 
@@ -199,7 +200,7 @@ impl Frame {
             Self::Exchange(ExchangeMessage::ExportNeeded(_)) => 20,
             Self::Node(NodeMessage::Forward(_)) => 21,
             Self::Node(NodeMessage::ForwardReply(_)) => 22,
-            Self::Node(NodeMessage::ReadIndex(_)) => 23,
+            Self::Node(NodeMessage::ReadIndex(_)) | Self::ReadIndex(..) => 23,
             Self::Node(NodeMessage::ReadIndexReply(_)) => 24,
             Self::Node(NodeMessage::ChangeMembers(_)) => 25,
             Self::Node(NodeMessage::ChangeMembersReply(_)) => 26,

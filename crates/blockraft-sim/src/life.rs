@@ -21,8 +21,8 @@ use blockraft_driver::proposal::ProposeError;
 use blockraft_driver::proposals::{Proposals, Settled as SettledProposal};
 use blockraft_driver::state_machine::StateMachine;
 use blockraft_driver::{
-    Alarm, ApplyRange, ChangeAnswer, ChangeTicket, Effect, Event, InForce, ProposalTicket, ReadTicket, Replica,
-    RoleStatus,
+    Alarm, ApplyRange, ChangeAnswer, ChangeTicket, Effect, Event, Following, InForce, ProposalTicket, ReadTicket,
+    Replica, RoleStatus,
 };
 use blockraft_exchange::effect::PutFailure;
 use blockraft_exchange::ticket::{ExportTicket, PutId};
@@ -113,7 +113,7 @@ enum Item {
     Tick,
     Event(Event<Input<BlockPayload>>),
     Propose { waiter: Waiter, term: Option<Term>, body: Bytes },
-    Read(Asker),
+    Read(Asker, Option<Following>),
 }
 
 #[derive(Debug)]
@@ -304,8 +304,8 @@ impl Life {
         self.take_in(stage, Item::Propose { waiter, term: Some(term), body });
     }
 
-    pub(crate) fn read_index(&mut self, stage: &mut Stage, asker: Asker) {
-        self.take_in(stage, Item::Read(asker));
+    pub(crate) fn read_index(&mut self, stage: &mut Stage, asker: Asker, following: Option<Following>) {
+        self.take_in(stage, Item::Read(asker, following));
     }
 
     pub(crate) fn change(&mut self, stage: &mut Stage, change: MembershipChange) {
@@ -346,7 +346,13 @@ impl Life {
                     self.entering.insert(ticket, waiter);
                     self.replica.step(Event::Propose { ticket, term, body });
                 }
-                Item::Read(asker) => reads.push(asker),
+                Item::Read(asker, following) => match following.and_then(|of| self.replica.read_index_with(of)) {
+                    Some(index) => {
+                        stage.meet(Mark::ReadWithoutRound);
+                        self.said.push_back(Said::ReadIndex(asker, Some(index)));
+                    }
+                    None => reads.push(asker),
+                },
             }
         }
         if !reads.is_empty() {

@@ -111,6 +111,8 @@ marks! {
     SharedEntry = "commands of several clients shared an entry",
     /// A forwarded command was committed by the leader.
     Forwarded = "a command was forwarded and committed",
+    /// A follower's own statement completed the quorum for its read index.
+    ReadWithoutRound = "a follower got a read index without a round",
     /// A forward was refused because its term had ended.
     OtherTerm = "a forward was refused in another term",
     /// A client doesn't know the outcome of a write.

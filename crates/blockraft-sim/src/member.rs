@@ -13,7 +13,7 @@ use std::sync::Arc;
 use blockraft_catalog::MemoryTable;
 use blockraft_core::RestoreError;
 use blockraft_driver::state_machine::StateMachine;
-use blockraft_driver::{Event, Remains, Replica, restore};
+use blockraft_driver::{Event, Following, Remains, Replica, restore};
 use blockraft_exchange::Input;
 use blockraft_log::{LogStore, MemoryDisk};
 use blockraft_member::assembly::{Assembly, Ground};
@@ -24,7 +24,7 @@ use blockraft_member::lost_tail::LostTailError;
 use blockraft_member::replay;
 use blockraft_member::start_error::StartError;
 use blockraft_types::{BootNonce, ClusterId, LogIndex, Membership, MembershipChange, NodeId};
-use blockraft_wire::node::NodeMessage;
+use blockraft_wire::node::{AskerState, NodeMessage};
 use futures::FutureExt;
 
 use crate::block_disk::BlockDisk;
@@ -34,7 +34,7 @@ use crate::fault::Fault;
 use crate::happening::{Frame, Happening, What};
 use crate::introductions::{Course, Introductions, rollback_check};
 use crate::law::Law;
-use crate::life::{Death, GROUP, Life, Parts};
+use crate::life::{Asker, Death, GROUP, Life, Parts};
 use crate::marks::Mark;
 use crate::place::{incarnation, node_at};
 use crate::stage::Stage;
@@ -267,7 +267,11 @@ impl Member {
                     Frame::Exchange(message) if stands => life.gate(stage, Input::Message { from: peer, message }),
                     Frame::Node(message) if stands => desk.receive(stage, life, peer, message),
                     Frame::Bulk { header, body } if stands => life.arrived(stage, peer, header, body),
-                    Frame::Exchange(_) | Frame::Node(_) | Frame::Bulk { .. } => {}
+                    Frame::ReadIndex(question, AskerState { term, applied }) if stands => {
+                        let following = life.may_talk(stage, peer).then_some(Following { node: peer, term, applied });
+                        life.read_index(stage, Asker::Peer { from: peer, ticket: question.ticket }, following);
+                    }
+                    Frame::Exchange(_) | Frame::Node(_) | Frame::ReadIndex(..) | Frame::Bulk { .. } => {}
                 }
             }
             What::Request { id, poke } => desk.poke(stage, life, id, poke),

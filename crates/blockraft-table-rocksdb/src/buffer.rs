@@ -195,8 +195,9 @@ fn key_and_value(change: &Change) -> Option<(&[u8], Value<'_>)> {
     }
 }
 
-/// The first scans of a buffer filter all records, which is far cheaper than ordering the keys.
-const UNORDERED_SCANS_MAX: usize = 8;
+/// The first scans of a buffer filter all records, which is far cheaper than ordering the keys. The limit exceeds
+/// the routine scans that a busy node makes within the life of a buffer.
+pub(crate) const UNORDERED_SCANS_MAX: usize = 64;
 
 /// Limits how long a scan holds up writers while it orders keys.
 const ORDERED_AT_ONCE: usize = 512;

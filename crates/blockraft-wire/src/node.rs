@@ -113,6 +113,15 @@ pub struct ReadIndex {
     pub ticket: RemoteTicket,
 }
 
+/// What a follower may add to a [`ReadIndex`]: its state after the read began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct AskerState {
+    /// The follower's term.
+    pub term: Term,
+    /// The last entry that the follower has applied.
+    pub applied: LogIndex,
+}
+
 /// The answer to a [`ReadIndex`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReadIndexReply {
@@ -222,8 +231,26 @@ pub fn encode(message: &NodeMessage) -> Result<Bytes, EncodeError> {
 /// # Errors
 /// The bytes are not exactly one frame of the right kind in the supported version.
 pub fn decode(frame: Bytes) -> Result<NodeMessage, DecodeError> {
+    decode_with_state(frame).map(|(message, _)| message)
+}
+
+/// Writes a question for a read index with the asker's state. The first release can't read the frame.
+///
+/// # Errors
+/// As [`encode`].
+pub fn encode_with_state(question: ReadIndex, state: AskerState) -> Result<Bytes, EncodeError> {
+    let header = WireNodeMessage::ReadIndexWithState(question, state);
+    frame::encode(Kind::Node, &header, Vec::new()).map(frame::Frame::into_contiguous)
+}
+
+/// As [`decode`], and returns the asker's state if a question for a read index has one.
+///
+/// # Errors
+/// As [`decode`].
+pub fn decode_with_state(frame: Bytes) -> Result<(NodeMessage, Option<AskerState>), DecodeError> {
     let (header, body) = frame::decode::<WireNodeMessage>(Kind::Node, frame)?;
-    header.join(body)
+    let state = if let WireNodeMessage::ReadIndexWithState(_, state) = header { Some(state) } else { None };
+    Ok((header.join(body)?, state))
 }
 
 /// A message as encoded in the header, without its body.
@@ -239,6 +266,7 @@ enum WireNodeMessage {
     ChangeMembersReply(ChangeMembersReply),
     Recall(Recall),
     RecallReply(RecallReply),
+    ReadIndexWithState(ReadIndex, AskerState),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -294,7 +322,7 @@ impl WireNodeMessage {
             Self::ForwardReply { group, ticket, result: WireForwardResult::Unknown } => {
                 NodeMessage::ForwardReply(ForwardReply { group, ticket, result: ForwardResult::Unknown })
             }
-            Self::ReadIndex(message) => NodeMessage::ReadIndex(message),
+            Self::ReadIndex(message) | Self::ReadIndexWithState(message, _) => NodeMessage::ReadIndex(message),
             Self::ReadIndexReply(message) => NodeMessage::ReadIndexReply(message),
             Self::ChangeMembers { group, ticket, change } => {
                 NodeMessage::ChangeMembers(ChangeMembers { group, ticket, change: change.change() })

@@ -379,6 +379,33 @@ fn s8_a_leader_that_lost_its_majority_confirms_no_read() {
     assert_ne!(leader.raft.role(), Role::Leader, "and it makes room (thesis 6.2)");
 }
 
+#[test]
+fn t6_4_a_follower_of_the_same_term_confirms_its_own_read_once_the_term_has_a_commit() {
+    let mut leader = Solo::new(0, &[]);
+    assert_eq!(leader.raft.read_index_with(PEER, Term(0)), None);
+    leader.lead();
+    assert_eq!(leader.raft.read_index_with(PEER, Term(1)), None);
+    leader.acknowledge(PEER, 1, 1);
+    assert_eq!(leader.raft.read_index_with(PEER, Term(1)), Some(LogIndex(1)));
+    for (follower, term) in [(PEER, 0), (PEER, 2), (SELF, 1), (NodeId(9), 1)] {
+        assert_eq!(leader.raft.read_index_with(follower, Term(term)), None, "{follower} in term {term}");
+    }
+}
+
+#[test]
+fn t6_4_a_follower_confirms_no_read_unless_it_forms_a_quorum_with_the_leader() {
+    let mut with_learner = voters([1, 2, 3]);
+    with_learner.learners.insert(NodeId(4), incarnation(NodeId(4)));
+    for membership in [with_learner, voters([1, 2, 3, 4, 5])] {
+        let mut leader = Solo::of(membership, Config::default(), 0, &[]);
+        leader.lead_with(&[NodeId(2), NodeId(3)]);
+        leader.acknowledge(NodeId(2), 1, 1);
+        leader.acknowledge(NodeId(3), 1, 1);
+        assert_eq!(leader.raft.commit_index(), LogIndex(1));
+        assert_eq!(leader.raft.read_index_with(NodeId(4), Term(1)), None);
+    }
+}
+
 // Thesis 4.2.1, 9.6.
 
 #[test]

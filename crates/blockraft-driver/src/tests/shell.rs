@@ -15,7 +15,7 @@ use crate::gate::OpenGate;
 use crate::log_thread::LogThread;
 use crate::outbox::{Dispatch, Outbox};
 use crate::proposal::{NotProposed, ProposeError, Unknown};
-use crate::read::ReadError;
+use crate::read::{Following, ReadError};
 use crate::stop::{StopReason, Stopped};
 use crate::tests::cluster::{GROUP, birth, membership};
 use crate::tests::trio::{Echo, POISON, Trio, within};
@@ -93,6 +93,20 @@ async fn a_leader_without_a_quorum_confirms_no_read() {
     within(trio.handle(leader).propose(body("x"))).await.unwrap();
     trio.isolate(leader);
     let read = within(trio.handle(leader).read_index()).await;
+    assert!(matches!(read, Err(ReadError::NotLeader { .. })), "{read:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_that_has_applied_the_commit_needs_no_round_for_its_read() {
+    let trio = Trio::start(patient());
+    let id = trio.leader().await;
+    let leader = trio.handle(id);
+    let position = within(leader.propose(body("x"))).await.unwrap().position;
+    let following = Following { node: trio.others(id)[0], term: position.term, applied: position.index };
+    trio.isolate(id);
+    assert_eq!(within(leader.read_index_for(Some(following))).await, Ok(position.index));
+    let behind = Following { applied: position.index.previous(), ..following };
+    let read = within(leader.read_index_for(Some(behind))).await;
     assert!(matches!(read, Err(ReadError::NotLeader { .. })), "{read:?}");
 }
 

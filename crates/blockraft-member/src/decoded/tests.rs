@@ -55,8 +55,30 @@ fn what_is_applied_makes_room() {
 
 #[test]
 fn a_block_that_is_not_what_it_is_called_is_left_out_and_makes_the_body_false() {
+    let decoded = Decoded::new(&false_body());
+    assert!(decoded.has_inlined() && !decoded.is_true() && decoded.inlined().is_empty());
+}
+
+/// A put of five bytes under the name of other bytes.
+fn false_body() -> Bytes {
     let multihash = Multihash::of(HashCode::Sha2_256, b"a block");
     let put = Command::Put { multihash, length: 5, inline: Some(Bytes::from_static(b"other")) };
-    let decoded = Decoded::new(&batch::encode([put], BatchLimits::default()).unwrap());
-    assert!(decoded.has_inlined() && !decoded.is_true() && decoded.inlined().is_empty());
+    batch::encode([put], BatchLimits::default()).unwrap()
+}
+
+#[test]
+fn a_follower_takes_the_checksums_of_inlined_blocks_and_trusts_the_leaders_hash() {
+    let (bodies, entry) = (DecodedBodies::default(), entry(1, false_body()));
+    bodies.receive(&entry.head, &entry.body);
+    let decoded = bodies.of(&entry);
+    assert!(decoded.is_true());
+    assert_eq!(decoded.inlined()[0].checksum(), crc32c::crc32c(b"other"));
+}
+
+#[test]
+fn a_received_body_with_another_digest_is_trusted_under_neither_digest() {
+    let (bodies, sent) = (DecodedBodies::default(), entry(1, body(1)));
+    bodies.receive(&sent.head, &false_body());
+    assert!(bodies.peek(&sent).is_none());
+    assert!(!bodies.decode(&false_body()).is_true());
 }

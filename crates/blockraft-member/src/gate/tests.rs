@@ -42,7 +42,7 @@ fn the_log_isnt_compacted_beyond_what_the_data_plane_was_told_of_applying() {
 fn the_end_of_the_loop_ends_the_wait_for_room() {
     let inline = Arc::new(InlinePending::new(0));
     let block = Block::hash(HashCode::Sha2_256, vec![7; 100]);
-    inline.add(LogIndex(1), &block);
+    inline.add(LogIndex(1), &block.clone().into());
     let (apply, gate) = (Arc::clone(&inline), gate(&inline));
     let (done, went_on) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
@@ -143,7 +143,7 @@ fn a_follower_whose_store_is_full_lets_bodies_wait_in_front_of_its_log() {
 #[test]
 fn applying_never_waits_for_a_full_store() {
     let inline = Arc::new(InlinePending::new(0));
-    inline.add(LogIndex(4), &put(1).0);
+    inline.add(LogIndex(4), &put(1).0.into());
     let (mut gate, _) = full_gate(&inline, 1_000);
     let apply = Arc::clone(&inline);
     let (done, went_on) = std::sync::mpsc::channel();
@@ -186,7 +186,7 @@ fn an_entry_that_waits_for_a_pending_block_asks_for_its_write() {
     let mut gate = gate(&inline);
     let was_wanted = || pin!(inline.wanted()).poll(&mut Context::from_waker(Waker::noop())).is_ready();
     let by_name = |seed| Command::Put { multihash: *put(seed).0.multihash(), length: 100, inline: None };
-    inline.add(LogIndex(4), &put(1).0);
+    inline.add(LogIndex(4), &put(1).0.into());
     gate.step(Input::InlineApplied { index: LogIndex(4), payload: BlockPayload(put(1).0) });
     for (seed, is_pending) in [(2, false), (1, true)] {
         assert_eq!(gate.admit(&[entry_of(5, by_name(seed))]), 0);
@@ -206,7 +206,7 @@ fn an_inlined_block_is_not_delayed_if_an_entry_or_a_put_waits_for_it() {
     let by_name = Command::Put { multihash: *blocks[0].multihash(), length: 100, inline: None };
     assert_eq!(gate.admit(&[entry_of(5, by_name)]), 0);
     for block in &blocks {
-        inline.add(LogIndex(4), block);
+        inline.add(LogIndex(4), &block.clone().into());
         drop(gate.handle(Input::InlineApplied { index: LogIndex(4), payload: BlockPayload(block.clone()) }));
     }
     drop(gate.handle(Input::Put { op: PutId(1), payload: BlockPayload(blocks[1].clone()) }));

@@ -69,7 +69,7 @@ fn no_entry_is_quick_if_it_would_wait_for_table_or_store() {
     let without_room = machine(false);
     assert!(!without_room.is_quick(&[entry(&without_room, [put(0)])]));
     let behind_store = machine(true);
-    behind_store.inline.add(LogIndex(1), &block(1));
+    behind_store.inline.add(LogIndex(1), &block(1).into());
     assert!(!behind_store.is_quick(&[entry(&behind_store, [put(0)])]));
 }
 

@@ -1,4 +1,4 @@
-use blockraft_blocks::{HashCode, MemoryStore};
+use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{Catalog, MemoryTable};
 use blockraft_log::{LogStore, MemoryDisk};
 use blockraft_types::ChainDigest;
@@ -29,6 +29,7 @@ fn an_inlined_block_with_a_rotten_copy_is_stored_again() {
     blocks.put_many(&[rotten.clone(), intact.clone()]).now_or_never().expect("in memory").expect("stored");
     assert!(blocks.damage(rotten.multihash()));
     let log = Unstored { reader: MemoryDisk::new().open().reader(), group: GroupId(0), blocks: &blocks };
-    let unstored = log.without_copy(vec![(LogIndex(1), rotten.clone()), (LogIndex(2), intact)]);
-    assert_eq!(unstored.now_or_never().expect("in memory"), [(LogIndex(1), rotten)]);
+    let unstored = log.without_copy(vec![(LogIndex(1), rotten.clone().into()), (LogIndex(2), intact.into())]);
+    let unstored = unstored.now_or_never().expect("in memory").into_iter();
+    assert_eq!(Vec::from_iter(unstored.map(|(index, block)| (index, block.verify()))), [(LogIndex(1), Ok(rotten))]);
 }

@@ -2,7 +2,9 @@ use blockraft_blocks::{HashCode, Multihash};
 use bytes::Bytes;
 use futures::future::join_all;
 
-use super::{APART_BYTES_MIN, APART_IN_HARDWARE_BYTES_MIN, Said, Verifier, is_quick};
+use super::{
+    APART_BYTES_MIN, APART_IN_HARDWARE_BYTES_MIN, Instant, LONE_BYTES_MAX, LONE_PAUSE, Queue, Said, Verifier, is_quick,
+};
 
 fn said(seed: u8, length: usize) -> Said {
     let bytes = Bytes::from(vec![seed; length]);
@@ -46,4 +48,17 @@ fn only_a_hash_in_hardware_makes_a_whole_chunk_quick() {
     assert!(!is_quick(&[said(1, 256 << 10), said(2, 256 << 10)]));
     let bytes = Bytes::from(vec![0; APART_BYTES_MIN]);
     assert!(!is_quick(&[(Multihash::of(HashCode::Sha3_256, &bytes), bytes)]));
+}
+
+#[test]
+fn only_a_short_request_after_a_pause_is_lone() {
+    let (mut queue, begun) = (Queue::default(), Instant::now());
+    let (short, long) = ([said(1, LONE_BYTES_MAX)], [said(1, LONE_BYTES_MAX + 1)]);
+    assert!(queue.is_lone(&short, begun));
+    assert!(!queue.is_lone(&short, begun + LONE_PAUSE / 2));
+    assert!(!queue.is_lone(&short, begun + LONE_PAUSE));
+    assert!(queue.is_lone(&short, begun + LONE_PAUSE * 2));
+    assert!(!queue.is_lone(&long, begun + LONE_PAUSE * 3));
+    queue.threads = 1;
+    assert!(!queue.is_lone(&short, begun + LONE_PAUSE * 4));
 }

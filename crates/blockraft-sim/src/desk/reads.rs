@@ -7,7 +7,7 @@ use blockraft_member::batch_course::Step as BatchStep;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::read_course::{Found as FoundBlock, ReadCourse, Step};
 use blockraft_types::{LogIndex, Position, Role};
-use blockraft_wire::node::{NodeMessage, ReadIndex, ReadIndexReply, ReadIndexResult};
+use blockraft_wire::node::{AskerState, NodeMessage, ReadIndex, ReadIndexReply, ReadIndexResult};
 
 use crate::desk::{At, Desk, Next, READ_INDEX_PAUSE_MICROS, Repair, Request, Wanted, question_micros, sight};
 use crate::happening::{Frame, Poke, What};
@@ -95,11 +95,18 @@ impl Desk {
         let role = life.role;
         request.stage = At::Asking(next, life.moment(stage));
         match role.leader {
-            _ if role.role == Role::Leader => life.read_index(stage, Asker::Request(id)),
+            _ if role.role == Role::Leader => life.read_index(stage, Asker::Request(id), None),
             Some(leader) if leader != life.identity.node => {
                 let ticket = life.ticket();
-                let question = NodeMessage::ReadIndex(ReadIndex { group: GROUP, ticket });
-                if life.send(stage, leader, Frame::Node(question)) {
+                let state = AskerState { term: role.term, applied: life.applied };
+                let question = ReadIndex { group: GROUP, ticket };
+                // Some questions have the form of the first release.
+                let frame = if ticket.counter.is_multiple_of(4) {
+                    Frame::Node(NodeMessage::ReadIndex(question))
+                } else {
+                    Frame::ReadIndex(question, state)
+                };
+                if life.send(stage, leader, frame) {
                     self.questions.insert((ticket.counter, leader), id);
                     // A lost answer is requested again.
                     stage.after(

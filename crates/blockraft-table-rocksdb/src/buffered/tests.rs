@@ -234,7 +234,7 @@ fn every_scan_of_a_large_buffer_finds_all_keys() {
     let buffered = buffer(MemoryTable::new(), 1 << 20);
     (0..2_000).rev().for_each(|number| buffered.write(set(number, 1)).unwrap());
     let expected: Vec<Pair> = (0..2_000).map(|number| (key(number), vec![1])).collect();
-    (0..20).for_each(|_| assert!(all(&buffered) == expected));
+    (0..crate::buffer::UNORDERED_SCANS_MAX + 12).for_each(|_| assert!(all(&buffered) == expected));
 }
 
 #[test]

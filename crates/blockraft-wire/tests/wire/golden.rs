@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
+use blockraft_types::{GroupId, LogIndex, Term};
+use blockraft_wire::node::{self, AskerState, NodeMessage, ReadIndex};
 use bytes::Bytes;
 
-use crate::samples::{Sample, fixed};
+use crate::samples::{Sample, fixed, ticket};
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "blessing writes the golden files")]
@@ -22,6 +24,19 @@ fn the_bytes_of_a_version_never_change() {
         assert_eq!(hex(&frame), golden, "{name} is written in other bytes than version 1 had");
         assert_eq!(Sample::decode(sample.kind(), unhex(&golden)).unwrap(), sample, "{name} is read as something else");
     }
+}
+
+/// The frame is no [`NodeMessage`] of its own, and so has no sample.
+#[test]
+fn a_question_for_a_read_index_with_the_askers_state_keeps_its_bytes() {
+    let question = ReadIndex { group: GroupId(3), ticket: ticket() };
+    let state = AskerState { term: Term(7), applied: LogIndex(9) };
+    let frame = node::encode_with_state(question, state).unwrap();
+    assert_eq!(hex(&frame), "625202011e00000000000000080305050505050505050505050505050505ef9b\nafcdf8acd191012a0709\n");
+    let message = NodeMessage::ReadIndex(question);
+    assert_eq!(node::decode_with_state(frame.clone()).unwrap(), (message.clone(), Some(state)));
+    assert_eq!(node::decode(frame).unwrap(), message);
+    assert_eq!(node::decode_with_state(node::encode(&message).unwrap()).unwrap(), (message, None));
 }
 
 #[test]

@@ -486,7 +486,7 @@ fn status() -> NodeStatus {
     }
 }
 
-fn ticket() -> RemoteTicket {
+pub(crate) fn ticket() -> RemoteTicket {
     RemoteTicket { incarnation: Incarnation::from_bytes([5; 16]), boot: BootNonce(0x0123_4567_89ab_cdef), counter: 42 }
 }
 
