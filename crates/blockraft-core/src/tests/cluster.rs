@@ -240,6 +240,16 @@ impl Cluster {
         let committed = self.committed();
         self.oracle.reads.insert(ticket, committed);
         self.step(id, Input::Read { ticket });
+        // A follower may instead ask any node that believes to lead.
+        if let Some(asker) = self.nodes[&id].raft.as_ref() {
+            let asked = self.nodes.values().filter_map(|node| node.raft.as_ref());
+            for index in asked.filter_map(|raft| raft.read_index_with(id, asker.term())) {
+                assert!(
+                    committed <= index,
+                    "a follower's read was confirmed at {index} after {committed} was committed"
+                );
+            }
+        }
         ticket
     }
 

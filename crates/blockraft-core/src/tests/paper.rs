@@ -393,7 +393,7 @@ fn t6_4_a_follower_of_the_same_term_confirms_its_own_read_once_the_term_has_a_co
 }
 
 #[test]
-fn t6_4_a_follower_confirms_no_read_unless_it_forms_a_quorum_with_the_leader() {
+pub(super) fn t6_4_a_follower_confirms_no_read_unless_it_forms_a_quorum_with_the_leader() {
     let mut with_learner = voters([1, 2, 3]);
     with_learner.learners.insert(NodeId(4), incarnation(NodeId(4)));
     for membership in [with_learner, voters([1, 2, 3, 4, 5])] {

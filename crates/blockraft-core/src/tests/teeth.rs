@@ -12,6 +12,7 @@ use super::after_trouble;
 use super::late_acknowledgement::a_leader_hears_of_what_it_lost;
 use super::liveness;
 use super::membership::the_leader_of_a_removal_dies;
+use super::paper;
 use super::simulation::run;
 use super::snapshots;
 use crate::planted;
@@ -36,6 +37,7 @@ fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
         liveness::who_is_told_to_campaign_lacks_nothing_that_is_appended_later();
         liveness::a_leader_that_is_removed_hands_over_to_the_one_that_was_asked_for();
         liveness::a_member_is_reached_where_it_moved_to();
+        paper::t6_4_a_follower_confirms_no_read_unless_it_forms_a_quorum_with_the_leader();
         snapshots::a_snapshot_replaces_a_longer_log_that_contradicts_it();
     }));
     planted::choose(None);
