@@ -135,7 +135,7 @@ impl Decoded {
 }
 
 impl DecodedBodies {
-    /// Decodes a body that is about to be proposed, and hashes its inlined blocks.
+    /// Decodes a body and hashes its inlined blocks: before a proposal, or if the leader's hash can't be trusted.
     pub fn decode(&self, body: &Bytes) -> Arc<Decoded> {
         self.keep(BodyDigest::of(body), body)
     }
