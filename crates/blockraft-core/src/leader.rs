@@ -131,15 +131,20 @@ impl Leader {
     }
 
     fn tick_others(&mut self, member: &mut Member) {
-        for node in self.departures.tick() {
-            self.progress.remove(&node);
+        // Removed members can't learn of their removal before they get entries.
+        if self.first_index <= member.commit_index() {
+            for node in self.departures.tick() {
+                self.progress.remove(&node);
+            }
         }
         let (patience, measured_max) = (member.commit_stall_ticks(), member.config.measured_ticks_max());
         for (&peer, progress) in &mut self.progress {
             if member.measures_faded() {
                 progress.fade();
             }
-            let finding = progress.tick(member.log.last_index(), patience, measured_max);
+            let due =
+                if gets_entries(member, peer, self.first_index) { member.log.last_index() } else { LogIndex::ZERO };
+            let finding = progress.tick(due, patience, measured_max);
             report(member, peer, finding, progress);
         }
     }
@@ -214,6 +219,9 @@ impl Leader {
         let (term, commit_index, held_by_all) = (member.term(), member.commit_index(), member.held_by_all);
         let readable = member.durability.issued_last();
         for (&peer, progress) in &mut self.progress {
+            if !gets_entries(member, peer, self.first_index) {
+                continue;
+            }
             let source = Source { term, log: &member.log, readable, commit_index, config: &member.config };
             match progress.next_range(peer, source, &mut member.outbox.spare_terms) {
                 Some(Ok(range)) => member.outbox.appends.push(range),
@@ -539,6 +547,16 @@ fn departed(member: &Member) -> BTreeMap<NodeId, LogIndex> {
     let mut departed = member.memberships.departed();
     departed.remove(&member.id);
     departed
+}
+
+/// Whether `peer` is sent entries or a snapshot. Learners and removed members wait until the term's first entry, at
+/// `first_index`, is committed.
+///
+/// Otherwise a learner could end up with the latest log, and no running voter with an entry of that term. A former
+/// leader with an uncommitted promotion of that learner would need the learner's vote and never get it, and would itself
+/// refuse the other voters, whose logs are shorter. The learner doesn't campaign, so no leader would be elected.
+fn gets_entries(member: &Member, peer: NodeId, first_index: LogIndex) -> bool {
+    first_index <= member.commit_index() || member.membership().is_voter(peer)
 }
 
 /// Offers a snapshot to a follower that needs one.

@@ -149,7 +149,8 @@
 //!
 //! **One change of members** (Raft paper, section 6; thesis, chapter 4; stories 15 and 16)
 //!
-//! 1. A new member is added as a learner and catches up, with a snapshot if the leader's log is compacted.
+//! 1. A new member is added as a learner and catches up, with a snapshot if the leader's log is compacted. A new
+//!    leader sends entries to learners only after its first commit (`gets_entries` in `leader.rs`).
 //! 2. `Leader::change_members` begins a change only when an entry of the leader's term is committed, no other change is
 //!    under way, the promoted members have caught up, and the new majorities answer. `reconfiguration::plan` makes the
 //!    joint configuration.

@@ -23,6 +23,7 @@ mod simulation;
 mod slow_syncs;
 mod snapshots;
 mod solo;
+mod stale_promotion;
 mod story;
 #[cfg(seeded_bugs)]
 mod teeth;

@@ -406,6 +406,29 @@ pub(super) fn t6_4_a_follower_confirms_no_read_unless_it_forms_a_quorum_with_the
     }
 }
 
+#[test]
+fn t6_4_a_follower_confirms_no_read_unless_it_forms_a_quorum_in_both_halves_of_a_joint_configuration() {
+    let mut leader = Solo::new(0, &[]);
+    leader.lead();
+    [PEER, OTHER].into_iter().for_each(|peer| leader.acknowledge(peer, 1, 1));
+    let removal = blockraft_types::MembershipChange::Reconfigure { promote: [].into(), remove: [OTHER].into() };
+    leader.change(removal).expect("node 3 may go");
+    assert!(leader.raft.status().membership.is_joint());
+    assert_eq!(leader.raft.read_index_with(PEER, Term(1)), Some(LogIndex(1)));
+    assert_eq!(leader.raft.read_index_with(OTHER, Term(1)), None);
+}
+
+#[test]
+fn t6_4_a_follower_that_lost_acknowledged_entries_confirms_no_read() {
+    let mut leader = Solo::new(0, &[]);
+    leader.lead();
+    leader.acknowledge(PEER, 1, 1);
+    leader.tick(5);
+    assert_eq!(leader.raft.read_index_with(PEER, Term(1)), Some(LogIndex(1)));
+    leader.hear(PEER, heartbeat_reply(1, 2, 0));
+    assert_eq!(leader.raft.read_index_with(PEER, Term(1)), None);
+}
+
 // Thesis 4.2.1, 9.6.
 
 #[test]

@@ -15,6 +15,7 @@ use super::membership::the_leader_of_a_removal_dies;
 use super::paper;
 use super::simulation::run;
 use super::snapshots;
+use super::stale_promotion::a_promotion_outlives_its_leader;
 use crate::planted;
 
 const TICKS: u64 = 1200;
@@ -26,6 +27,7 @@ fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
         run(seed, TICKS);
         the_leader_of_a_removal_dies(seed);
         a_leader_hears_of_what_it_lost(seed);
+        a_promotion_outlives_its_leader(seed);
         after_trouble::a_heartbeat_commits_only_what_appends_of_its_leader_have_proven();
         after_trouble::a_term_that_is_known_by_a_snapshot_alone_is_written_down();
         after_trouble::nobody_leads_by_votes_that_it_has_not_asked_for();
