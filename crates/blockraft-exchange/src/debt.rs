@@ -91,7 +91,7 @@ fn of_half(voters: &BTreeMap<NodeId, Incarnation>, close: &BTreeSet<NodeId>) -> 
 
 /// The most payload bytes a close voter may lack: a few seconds of copying.
 ///
-/// A node accepts 64 MiB of puts at once.
+/// The data plane accepts 64 MiB of puts at once.
 pub const CLOSE_BYTES_MAX: u64 = 256 << 20;
 
 /// The most entries a close voter may lack.

@@ -26,6 +26,7 @@ use crate::status::LaneStatus;
 use crate::ticket::PutId;
 use crate::tickets::Tickets;
 use crate::view::View;
+use crate::write_queue::{Place, WriteQueue};
 
 #[derive(Debug)]
 pub(crate) struct Dissemination<P> {
@@ -34,10 +35,7 @@ pub(crate) struct Dissemination<P> {
     puts: BTreeMap<PutId, Put>,
     /// Transfers not ready yet, so that a tick can skip the others.
     unready: BTreeSet<Multihash>,
-    /// Transfers whose local write hasn't begun, by their place in the order of arrival.
-    unwritten: BTreeMap<u64, Multihash>,
-    /// The payload bytes of `unwritten`.
-    unwritten_bytes: u64,
+    unwritten: WriteQueue,
     pushes: BTreeMap<u64, Push>,
     /// The pushes whose bytes the lanes still hold. A put leaves them behind when a quorum has the block.
     sending: BTreeMap<(Multihash, NodeId), u64>,
@@ -53,8 +51,8 @@ struct Transfer<P> {
     puts: BTreeSet<PutId>,
     holders: BTreeSet<NodeId>,
     asked: BTreeMap<NodeId, Ask>,
-    /// The key in `Dissemination::unwritten`.
-    place: Option<u64>,
+    /// The place in `Dissemination::unwritten`.
+    place: Option<Place>,
     is_local_pending: bool,
 }
 
@@ -126,8 +124,7 @@ impl<P: Payload> Dissemination<P> {
             transfers: BTreeMap::new(),
             puts: BTreeMap::new(),
             unready: BTreeSet::new(),
-            unwritten: BTreeMap::new(),
-            unwritten_bytes: 0,
+            unwritten: WriteQueue::new(),
             pushes: BTreeMap::new(),
             sending: BTreeMap::new(),
             lanes: BTreeMap::new(),
@@ -165,12 +162,7 @@ impl<P: Payload> Dissemination<P> {
             }
         });
         transfer.puts.insert(op);
-        if transfer.place.is_none() {
-            let place = self.unwritten.last_key_value().map_or(0, |(last, _)| last + 1);
-            transfer.place = Some(place);
-            self.unwritten.insert(place, name);
-            self.unwritten_bytes += length;
-        }
+        transfer.place.get_or_insert_with(|| self.unwritten.push(name, payload.length()));
         self.write_waiting(name, round);
         self.unready.insert(name);
         self.advance(name, round);
@@ -184,11 +176,7 @@ impl<P: Payload> Dissemination<P> {
             self.write(name, round);
         }
         let backlog_max = round.config.put_bytes_max.saturating_add(round.config.arriving_bytes_max);
-        while let Some((_, &first)) = self.unwritten.first_key_value()
-            && let Some(transfer) = self.transfers.get(&first)
-            && let backlog = round.ledger.storing_bytes()
-            && (backlog == 0 || backlog + u64::from(transfer.payload.length()) <= backlog_max)
-        {
+        while let Some(first) = self.unwritten.pop(round.ledger.storing_bytes(), backlog_max) {
             self.write(first, round);
         }
     }
@@ -198,8 +186,7 @@ impl<P: Payload> Dissemination<P> {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let Some(place) = transfer.place.take() else { return };
         let length = u64::from(transfer.payload.length());
-        self.unwritten.remove(&place);
-        self.unwritten_bytes -= length;
+        self.unwritten.remove(place);
         if !core::mem::replace(&mut transfer.is_local_pending, true) {
             self.storing_bytes += length;
         }
@@ -209,7 +196,7 @@ impl<P: Payload> Dissemination<P> {
     /// The staged blocks and bytes of this node, with the puts whose local write hasn't begun.
     pub(crate) fn staged(&self, ledger: &Ledger<P>) -> (usize, u64) {
         let (blocks, bytes) = ledger.staged();
-        (blocks + self.unwritten.len(), bytes + self.unwritten_bytes)
+        (blocks + self.unwritten.len(), bytes + self.unwritten.bytes())
     }
 
     pub(crate) fn is_open(&self, op: PutId) -> bool {
@@ -227,8 +214,7 @@ impl<P: Payload> Dissemination<P> {
                 self.storing_bytes -= u64::from(transfer.payload.length());
             }
             if let Some(place) = transfer.place {
-                self.unwritten.remove(&place);
-                self.unwritten_bytes -= u64::from(transfer.payload.length());
+                self.unwritten.remove(place);
             }
             self.transfers.remove(&put.name);
             self.unready.remove(&put.name);

@@ -119,6 +119,7 @@ mod snapshot_exports;
 mod snapshot_import;
 mod tickets;
 mod view;
+mod write_queue;
 
 pub use config::Config;
 pub use debt::{Debt, Measure, Reserve, reserve};
