@@ -103,7 +103,8 @@ impl Client {
         self.pool.observe(position);
     }
 
-    /// Sets whether deletes and puts of up to 4 KiB may go straight to the leader, which saves a round trip.
+    /// Sets whether deletes and small puts may go straight to the leader, which saves a round trip. Small are blocks of
+    /// up to 4 KiB, and of up to 16 KiB while the client has fewer than eight other requests under way.
     ///
     /// By default they may, unless the configuration [prefers](ClientConfig::prefer) a member. The client takes this
     /// route while nearly all its requests are such writes, with at most 64 KiB of blocks each. The connection to the

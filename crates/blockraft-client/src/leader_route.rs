@@ -14,6 +14,7 @@ use blockraft_wire::client::NodeStatus;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::question::SMALL_BYTES_MAX;
 use crate::roster::Roster;
 use crate::slot::Slot;
 
@@ -54,6 +55,14 @@ impl LeaderRoute {
         self.0.lock().leader.map(|(_, leader)| leader)
     }
 
+    /// The longest block of a small write, beside so many other requests of this client.
+    ///
+    /// Nodes inline blocks of more than 4 KiB only under light load. The leader also saves such a put a round trip when
+    /// the block isn't inlined, but then sends the bytes to all members. So a busy client stays with its member.
+    pub(crate) const fn block_bytes_max(requests: usize) -> usize {
+        if requests < REQUESTS_MANY { QUIET_BYTES_MAX } else { SMALL_BYTES_MAX }
+    }
+
     /// Counts a request with so many small writes, and returns the leader if the request should go there instead of to
     /// `current`. No request waits for a connection to the leader: the client may be unable to reach that node.
     pub(crate) fn choose(&self, small_writes: usize, current: NodeId, roster: &Roster) -> Option<Arc<Slot>> {
@@ -85,6 +94,12 @@ impl LeaderRoute {
 fn is_recent(moment: Instant) -> bool {
     moment.elapsed() < PAUSE
 }
+
+/// With so many requests under way, a client is busy.
+const REQUESTS_MANY: usize = 8;
+
+/// The longest block of a small write while the client isn't busy: the most that the program inlines.
+const QUIET_BYTES_MAX: usize = 16 << 10;
 
 /// So many small writes are worth a second connection.
 const SCORE_MIN: usize = 16;

@@ -205,7 +205,9 @@ impl Pool {
         kind: RequestKind,
         attempts: &mut Attempts,
     ) -> Result<Answered<Q::Answer>, AskError> {
-        let mut leader = self.leader_route.choose(operation.small_writes(), self.current(), &self.roster);
+        let under_way = self.options.requests_max.saturating_sub(self.turns.available_permits());
+        let small_writes = operation.small_writes(LeaderRoute::block_bytes_max(under_way));
+        let mut leader = self.leader_route.choose(small_writes, self.current(), &self.roster);
         while !attempts.is_over() {
             let is_routed = leader.is_some();
             let Some(slot) = leader.take().or_else(|| self.next(attempts)) else {

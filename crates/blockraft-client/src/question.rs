@@ -23,9 +23,9 @@ pub(crate) trait Question: Sync {
         &[]
     }
 
-    /// The number of writes, if the request is short, may be repeated, and has only deletes or blocks that ride in the
-    /// log. Otherwise zero.
-    fn small_writes(&self) -> usize {
+    /// The number of writes, if the request is short, may be repeated, and has only deletes or blocks of at most
+    /// `block_bytes_max`. Otherwise zero.
+    fn small_writes(&self, _block_bytes_max: usize) -> usize {
         0
     }
 
@@ -67,12 +67,12 @@ impl Question for Operation {
         }
     }
 
-    fn small_writes(&self) -> usize {
+    fn small_writes(&self, block_bytes_max: usize) -> usize {
         match self {
             Self::PutInSession { blocks, .. } => {
                 let mut lengths = blocks.iter().map(|block| block.bytes.len());
                 let is_short = lengths.clone().sum::<usize>() <= SMALL_WRITES_BYTES_MAX;
-                if is_short && lengths.all(|length| length <= SMALL_BYTES_MAX) { blocks.len() } else { 0 }
+                if is_short && lengths.all(|length| length <= block_bytes_max) { blocks.len() } else { 0 }
             }
             Self::DeleteInSession { multihashes, .. } => multihashes.len(),
             _ => 0,

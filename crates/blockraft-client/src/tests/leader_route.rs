@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_types::{NodeId, Term};
-use blockraft_wire::client::{Answer, Consistency, Operation, PutOutcome, Request, Response};
+use blockraft_wire::client::{
+    Answer, Consistency, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason,
+};
+use futures::future::join_all;
 use tokio::task::yield_now;
 use tokio::time::{Instant, advance};
 
@@ -105,8 +108,8 @@ async fn many_small_writes_go_to_the_leader_and_all_other_requests_stay() {
     assert_eq!(setting.puts(16).await, 2);
     assert_eq!(setting.read().await, 1);
     assert_eq!(setting.puts(16).await, 2);
-    assert_eq!(setting.put(4_104).await, 1);
-    assert_eq!(setting.put(4_096).await, 2);
+    assert_eq!(setting.put(16_392).await, 1);
+    assert_eq!(setting.put(16_384).await, 2);
 
     let block = setting.block(8);
     setting.client.delete(*block.multihash()).await.unwrap();
@@ -119,6 +122,24 @@ async fn many_small_writes_go_to_the_leader_and_all_other_requests_stay() {
     assert!(setting.client.put_many(long_batch, OnUnknown::Resolve).await.iter().all(Result::is_ok));
     assert_eq!(setting.answerer().await, 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_client_keeps_blocks_of_more_than_4_kib_at_its_member() {
+    let late_refusal = |writes| (16 < writes).then(|| Reply::After(Duration::from_secs(1), Response::Refused(FULL)));
+    let mut setting = Setting::new(Others::Learn, late_refusal).await;
+    setting.client = setting.nodes.client_of(&[1, 2, 3], ClientOptions::default());
+    setting.client.route_small_writes_to_leader(true);
+    advance(Duration::from_secs(3)).await;
+    while setting.writes_at(2).len() < 16 {
+        setting.put(8).await;
+    }
+    let blocks: Vec<Block> = (0..20).map(|_| setting.block(4_104)).collect();
+    let outcomes = join_all(blocks.into_iter().map(|block| setting.client.put(block))).await;
+    assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
+    assert_eq!(setting.writes_at(2).len(), 16 + 8);
+}
+
+const FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_reads_between_its_writes_stays_with_its_member() {

@@ -16,7 +16,7 @@ pub(crate) fn words(folder: &Path, rounds: u32) -> String {
          most 150,000 blocks. Further blocks are made and hashed during the run.\n\
          A lone client talks to a follower, the other follower and the leader, a round each.\n\
          From any member, blockraft's client sends deletes and puts of up to 4 KiB straight to the leader, over a further \
-         connection. etcd's clients don't.\n\
+         connection; with few requests on a connection, puts of up to 16 KiB too. etcd's clients don't.\n\
          pipe: the same client, QUIC and stores as blockraft, three receivers in one process, no consensus.\n\
          naive: the same, but for the stores: a log in RocksDB, synced, and a store in RocksDB, both with all bytes; what its \
          memtables hold at the end isn't counted.\n\
