@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_wire::client::{Histogram, PutTimes, StageTimes};
 use tokio::time::{Instant, sleep};
-use tracing::info;
+use tracing::{debug, info};
 
 use crate::driver::NodeDriver;
 
@@ -95,8 +95,12 @@ pub(crate) async fn trace_times(timer: Arc<PutTimer>, driver: NodeDriver) {
         if let Some((_, puts)) = minute.first()
             && 0 < puts.count()
         {
-            let stages: Vec<String> = minute.iter().filter(|(_, times)| 0 < times.count()).map(in_words).collect();
+            let counted = minute.iter().filter(|(_, times)| 0 < times.count());
+            let stages: Vec<String> = counted.clone().map(in_words).collect();
             info!(puts = puts.count(), "put_times {}", stages.join(", "));
+            for (stage, times) in counted {
+                debug!(%stage, "put_histogram {}", buckets_in_words(times));
+            }
         }
         before = now;
     }
@@ -106,6 +110,12 @@ pub(crate) async fn trace_times(timer: Arc<PutTimer>, driver: NodeDriver) {
 fn in_words((stage, times): &(String, Histogram)) -> String {
     let ms = |share| times.quantile(share).as_secs_f64() * 1e3;
     format!("{stage}={:.1}/{:.1}ms", ms(0.5), ms(0.99))
+}
+
+/// The upper bound and the count of each step that isn't empty.
+fn buckets_in_words(times: &Histogram) -> String {
+    let buckets = times.buckets().map(|(end, count)| format!("{:.3}ms={count}", end.as_secs_f64() * 1e3));
+    buckets.collect::<Vec<_>>().join(" ")
 }
 
 const TRACE_INTERVAL: Duration = Duration::from_secs(60);

@@ -5,11 +5,17 @@ use core::time::Duration;
 use blockraft_client::Histogram;
 use serde_json::{Map, Value, json};
 
-/// A JSON object with count, median and 99th percentile per stage.
+/// A JSON object with count, median, 99th percentile and histogram per stage.
 pub(crate) fn object<'a>(stages: impl IntoIterator<Item = (&'a String, &'a Histogram)>) -> Value {
     let of_stage = |(stage, times): (&String, &Histogram)| {
         let [median, slowest] = [0.5, 0.99].map(|share| ms(times.quantile(share)));
-        (stage.clone(), json!({ "count": times.count(), "median_ms": median, "p99_ms": slowest }))
+        // Not rounded by `ms`: the shortest steps are less than a hundredth of a millisecond apart.
+        let bucket = |(end, count): (Duration, u64)| json!({ "up_to_ms": end.as_nanos() as f64 / 1e6, "count": count });
+        let histogram: Vec<Value> = times.buckets().map(bucket).collect();
+        (
+            stage.clone(),
+            json!({ "count": times.count(), "median_ms": median, "p99_ms": slowest, "histogram": histogram }),
+        )
     };
     Value::Object(stages.into_iter().map(of_stage).collect::<Map<String, Value>>())
 }

@@ -66,10 +66,16 @@ impl Histogram {
         for (step, count) in self.counts.iter().enumerate() {
             seen = seen.saturating_add(*count);
             if wanted <= seen {
-                return Duration::from_secs_f64(2_f64.powf((step + 1) as f64 / 2.0) / 1e6);
+                return end_of(step);
             }
         }
         Duration::ZERO
+    }
+
+    /// The upper bound and the count of each step that isn't empty, the shortest first.
+    pub fn buckets(&self) -> impl Iterator<Item = (Duration, u64)> + '_ {
+        let steps = self.counts.iter().take(Self::STEPS).enumerate();
+        steps.filter(|(_, count)| 0 < **count).map(|(step, count)| (end_of(step), *count))
     }
 
     /// The durations counted since `earlier`, an older histogram of the same process.
@@ -79,4 +85,9 @@ impl Histogram {
         let counts = self.counts.iter().enumerate().map(|(step, count)| count.saturating_sub(before(step)));
         Self { counts: counts.collect() }
     }
+}
+
+/// The longest duration that `step` counts.
+fn end_of(step: usize) -> Duration {
+    Duration::from_secs_f64(2_f64.powf((step + 1) as f64 / 2.0) / 1e6)
 }

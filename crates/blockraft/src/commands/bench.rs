@@ -208,4 +208,5 @@ The last line says where most of the time of a median put goes: a stage, a node'
 Ctrl-C ends the measurement, and the blocks are deleted. A run that is killed leaves them.
 JSON, a line each: for put and get
 {\"operation\", \"blocks_per_second\", \"bytes_per_second\", \"median_ms\", \"p99_ms\", \"failed\"},
-{\"node\", \"put_times\": {STAGE: {\"count\", \"median_ms\", \"p99_ms\"}}}, {\"limit\"}";
+{\"node\", \"put_times\": {STAGE: {\"count\", \"median_ms\", \"p99_ms\", \"histogram\": [{\"up_to_ms\", \"count\"}]}}}, {\"limit\"}
+A histogram lists only the steps that aren't empty. Each step counts the times from `up_to_ms` / 1.41 to `up_to_ms`.";

@@ -167,6 +167,9 @@ fn bench_measures_names_what_limits_puts_and_leaves_nothing() {
     // The earlier put is included, because the times are counted since the node's start.
     let status = node.run(&["status", "--json"]).objects();
     assert_eq!(status[0]["put_times"]["put"]["count"].as_u64(), Some(puts + 1));
+    let histogram = status[0]["put_times"]["put"]["histogram"].as_array().unwrap();
+    assert_eq!(histogram.iter().map(|step| step["count"].as_u64().unwrap()).sum::<u64>(), puts + 1);
+    assert!(histogram.is_sorted_by(|one, next| one["up_to_ms"].as_f64() < next["up_to_ms"].as_f64()), "{histogram:?}");
 }
 
 /// A field that is recorded again stands beside its old value in every later line.
