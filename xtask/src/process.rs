@@ -12,7 +12,14 @@ use anyhow::{Context, Result, bail};
 
 /// The calling cargo, so that all children use the pinned toolchain.
 pub(crate) fn cargo() -> Command {
-    Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    // `cargo run` sets these variables for xtask, and the build script of `ring` watches them. Passed on, they would
+    // have `ring` and all crates above it compiled again after every cargo command that was typed directly.
+    let is_of_xtask = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_xtask)) {
+        cargo.env_remove(name);
+    }
+    cargo
 }
 
 /// Prints and runs `command`; fails unless the exit code is 0 within `limit`.

@@ -30,6 +30,10 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     install.args(["install", "--locked", "--debug", "--git", &url, "--root"]).arg(&installed).arg("blockraft");
     // `install --git` ignores the configuration of the current folder, and would compile RocksDB again.
     install.arg("--config").arg(workspace.root().join(".cargo/config.toml"));
+    // The workspace optimises some of its crates for their tests. This program only has to start.
+    for member in workspace.members()?.iter().filter(|member| member.folder.starts_with("crates")) {
+        install.arg("--config").arg(format!("profile.dev.package.{}.opt-level=0", member.name));
+    }
     process::run(install.env("CARGO_TARGET_DIR", &target), LIMIT)?;
     let said = process::capture(Command::new(installed.join("bin/blockraft")).arg("--version"))?;
     println!("Installed {} in {} s.", said.trim(), started.elapsed().as_secs());
