@@ -89,6 +89,7 @@ pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Resul
 }
 
 /// Connects a client to every reachable member, to spread the load like many clients with randomly chosen members.
+/// The first client may still send its small puts to the leader.
 ///
 /// If the user named a node, connects a single client.
 async fn connect(connection: &ConnectionArguments) -> Result<Vec<Client>, Failure> {

@@ -57,7 +57,11 @@ pub(super) fn bottleneck(
         medians.sort_unstable();
         medians
     };
-    let longest_of = |stage: &str| of_stage(stage).last().map(|(time, _)| *time);
+    // A node that got only a client's first puts says nothing about the median put.
+    let puts_at = |node: &NodeId| nodes.get(node).and_then(|stages| stages.get("put")).map_or(0, Histogram::count);
+    let puts_min = nodes.keys().map(puts_at).max()? / 20;
+    let longest_of =
+        |stage: &str| of_stage(stage).iter().rfind(|(_, node)| puts_min <= puts_at(node)).map(|(time, _)| *time);
     if 2 * (longest_of("put")? + longest_of("hash").unwrap_or_default()) < put {
         return Some(Bottleneck::Client);
     }

@@ -46,3 +46,15 @@ fn a_slow_disk_counts_if_it_is_the_leaders_or_a_majority_needs_it() {
     assert_eq!(named(1), Some(Bottleneck::Entry));
     assert_eq!(named(3), Some(Bottleneck::LogDisk(NodeId(3))));
 }
+
+/// A client's first puts go to a follower, and all later puts to the leader.
+#[test]
+fn a_node_with_hardly_any_of_the_puts_does_not_decide() {
+    let mut nodes = nodes([&[("put", 100), ("entry", 80)], &[("put", 300), ("copies", 290)]]);
+    let named = |nodes: &_| bottleneck(Duration::from_millis(110), Some(NodeId(1)), nodes);
+    assert_eq!(named(&nodes), Some(Bottleneck::Copies));
+    for times in nodes.get_mut(&NodeId(1)).unwrap().values_mut() {
+        times.counts.iter_mut().for_each(|count| *count *= 100);
+    }
+    assert_eq!(named(&nodes), Some(Bottleneck::Entry));
+}
