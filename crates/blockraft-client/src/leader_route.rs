@@ -1,7 +1,8 @@
 //! Decides when small writes go straight to the leader.
 //!
-//! A small block rides in its log entry, and so passes through the leader anyway. A follower in between costs a round
-//! trip. Large blocks and reads stay with the client's current member, so that their load spreads over the cluster.
+//! Every write passes through the leader, and a small block usually rides along in its log entry. A follower in between
+//! costs a round trip. Large blocks and reads stay with the client's current member, so that their load spreads over
+//! the cluster.
 //!
 //! A follower learns of a commit later than the leader, and a read there waits for the client's earlier writes. So only
 //! a client whose requests are nearly all small writes takes this route.
@@ -55,7 +56,7 @@ impl LeaderRoute {
         self.0.lock().leader.map(|(_, leader)| leader)
     }
 
-    /// The longest block of a small write, beside so many other requests of this client.
+    /// The longest block of a small write, while `requests` other requests of this client are under way.
     ///
     /// Nodes inline blocks of more than 4 KiB only under light load. The leader also saves such a put a round trip when
     /// the block isn't inlined, but then sends the bytes to all members. So a busy client stays with its member.

@@ -164,8 +164,8 @@ fn fits(operation: &Operation, answer: &Answer) -> bool {
 /// alike.
 pub(crate) const SMALL_BYTES_MAX: usize = 4 << 10;
 
-/// The most bytes of blocks in a request of small writes. A node under a heavier load stops inlining blocks, and then
-/// any member takes them in equally well.
+/// The most bytes of blocks in a request of small writes. A heavier load stays with the client's member, so that the
+/// leader needn't send all its bytes to the other members.
 const SMALL_WRITES_BYTES_MAX: usize = 64 << 10;
 
 /// The longest block that every cluster accepts.

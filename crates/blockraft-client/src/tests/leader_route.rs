@@ -125,14 +125,15 @@ async fn many_small_writes_go_to_the_leader_and_all_other_requests_stay() {
 
 #[tokio::test(start_paused = true)]
 async fn a_busy_client_keeps_blocks_of_more_than_4_kib_at_its_member() {
+    // The leader holds the long puts for a second, so that they are under way together.
     let late_refusal = |writes| (16 < writes).then(|| Reply::After(Duration::from_secs(1), Response::Refused(FULL)));
     let mut setting = Setting::new(Others::Learn, late_refusal).await;
     setting.client = setting.nodes.client_of(&[1, 2, 3], ClientOptions::default());
     setting.client.route_small_writes_to_leader(true);
     advance(Duration::from_secs(3)).await;
-    while setting.writes_at(2).len() < 16 {
-        setting.put(8).await;
-    }
+    // Sixteen puts open the route, and one more begins the dial.
+    setting.puts(33).await;
+    assert_eq!(setting.writes_at(2).len(), 16);
     let blocks: Vec<Block> = (0..20).map(|_| setting.block(4_104)).collect();
     let outcomes = join_all(blocks.into_iter().map(|block| setting.client.put(block))).await;
     assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");

@@ -129,5 +129,5 @@ impl Measure {
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 
-/// The longest block that blockraft's client sends straight to the leader.
-const ROUTED_BYTES_MAX: u64 = 4 * KIB;
+/// The longest block that a lone client of blockraft sends straight to the leader.
+const ROUTED_BYTES_MAX: u64 = 16 * KIB;

@@ -59,7 +59,7 @@ fn the_planned_cells_answer_every_goal_and_a_ratio_at_its_bound_holds() {
 fn a_cell_has_only_the_arms_of_its_goals() {
     let cells = goal::cells(&goal::all());
     let count = |arm| cells.iter().filter(|(_, arms)| arms.contains(&arm)).count();
-    assert_eq!([Arm::Blockraft, Arm::Pipe, Arm::Etcd, Arm::EtcdAtLeader, Arm::Naive].map(count), [19, 19, 13, 6, 1]);
+    assert_eq!([Arm::Blockraft, Arm::Pipe, Arm::Etcd, Arm::EtcdAtLeader, Arm::Naive].map(count), [19, 19, 13, 7, 1]);
 }
 
 #[test]
