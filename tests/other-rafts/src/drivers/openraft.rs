@@ -90,6 +90,8 @@ impl Group for Theirs {
         let [first, ..] = nodes.get_or_init(|| started);
         first.initialize(BTreeSet::from([0, 1, 2])).await?;
         first.wait(Some(ELECTION)).current_leader(0, "the first node campaigns").await?;
+        // A new leader refuses writes until a quorum has answered. Index 1 is its first entry.
+        first.wait(Some(ELECTION)).applied_index_at_least(Some(1), "the leader's first entry is committed").await?;
         Ok(Self { nodes })
     }
 
