@@ -50,6 +50,6 @@ fn cargo_does_not_inherit_the_variables_of_the_running_package() {
     let cargo = super::cargo();
     let removed: Vec<_> = cargo.get_envs().filter(|(_, value)| value.is_none()).map(|(name, _)| name).collect();
     for name in ["CARGO_MANIFEST_DIR", "CARGO_PKG_NAME", "CARGO_PKG_VERSION_MAJOR"] {
-        assert_eq!(removed.contains(&name.as_ref()), std::env::var_os(name).is_some(), "{name}");
+        assert!(removed.contains(&name.as_ref()), "{name}, which `cargo test` sets, is passed on");
     }
 }
