@@ -142,6 +142,7 @@ impl Leader {
             if member.measures_faded() {
                 progress.fade();
             }
+            // A member that is sent no entries must not be reported as frozen.
             let due =
                 if gets_entries(member, peer, self.first_index) { member.log.last_index() } else { LogIndex::ZERO };
             let finding = progress.tick(due, patience, measured_max);

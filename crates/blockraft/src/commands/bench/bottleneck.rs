@@ -59,7 +59,7 @@ pub(super) fn bottleneck(
     };
     // A node that got only a client's first puts says nothing about the median put.
     let puts_at = |node: &NodeId| nodes.get(node).and_then(|stages| stages.get("put")).map_or(0, Histogram::count);
-    let puts_min = nodes.keys().map(puts_at).max()? / 20;
+    let puts_min = nodes.keys().map(puts_at).max()? / PUTS_RATIO_MAX;
     let longest_of =
         |stage: &str| of_stage(stage).iter().rfind(|(_, node)| puts_min <= puts_at(node)).map(|(time, _)| *time);
     if 2 * (longest_of("put")? + longest_of("hash").unwrap_or_default()) < put {
@@ -82,6 +82,9 @@ pub(super) fn bottleneck(
         _ => disk("log_write").map_or(Bottleneck::Entry, Bottleneck::LogDisk),
     })
 }
+
+/// A node's stages count unless another node has taken more than so many times its puts.
+const PUTS_RATIO_MAX: u64 = 20;
 
 #[cfg(test)]
 mod tests;
