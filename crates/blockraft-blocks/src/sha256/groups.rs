@@ -3,7 +3,8 @@
 use std::sync::LazyLock;
 
 use crate::sha256::lanes::Lanes;
-use crate::sha256::single::{Digest, knows_sha256, of};
+use crate::sha256::library::{self, Digest, knows_sha256};
+use crate::sha256::single;
 
 /// The digests of the messages, in order; `None` if this processor hashes one message after the other.
 pub(super) fn of_many(messages: &[&[u8]]) -> Option<Vec<Digest>> {
@@ -28,7 +29,11 @@ fn in_lanes(lanes: Lanes, messages: &[&[u8]]) -> Vec<Digest> {
 
 /// Hashes at most as many messages as there are lanes.
 fn of_group(lanes: Lanes, messages: &[&[u8]]) -> Vec<Digest> {
-    if lanes.pays(messages) { lanes.of_group(messages) } else { messages.iter().map(|message| of(message)).collect() }
+    if lanes.pays(messages) {
+        lanes.of_group(messages)
+    } else {
+        messages.iter().map(|message| single::of(message)).collect()
+    }
 }
 
 /// The fastest lanes that compute correct digests; none if the processor has SHA-256 instructions.
@@ -43,7 +48,7 @@ fn are_sound(lanes: usize, of_group: impl Fn(&[&[u8]]) -> Vec<Digest>) -> bool {
     let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 127, 128, 129, 183, 184, 192, 200];
     let messages: Vec<&[u8]> =
         (0..lengths.len()).filter_map(|from| bytes.get(from..from + lengths.get(from)?)).collect();
-    let is_sound = |group: &[&[u8]]| group.iter().map(|message| of(message)).eq(of_group(group));
+    let is_sound = |group: &[&[u8]]| group.iter().map(|message| library::of(message)).eq(of_group(group));
     messages.len() == lengths.len() && messages.chunks(lanes).chain(messages.chunks(lanes / 2)).all(is_sound)
 }
 

@@ -1,5 +1,6 @@
 use super::{Lanes, are_sound, in_lanes};
-use crate::sha256::{of, of_many};
+use crate::sha256::library::of;
+use crate::sha256::of_many;
 
 #[test]
 fn the_lanes_of_this_processor_are_sound() {
