@@ -9,12 +9,15 @@
 //! The local write waits while the store has a large backlog. A put at a follower can end without that write; the gate then
 //! fetches the block. On a full disk, the pushes wait for the local write to succeed.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod spread;
+
+use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::NodeId;
+use blockraft_types::{BootNonce, NodeId};
 
 use crate::config::Config;
+use crate::dissemination::spread::{Ask, Spread};
 use crate::effect::{Effect, PutFailure, Space};
 use crate::input::{PushOutcome, StoreFailure};
 use crate::lane::Lane;
@@ -22,6 +25,7 @@ use crate::ledger::Ledger;
 use crate::ledger::record::{Holder, Waiter};
 use crate::message::{Message, PushBegun, Verdict};
 use crate::payload::Payload;
+use crate::seeded_map::{NameMap, SeededMap, seeded_map, shrink};
 use crate::status::LaneStatus;
 use crate::ticket::PutId;
 use crate::tickets::Tickets;
@@ -31,14 +35,12 @@ use crate::write_queue::{Place, WriteQueue};
 #[derive(Debug)]
 pub(crate) struct Dissemination<P> {
     /// A transfer per block: puts of the same block share a transfer.
-    transfers: BTreeMap<Multihash, Transfer<P>>,
-    puts: BTreeMap<PutId, Put>,
-    /// Transfers not ready yet, so that a tick can skip the others.
-    unready: BTreeSet<Multihash>,
+    transfers: NameMap<Transfer<P>>,
+    puts: SeededMap<PutId, Put>,
     unwritten: WriteQueue,
-    pushes: BTreeMap<u64, Push>,
+    pushes: SeededMap<u64, Push>,
     /// The pushes whose bytes the lanes still hold. A put leaves them behind when a quorum has the block.
-    sending: BTreeMap<(Multihash, NodeId), u64>,
+    sending: SeededMap<(Multihash, NodeId), u64>,
     lanes: BTreeMap<NodeId, Lane>,
     bytes: u64,
     /// The part of `bytes` that the local store is writing.
@@ -48,9 +50,11 @@ pub(crate) struct Dissemination<P> {
 #[derive(Debug)]
 struct Transfer<P> {
     payload: P,
-    puts: BTreeSet<PutId>,
-    holders: BTreeSet<NodeId>,
-    asked: BTreeMap<NodeId, Ask>,
+    /// In ascending order.
+    puts: Vec<PutId>,
+    spread: Spread,
+    /// Whether all of `puts` were reported as ready.
+    is_ready: bool,
     /// The place in `Dissemination::unwritten`.
     place: Option<Place>,
     is_local_pending: bool,
@@ -68,25 +72,6 @@ enum PutStage {
     Waiting,
     /// `PutReady` was reported.
     Ready,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ask {
-    /// The push with this counter is under way, or its receipt came.
-    Pushed {
-        counter: u64,
-    },
-    /// The lane takes longer than expected over this push. Other members get the block meanwhile, but this one gets no second
-    /// copy: on a narrow line both would take twice as long.
-    Late {
-        counter: u64,
-    },
-    /// In the queue of a full lane.
-    Queued,
-    Skipped,
-    Failed {
-        at: u64,
-    },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -119,14 +104,13 @@ pub(crate) struct Round<'a, P> {
 }
 
 impl<P: Payload> Dissemination<P> {
-    pub(crate) const fn new() -> Self {
+    pub(crate) fn new(boot: BootNonce) -> Self {
         Self {
-            transfers: BTreeMap::new(),
-            puts: BTreeMap::new(),
-            unready: BTreeSet::new(),
+            transfers: seeded_map(boot),
+            puts: seeded_map(boot),
             unwritten: WriteQueue::new(),
-            pushes: BTreeMap::new(),
-            sending: BTreeMap::new(),
+            pushes: seeded_map(boot),
+            sending: seeded_map(boot),
             lanes: BTreeMap::new(),
             bytes: 0,
             storing_bytes: 0,
@@ -154,17 +138,17 @@ impl<P: Payload> Dissemination<P> {
             round.ledger.lease(name, Holder::Proposer);
             Transfer {
                 payload: payload.clone(),
-                puts: BTreeSet::new(),
-                holders: BTreeSet::new(),
-                asked: BTreeMap::new(),
+                puts: Vec::new(),
+                spread: Spread::default(),
+                is_ready: false,
                 place: None,
                 is_local_pending: false,
             }
         });
-        transfer.puts.insert(op);
+        transfer.puts.insert(transfer.puts.partition_point(|open| *open < op), op);
+        transfer.is_ready = false;
         transfer.place.get_or_insert_with(|| self.unwritten.push(name, payload.length()));
         self.write_waiting(name, round);
-        self.unready.insert(name);
         self.advance(name, round);
     }
 
@@ -205,9 +189,9 @@ impl<P: Payload> Dissemination<P> {
 
     /// Closes a put.
     pub(crate) fn close(&mut self, op: PutId, round: &mut Round<'_, P>) {
-        let Some(put) = self.puts.remove(&op) else { return };
+        let Some(put) = self.puts.swap_remove(&op) else { return };
         let Some(transfer) = self.transfers.get_mut(&put.name) else { return };
-        transfer.puts.remove(&op);
+        transfer.puts.retain(|open| *open != op);
         if transfer.puts.is_empty() {
             self.bytes -= u64::from(transfer.payload.length());
             if transfer.is_local_pending {
@@ -216,8 +200,7 @@ impl<P: Payload> Dissemination<P> {
             if let Some(place) = transfer.place {
                 self.unwritten.remove(place);
             }
-            self.transfers.remove(&put.name);
-            self.unready.remove(&put.name);
+            self.transfers.swap_remove(&put.name);
             round.ledger.release(put.name, Holder::Proposer);
         }
     }
@@ -230,7 +213,7 @@ impl<P: Payload> Dissemination<P> {
         }
         match result {
             Ok(()) => {
-                transfer.holders.insert(round.view.me());
+                transfer.spread.add_holder(round.view.me());
                 self.advance(name, round);
             }
             Err(failure) => {
@@ -264,11 +247,11 @@ impl<P: Payload> Dissemination<P> {
         if let Some(transfer) = self.transfers.get_mut(&name) {
             match verdict {
                 Verdict::Durable => {
-                    transfer.asked.insert(from, Ask::Pushed { counter });
-                    transfer.holders.insert(from);
+                    transfer.spread.set_ask(from, Ask::Pushed { counter });
+                    transfer.spread.add_holder(from);
                 }
                 Verdict::Refused(_) => {
-                    transfer.asked.insert(from, Ask::Failed { at: round.now });
+                    transfer.spread.set_ask(from, Ask::Failed { at: round.now });
                 }
             }
             self.advance(name, round);
@@ -284,7 +267,7 @@ impl<P: Payload> Dissemination<P> {
                 push.stage = PushStage::Sent;
                 push.since = round.now;
                 let sent = (push.name, to);
-                self.sending.remove(&sent);
+                self.sending.swap_remove(&sent);
             }
             PushOutcome::Failed => {
                 self.fail_push(counter, round);
@@ -295,13 +278,12 @@ impl<P: Payload> Dissemination<P> {
 
     /// Handles a closed connection: all pushes over the connection are lost.
     pub(crate) fn disconnected(&mut self, peer: NodeId, round: &mut Round<'_, P>) {
-        let lost: Vec<u64> =
-            self.pushes.iter().filter(|(_, push)| push.to == peer).map(|(counter, _)| *counter).collect();
+        let lost = sorted_keys(&self.pushes, |push| push.to == peer);
         if let Some(lane) = self.lanes.get_mut(&peer) {
             lane.widen();
             for name in core::mem::take(&mut lane.waiting) {
                 if let Some(transfer) = self.transfers.get_mut(&name) {
-                    transfer.asked.remove(&peer);
+                    transfer.spread.forget_ask(peer);
                 }
             }
         }
@@ -313,16 +295,18 @@ impl<P: Payload> Dissemination<P> {
 
     /// Reacts to a changed leader, configuration or connection.
     pub(crate) fn advance_all(&mut self, round: &mut Round<'_, P>) {
-        for name in self.unready.clone() {
+        let may_move = |Transfer { spread, is_ready, .. }: &Transfer<P>| {
+            !is_ready && (!spread.reaches(round.view.targets()) || round.view.may_propose(|node| spread.holds(node)))
+        };
+        for name in sorted_keys(&self.transfers, may_move) {
             self.advance(name, round);
         }
     }
 
     pub(crate) fn tick(&mut self, round: &mut Round<'_, P>) {
         let is_overdue = |push: &Push| push.since.saturating_add(round.config.push_ticks_max) <= round.now;
-        let overdue: Vec<(u64, Push)> =
-            self.pushes.iter().filter(|(_, push)| is_overdue(push)).map(|(counter, push)| (*counter, *push)).collect();
-        for (counter, push) in overdue {
+        for counter in sorted_keys(&self.pushes, is_overdue) {
+            let Some(push) = self.pushes.get(&counter).copied() else { continue };
             // A lane still holding the bytes keeps its debt; otherwise a stalled peer would cost more and more memory.
             if push.stage == PushStage::Sent {
                 self.lanes.entry(push.to).or_default().wasted(push.length, round.now, round.config);
@@ -333,10 +317,10 @@ impl<P: Payload> Dissemination<P> {
                 push.since = u64::MAX;
             }
             if let Some(transfer) = self.transfers.get_mut(&push.name)
-                && transfer.asked.get(&push.to) == Some(&Ask::Pushed { counter })
-                && !transfer.holders.contains(&push.to)
+                && transfer.spread.ask(push.to) == Some(Ask::Pushed { counter })
+                && !transfer.spread.holds(push.to)
             {
-                transfer.asked.insert(push.to, Ask::Late { counter });
+                transfer.spread.set_ask(push.to, Ask::Late { counter });
             }
         }
         self.lanes.values_mut().for_each(|lane| lane.tick(round.now));
@@ -350,17 +334,17 @@ impl<P: Payload> Dissemination<P> {
         let last = round.config.grace_ticks - round.config.push_ticks_max - round.config.put_ticks_max;
         let goes_on =
             |put: &Put| round.now < put.deadline.saturating_add(last) && self.may_arrive(put.name, round.view);
-        let late: Vec<PutId> =
-            self.puts.iter().filter(|(_, put)| late(put) && !goes_on(put)).map(|(op, _)| *op).collect();
-        for op in late {
+        for op in sorted_keys(&self.puts, |put| late(put) && !goes_on(put)) {
             self.fail(op, PutFailure::NoQuorum, round);
         }
         self.advance_all(round);
+        shrink(&mut self.pushes);
+        shrink(&mut self.sending);
     }
 
     /// Fails all open puts, because the store accepts no more writes.
     pub(crate) fn poisoned(&mut self, round: &mut Round<'_, P>) {
-        for op in self.puts.keys().copied().collect::<Vec<_>>() {
+        for op in sorted_keys(&self.puts, |_| true) {
             self.fail(op, PutFailure::Poisoned, round);
         }
     }
@@ -368,10 +352,8 @@ impl<P: Payload> Dissemination<P> {
     /// Whether the block gets its quorum once the late pushes have arrived.
     fn may_arrive(&self, name: Multihash, view: &View) -> bool {
         let Some(transfer) = self.transfers.get(&name) else { return false };
-        let is_moving = |ask: &Ask| matches!(ask, Ask::Late { counter } if self.pushes.contains_key(counter));
-        let late = transfer.asked.iter().filter(|(_, ask)| is_moving(ask)).map(|(peer, _)| *peer);
-        let holders: BTreeSet<NodeId> = transfer.holders.iter().copied().chain(late).collect();
-        view.may_propose(&holders)
+        let is_moving = |ask| matches!(ask, Ask::Late { counter } if self.pushes.contains_key(&counter));
+        view.may_propose(|node| transfer.spread.holds(node) || transfer.spread.ask(node).is_some_and(is_moving))
     }
 
     pub(crate) fn puts(&self) -> usize {
@@ -394,31 +376,34 @@ impl<P: Payload> Dissemination<P> {
     /// Moves a transfer as far as possible.
     fn advance(&mut self, name: Multihash, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        let retry_before = round.now.checked_sub(round.config.retry_ticks.max(1));
-        transfer.asked.retain(|_, ask| match ask {
-            Ask::Failed { at } => retry_before.is_none_or(|before| *at > before),
-            Ask::Pushed { .. } | Ask::Late { .. } | Ask::Queued | Ask::Skipped => true,
-        });
+        if transfer.spread.reaches(round.view.targets()) {
+            return transfer.tell_ready(&mut self.puts, round);
+        }
+        if let Some(last) = round.now.checked_sub(round.config.retry_ticks.max(1)) {
+            transfer.spread.forget_failures(last);
+        }
         self.push_where_there_is_room(name, round);
         self.queue_where_needed(name, round);
-        self.tell_ready(name, round);
+        if let Some(transfer) = self.transfers.get_mut(&name) {
+            transfer.tell_ready(&mut self.puts, round);
+        }
     }
 
     fn push_where_there_is_room(&mut self, name: Multihash, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        if round.ledger.is_full() && !transfer.holders.contains(&round.view.me()) {
+        if round.ledger.is_full() && !transfer.spread.holds(round.view.me()) {
             // The local write will probably fail, and the put with it.
             return;
         }
         let length = transfer.payload.length();
         let mut to_push = Vec::new();
-        for peer in round.view.targets() {
-            if transfer.holders.contains(&peer) || transfer.asked.contains_key(&peer) {
+        for &peer in round.view.targets() {
+            if transfer.spread.holds(peer) || transfer.spread.ask(peer).is_some() {
                 continue;
             }
             if let Some(&counter) = self.sending.get(&(name, peer)) {
                 // An earlier put of the same block left its push behind.
-                transfer.asked.insert(peer, Ask::Late { counter });
+                transfer.spread.set_ask(peer, Ask::Late { counter });
                 continue;
             }
             let lane = self.lanes.entry(peer).or_default();
@@ -426,7 +411,7 @@ impl<P: Payload> Dissemination<P> {
                 to_push.push(peer);
             } else {
                 lane.skip(length);
-                transfer.asked.insert(peer, Ask::Skipped);
+                transfer.spread.set_ask(peer, Ask::Skipped);
             }
         }
         for peer in to_push {
@@ -439,15 +424,16 @@ impl<P: Payload> Dissemination<P> {
     /// A place in a queue promises no holder: the peer of that lane may have stalled.
     fn queue_where_needed(&mut self, name: Multihash, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        let mut hoped: BTreeSet<NodeId> = transfer.holders.clone();
-        hoped.extend((transfer.is_local_pending && !round.ledger.is_stalled()).then(|| round.view.me()));
-        let pushed = transfer.asked.iter().filter(|(_, ask)| matches!(ask, Ask::Pushed { .. })).map(|(peer, _)| *peer);
-        hoped.extend(pushed.filter(|peer| !self.lanes.get(peer).is_some_and(Lane::is_doubtful)));
+        let is_expected = |node| match transfer.spread.ask(node) {
+            Some(Ask::Pushed { .. }) => !self.lanes.get(&node).is_some_and(Lane::is_doubtful),
+            _ => node == round.view.me() && transfer.is_local_pending && !round.ledger.is_stalled(),
+        };
+        let expects_quorum = round.view.is_quorum(|node| transfer.spread.holds(node) || is_expected(node));
         let mut queued = Vec::new();
-        for peer in round.view.targets() {
+        for &peer in round.view.targets() {
             let is_leader = round.view.leader() == Some(peer);
-            if transfer.asked.get(&peer) == Some(&Ask::Skipped) && (is_leader || !round.view.is_quorum(&hoped)) {
-                transfer.asked.insert(peer, Ask::Queued);
+            if transfer.spread.ask(peer) == Some(Ask::Skipped) && (is_leader || !expects_quorum) {
+                transfer.spread.set_ask(peer, Ask::Queued);
                 self.lanes.entry(peer).or_default().waiting.push_back(name);
                 queued.push(peer);
             }
@@ -455,24 +441,6 @@ impl<P: Payload> Dissemination<P> {
         for peer in queued {
             self.fill(peer, round);
         }
-    }
-
-    fn tell_ready(&mut self, name: Multihash, round: &mut Round<'_, P>) {
-        let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        if !round.view.may_propose(&transfer.holders) {
-            return;
-        }
-        // A peer without a push fetches the block when the entry arrives, and a later push would be a second copy.
-        transfer.asked.values_mut().filter(|ask| **ask == Ask::Queued).for_each(|ask| *ask = Ask::Skipped);
-        for op in &transfer.puts {
-            if let Some(put) = self.puts.get_mut(op)
-                && put.stage == PutStage::Waiting
-            {
-                put.stage = PutStage::Ready;
-                round.out.push(Effect::PutReady { op: *op, holders: transfer.holders.clone() });
-            }
-        }
-        self.unready.remove(&name);
     }
 
     /// Pushes queued blocks while the lane has room.
@@ -483,7 +451,7 @@ impl<P: Payload> Dissemination<P> {
             let queued = self
                 .transfers
                 .get(&name)
-                .filter(|transfer| transfer.asked.get(&peer) == Some(&Ask::Queued))
+                .filter(|transfer| transfer.spread.ask(peer) == Some(Ask::Queued))
                 .map(|transfer| transfer.payload.length());
             if let Some(length) = queued
                 && !lane.has_room(length, round.now, round.config)
@@ -502,7 +470,7 @@ impl<P: Payload> Dissemination<P> {
         let length = transfer.payload.length();
         let counter = round.tickets.draw();
         let ticket = round.tickets.remote(counter);
-        transfer.asked.insert(to, Ask::Pushed { counter });
+        transfer.spread.set_ask(to, Ask::Pushed { counter });
         self.lanes.entry(to).or_default().take(length);
         self.pushes.insert(counter, Push { to, name, length, since: round.now, stage: PushStage::Sending });
         self.sending.insert((name, to), counter);
@@ -511,9 +479,9 @@ impl<P: Payload> Dissemination<P> {
     }
 
     fn end_push(&mut self, counter: u64) {
-        let Some(push) = self.pushes.remove(&counter) else { return };
+        let Some(push) = self.pushes.swap_remove(&counter) else { return };
         if self.sending.get(&(push.name, push.to)) == Some(&counter) {
-            self.sending.remove(&(push.name, push.to));
+            self.sending.swap_remove(&(push.name, push.to));
         }
         if let Some(lane) = self.lanes.get_mut(&push.to) {
             lane.give_back(push.length);
@@ -524,9 +492,9 @@ impl<P: Payload> Dissemination<P> {
         let Some(push) = self.pushes.get(&counter).copied() else { return };
         self.end_push(counter);
         if let Some(transfer) = self.transfers.get_mut(&push.name)
-            && !transfer.holders.contains(&push.to)
+            && !transfer.spread.holds(push.to)
         {
-            transfer.asked.insert(push.to, Ask::Failed { at: round.now });
+            transfer.spread.set_ask(push.to, Ask::Failed { at: round.now });
             self.advance(push.name, round);
         }
     }
@@ -537,4 +505,33 @@ impl<P: Payload> Dissemination<P> {
             round.out.push(Effect::PutFailed { op, reason });
         }
     }
+}
+
+impl<P> Transfer<P> {
+    /// Reports the waiting puts as ready, if a quorum holds the block.
+    fn tell_ready(&mut self, puts: &mut SeededMap<PutId, Put>, round: &mut Round<'_, P>) {
+        if !round.view.may_propose(|node| self.spread.holds(node)) {
+            return;
+        }
+        // A peer without a push fetches the block when the entry arrives, and a later push would be a second copy.
+        self.spread.leave_queues();
+        if core::mem::replace(&mut self.is_ready, true) {
+            return;
+        }
+        for op in &self.puts {
+            if let Some(put) = puts.get_mut(op)
+                && put.stage == PutStage::Waiting
+            {
+                put.stage = PutStage::Ready;
+                round.out.push(Effect::PutReady { op: *op, holders: self.spread.holders().collect() });
+            }
+        }
+    }
+}
+
+/// The keys of the values that `picks` accepts, in ascending order, which doesn't depend on earlier removals.
+fn sorted_keys<K: Ord + Copy, V>(map: &SeededMap<K, V>, picks: impl Fn(&V) -> bool) -> Vec<K> {
+    let mut keys: Vec<K> = map.iter().filter(|(_, value)| picks(value)).map(|(key, _)| *key).collect();
+    keys.sort_unstable();
+    keys
 }

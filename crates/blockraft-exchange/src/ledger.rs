@@ -15,8 +15,8 @@ use crate::config::Config;
 use crate::effect::{Effect, Space, StoreIntent};
 use crate::input::StoreFailure;
 use crate::ledger::record::{Grace, Holder, Record, Row, State, Waiter, count};
-use crate::name_map::{NameMap, name_map, shrink};
 use crate::payload::{Named, Payload};
+use crate::seeded_map::{NameMap, seeded_map, shrink};
 use crate::status::LeaseCounts;
 use crate::ticket::CheckTicket;
 
@@ -76,7 +76,7 @@ pub(crate) struct Ledger<P> {
 impl<P: Payload> Ledger<P> {
     pub(crate) fn new(config: &Config, boot: BootNonce) -> Self {
         Self {
-            records: name_map(boot),
+            records: seeded_map(boot),
             due: BTreeSet::new(),
             held: BTreeMap::new(),
             held_blocks: 0,

@@ -1,6 +1,6 @@
 //! The members, the leader and the connected peers, as known to this node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_types::{Membership, NodeId, Term};
 
@@ -11,11 +11,20 @@ pub(crate) struct View {
     term: Term,
     leader: Option<NodeId>,
     connected: BTreeSet<NodeId>,
+    /// Follows from the other fields. Every step of every put reads this list.
+    targets: Vec<NodeId>,
 }
 
 impl View {
     pub(crate) fn new(me: NodeId) -> Self {
-        Self { me, membership: Membership::default(), term: Term(0), leader: None, connected: BTreeSet::new() }
+        Self {
+            me,
+            membership: Membership::default(),
+            term: Term(0),
+            leader: None,
+            connected: BTreeSet::new(),
+            targets: Vec::new(),
+        }
     }
 
     pub(crate) const fn me(&self) -> NodeId {
@@ -30,21 +39,25 @@ impl View {
         if term >= self.term {
             self.term = term;
             self.leader = leader;
+            self.list_targets();
         }
     }
 
     pub(crate) fn set_membership(&mut self, membership: Membership) {
         self.membership = membership;
+        self.list_targets();
     }
 
     pub(crate) fn connect(&mut self, peer: NodeId) {
         if peer != self.me {
             self.connected.insert(peer);
+            self.list_targets();
         }
     }
 
     pub(crate) fn disconnect(&mut self, peer: NodeId) {
         self.connected.remove(&peer);
+        self.list_targets();
     }
 
     pub(crate) fn is_connected(&self, peer: NodeId) -> bool {
@@ -56,11 +69,15 @@ impl View {
     }
 
     /// Connected members, the leader first, because every quorum needs the leader.
-    pub(crate) fn targets(&self) -> Vec<NodeId> {
+    pub(crate) fn targets(&self) -> &[NodeId] {
+        &self.targets
+    }
+
+    fn list_targets(&mut self) {
         let reachable = |node: &NodeId| *node != self.me && self.is_connected(*node);
         let leader = self.leader.filter(reachable);
         let others = self.membership.members().map(|(node, _)| node).filter(reachable);
-        leader.into_iter().chain(others.filter(|node| Some(*node) != leader)).collect()
+        self.targets = leader.into_iter().chain(others.filter(|node| Some(*node) != leader)).collect();
     }
 
     /// Every member once, voter of any active configuration or learner.
@@ -73,22 +90,16 @@ impl View {
         self.membership.is_removed(node)
     }
 
-    /// Whether `holders` include a majority of every active configuration. An empty configuration has no majority.
-    pub(crate) fn is_quorum(&self, holders: &BTreeSet<NodeId>) -> bool {
-        let majority = |half: &mut dyn Iterator<Item = &NodeId>| {
-            let (mut have, mut all) = (0_usize, 0_usize);
-            for node in half {
-                all += 1;
-                have += usize::from(holders.contains(node));
-            }
-            have * 2 > all
-        };
-        majority(&mut self.membership.voters.keys())
-            && (self.membership.outgoing.is_empty() || majority(&mut self.membership.outgoing.keys()))
+    /// Whether the nodes that `holds` picks include a majority of every active configuration. An empty configuration has no
+    /// majority.
+    pub(crate) fn is_quorum(&self, holds: impl Fn(NodeId) -> bool) -> bool {
+        let majority = |half: &BTreeMap<NodeId, _>| half.len() < 2 * half.keys().filter(|node| holds(**node)).count();
+        majority(&self.membership.voters)
+            && (self.membership.outgoing.is_empty() || majority(&self.membership.outgoing))
     }
 
-    /// Whether an entry with a payload durable at `holders` may be proposed: a commit quorum including the leader.
-    pub(crate) fn may_propose(&self, holders: &BTreeSet<NodeId>) -> bool {
-        self.leader.is_some_and(|leader| holders.contains(&leader)) && self.is_quorum(holders)
+    /// Whether an entry may be proposed: the nodes that hold its payload form a commit quorum including the leader.
+    pub(crate) fn may_propose(&self, holds: impl Fn(NodeId) -> bool) -> bool {
+        self.leader.is_some_and(&holds) && self.is_quorum(holds)
     }
 }

@@ -1,4 +1,6 @@
-//! Maps by the name of a block, for the records that every put touches.
+//! Hash maps for the records that every put touches.
+
+use core::hash::Hash;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::BootNonce;
@@ -6,15 +8,18 @@ use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 
 /// A hash map whose order follows from the insertions and removals alone, so that a simulated run can be repeated.
-pub(crate) type NameMap<V> = IndexMap<Multihash, V, FixedState>;
+pub(crate) type SeededMap<K, V> = IndexMap<K, V, FixedState>;
+
+/// A map by the name of a block.
+pub(crate) type NameMap<V> = SeededMap<Multihash, V>;
 
 /// An empty map. Clients don't know the nonce, and so can't choose blocks that collide.
-pub(crate) fn name_map<V>(BootNonce(seed): BootNonce) -> NameMap<V> {
-    NameMap::with_hasher(FixedState::with_seed(seed))
+pub(crate) fn seeded_map<K, V>(BootNonce(seed): BootNonce) -> SeededMap<K, V> {
+    SeededMap::with_hasher(FixedState::with_seed(seed))
 }
 
 /// Frees the memory of a map that was much larger.
-pub(crate) fn shrink<V>(map: &mut NameMap<V>) {
+pub(crate) fn shrink<K: Hash + Eq, V>(map: &mut SeededMap<K, V>) {
     let kept = KEPT_MIN.max(2 * map.len());
     if 4 * kept < map.capacity() {
         map.shrink_to(kept);
@@ -28,10 +33,10 @@ const KEPT_MIN: usize = 4_096;
 mod tests {
     use blockraft_blocks::HashCode;
 
-    use super::{BootNonce, KEPT_MIN, Multihash, NameMap, name_map, shrink};
+    use super::{BootNonce, KEPT_MIN, Multihash, NameMap, seeded_map, shrink};
 
     fn filled(seed: u64, count: usize) -> NameMap<usize> {
-        let mut map = name_map(BootNonce(seed));
+        let mut map = seeded_map(BootNonce(seed));
         map.extend((0..count).map(|number| (Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()), number)));
         map
     }

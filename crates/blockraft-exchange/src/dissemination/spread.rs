@@ -1,0 +1,94 @@
+//! Which members hold a block of this node's puts, and which were asked to.
+
+use blockraft_types::NodeId;
+
+/// The state of one block at each member. A group has few members, so a list is the fastest map.
+#[derive(Debug, Default)]
+pub(super) struct Spread(Vec<Member>);
+
+#[derive(Clone, Copy, Debug)]
+struct Member {
+    node: NodeId,
+    holds: bool,
+    ask: Option<Ask>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ask {
+    /// The push with this counter is under way, or its receipt came.
+    Pushed {
+        counter: u64,
+    },
+    /// The lane takes longer than expected over this push. Other members get the block meanwhile, but this one gets no second
+    /// copy: on a narrow line both would take twice as long.
+    Late {
+        counter: u64,
+    },
+    /// In the queue of a full lane.
+    Queued,
+    Skipped,
+    Failed {
+        at: u64,
+    },
+}
+
+impl Spread {
+    /// Whether `node` has a durable copy.
+    pub(super) fn holds(&self, node: NodeId) -> bool {
+        self.find(node).is_some_and(|member| member.holds)
+    }
+
+    pub(super) fn holders(&self) -> impl Iterator<Item = NodeId> {
+        self.0.iter().filter(|member| member.holds).map(|member| member.node)
+    }
+
+    pub(super) fn add_holder(&mut self, node: NodeId) {
+        self.change(node, |member| member.holds = true);
+    }
+
+    pub(super) fn ask(&self, node: NodeId) -> Option<Ask> {
+        self.find(node)?.ask
+    }
+
+    pub(super) fn set_ask(&mut self, node: NodeId, ask: Ask) {
+        self.change(node, |member| member.ask = Some(ask));
+    }
+
+    pub(super) fn forget_ask(&mut self, node: NodeId) {
+        self.change(node, |member| member.ask = None);
+    }
+
+    /// Forgets the pushes that failed up to the tick `last`, so that these members are asked again.
+    pub(super) fn forget_failures(&mut self, last: u64) {
+        for member in &mut self.0 {
+            member.ask.take_if(|ask| matches!(ask, Ask::Failed { at } if *at <= last));
+        }
+    }
+
+    /// Gives up all places in the queues of lanes.
+    pub(super) fn leave_queues(&mut self) {
+        for member in self.0.iter_mut().filter(|member| member.ask == Some(Ask::Queued)) {
+            member.ask = Some(Ask::Skipped);
+        }
+    }
+
+    /// Whether each of `targets` has the block, or a push on its way.
+    pub(super) fn reaches(&self, targets: &[NodeId]) -> bool {
+        let is_reached =
+            |member: &Member| member.holds || matches!(member.ask, Some(Ask::Pushed { .. } | Ask::Late { .. }));
+        targets.iter().all(|node| self.find(*node).is_some_and(is_reached))
+    }
+
+    fn find(&self, node: NodeId) -> Option<&Member> {
+        self.0.iter().find(|member| member.node == node)
+    }
+
+    fn change(&mut self, node: NodeId, change: impl FnOnce(&mut Member)) {
+        if let Some(member) = self.0.iter_mut().find(|member| member.node == node) {
+            return change(member);
+        }
+        let mut member = Member { node, holds: false, ask: None };
+        change(&mut member);
+        self.0.push(member);
+    }
+}
