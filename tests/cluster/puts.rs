@@ -204,7 +204,7 @@ async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied(
     })
     .await;
     let node = cluster.running().next().expect("it runs");
-    let blocks: Vec<Block> = (0..64).map(|seed| block(seed, 1_000)).collect();
+    let blocks: Vec<Block> = (0..64).map(|seed| block(seed, 500)).collect();
     for written in node.put_many(blocks.clone()).await {
         assert_eq!(written.map(|written| written.outcome), Ok(Outcome::Created));
     }
@@ -249,9 +249,46 @@ async fn small_blocks_of_one_call_end_at_the_deadline_without_a_quorum() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let leader = cluster.leader().await;
     cluster.isolate(leader);
-    let puts = cluster.node(leader).put_many((1..=5).map(|seed| block(seed, 600)).collect());
-    let written = timeout(PATIENCE, puts).await.expect("the puts have a deadline");
-    let has_failed = |written| matches!(written, Err(WriteError::Unknown { .. } | WriteError::NotProposed { .. }));
-    assert_eq!(written.into_iter().map(has_failed).collect::<Vec<_>>(), [true; 5]);
+    // In the log, and beside the log.
+    for bytes in [600, 6_000] {
+        let puts = cluster.node(leader).put_many((1..=5).map(|seed| block(seed, bytes)).collect());
+        let written = timeout(PATIENCE, puts).await.expect("the puts have a deadline");
+        let has_failed = |written| matches!(written, Err(WriteError::Unknown { .. } | WriteError::NotProposed { .. }));
+        assert_eq!(written.into_iter().map(has_failed).collect::<Vec<_>>(), [true; 5]);
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn many_small_blocks_of_one_call_go_beside_the_log_unless_they_are_tiny() {
+    let cluster = Cluster::start(3).await;
+    let node = cluster.node(cluster.follower().await);
+    let mut blocks: Vec<Block> = (1..=60).map(|seed| block(seed, if seed % 6 == 0 { 500 } else { 4_000 })).collect();
+    blocks.push(blocks[0].clone());
+    let outcomes: Vec<_> =
+        node.put_many(blocks.clone()).await.into_iter().map(|written| written.unwrap().outcome).collect();
+    assert_eq!(outcomes, [vec![Outcome::Created; 60], vec![Outcome::AlreadyPresent]].concat());
+    for block in &blocks {
+        read_everywhere(&cluster, block).await;
+    }
+    let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 10 * 500 < *bytes);
+    let logged = eventually("the log has the tiny blocks", PATIENCE, log_bytes).await;
+    assert!(logged < 5 * 4_000, "the log has {logged} bytes");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn small_blocks_on_their_way_beside_the_log_are_refused_when_the_node_stops() {
+    let cluster = Cluster::start(3).await;
+    let follower = cluster.follower().await;
+    cluster.isolate(follower);
+    let node = cluster.node(follower);
+    let puts = node.put_many((1..=5).map(|seed| block(seed, 6_000)).collect());
+    let stop = async {
+        eventually("the puts are open", PATIENCE, || (node.status().exchange.puts == 5).then_some(())).await;
+        node.finish(Duration::from_secs(1)).await;
+    };
+    let (written, ()) = join(puts, stop).await;
+    assert_eq!(written, vec![Err(WriteError::Stopping); 5]);
     cluster.stop().await;
 }

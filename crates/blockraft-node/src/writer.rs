@@ -114,7 +114,7 @@ impl Writer {
     /// Puts a block. See [`Node::put`](crate::Node::put) and [`Node::put_in`](crate::Node::put_in).
     pub(crate) async fn put(&self, reader: &Reader, turn: Option<Turn>, block: Block) -> Result<Written, WriteError> {
         let begun = Instant::now();
-        let limits = NodeLimits { inline_bytes_max: self.inline_bytes_max_beside(0, 0), ..self.limits };
+        let limits = NodeLimits { inline_bytes_max: self.inline_bytes_max_beside(0), ..self.limits };
         let course = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &limits);
         let done = self.follow(course, Some(Put { block: &block, reader })).await?;
         self.put_timer.put.end(begun);
@@ -162,13 +162,12 @@ impl Writer {
             || self.put_bytes.available_permits() <= self.limits.put_bytes_max as usize / 2
     }
 
-    /// The length limit for inlined blocks, once so many further puts and bytes are under way.
-    fn inline_bytes_max_beside(&self, puts: usize, bytes: usize) -> u32 {
+    /// The length limit for inlined blocks, once so many further puts are under way.
+    fn inline_bytes_max_beside(&self, puts: usize) -> u32 {
         let puts = puts + self.limits.puts_max.saturating_sub(self.puts.available_permits());
         let take_groups = |peer: PeerStatus| GROUPS_SINCE <= self.transport.wire_version(peer.node);
         let connected = || self.transport.peers().into_iter().filter(|peer| peer.connected.is_some());
-        let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
-        let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes, || connected().all(take_groups));
+        let bytes_max = self.inlining.bytes_max(self.now(), puts, || connected().all(take_groups));
         bytes_max.min(self.limits.inline_bytes_max)
     }
 
@@ -204,7 +203,7 @@ impl Writer {
                     if block.bytes().len() <= SMALL_BYTES_MAX {
                         _round = self.transfers.join(1).await;
                     }
-                    let open = OpenPut { writer: self, op: PutId(self.next_put.fetch_add(1, Ordering::Relaxed)) };
+                    let open = self.open_put();
                     let (outcome, view) = self.spread(open.op, block).await;
                     _spread = Some(open);
                     ended(&timer.copies);
@@ -257,6 +256,10 @@ impl Writer {
         Ok(Room { _place, _bytes })
     }
 
+    fn open_put(&self) -> OpenPut<'_> {
+        OpenPut { writer: self, op: PutId(self.next_put.fetch_add(1, Ordering::Relaxed)) }
+    }
+
     /// Makes the payload durable on a commit quorum that includes the leader.
     ///
     /// The data plane ends every put: after the time of a request, or later while bytes are on their way.
@@ -270,7 +273,7 @@ impl Writer {
             biased;
             answered = place.answer() => answered,
             () = self.closed() => return (None, self.stopping()),
-            never = self.late_puts.list_after(self.limits.request_timeout, op, name) => match never {},
+            never = self.late_puts.list_after(self.limits.request_timeout, [(op, name)]) => match never {},
         };
         match answered {
             Some(outcome) => (Some(outcome), self.view()),
