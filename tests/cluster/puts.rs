@@ -263,17 +263,19 @@ async fn small_blocks_of_one_call_end_at_the_deadline_without_a_quorum() {
 async fn many_small_blocks_of_one_call_go_beside_the_log_unless_they_are_tiny() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower().await);
-    let mut blocks: Vec<Block> = (1..=60).map(|seed| block(seed, if seed % 6 == 0 { 500 } else { 4_000 })).collect();
-    blocks.push(blocks[0].clone());
+    let mut small: Vec<Block> = (1..=60).map(|seed| block(seed, 4_000)).collect();
+    small.push(small[0].clone());
     let outcomes: Vec<_> =
-        node.put_many(blocks.clone()).await.into_iter().map(|written| written.unwrap().outcome).collect();
+        node.put_many(small.clone()).await.into_iter().map(|written| written.unwrap().outcome).collect();
     assert_eq!(outcomes, [vec![Outcome::Created; 60], vec![Outcome::AlreadyPresent]].concat());
-    for block in &blocks {
+    let tiny: Vec<Block> = (1..=60).map(|seed| block(seed, 512)).collect();
+    assert!(node.put_many(tiny.clone()).await.iter().all(Result::is_ok));
+    for block in small.iter().chain(&tiny) {
         read_everywhere(&cluster, block).await;
     }
-    let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 10 * 500 < *bytes);
+    let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 60 * 512 < *bytes);
     let logged = eventually("the log has the tiny blocks", PATIENCE, log_bytes).await;
-    assert!(logged < 5 * 4_000, "the log has {logged} bytes");
+    assert!(logged < 60 * 1_000, "the log has {logged} bytes");
     cluster.stop().await;
 }
 
@@ -290,5 +292,32 @@ async fn small_blocks_on_their_way_beside_the_log_are_refused_when_the_node_stop
     };
     let (written, ()) = join(puts, stop).await;
     assert_eq!(written, vec![Err(WriteError::Stopping); 5]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
+    let cluster = Cluster::start(3).await;
+    let node = cluster.node(cluster.leader().await);
+    let set = |trouble| cluster.ids().for_each(|id| cluster.member(id).store.set(trouble));
+    let is_present = async |block: &Block| {
+        node.get(*block.multihash(), Consistency::Local).await.is_ok_and(|read| read.value.is_some())
+    };
+    // A block that rides in the log, and a block whose bytes the stores still have.
+    let deleted = block(1, 6_000);
+    node.put(deleted.clone()).await.expect("put");
+    node.delete(*deleted.multihash()).await.expect("delete");
+    for (seed, quick) in [(2, deleted), (3, block(1, 100))] {
+        set(Trouble::Stalled);
+        let recover = async {
+            while !is_present(&quick).await {
+                tokio::task::yield_now().await;
+            }
+            set(Trouble::None);
+        };
+        let both = join(node.put_many(vec![block(seed, 6_000), quick.clone()]), recover);
+        let (written, ()) = timeout(PATIENCE, both).await.expect("the quick block doesn't wait");
+        assert!(written.iter().all(Result::is_ok), "{written:?}");
+    }
     cluster.stop().await;
 }

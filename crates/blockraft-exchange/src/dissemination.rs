@@ -295,6 +295,7 @@ impl<P: Payload> Dissemination<P> {
 
     /// Reacts to a changed leader, configuration or connection.
     pub(crate) fn advance_all(&mut self, round: &mut Round<'_, P>) {
+        // A block that is on its way to all members can only become ready.
         let may_move = |Transfer { spread, is_ready, .. }: &Transfer<P>| {
             !is_ready && (!spread.reaches(round.view.targets()) || round.view.may_propose(|node| spread.holds(node)))
         };
@@ -377,6 +378,7 @@ impl<P: Payload> Dissemination<P> {
     fn advance(&mut self, name: Multihash, round: &mut Round<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if transfer.spread.reaches(round.view.targets()) {
+            // No member is left to push to, or to queue for.
             return transfer.tell_ready(&mut self.puts, round);
         }
         if let Some(last) = round.now.checked_sub(round.config.retry_ticks.max(1)) {

@@ -11,7 +11,7 @@ pub(crate) struct View {
     term: Term,
     leader: Option<NodeId>,
     connected: BTreeSet<NodeId>,
-    /// Follows from the other fields. Every step of every put reads this list.
+    /// A cache that `list_targets` rebuilds, since every step of every put reads this list.
     targets: Vec<NodeId>,
 }
 

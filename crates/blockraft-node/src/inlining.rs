@@ -20,14 +20,22 @@ struct Until {
 }
 
 impl Inlining {
-    /// The longest block to inline, while `writes` are under way through this node. Short blocks are always inlined while
-    /// a connected peer runs commit 868a06d, which needs a transfer for every block.
-    pub(crate) fn bytes_max(&self, Moment(now): Moment, writes: usize, all_take_groups: impl FnOnce() -> bool) -> u32 {
+    /// The longest block to inline, while `writes` with `bytes` are under way through this node. The limit for tiny blocks
+    /// neither begins nor goes on while a connected peer runs commit 868a06d, which needs a transfer for every block.
+    pub(crate) fn bytes_max(
+        &self,
+        Moment(now): Moment,
+        writes: usize,
+        bytes: usize,
+        all_take_groups: impl FnOnce() -> bool,
+    ) -> u32 {
         let mut until = self.0.lock();
         if FEW <= writes {
             until.short_only = now + LIMIT_TIME;
         }
-        if MANY <= writes && (now < until.tiny_only || all_take_groups()) {
+        // Listing the peers for every put would cost too much.
+        let ends_soon = until.tiny_only < now + LIMIT_TIME / 2;
+        if MANY <= writes && MANY_BYTES <= bytes && ends_soon && all_take_groups() {
             until.tiny_only = now + LIMIT_TIME;
         }
         if now < until.tiny_only {
@@ -44,8 +52,10 @@ impl Inlining {
 const FEW: usize = 4;
 const SHORT_BYTES_MAX: u32 = 4 << 10;
 
-/// With so many writes under way, only tiny blocks are inlined. Their names and rows take about as many bytes as they do.
+/// With so many writes and bytes under way, only tiny blocks are inlined. Beside the log, a tiny block would save few bytes:
+/// its entry and its rows are about as long as the block.
 const MANY: usize = 48;
+const MANY_BYTES: usize = MANY * TINY_BYTES_MAX as usize;
 const TINY_BYTES_MAX: u32 = 512;
 
 /// How long a limit outlasts its load.
@@ -53,22 +63,33 @@ const LIMIT_TIME: Duration = Duration::from_millis(250);
 
 #[cfg(test)]
 mod tests {
-    use super::{FEW, Inlining, LIMIT_TIME, MANY, Moment, SHORT_BYTES_MAX, TINY_BYTES_MAX};
+    use super::{FEW, Inlining, LIMIT_TIME, MANY, MANY_BYTES, Moment, SHORT_BYTES_MAX, TINY_BYTES_MAX};
 
     #[test]
     fn a_limit_outlasts_its_load_and_then_ends() {
-        for (writes, limit) in
-            [(FEW - 1, u32::MAX), (FEW, SHORT_BYTES_MAX), (MANY - 1, SHORT_BYTES_MAX), (MANY, TINY_BYTES_MAX)]
-        {
+        for (writes, bytes, limit) in [
+            (FEW - 1, MANY_BYTES, u32::MAX),
+            (FEW, MANY_BYTES, SHORT_BYTES_MAX),
+            (MANY - 1, MANY_BYTES, SHORT_BYTES_MAX),
+            (MANY, MANY_BYTES - 1, SHORT_BYTES_MAX),
+            (MANY, MANY_BYTES, TINY_BYTES_MAX),
+        ] {
             let inlining = Inlining::default();
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME), writes, || true), limit);
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 3 / 2), 0, || true), limit);
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 2), 0, || true), u32::MAX);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME), writes, bytes, || true), limit);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 3 / 2), 0, 0, || true), limit);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 2), 0, 0, || true), u32::MAX);
         }
     }
 
     #[test]
     fn small_blocks_ride_beside_a_peer_that_needs_a_transfer_for_each() {
-        assert_eq!(Inlining::default().bytes_max(Moment(LIMIT_TIME), MANY, || false), SHORT_BYTES_MAX);
+        let inlining = Inlining::default();
+        let limit = |eighths, all_take_groups| {
+            inlining.bytes_max(Moment(LIMIT_TIME * eighths / 8), MANY, MANY_BYTES, || all_take_groups)
+        };
+        assert_eq!(limit(0, false), SHORT_BYTES_MAX);
+        assert!((1..20).all(|eighths| limit(eighths, true) == TINY_BYTES_MAX));
+        // Such a peer connects while the load goes on.
+        assert_eq!((20..28).map(|eighths| limit(eighths, false)).collect::<Vec<_>>().pop(), Some(SHORT_BYTES_MAX));
     }
 }

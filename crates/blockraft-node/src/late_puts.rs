@@ -20,18 +20,11 @@ pub(crate) struct LatePuts {
 }
 
 impl LatePuts {
-    /// Lists puts from the end of `usual_time` until the future is dropped.
-    pub(crate) async fn list_after(
-        &self,
-        usual_time: Duration,
-        puts: impl IntoIterator<Item = (PutId, Multihash)>,
-    ) -> Infallible {
+    /// Lists a put from the end of `usual_time` until the future is dropped.
+    pub(crate) async fn list_after(&self, usual_time: Duration, op: PutId, name: Multihash) -> Infallible {
         sleep(usual_time).await;
-        let list = |(op, name)| {
-            self.names.lock().insert(op, name);
-            Listed { puts: self, op }
-        };
-        let _listed: Vec<Listed<'_>> = puts.into_iter().map(list).collect();
+        self.names.lock().insert(op, name);
+        let _listed = Listed { puts: self, op };
         pending().await
     }
 

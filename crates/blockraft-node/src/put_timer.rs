@@ -18,7 +18,7 @@ pub(crate) struct PutTimer {
     pub(crate) hash: Counts,
     /// Waiting while too much was being put.
     pub(crate) room: Counts,
-    /// The time until a majority has the bytes of a long block on disk.
+    /// The time until a majority has the bytes on disk, for a block that isn't inlined.
     pub(crate) copies: Counts,
     /// The time until a majority has the log entry on disk and this node has applied it.
     pub(crate) entry: Counts,

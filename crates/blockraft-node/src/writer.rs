@@ -36,7 +36,7 @@ use crate::read_error::ReadError;
 use crate::reader::Reader;
 use crate::requests::{Repeat, Requests};
 use crate::rounds::{Pacer, Rounds, SMALL_BYTES_MAX, writes_of};
-use crate::waiting::Waiting;
+use crate::waiting::{Place, Waiting};
 
 /// A command waiting for the next batch.
 pub(crate) type Submission = write_batch::Submission<oneshot::Sender<CommandFate>>;
@@ -114,7 +114,7 @@ impl Writer {
     /// Puts a block. See [`Node::put`](crate::Node::put) and [`Node::put_in`](crate::Node::put_in).
     pub(crate) async fn put(&self, reader: &Reader, turn: Option<Turn>, block: Block) -> Result<Written, WriteError> {
         let begun = Instant::now();
-        let limits = NodeLimits { inline_bytes_max: self.inline_bytes_max_beside(0), ..self.limits };
+        let limits = NodeLimits { inline_bytes_max: self.inline_bytes_max_beside(0, 0), ..self.limits };
         let course = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &limits);
         let done = self.follow(course, Some(Put { block: &block, reader })).await?;
         self.put_timer.put.end(begun);
@@ -162,12 +162,13 @@ impl Writer {
             || self.put_bytes.available_permits() <= self.limits.put_bytes_max as usize / 2
     }
 
-    /// The length limit for inlined blocks, once so many further puts are under way.
-    fn inline_bytes_max_beside(&self, puts: usize) -> u32 {
+    /// The length limit for inlined blocks, once so many further puts and bytes are under way.
+    fn inline_bytes_max_beside(&self, puts: usize, bytes: usize) -> u32 {
         let puts = puts + self.limits.puts_max.saturating_sub(self.puts.available_permits());
         let take_groups = |peer: PeerStatus| GROUPS_SINCE <= self.transport.wire_version(peer.node);
         let connected = || self.transport.peers().into_iter().filter(|peer| peer.connected.is_some());
-        let bytes_max = self.inlining.bytes_max(self.now(), puts, || connected().all(take_groups));
+        let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
+        let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes, || connected().all(take_groups));
         bytes_max.min(self.limits.inline_bytes_max)
     }
 
@@ -203,8 +204,9 @@ impl Writer {
                     if block.bytes().len() <= SMALL_BYTES_MAX {
                         _round = self.transfers.join(1).await;
                     }
-                    let open = self.open_put();
-                    let (outcome, view) = self.spread(open.op, block).await;
+                    let name = *block.multihash();
+                    let mut open = self.open_put(block);
+                    let (outcome, view) = self.spread(&mut open, &name, Instant::now()).await;
                     _spread = Some(open);
                     ended(&timer.copies);
                     course.spread(outcome, view)
@@ -256,24 +258,29 @@ impl Writer {
         Ok(Room { _place, _bytes })
     }
 
-    fn open_put(&self) -> OpenPut<'_> {
-        OpenPut { writer: self, op: PutId(self.next_put.fetch_add(1, Ordering::Relaxed)) }
+    /// Has the data plane begin to spread a block.
+    fn open_put(&self, block: Block) -> OpenPut<'_> {
+        let op = PutId(self.next_put.fetch_add(1, Ordering::Relaxed));
+        let place = self.waiting.puts.wait(op);
+        let is_taken = self.driver.gate(Input::Put { op, payload: block.into() }).is_ok();
+        OpenPut { writer: self, op, place: is_taken.then_some(place) }
     }
 
-    /// Makes the payload durable on a commit quorum that includes the leader.
+    /// Waits until the payload is durable on a commit quorum that includes the leader.
     ///
-    /// The data plane ends every put: after the time of a request, or later while bytes are on their way.
-    async fn spread(&self, op: PutId, block: Block) -> (Option<Result<(), PutFailure>>, View) {
-        let name = *block.multihash();
-        let mut place = self.waiting.puts.wait(op);
-        if self.driver.gate(Input::Put { op, payload: block.into() }).is_err() {
-            return (None, self.stopping());
-        }
+    /// The data plane ends every put: the time of a request after `begun`, or later while bytes are on their way.
+    async fn spread(
+        &self,
+        open: &mut OpenPut<'_>,
+        name: &Multihash,
+        begun: Instant,
+    ) -> (Option<Result<(), PutFailure>>, View) {
+        let (op, usual_time) = (open.op, self.limits.request_timeout.saturating_sub(begun.elapsed()));
         let answered = tokio::select! {
             biased;
-            answered = place.answer() => answered,
+            answered = open.outcome() => answered,
             () = self.closed() => return (None, self.stopping()),
-            never = self.late_puts.list_after(self.limits.request_timeout, [(op, name)]) => match never {},
+            never = self.late_puts.list_after(usual_time, op, *name) => match never {},
         };
         match answered {
             Some(outcome) => (Some(outcome), self.view()),
@@ -339,6 +346,17 @@ async fn check_copy(put: Option<Put<'_>>) -> Copy {
 struct OpenPut<'a> {
     writer: &'a Writer,
     op: PutId,
+    /// Where the data plane's report arrives; `None` after the report, and if the driver has stopped.
+    place: Option<Place<'a, PutId, Result<(), PutFailure>>>,
+}
+
+impl OpenPut<'_> {
+    /// Waits for the data plane's report; `None` if the node is stopping. Cancellation loses nothing.
+    async fn outcome(&mut self) -> Option<Result<(), PutFailure>> {
+        let outcome = self.place.as_mut()?.answer().await;
+        self.place = None;
+        outcome
+    }
 }
 
 impl Drop for OpenPut<'_> {

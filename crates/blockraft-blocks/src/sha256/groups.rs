@@ -42,14 +42,16 @@ static LANES: LazyLock<Option<Lanes>> = LazyLock::new(|| {
 });
 
 /// Whether `of_group` computes correct digests for messages with lengths around the borders of SHA-256's blocks. Groups
-/// of half the lanes may take other code than full groups.
+/// of half the lanes may take other code than full groups, and so may the blocks that all messages of a group have.
 fn are_sound(lanes: usize, of_group: impl Fn(&[&[u8]]) -> Vec<Digest>) -> bool {
     let bytes: Vec<u8> = (0..=u8::MAX).collect();
     let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 127, 128, 129, 183, 184, 192, 200];
     let messages: Vec<&[u8]> =
         (0..lengths.len()).filter_map(|from| bytes.get(from..from + lengths.get(from)?)).collect();
+    let long: Vec<&[u8]> = (0..lanes).filter_map(|from| bytes.get(from..)).collect();
     let is_sound = |group: &[&[u8]]| group.iter().map(|message| library::of(message)).eq(of_group(group));
-    messages.len() == lengths.len() && messages.chunks(lanes).chain(messages.chunks(lanes / 2)).all(is_sound)
+    messages.len() == lengths.len()
+        && [messages, long].iter().all(|all| all.chunks(lanes).chain(all.chunks(lanes / 2)).all(is_sound))
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ pub(super) fn of(avx512: V4, message: &[u8]) -> Digest {
     Simd::vectorize(avx512, Message { avx512, message })
 }
 
-/// A message to be hashed, with all instructions that the caller of [`WithSimd`] enables.
+/// A message to be hashed. [`Simd::vectorize`] has the compiler use AVX-512 for the code of [`WithSimd`].
 struct Message<'a> {
     avx512: V4,
     message: &'a [u8],
@@ -38,7 +38,7 @@ struct Message<'a> {
 /// `K[t] + W[t]` for each round `t` of eight blocks.
 type Schedules = [[u32; 8]; 64];
 
-/// The vectors for `t` from -3 to 2: `e` stands in the first four, and `a` in the last four. Other lanes have no meaning.
+/// Six vectors, for `t` from -3 to 2. The half `e` counts in the first four vectors, and the half `a` in the last four.
 type State = [__m128i; 6];
 
 impl WithSimd for Message<'_> {

@@ -1,23 +1,24 @@
 //! Puts of several blocks from one caller.
 //!
-//! New small blocks all take the same steps. They take these steps together, with one look-up, one admission and one
-//! timer. A put that isn't settled by its first entry goes on alone.
+//! New small blocks take the same steps, if all of them ride in the log or none does. They take these steps together, with
+//! one look-up, one admission and one timer. The puts go on alone once a block is slow to reach its quorum, or if the first
+//! entry doesn't settle them.
 
+use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::AnyRequest;
-use blockraft_exchange::Input;
-use blockraft_exchange::effect::PutFailure;
 use blockraft_member::config::NodeLimits;
-use blockraft_member::write_course::{CommandFate, Step, WriteCourse};
+use blockraft_member::freshness::Moment;
+use blockraft_member::write_course::{CommandFate, Done, Step, WriteCourse};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Turn;
 use blockraft_wire::node::NotProposed;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{LATE, OpenPut, Put, Room, STOPPED, Submission, Writer, not_proposed};
 use crate::answer::Written;
@@ -26,6 +27,9 @@ use crate::rounds::{Round, SMALL_BYTES_MAX};
 
 /// The most operations of one call that are under way at once.
 pub(crate) const SIDE_BY_SIDE_MAX: usize = 64;
+
+/// How long the blocks of a group wait for each other on their way to a quorum.
+const TOGETHER_TIME_MAX: Duration = Duration::from_millis(100);
 
 impl Writer {
     /// Puts blocks concurrently, the first in `turn` and the others in the turns behind.
@@ -49,34 +53,37 @@ impl Writer {
             (course, step)
         };
         let mut courses: Vec<(WriteCourse, Step)> = turns.zip(&blocks).map(begin).collect();
-        // Held until the puts are over.
-        let _spread = self.spread_group(&mut courses).await;
-        self.submit_group(&mut courses).await;
+        // The round and the data plane's leases last until the puts are over.
+        let (_round, mut open) = self.spread_group(&mut courses).await;
+        if !courses.iter().any(|(_, step)| matches!(step, Step::Spread(_))) {
+            self.submit_group(&mut courses).await;
+        }
         let answers: Vec<_> = if courses.iter().all(|(_, step)| matches!(step, Step::Answer(_))) {
             let answer = |(_, step)| if let Step::Answer(answer) = step { Some(answer) } else { None };
             courses.into_iter().filter_map(answer).collect()
         } else {
+            let mut open = open.iter_mut();
             let rest = courses.into_iter().zip(&blocks);
-            let rest = rest.map(|(course, block)| self.follow(course, Some(Put { block, reader })));
-            join_all(rest).await
+            join_all(rest.map(|(course, block)| self.go_on(course, open.next(), Put { block, reader }, now))).await
         };
         self.put_timer.put.end_many(begun, answers.iter().flatten().count());
         answers.into_iter().map(|answer| answer.map(|done| done.settled.into())).collect()
     }
 
     /// Room for all blocks, and the limits for their courses. `None` unless the blocks are new and small,
-    /// and need not wait.
+    /// go the same way, and need not wait.
     fn admit_group(&self, reader: &Reader, blocks: &[Block]) -> Option<(Room<'_>, NodeLimits)> {
         if !(2..=SIDE_BY_SIDE_MAX).contains(&blocks.len()) {
             return None;
         }
         let lengths = blocks.iter().map(|block| block.bytes().len());
-        let longest = u32::try_from(lengths.clone().max()?).ok()?;
+        let (shortest, longest) = (lengths.clone().min()?, u32::try_from(lengths.clone().max()?).ok()?);
         self.limits.blocks.check(longest.into()).ok()?;
         let bytes = u32::try_from(lengths.map(|length| length.max(1)).sum::<usize>()).ok()?;
         // The load that the last of these puts would meet.
-        let inline_bytes_max = self.inline_bytes_max_beside(blocks.len() - 1);
-        if inline_bytes_max < longest && SMALL_BYTES_MAX < longest as usize {
+        let inline_bytes_max = self.inline_bytes_max_beside(blocks.len() - 1, (bytes - longest) as usize);
+        let all_go_beside = (inline_bytes_max as usize) < shortest && longest as usize <= SMALL_BYTES_MAX;
+        if inline_bytes_max < longest && !all_go_beside {
             return None;
         }
         let _place = self.puts.try_acquire_many(blocks.len() as u32).ok()?;
@@ -85,48 +92,47 @@ impl Writer {
         (!reader.sees_any(&names)).then_some((Room { _place, _bytes }, NodeLimits { inline_bytes_max, ..self.limits }))
     }
 
-    /// Performs all steps that spread a block, and replaces them with the next steps.
+    /// Begins all steps that spread a block, and replaces those that end soon with the next steps.
     async fn spread_group(&self, courses: &mut [(WriteCourse, Step)]) -> (Option<Arc<Round>>, Vec<OpenPut<'_>>) {
-        let begun = Instant::now();
-        let block =
-            |(_, step): &(WriteCourse, Step)| if let Step::Spread(block) = step { Some(block.clone()) } else { None };
-        let blocks: Vec<Block> = courses.iter().filter_map(block).collect();
-        if blocks.is_empty() {
+        if !courses.iter().all(|(_, step)| matches!(step, Step::Spread(_))) {
             return (None, Vec::new());
         }
-        let round = self.transfers.join(blocks.len()).await;
-        let open: Vec<OpenPut<'_>> = blocks.iter().map(|_| self.open_put()).collect();
-        let outcomes = self.outcomes_of(&open, &blocks).await;
+        let begun = Instant::now();
+        let round = self.transfers.join(courses.len()).await;
+        let open = |(_, step): &(WriteCourse, Step)| match step {
+            Step::Spread(block) => Some(self.open_put(block.clone())),
+            _ => None,
+        };
+        let mut open: Vec<OpenPut<'_>> = courses.iter().filter_map(open).collect();
+        let mut outcomes = Vec::with_capacity(open.len());
+        let all = async {
+            for put in &mut open {
+                outcomes.push(put.outcome().await);
+            }
+        };
+        let _all_or_late = timeout(TOGETHER_TIME_MAX.min(self.limits.request_timeout / 8), all).await;
         self.put_timer.copies.end_many(begun, outcomes.len());
         let view = self.view();
-        let spreading = courses.iter_mut().filter(|(_, step)| matches!(step, Step::Spread(_)));
-        for ((course, step), outcome) in spreading.zip(outcomes) {
+        for ((course, step), outcome) in courses.iter_mut().zip(outcomes) {
             *step = course.spread(outcome, if outcome.is_some() { view } else { self.stopping() });
         }
         (round, open)
     }
 
-    /// Hands the blocks to the data plane, and waits for its reports. A report is missing only if the node is stopping.
-    async fn outcomes_of(&self, open: &[OpenPut<'_>], blocks: &[Block]) -> Vec<Option<Result<(), PutFailure>>> {
-        let mut places: Vec<_> = open.iter().map(|put| self.waiting.puts.wait(put.op)).collect();
-        let puts = || open.iter().map(|put| put.op).zip(blocks);
-        let mut outcomes = Vec::with_capacity(places.len());
-        if puts().all(|(op, block)| self.driver.gate(Input::Put { op, payload: block.clone().into() }).is_ok()) {
-            let all = async {
-                for place in &mut places {
-                    outcomes.push(place.answer().await);
-                }
-            };
-            let named = puts().map(|(op, block)| (op, *block.multihash()));
-            tokio::select! {
-                biased;
-                () = all => {}
-                () = self.closed() => {}
-                never = self.late_puts.list_after(self.limits.request_timeout, named) => match never {},
-            }
+    /// Takes the remaining steps of a put alone. `open` is the put's place in the data plane, if its group has spread blocks.
+    async fn go_on(
+        &self,
+        (mut course, mut step): (WriteCourse, Step),
+        open: Option<&mut OpenPut<'_>>,
+        put: Put<'_>,
+        admitted: Moment,
+    ) -> Result<Done, WriteError> {
+        if let (Step::Spread(_), Some(open)) = (&step, open) {
+            let (outcome, view) = self.spread(open, put.block.multihash(), self.instant(admitted)).await;
+            self.put_timer.copies.end(self.instant(admitted));
+            step = course.spread(outcome, view);
         }
-        outcomes.resize(open.len(), None);
-        outcomes
+        self.follow((course, step), Some(put)).await
     }
 
     /// Performs all steps that submit a command, and replaces them with the next steps.

@@ -18,6 +18,10 @@ fn the_lanes_of_this_processor_are_sound() {
                 digests
             };
             assert!(!are_sound(lanes.count(), wrong), "{width} of {lanes:?}");
+            // So has a mistake in the blocks that all messages share.
+            let shares = |group: &[&[u8]]| group.len() == width && group.iter().all(|message| 128 <= message.len());
+            let wrong = |group: &[&[u8]]| if shares(group) { vec![[0; 32]; width] } else { lanes.of_group(group) };
+            assert!(!are_sound(lanes.count(), wrong), "{width} of {lanes:?}");
         }
     }
 }
