@@ -276,6 +276,11 @@ async fn many_small_blocks_of_one_call_go_beside_the_log_unless_they_are_tiny() 
     let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 60 * 512 < *bytes);
     let logged = eventually("the log has the tiny blocks", PATIENCE, log_bytes).await;
     assert!(logged < 60 * 1_000, "the log has {logged} bytes");
+
+    node.set_inline_under_load(true);
+    assert!(node.put_many((61..=120).map(|seed| block(seed, 4_000)).collect()).await.iter().all(Result::is_ok));
+    let has_grown = || (logged + 60 * 4_000 < node.status().driver.log_bytes).then_some(());
+    eventually("the log has the small blocks", PATIENCE, has_grown).await;
     cluster.stop().await;
 }
 
@@ -298,16 +303,24 @@ async fn small_blocks_on_their_way_beside_the_log_are_refused_when_the_node_stop
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
     let cluster = Cluster::start(3).await;
+    cluster.level().await;
     let node = cluster.node(cluster.leader().await);
     let set = |trouble| cluster.ids().for_each(|id| cluster.member(id).store.set(trouble));
     let is_present = async |block: &Block| {
         node.get(*block.multihash(), Consistency::Local).await.is_ok_and(|read| read.value.is_some())
     };
-    // A block that rides in the log, and a block whose bytes the stores still have.
-    let deleted = block(1, 6_000);
-    node.put(deleted.clone()).await.expect("put");
-    node.delete(*deleted.multihash()).await.expect("delete");
-    for (seed, quick) in [(2, deleted), (3, block(1, 100))] {
+    // An abandoned put leaves its bytes in all stores, so that the next put of this block needs no write.
+    let staged = block(1, 6_000);
+    set(Trouble::Stalled);
+    tokio::select! {
+        written = node.put(staged.clone()) => panic!("no store takes the block: {written:?}"),
+        () = eventually("the put is open", PATIENCE, || (node.status().exchange.puts == 1).then_some(())) => {}
+    }
+    set(Trouble::None);
+    let all_have_written = || cluster.ids().all(|id| cluster.member(id).store.written() == 1).then_some(());
+    eventually("the stores have the bytes", PATIENCE, all_have_written).await;
+    // The quick block goes beside the log like the slow one, or rides in the log.
+    for (seed, quick) in [(2, staged), (3, block(1, 100))] {
         set(Trouble::Stalled);
         let recover = async {
             while !is_present(&quick).await {

@@ -1,7 +1,7 @@
 //! Decides when small writes go straight to the leader.
 //!
-//! Every write passes through the leader, and a small block usually rides along in its log entry. A follower in between
-//! costs a round trip. Large blocks and reads stay with the client's current member, so that their load spreads over
+//! Every write passes through the leader, and a follower in between costs a round trip. At the leader, the small blocks of
+//! all clients also share their transfers and syncs. Large blocks and reads stay with the client's current member, so that their load spreads over
 //! the cluster.
 //!
 //! A follower learns of a commit later than the leader, and a read there waits for the client's earlier writes. So only

@@ -3,6 +3,7 @@
 //! An inlined block saves its put a sync and a round trip, but is written to the log, to the log's tables and to the
 //! store. The more bytes share a sync, the less is saved: under load, blocks go beside the log and are written once.
 
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 
 use blockraft_member::freshness::Moment;
@@ -10,7 +11,11 @@ use parking_lot::Mutex;
 
 /// Follows the writes under way. A limit lasts for a while, so that all blocks of the next rounds go the same way.
 #[derive(Debug, Default)]
-pub(crate) struct Inlining(Mutex<Until>);
+pub(crate) struct Inlining {
+    until: Mutex<Until>,
+    /// Whether short blocks are inlined under any load.
+    keeps_short: AtomicBool,
+}
 
 /// When each limit ends, since the node's start.
 #[derive(Debug, Default)]
@@ -20,6 +25,10 @@ struct Until {
 }
 
 impl Inlining {
+    pub(crate) fn keep_short(&self, keeps: bool) {
+        self.keeps_short.store(keeps, Ordering::Relaxed);
+    }
+
     /// The longest block to inline, while `writes` with `bytes` are under way through this node. The limit for tiny blocks
     /// neither begins nor goes on while a connected peer runs commit 868a06d, which needs a transfer for every block.
     pub(crate) fn bytes_max(
@@ -29,7 +38,7 @@ impl Inlining {
         bytes: usize,
         all_take_groups: impl FnOnce() -> bool,
     ) -> u32 {
-        let mut until = self.0.lock();
+        let mut until = self.until.lock();
         if FEW <= writes {
             until.short_only = now + LIMIT_TIME;
         }
@@ -38,7 +47,7 @@ impl Inlining {
         if MANY <= writes && MANY_BYTES <= bytes && ends_soon && all_take_groups() {
             until.tiny_only = now + LIMIT_TIME;
         }
-        if now < until.tiny_only {
+        if now < until.tiny_only && !self.keeps_short.load(Ordering::Relaxed) {
             TINY_BYTES_MAX
         } else if now < until.short_only {
             SHORT_BYTES_MAX

@@ -341,6 +341,14 @@ impl Node {
         self.shared.put_timer.times()
     }
 
+    /// Sets whether blocks of 513 bytes to 4 KiB ride in the log even while 48 or more writes are under way through this node.
+    ///
+    /// Off by default. An inlined block is written three times instead of once, but blocks of about 1 KiB are put faster that
+    /// way. `NodeLimits::inline_bytes_max` limits the length in any case.
+    pub fn set_inline_under_load(&self, is_on: bool) {
+        self.shared.writer.inlining.keep_short(is_on);
+    }
+
     /// About how many bytes of any blocks the peers have received from this node; only growth has a meaning.
     ///
     /// `None` unless a put of one of these blocks still waits for transfers to peers after the time of a request.

@@ -56,7 +56,7 @@ pub(crate) struct Writer {
     /// Where moments are counted from.
     started: Instant,
     put_timer: Arc<PutTimer>,
-    inlining: Arc<Inlining>,
+    pub(crate) inlining: Arc<Inlining>,
     /// Lets small blocks share their transfers and syncs.
     transfers: Rounds,
     pub(crate) late_puts: Arc<LatePuts>,

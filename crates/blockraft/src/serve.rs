@@ -145,6 +145,7 @@ async fn serve_directory(
     let Assembled { node, service, desk, address, policy, transport, refused_keys } =
         assemble(directory, &settings, started).await?;
     node.set_collection_policy(beside.collection);
+    node.set_inline_under_load(beside.inline_under_load);
     let (http, http_certificate) = if !beside.names_http && address == LONE_ADDRESS && is_lone(path) {
         (http_server::bind_by_default(&node, &beside).await?, None)
     } else {

@@ -82,6 +82,8 @@ pub(crate) struct Beside {
     pub(crate) http_denylist: Option<PathBuf>,
     /// The version of Kubo that IPFS clients are told.
     pub(crate) http_kubo_version: Option<String>,
+    /// Whether blocks of up to 4 KiB ride in the log under any load.
+    pub(crate) inline_under_load: bool,
     /// Whether and how fast blocks without a pin are collected.
     pub(crate) collection: CollectionPolicy,
 }
@@ -187,6 +189,7 @@ impl Settings {
             http_insecure: flag(take(HTTP_INSECURE))?,
             http_denylist: beside_file(take(HTTP_DENYLIST))?,
             http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose().map_err(malformed)?,
+            inline_under_load: flag(take(INLINE_UNDER_LOAD))?,
             collection: later.try_into().map(Collect::policy).map_err(malformed)?,
         };
         Ok((table.try_into().map_err(malformed)?, beside))
@@ -314,9 +317,11 @@ const HTTP_PUBLIC_READS: &str = "http_public_reads";
 const HTTP_INSECURE: &str = "http_insecure";
 const HTTP_DENYLIST: &str = "http_denylist";
 const HTTP_KUBO_VERSION: &str = "http_kubo_version";
+const INLINE_UNDER_LOAD: &str = "inline_under_load";
 
 /// The settings of [`Beside`].
-const BESIDE: [&str; 9] = [
+const BESIDE: [&str; 10] = [
+    INLINE_UNDER_LOAD,
     RENEW_FROM,
     HTTP_API,
     HTTP_GATEWAY,

@@ -73,6 +73,18 @@ fn the_manual_has_a_row_for_each_setting() {
 }
 
 #[test]
+fn inlining_under_load_is_off_unless_the_file_switches_it_on() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("blockraft.toml");
+    for (text, is_on) in [("", false), ("inline_under_load = false", false), ("inline_under_load = true", true)] {
+        fs::write(&file, text).expect("written");
+        let (_, beside) = Settings::read_all(&file).expect("sound");
+        assert_eq!((beside.inline_under_load, beside.names_http), (is_on, false), "{text}");
+    }
+    assert!(matches!(read("inline_under_load = 4096"), Err(SettingsError::Malformed { .. })));
+}
+
+#[test]
 fn addresses_for_http_are_read_and_checked() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("blockraft.toml");
