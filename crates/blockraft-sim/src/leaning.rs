@@ -17,6 +17,8 @@ pub(crate) enum Leaning {
     Elections,
     /// Members change all the time.
     Members,
+    /// Blocks ride in a log that is compacted long before the stores have written them, and all nodes lose their power.
+    Inlines,
 }
 
 impl Leaning {
@@ -25,6 +27,7 @@ impl Leaning {
             0..80 => Self::Leases,
             80..200 => Self::Elections,
             200..300 => Self::Members,
+            300..330 => Self::Inlines,
             _ => Self::Nowhere,
         }
     }
@@ -35,6 +38,7 @@ impl Leaning {
             Self::Nowhere | Self::Leases => drawn,
             Self::Elections => drawn.with(Fault::Duplication).with(Fault::Hunt),
             Self::Members => drawn.with(Fault::Members),
+            Self::Inlines => drawn.with(Fault::PowerCutAll),
         }
     }
 
@@ -44,6 +48,7 @@ impl Leaning {
             Self::Nowhere | Self::Leases => None,
             Self::Elections => Some(Fault::Hunt),
             Self::Members => Some(Fault::Members),
+            Self::Inlines => Some(Fault::PowerCutAll),
         }
     }
 }

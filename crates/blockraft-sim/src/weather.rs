@@ -323,6 +323,14 @@ impl Weather {
                 self.set_options(|options| options.election_ticks_max = options.election_ticks_min + 2);
             }
             Leaning::Members => self.strokes.max = chance.between(30_000, 120_000),
+            Leaning::Inlines => {
+                self.mix.inline = 1_000;
+                self.exchange.inline_bytes_max = 400;
+                self.store_write.max = chance.between(100_000, 400_000);
+                self.strokes = Span { min: 300_000, max: 900_000 };
+                let compaction = &mut self.replica.compaction;
+                (compaction.entries_max, compaction.entries_kept, compaction.bytes_kept) = (2, 0, 0);
+            }
         }
     }
 
