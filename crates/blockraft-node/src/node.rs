@@ -334,7 +334,8 @@ impl Node {
     /// Times of the stages of client puts at this node since the start.
     ///
     /// `put` is a whole put. `room` is the wait while too much was being put. `copies` ends when a majority has the
-    /// bytes of a long block on disk, `entry` when a majority has the log entry on disk and this node has applied it.
+    /// bytes on disk (not for inlined blocks), `entry` when a majority has the log entry on disk and this node has
+    /// applied it.
     /// `block_write` and `log_write` are the node's own synced writes, for puts through any node.
     #[must_use]
     pub fn put_times(&self) -> PutTimes {
