@@ -111,6 +111,19 @@ impl Block {
         }
     }
 
+    /// The same block with a copy of its bytes, made without a hash.
+    ///
+    /// `None` unless the copy equals the block's bytes and still has their [checksum](Self::checksum).
+    #[must_use]
+    pub fn with_copy(&self, copy: Bytes) -> Option<Self> {
+        let Summed { bytes, checksum } = Summed::of(copy);
+        (checksum == self.checksum && bytes == self.bytes).then_some(Self {
+            multihash: self.multihash,
+            bytes,
+            checksum,
+        })
+    }
+
     /// The block's multihash.
     #[must_use]
     pub const fn multihash(&self) -> &Multihash {
@@ -161,5 +174,24 @@ impl Summed {
 impl fmt::Debug for Block {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Block({}, {} bytes)", self.multihash, self.bytes.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Block, Bytes, HashCode};
+
+    #[test]
+    fn a_copy_needs_the_bytes_and_the_checksum_of_the_block() {
+        let (block, other) = (Block::hash(HashCode::Sha2_256, "right"), Block::hash(HashCode::Sha2_256, "wrong"));
+        let copy = Bytes::copy_from_slice(b"right");
+        let copied = block.with_copy(copy.clone()).unwrap();
+        assert!(copied == block && copied.bytes().as_ptr() == copy.as_ptr());
+        // Other bytes with the same checksum, and bytes that changed in memory after the hash.
+        let colliding = Block { checksum: other.checksum, ..block.clone() };
+        let changed = Block { bytes: other.bytes.clone(), ..block.clone() };
+        for block in [block, colliding, changed] {
+            assert_eq!(block.with_copy(other.bytes.clone()), None);
+        }
     }
 }

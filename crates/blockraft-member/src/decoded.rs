@@ -3,8 +3,8 @@
 //! A body is decoded on arrival or before the proposal, so that the consensus loop with its heartbeats needn't do the
 //! work. Bodies read from the log after a restart are decoded at their first use.
 //!
-//! A leader hashes the inlined blocks before it proposes them. A follower trusts that hash if the body has the digest
-//! that the leader took before.
+//! Before a proposal, a leader takes the body's digest and then verifies the inlined blocks: it compares them with the
+//! hashed blocks of its own clients, or hashes them. A follower trusts that check if the body still has the digest.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -62,6 +62,17 @@ impl Decoded {
         let inlined: Vec<_> = inlined.map(|(name, bytes)| VouchedBlock::under_other_checksum(name, bytes)).collect();
         // Checked last, the digest also proves the checksums.
         (BodyDigest::of(body) == digest).then_some(Self { requests, inlined_count: inlined.len(), inlined })
+    }
+
+    /// Decodes a body that inlines exactly the `hashed` blocks, in their order; `None` for any other body.
+    fn of_hashed(body: &Bytes, hashed: &[Block]) -> Option<Self> {
+        let requests = batch::decode_any(body);
+        let mut hashed = hashed.iter();
+        let vouch = |(name, bytes): (Multihash, Bytes)| {
+            hashed.next().filter(|block| *block.multihash() == name)?.with_copy(bytes).map(VouchedBlock::from)
+        };
+        let inlined: Vec<_> = requests.iter().flatten().filter_map(inlined_in).map(vouch).collect::<Option<_>>()?;
+        hashed.next().is_none().then_some(Self { requests, inlined_count: inlined.len(), inlined })
     }
 
     /// Decodes the body of `entry`.
@@ -138,6 +149,16 @@ impl DecodedBodies {
     /// Decodes a body and hashes its inlined blocks: before a proposal, or if the leader's hash can't be trusted.
     pub fn decode(&self, body: &Bytes) -> Arc<Decoded> {
         self.keep(BodyDigest::of(body), body)
+    }
+
+    /// As [`decode`](Self::decode), but hashes nothing if the body inlines exactly the `hashed` blocks, in their order.
+    pub fn decode_own(&self, body: &Bytes, hashed: &[Block]) -> Arc<Decoded> {
+        // The digest comes first: if the blocks match afterwards, it is the digest of the hashed bytes.
+        let digest = BodyDigest::of(body);
+        match Decoded::of_hashed(body, hashed) {
+            Some(decoded) => self.add(digest, decoded, body),
+            None => self.keep(digest, body),
+        }
     }
 
     /// Decodes the body of an entry from a leader, without hashing the inlined blocks. Ignores a body that doesn't

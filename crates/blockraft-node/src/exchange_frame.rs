@@ -140,7 +140,7 @@ pub(crate) const GRADUAL_PINS_SINCE: u16 = 4;
 /// Since this version, a question for a read index may carry the asker's state.
 pub(crate) const ASKER_STATE_SINCE: u16 = 5;
 
-/// Since this version, a leader takes the digest of an entry before it hashes the inlined blocks.
+/// Since this version, a leader takes the digest of an entry before it verifies the inlined blocks.
 pub(crate) const VOUCHED_ENTRIES_SINCE: u16 = 5;
 
 /// Limit for the messages of a frame, and for the blocks of a transfer.

@@ -7,12 +7,13 @@ use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 use std::sync::{Arc, Weak};
 
+use blockraft_blocks::Block;
 use blockraft_driver::change::ChangeError;
 use blockraft_driver::read::ReadError as DriverReadError;
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{ChangeOutcome, Following};
 use blockraft_member::config::Identity;
-use blockraft_member::decoded::DecodedBodies;
+use blockraft_member::decoded::{Decoded, DecodedBodies};
 use blockraft_member::forwarding::{BatchFate, Route};
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Role, Term};
@@ -106,12 +107,18 @@ impl Requests {
     }
 
     /// Proposes a batch here if this node leads, or else at the leader. Tries once. `place` is released when the batch
-    /// no longer stands in the way of others.
-    pub(crate) async fn commit(&self, body: Bytes, repeat: Repeat, place: OwnedSemaphorePermit) -> BatchFate {
+    /// no longer stands in the way of others. `inlined` are the blocks in the body, which this node has hashed.
+    pub(crate) async fn commit(
+        &self,
+        body: Bytes,
+        inlined: &[Block],
+        repeat: Repeat,
+        place: OwnedSemaphorePermit,
+    ) -> BatchFate {
         let shared = &self.shared;
         let role = *shared.driver.roles().borrow();
         match Route::of(shared.identity.node, role) {
-            Route::Here { term } => shared.propose(term, body).await,
+            Route::Here { term } => shared.propose(term, &shared.decoded.decode_own(&body, inlined), body).await,
             Route::To { leader, term } => self.forward(leader, term, body, repeat, place).await,
             Route::Nowhere => BatchFate::unsent(None),
         }
@@ -282,7 +289,7 @@ impl Requests {
         tokio::spawn(async move {
             let role = *requests.shared.driver.roles().borrow();
             let fate = match BatchFate::refused_by(role) {
-                Ok(()) => requests.shared.propose(term, commands).await,
+                Ok(()) => requests.shared.propose(term, &requests.shared.decoded.decode(&commands), commands).await,
                 Err(refused) => refused,
             };
             requests.reply_forward(from.node, ticket, fate.into_reply());
@@ -371,10 +378,9 @@ impl From<DriverReadError> for ReadIndexFailure {
 }
 
 impl Shared {
-    /// Proposes in `term` or not at all: the sender may have been told that the term is over.
-    async fn propose(&self, term: Term, body: Bytes) -> BatchFate {
-        // Done here, so that the consensus loop finds the commands decoded.
-        let decoded = self.decoded.decode(&body);
+    /// Proposes in `term` or not at all: the sender may have been told that the term is over. The caller decodes the
+    /// body, so that the consensus loop finds the commands in the cache.
+    async fn propose(&self, term: Term, decoded: &Decoded, body: Bytes) -> BatchFate {
         if decoded.has_graph_commands()
             && self.releases.upgrade().is_none_or(|releases| releases.without_gradual_pins().is_some())
         {

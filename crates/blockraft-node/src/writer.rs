@@ -39,7 +39,22 @@ use crate::rounds::{Pacer, Rounds, SMALL_BYTES_MAX, writes_of};
 use crate::waiting::{Place, Waiting};
 
 /// A command waiting for the next batch.
-pub(crate) type Submission = write_batch::Submission<oneshot::Sender<CommandFate>>;
+pub(crate) type Submission = write_batch::Submission<Asker>;
+
+/// The caller of a command.
+#[derive(Debug)]
+pub(crate) struct Asker {
+    fate: oneshot::Sender<CommandFate>,
+    /// The block that the command inlines, so that a leader needn't hash the bytes again.
+    inlined: Option<Block>,
+}
+
+/// A command for the queue, and the receiver of its fate. `block` is the block of a put.
+fn submission(request: AnyRequest, block: Option<&Block>) -> (Submission, oneshot::Receiver<CommandFate>) {
+    let (fate, receiver) = oneshot::channel();
+    let inlines = matches!(request.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. }));
+    (Submission { request, asker: Asker { fate, inlined: block.filter(|_| inlines).cloned() } }, receiver)
+}
 
 /// Carries out writes of the node's clients.
 #[derive(Clone, Debug)]
@@ -212,7 +227,7 @@ impl Writer {
                     course.spread(outcome, view)
                 }
                 Step::Submit(request) => {
-                    let (fate, view) = self.submit(request, self.instant(course.deadline())).await;
+                    let (fate, view) = self.submit(request, put, self.instant(course.deadline())).await;
                     ended(&timer.entry);
                     course.submitted(fate, view)
                 }
@@ -289,9 +304,9 @@ impl Writer {
     }
 
     /// Adds a command to the next batch, and waits for its fate.
-    async fn submit(&self, request: AnyRequest, deadline: Instant) -> (CommandFate, View) {
-        let (asker, fate) = oneshot::channel();
-        match timeout_at(deadline, self.commands.send(Submission { request, asker })).await {
+    async fn submit(&self, request: AnyRequest, put: Option<Put<'_>>, deadline: Instant) -> (CommandFate, View) {
+        let (submission, fate) = submission(request, put.map(|put| put.block));
+        match timeout_at(deadline, self.commands.send(submission)).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return (not_proposed(NotProposed::Stopping), self.stopping()),
             Err(_) => return (not_proposed(NotProposed::Overloaded), self.view()),
@@ -404,11 +419,11 @@ async fn propose_batches(
             return;
         }
         // Commands whose callers have given up are not carried out.
-        gathered.retain(|submission| !submission.asker.is_closed());
+        gathered.retain(|submission| !submission.asker.fate.is_closed());
         let before: usize = gathered.iter().map(writes).sum();
         let have_turns = gathered.iter().all(|submission| submission.request.turn.is_some());
         let repeat = if have_turns { Repeat::Safe } else { Repeat::Unsafe };
-        let Filled { body, askers, refused } = write_batch::fill(gathered, limits);
+        let Filled { body, mut askers, refused } = write_batch::fill(gathered, limits);
         let never = BatchFate::NotProposed { reason: NotProposed::Invalid, leader: None };
         tell(refused, &never);
         if askers.is_empty() {
@@ -416,17 +431,18 @@ async fn propose_batches(
         }
         let (requests, round) = (requests.clone(), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
         tokio::spawn(async move {
-            let fate = requests.commit(body, repeat, place).await;
+            let inlined: Vec<Block> = askers.iter_mut().filter_map(|asker| asker.inlined.take()).collect();
+            let fate = requests.commit(body, &inlined, repeat, place).await;
             drop(round);
             tell(askers, &fate);
         });
     }
 }
 
-fn tell(askers: Vec<oneshot::Sender<CommandFate>>, fate: &BatchFate) {
+fn tell(askers: Vec<Asker>, fate: &BatchFate) {
     for (number, asker) in (0..).zip(askers) {
         // The client may have gone away.
-        let _ = asker.send(fate.of_command(number));
+        let _ = asker.fate.send(fate.of_command(number));
     }
 }
 

@@ -82,3 +82,35 @@ fn a_received_body_with_another_digest_is_trusted_under_neither_digest() {
     assert!(bodies.peek(&sent).is_none());
     assert!(!bodies.decode(&false_body()).is_true());
 }
+
+fn inlining(puts: &[(&Block, &'static str)]) -> Bytes {
+    let put = |(block, bytes): &(&Block, &'static str)| Command::Put {
+        multihash: *block.multihash(),
+        length: bytes.len() as u32,
+        inline: Some(Bytes::from(*bytes)),
+    };
+    batch::encode(puts.iter().map(put), BatchLimits::default()).unwrap()
+}
+
+#[test]
+fn a_body_needs_no_hash_only_if_it_inlines_exactly_the_hashed_blocks() {
+    let [one, two] = ["one", "two"].map(|bytes| Block::hash(HashCode::Sha2_256, bytes));
+    let body = inlining(&[(&one, "one"), (&two, "two")]);
+    let decoded = Decoded::of_hashed(&body, &[one.clone(), two.clone()]).unwrap();
+    let inlined: Vec<Block> = decoded.inlined().iter().map(|block| block.clone().verify().unwrap()).collect();
+    assert_eq!(inlined, [one.clone(), two.clone()]);
+    for hashed in [vec![], vec![&one], vec![&two, &one], vec![&one, &two, &two]] {
+        let hashed: Vec<Block> = hashed.into_iter().cloned().collect();
+        assert!(Decoded::of_hashed(&body, &hashed).is_none(), "{hashed:?}");
+        assert!(DecodedBodies::default().decode_own(&body, &hashed).is_true(), "{hashed:?}");
+    }
+}
+
+#[test]
+fn a_name_or_bytes_that_changed_after_the_hash_make_an_own_body_false() {
+    let [one, two] = ["one", "two"].map(|bytes| Block::hash(HashCode::Sha2_256, bytes));
+    for body in [inlining(&[(&one, "onf")]), inlining(&[(&two, "one")])] {
+        let decoded = DecodedBodies::default().decode_own(&body, core::slice::from_ref(&one));
+        assert!(!decoded.is_true() && decoded.inlined().is_empty());
+    }
+}

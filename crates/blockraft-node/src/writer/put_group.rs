@@ -8,7 +8,6 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::AnyRequest;
 use blockraft_member::config::NodeLimits;
 use blockraft_member::freshness::Moment;
 use blockraft_member::write_course::{CommandFate, Done, Step, WriteCourse};
@@ -17,10 +16,10 @@ use blockraft_types::Turn;
 use blockraft_wire::node::NotProposed;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{LATE, OpenPut, Put, Room, STOPPED, Submission, Writer, not_proposed};
+use super::{LATE, OpenPut, Put, Room, STOPPED, Submission, Writer, not_proposed, submission};
 use crate::answer::Written;
 use crate::reader::Reader;
 use crate::rounds::{Round, SMALL_BYTES_MAX};
@@ -56,7 +55,7 @@ impl Writer {
         // The round and the data plane's leases last until the puts are over.
         let (_round, mut open) = self.spread_group(&mut courses).await;
         if !courses.iter().any(|(_, step)| matches!(step, Step::Spread(_))) {
-            self.submit_group(&mut courses).await;
+            self.submit_group(&mut courses, &blocks).await;
         }
         let answers: Vec<_> = if courses.iter().all(|(_, step)| matches!(step, Step::Answer(_))) {
             let answer = |(_, step)| if let Step::Answer(answer) = step { Some(answer) } else { None };
@@ -136,15 +135,16 @@ impl Writer {
     }
 
     /// Performs all steps that submit a command, and replaces them with the next steps.
-    async fn submit_group(&self, courses: &mut [(WriteCourse, Step)]) {
+    async fn submit_group(&self, courses: &mut [(WriteCourse, Step)], blocks: &[Block]) {
         let begun = Instant::now();
-        let mut submitting: Vec<_> = courses.iter_mut().filter(|(_, step)| matches!(step, Step::Submit(_))).collect();
-        let Some(deadline) = submitting.iter().map(|(course, _)| self.instant(course.deadline())).max() else { return };
-        let request = |(_, step): &&mut (WriteCourse, Step)| match step {
-            Step::Submit(request) => Some(request.clone()),
+        let command = |((_, step), block): (&(WriteCourse, Step), &Block)| match step {
+            Step::Submit(request) => Some(submission(request.clone(), Some(block))),
             _ => None,
         };
-        let fates = self.fates_of(submitting.iter().filter_map(request).collect(), deadline).await;
+        let (submissions, awaited) = courses.iter().zip(blocks).filter_map(command).unzip();
+        let mut submitting: Vec<_> = courses.iter_mut().filter(|(_, step)| matches!(step, Step::Submit(_))).collect();
+        let Some(deadline) = submitting.iter().map(|(course, _)| self.instant(course.deadline())).max() else { return };
+        let fates = self.fates_of(submissions, awaited, deadline).await;
         self.put_timer.entry.end_many(begun, fates.len());
         let view = if self.commands.is_closed() || fates.contains(&STOPPED) { self.stopping() } else { self.view() };
         for ((course, step), fate) in submitting.iter_mut().zip(fates) {
@@ -153,18 +153,18 @@ impl Writer {
     }
 
     /// Adds commands to the next batch, and waits for their fates.
-    async fn fates_of(&self, requests: Vec<AnyRequest>, deadline: Instant) -> Vec<CommandFate> {
-        let places = match timeout_at(deadline, self.commands.reserve_many(requests.len())).await {
+    async fn fates_of(
+        &self,
+        submissions: Vec<Submission>,
+        mut awaited: Vec<oneshot::Receiver<CommandFate>>,
+        deadline: Instant,
+    ) -> Vec<CommandFate> {
+        let places = match timeout_at(deadline, self.commands.reserve_many(submissions.len())).await {
             Ok(Ok(places)) => places,
-            Ok(Err(_)) => return vec![not_proposed(NotProposed::Stopping); requests.len()],
-            Err(_) => return vec![not_proposed(NotProposed::Overloaded); requests.len()],
+            Ok(Err(_)) => return vec![not_proposed(NotProposed::Stopping); submissions.len()],
+            Err(_) => return vec![not_proposed(NotProposed::Overloaded); submissions.len()],
         };
-        let submit = |(place, request): (mpsc::Permit<'_, Submission>, AnyRequest)| {
-            let (asker, fate) = oneshot::channel();
-            place.send(Submission { request, asker });
-            fate
-        };
-        let mut awaited: Vec<_> = places.zip(requests).map(submit).collect();
+        places.zip(submissions).for_each(|(place, submission)| place.send(submission));
         let mut fates = Vec::with_capacity(awaited.len());
         let all = async {
             for fate in &mut awaited {
