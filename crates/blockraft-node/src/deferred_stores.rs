@@ -2,47 +2,88 @@
 //!
 //! No caller waits for the stored copy: reads are served from memory, and a restart finds the bytes in the log, which
 //! is kept until they are stored. So the put of a lone client costs every node little more than one sync, and not two.
+//! The delay ends early if a put or an entry needs the stored copy.
 
 use core::time::Duration;
 
 use blockraft_blocks::VouchedBlock;
 use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
 /// The waiting blocks.
+#[derive(Debug)]
+pub(crate) struct DeferredStores {
+    delay: Duration,
+    waiting: Mutex<Waiting>,
+    /// Notified when the blocks have become worth a sync.
+    filled: Notify,
+}
+
 #[derive(Debug, Default)]
-pub(crate) struct DeferredStores(Mutex<Vec<VouchedBlock>>);
+struct Waiting {
+    blocks: Vec<VouchedBlock>,
+    bytes: usize,
+}
 
 impl DeferredStores {
-    /// Adds blocks. If the result is true, the caller must [take](Self::take) and store all waiting blocks, at most
-    /// [`DELAY`] later.
+    /// To the data plane, the delay is part of the write. So the delay stays well below the `stall_time` of a store.
+    pub(crate) fn new(stall_time: Duration) -> Self {
+        Self { delay: DELAY_MAX.min(stall_time / 6), waiting: Mutex::default(), filled: Notify::new() }
+    }
+
+    /// Adds blocks. If the result is true, the caller must [take](Self::take) and store all waiting blocks, at the latest
+    /// when they are [due](Self::due).
     #[must_use]
     pub(crate) fn add(&self, blocks: Vec<VouchedBlock>) -> bool {
         let mut waiting = self.lock();
-        let is_first = waiting.is_empty() && !blocks.is_empty();
-        waiting.extend(blocks);
+        let is_first = waiting.blocks.is_empty() && !blocks.is_empty();
+        waiting.bytes += blocks.iter().map(|block| block.bytes().len()).sum::<usize>();
+        waiting.blocks.extend(blocks);
+        if waiting.is_full() {
+            self.filled.notify_waiters();
+        }
         is_first
+    }
+
+    /// Waits until the blocks are worth a sync, for [`DELAY_MAX`] at most.
+    pub(crate) async fn due(&self) {
+        let filled = self.filled.notified();
+        if !self.lock().is_full() {
+            let _full_or_late = timeout(self.delay, filled).await;
+        }
     }
 
     /// Takes all waiting blocks.
     pub(crate) fn take(&self) -> Vec<VouchedBlock> {
-        core::mem::take(&mut *self.lock())
+        core::mem::take(&mut *self.lock()).blocks
     }
 
-    fn lock(&self) -> MutexGuard<'_, Vec<VouchedBlock>> {
+    fn lock(&self) -> MutexGuard<'_, Waiting> {
         // No statement leaves the list half changed.
-        self.0.lock()
+        self.waiting.lock()
     }
 }
 
-/// How long blocks gather. A client may put such a block again through a node that has already stored it. The entry
-/// then names the block without its bytes, which ends the delay at the other nodes.
-pub(crate) const DELAY: Duration = Duration::from_millis(50);
+impl Waiting {
+    fn is_full(&self) -> bool {
+        FULL_BLOCKS <= self.blocks.len() || FULL_BYTES <= self.bytes
+    }
+}
+
+/// How long blocks gather: less than the pause of a peer that fetches a waiting block and is told to ask again.
+const DELAY_MAX: Duration = Duration::from_millis(150);
+
+/// With this many blocks or bytes, the write begins at once: a larger write would hold up the log's syncs.
+const FULL_BLOCKS: usize = 512;
+const FULL_BYTES: usize = 1 << 20;
 
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{Block, HashCode, VouchedBlock};
+    use tokio::time::Instant;
 
-    use super::DeferredStores;
+    use super::{DELAY_MAX, DeferredStores, Duration, FULL_BLOCKS, FULL_BYTES};
 
     fn blocks(content: &'static str) -> Vec<VouchedBlock> {
         vec![Block::hash(HashCode::Sha2_256, content).into()]
@@ -50,11 +91,42 @@ mod tests {
 
     #[test]
     fn one_of_those_that_bring_blocks_stores_all() {
-        let deferred = DeferredStores::default();
+        let deferred = DeferredStores::new(Duration::from_secs(1));
         assert!(!deferred.add(Vec::new()));
         assert!(deferred.add(blocks("a")));
         assert!(!deferred.add(blocks("b")));
         assert_eq!(deferred.take().len(), 2);
         assert!(deferred.add(blocks("c")));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn blocks_are_due_after_the_delay_or_as_soon_as_they_fill_a_write() {
+        let long = |length| vec![Block::hash(HashCode::Sha2_256, vec![0; length]).into()];
+        let many = |count| vec![blocks("a"); count].concat();
+        for (first, second, wait) in [
+            (many(FULL_BLOCKS - 2), many(1), DELAY_MAX),
+            (many(FULL_BLOCKS - 1), many(1), Duration::ZERO),
+            (many(FULL_BLOCKS), many(0), Duration::ZERO),
+            (long(FULL_BYTES - 2), long(1), DELAY_MAX),
+            (long(FULL_BYTES - 1), long(1), Duration::ZERO),
+        ] {
+            let (deferred, begun) = (DeferredStores::new(Duration::from_secs(1)), Instant::now());
+            assert!(deferred.add(first));
+            tokio::join!(biased; deferred.due(), async { assert!(!deferred.add(second)) });
+            assert_eq!(begun.elapsed(), wait);
+
+            // The next blocks begin anew.
+            deferred.take();
+            assert!(deferred.add(many(1)));
+            deferred.due().await;
+            assert_eq!(begun.elapsed(), wait + DELAY_MAX);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_short_stall_time_shortens_the_delay() {
+        let begun = Instant::now();
+        DeferredStores::new(Duration::from_millis(60)).due().await;
+        assert_eq!(begun.elapsed(), Duration::from_millis(10));
     }
 }

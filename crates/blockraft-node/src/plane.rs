@@ -26,10 +26,10 @@ use blockraft_wire::frame::EncodeError;
 use blockraft_wire::snapshot::{SnapshotRow, encode_rows};
 use bytes::Bytes;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 use tracing::{debug, error, warn};
 
-use crate::deferred_stores::{DELAY, DeferredStores};
+use crate::deferred_stores::DeferredStores;
 use crate::driver::NodeDriver;
 use crate::exchange_frame::{self, CHECKSUMS_SINCE, GROUP_MEMBERS_MAX, GROUPS_SINCE};
 use crate::put_timer::PutTimer;
@@ -222,7 +222,7 @@ impl Plane {
             biased;
             _ = self.driver.stopped() => return,
             () = self.inline.wanted() => {}
-            () = sleep(DELAY) => {}
+            () = self.deferred.due() => {}
         }
         self.store_together(self.deferred.take()).await;
     }

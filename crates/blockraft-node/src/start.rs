@@ -33,6 +33,7 @@ use crate::addresses::keep_addresses;
 use crate::collection::Collector;
 use crate::collection_policy::Collection;
 use crate::commit_notices::CommitNotices;
+use crate::deferred_stores::DeferredStores;
 use crate::distance::Distance;
 use crate::driver::NodeDriver;
 use crate::import_watch::watch_imports;
@@ -98,7 +99,9 @@ enum ConsensusLoop {
 async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) -> Result<Node, StartError> {
     check_identity(&config)?;
     let Parts { mut log, transport, blocks, table } = parts;
-    let assembly = assemble(&config, log.as_mut(), blocks.as_ref(), table).await?;
+    let exchange = exchange_config(&config);
+    let stall_time = config.driver.tick.saturating_mul(u32::try_from(exchange.stall_ticks).unwrap_or(u32::MAX));
+    let assembly = assemble(&config, exchange, log.as_mut(), blocks.as_ref(), table).await?;
     let NodeConfig { identity, group, genesis, seed, driver: driver_config, limits, witness, .. } = config;
     let rollback_guard = Arc::new(guard_against_rollback((identity, group), &assembly, &transport, witness));
     let patience = driver_config.tick * driver_config.replica.core.options().election_ticks_max;
@@ -113,6 +116,7 @@ async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) 
         blocks,
         rows: assembly.rows.clone(),
         inline: Arc::clone(&assembly.inline),
+        deferred: Arc::new(DeferredStores::new(stall_time)),
         decoded: assembly.machine.bodies(),
         waiting: Arc::new(Waiting::default()),
         rollback_guard,
@@ -136,17 +140,23 @@ fn check_identity(config: &NodeConfig) -> Result<(), StartError> {
     }
 }
 
-/// Builds the state machine, the gate and the data plane from the contents of the disks.
-async fn assemble(
-    config: &NodeConfig,
-    log: &mut dyn LogStore,
-    blocks: &dyn BlockStore,
-    table: Arc<dyn Table>,
-) -> Result<NodeAssembly, StartError> {
+/// The limits of the data plane, in which no put outlasts its request.
+fn exchange_config(config: &NodeConfig) -> blockraft_exchange::Config {
     let tick_millis = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX);
     let mut exchange = config.exchange.clone().unwrap_or_else(|| blockraft_exchange::Config::for_ticks_of(tick_millis));
     let request_ticks = config.limits.request_timeout.as_millis().div_ceil(u128::from(tick_millis.max(1)));
     exchange.put_ticks_max = exchange.put_ticks_max.min(u64::try_from(request_ticks).unwrap_or(u64::MAX).max(1));
+    exchange
+}
+
+/// Builds the state machine, the gate and the data plane from the contents of the disks.
+async fn assemble(
+    config: &NodeConfig,
+    exchange: blockraft_exchange::Config,
+    log: &mut dyn LogStore,
+    blocks: &dyn BlockStore,
+    table: Arc<dyn Table>,
+) -> Result<NodeAssembly, StartError> {
     let NodeConfig { identity, group, genesis, .. } = config;
     let ground = Ground {
         identity: *identity,
@@ -196,6 +206,7 @@ struct Wiring {
     blocks: Arc<dyn BlockStore>,
     rows: CatalogReader<Arc<dyn Table>>,
     inline: Arc<InlinePending>,
+    deferred: Arc<DeferredStores>,
     decoded: Arc<DecodedBodies>,
     waiting: Arc<Waiting>,
     rollback_guard: Arc<RollbackGuard>,
@@ -417,7 +428,7 @@ impl Wiring {
             blocks: Arc::clone(&self.blocks),
             rows: self.rows.clone(),
             inline: Arc::clone(&self.inline),
-            deferred: Arc::default(),
+            deferred: Arc::clone(&self.deferred),
             waiting: Arc::clone(&self.waiting),
             applied_feed,
             exports: Arc::new(Exports::new(work_token.clone(), self.rows.clone(), genesis)),
