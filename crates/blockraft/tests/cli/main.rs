@@ -13,6 +13,7 @@ mod files;
 mod gateway;
 mod harness;
 mod https;
+mod inlining;
 mod leader_copy;
 mod lost_keys;
 mod manual;
