@@ -12,3 +12,4 @@ mod restarts;
 mod sessions;
 mod snapshots;
 mod stores;
+mod upgrades;

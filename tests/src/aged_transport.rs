@@ -1,20 +1,31 @@
 //! A transport that takes peers for members of an earlier release.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
+use blockraft_exchange::message::{BulkHeader, Message};
 use blockraft_transport::{Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, SendError, Transport};
 use blockraft_types::NodeId;
+use blockraft_wire::Kind;
+use blockraft_wire::frame::{self, DecodeError};
 use bytes::Bytes;
 
 /// The versions of the protocol that nodes find at peers: first the node, then the peer.
 #[derive(Clone, Debug, Default)]
 pub struct Versions {
     found: Arc<Mutex<BTreeMap<(NodeId, NodeId), u16>>>,
+    receivers: Arc<Mutex<BTreeMap<NodeId, Receiver>>>,
 }
 
-/// Passes everything through, but for the versions.
+/// The frames of the data plane on their way to one node.
+#[derive(Debug, Default)]
+struct Receiver {
+    newer_frames: u64,
+    damages_next: bool,
+}
+
+/// Passes everything through, but for the versions and for transfers that a test damages.
 #[derive(Debug)]
 pub(crate) struct AgedTransport<T> {
     pub(crate) node: NodeId,
@@ -32,6 +43,21 @@ impl Versions {
         }
     }
 
+    /// How many frames of the data plane were sent to `peer` in a form that version 1 lacks.
+    #[must_use]
+    pub fn newer_frames(&self, peer: NodeId) -> u64 {
+        self.receivers().entry(peer).or_default().newer_frames
+    }
+
+    /// Inverts the bytes of the next transfer to `peer`.
+    pub fn damage_next_transfer(&self, peer: NodeId) {
+        self.receivers().entry(peer).or_default().damages_next = true;
+    }
+
+    fn receivers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Receiver>> {
+        self.receivers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn get(&self, node: NodeId, peer: NodeId) -> Option<u16> {
         self.found.lock().unwrap_or_else(PoisonError::into_inner).get(&(node, peer)).copied()
     }
@@ -40,10 +66,20 @@ impl Versions {
 #[async_trait]
 impl<T: Transport> Transport for AgedTransport<T> {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        if frame::kind(&frame) == Ok(Kind::Exchange)
+            && is_newer(frame::decode::<Message>(Kind::Exchange, frame.clone()))
+        {
+            self.versions.receivers().entry(to).or_default().newer_frames += 1;
+        }
         self.inner.send(to, frame)
     }
 
-    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
+    async fn bulk(&self, to: NodeId, mut transfer: Bulk) -> Result<(), BulkError> {
+        let is_newer = is_newer(frame::decode::<BulkHeader>(Kind::Exchange, transfer.header.clone()));
+        self.versions.receivers().entry(to).or_default().newer_frames += u64::from(is_newer);
+        if core::mem::take(&mut self.versions.receivers().entry(to).or_default().damages_next) {
+            transfer.body = transfer.body.iter().map(|byte| !byte).collect();
+        }
         self.inner.bulk(to, transfer).await
     }
 
@@ -70,4 +106,9 @@ impl<T: Transport> Transport for AgedTransport<T> {
     async fn close(&self) {
         self.inner.close().await;
     }
+}
+
+/// Version 1 reads a single message or header, with nothing behind it.
+fn is_newer<T>(decoded: Result<(T, Bytes), DecodeError>) -> bool {
+    !decoded.is_ok_and(|(_, rest)| rest.is_empty())
 }

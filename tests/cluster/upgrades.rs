@@ -1,0 +1,51 @@
+//! Payloads between this release and commit 868a06d, which knows neither checksums nor shared frames.
+
+use blockraft_blocks::store::Lookup;
+use blockraft_blocks::{Block, BlockStore, HashCode};
+use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_types::NodeId;
+
+/// Too long to ride in the log, and short enough to share a transfer.
+fn block(seed: u8) -> Block {
+    Block::hash(HashCode::Sha2_256, vec![seed; 6_000])
+}
+
+/// A cluster, its leader, a follower that the others take for version 1, and the other follower.
+async fn mixed_cluster() -> (Cluster, [NodeId; 3]) {
+    let cluster = Cluster::start(3).await;
+    cluster.level().await;
+    let (leader, old) = (cluster.leader().await, cluster.follower().await);
+    let new = cluster.ids().find(|id| ![leader, old].contains(id)).expect("the cluster has three members");
+    for node in [leader, new] {
+        cluster.versions.set(node, old, Some(1));
+    }
+    (cluster, [leader, old, new])
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_old_member_gets_only_frames_that_it_can_read() {
+    let (cluster, [leader, old, new]) = mixed_cluster().await;
+    let before = [old, new].map(|id| cluster.versions.newer_frames(id));
+    for (node, seeds) in [(leader, 0..20), (new, 20..40), (old, 40..60)] {
+        assert!(cluster.node(node).put_many(seeds.map(block).collect()).await.iter().all(Result::is_ok));
+    }
+    cluster.level().await;
+    assert_eq!(cluster.versions.newer_frames(old), before[0]);
+    assert!(before[1] < cluster.versions.newer_frames(new));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn damaged_bytes_are_not_stored_with_or_without_a_checksum() {
+    let (cluster, [leader, old, new]) = mixed_cluster().await;
+    for (seed, receiver) in [(1, old), (2, new)] {
+        let (block, member) = (block(seed), cluster.member(receiver));
+        cluster.versions.damage_next_transfer(receiver);
+        cluster.node(leader).put(block.clone()).await.expect("two members have the block");
+        let has_block = || (usize::from(seed) <= member.store.written()).then_some(());
+        eventually("the member gets the block again", PATIENCE, has_block).await;
+        cluster.level().await;
+        assert_eq!(member.blocks.get(*block.multihash()).await.unwrap(), Lookup::Present(block));
+    }
+    cluster.stop().await;
+}
