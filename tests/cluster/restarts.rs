@@ -1,9 +1,9 @@
 //! Restarts: acknowledged writes survive on every disk that keeps synced data.
 
-use blockraft_blocks::{Block, HashCode};
+use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
 use blockraft_log::memory::Syncs;
 use blockraft_node::Consistency;
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
 use blockraft_types::NodeId;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -14,6 +14,26 @@ async fn acknowledged_blocks_survive_a_power_cut_of_all_nodes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_swallows_syncs_loses_blocks_so_the_check_has_teeth() {
     assert_ne!(lost_after_power_cut(Syncs::Swallowed).await, 0);
+}
+
+/// Damage to the log of a stopped node must not take the only copy of a block that its catalog names.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_stops_leaves_no_inlined_block_in_its_log_alone() {
+    // The store of node 3 keeps no checksums.
+    for (id, trouble) in [(1, Trouble::None), (3, Trouble::None), (1, Trouble::Full), (3, Trouble::Full)] {
+        let id = NodeId(id);
+        let cluster = Cluster::start(3).await;
+        cluster.leader().await;
+        let (node, store) = (cluster.node(id), &cluster.member(id).blocks);
+        let block = Block::hash(HashCode::Blake3, "inlined");
+        cluster.member(id).store.set(trouble);
+        node.put(block.clone()).await.expect("put");
+        node.get(*block.multihash(), Consistency::Linearizable).await.expect("the entry is applied here");
+        node.shutdown().await;
+        store.reopen();
+        assert_eq!(store.get(*block.multihash()).await.expect("get"), Lookup::Present(block), "at {id}, {trouble:?}");
+        cluster.stop().await;
+    }
 }
 
 /// A follower's log loses a synced part at its end, including entries with inlined blocks.

@@ -248,9 +248,12 @@ async fn damage_on_every_node_but_one_is_repaired_by_a_read() {
     let cluster = Cluster::start(3).await;
     for (seed, bytes) in [(1, 60_000), (2, 700)] {
         let block = block(seed, bytes);
-        put_all(&cluster, cluster.leader().await, core::slice::from_ref(&block)).await;
-        for id in cluster.ids() {
-            holds_all(&cluster, id, core::slice::from_ref(&block)).await;
+        // Once a later block is stored, reads no longer find a block from a log entry in memory.
+        for stored in [&block, &self::block(seed + 10, 10)] {
+            put_all(&cluster, cluster.leader().await, core::slice::from_ref(stored)).await;
+            for id in cluster.ids() {
+                holds_all(&cluster, id, core::slice::from_ref(stored)).await;
+            }
         }
         let damaged: Vec<NodeId> = cluster.ids().skip(1).collect();
         for id in &damaged {

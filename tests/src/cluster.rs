@@ -202,6 +202,8 @@ impl Cluster {
         // Late messages of the node reach no other node, and late writes are lost with the power.
         member.disk.cut_power();
         member.table.inject(Fault::Flush);
+        // Unlike a node that stops, a crashed node doesn't store its pending inlined blocks.
+        member.store.set(Trouble::Broken);
         node.shutdown().await;
         member.table.cut_power(0);
         // Uses up the fault, in case the node didn't flush.

@@ -95,6 +95,12 @@ impl InlinePending {
         self.lock().blocks.get(multihash).map(|pending| pending.block.clone())
     }
 
+    /// All pending blocks, in no order.
+    #[must_use]
+    pub fn blocks(&self) -> Vec<VouchedBlock> {
+        self.lock().blocks.values().map(|pending| pending.block.clone()).collect()
+    }
+
     /// Whether the block is pending.
     #[must_use]
     pub fn holds(&self, multihash: &Multihash) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! No caller waits for the stored copy: reads are served from memory, and a restart finds the bytes in the log, which
 //! is kept until they are stored. So the put of a lone client costs every node little more than one sync, and not two.
-//! The delay ends early if a put or an entry needs the stored copy.
+//! The delay ends early if a put or an entry needs the stored copy, or if the node stops.
 
 use core::time::Duration;
 

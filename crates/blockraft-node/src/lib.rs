@@ -101,6 +101,7 @@
 
 pub mod answer;
 mod batch;
+mod block_writes;
 pub mod collection;
 pub mod collection_policy;
 pub mod forced_recovery;

@@ -26,6 +26,7 @@ use tokio::task::JoinHandle;
 
 use crate::answer::{Answer, Count, ListPage, Written};
 use crate::batch::ReadBatch;
+use crate::block_writes::write_at_stop;
 use crate::collection_policy::Collection;
 use crate::driver::NodeDriver;
 use crate::heard_starts::HeardStarts;
@@ -481,7 +482,7 @@ impl Node {
     async fn close(&self) {
         let shared = &self.shared;
         shared.inline.close();
-        shared.transport.close().await;
+        tokio::join!(shared.transport.close(), write_at_stop(shared.blocks.as_ref(), shared.inline.blocks()));
         if let Err(error) = shared.blocks.close().await {
             tracing::warn!(error = &error as &dyn std::error::Error, "block_store_close_failed");
         }

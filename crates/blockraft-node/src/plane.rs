@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::store::Lookup;
-use blockraft_blocks::{Block, BlockStore, Multihash, ReadError, VouchedBlock, WriteError};
+use blockraft_blocks::{BlockStore, Multihash, ReadError, VouchedBlock, WriteError};
 use blockraft_catalog::CatalogReader;
 use blockraft_catalog::table::Table;
 use blockraft_exchange::effect::Space;
@@ -29,6 +29,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, warn};
 
+use crate::block_writes::{write_one, write_together};
 use crate::deferred_stores::DeferredStores;
 use crate::driver::NodeDriver;
 use crate::exchange_frame::{self, CHECKSUMS_SINCE, GROUP_MEMBERS_MAX, GROUPS_SINCE};
@@ -171,23 +172,10 @@ impl Plane {
     async fn store(&self, block: VouchedBlock, space: Space) {
         let name = *block.multihash();
         let begun = Instant::now();
-        let result = match (self.blocks.vouched(), space) {
-            (Some(store), Space::Common) => store.put_vouched(&[block]).await.map(drop),
-            (Some(store), Space::Reserve) => store.put_vouched_reserved(block).await.map(drop),
-            (None, space) => self.store_hashed(block, space).await,
-        };
+        let result = write_one(self.blocks.as_ref(), block, space).await;
         self.put_timer.block_write.end(begun);
         let result = result.map_err(|error| self.store_failure("put", name, error));
         self.tell(Input::Stored { name, result });
-    }
-
-    /// Stores a block where no checksum is kept. It was hashed when it came.
-    async fn store_hashed(&self, block: VouchedBlock, space: Space) -> Result<(), WriteError> {
-        let block = block.verify()?;
-        match space {
-            Space::Common => self.blocks.put(block).await.map(drop),
-            Space::Reserve => self.blocks.put_reserved(block).await.map(drop),
-        }
     }
 
     /// Stores blocks with one write. If that fails, each is tried by itself: one that finds no room speaks for itself alone.
@@ -196,16 +184,7 @@ impl Plane {
             return;
         }
         let begun = Instant::now();
-        let together = match self.blocks.vouched() {
-            Some(store) => store.put_vouched(&blocks).await.is_ok(),
-            None => {
-                let hashed: Result<Vec<Block>, _> = blocks.iter().cloned().map(VouchedBlock::verify).collect();
-                match hashed {
-                    Ok(hashed) => self.blocks.put_many(&hashed).await.is_ok(),
-                    Err(_) => false,
-                }
-            }
-        };
+        let together = write_together(self.blocks.as_ref(), &blocks).await.is_ok();
         self.put_timer.block_write.end(begun);
         for block in blocks {
             if together {
@@ -216,7 +195,7 @@ impl Plane {
         }
     }
 
-    /// Stores the held blocks after a delay. After a stop, the next start finds their bytes in the log.
+    /// Stores the held blocks after a delay. A stopping node stores them before it closes the store.
     async fn store_deferred(&self) {
         tokio::select! {
             biased;

@@ -83,10 +83,6 @@ async fn a_lone_node_whose_log_lost_its_end_goes_on_with_what_its_catalog_holds(
     node.put(block(1)).await.expect("put");
     disks.log.remember();
     node.put(block(2)).await.expect("put");
-    // The bytes are in the log at first.
-    while !disks.blocks.has(*block(2).multihash()).await.expect("has") {
-        tokio::task::yield_now().await;
-    }
     node.shutdown().await;
     disks.log.lose_tail();
     let refused = disks.start().await.expect_err("nobody could tell what was committed");

@@ -1,0 +1,66 @@
+//! Writes to a block store of either kind: a store that keeps checksums relies on the hashes of peers, and any other store
+//! gets hashed blocks.
+
+use core::error::Error;
+use core::time::Duration;
+
+use blockraft_blocks::{Block, BlockStore, VouchedBlock, WriteError};
+use blockraft_exchange::effect::Space;
+use tokio::time::timeout;
+use tracing::warn;
+
+/// Stores one block in `space`.
+pub(crate) async fn write_one(store: &dyn BlockStore, block: VouchedBlock, space: Space) -> Result<(), WriteError> {
+    match (store.vouched(), space) {
+        (Some(store), Space::Common) => store.put_vouched(&[block]).await.map(drop),
+        (Some(store), Space::Reserve) => store.put_vouched_reserved(block).await.map(drop),
+        (None, Space::Common) => store.put(block.verify()?).await.map(drop),
+        (None, Space::Reserve) => store.put_reserved(block.verify()?).await.map(drop),
+    }
+}
+
+/// Stores all blocks with one write.
+pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Result<(), WriteError> {
+    match store.vouched() {
+        Some(store) => store.put_vouched(blocks).await.map(drop),
+        None => {
+            let hashed: Result<Vec<Block>, _> = blocks.iter().cloned().map(VouchedBlock::verify).collect();
+            store.put_many(&hashed?).await.map(drop)
+        }
+    }
+}
+
+/// Stores the inlined blocks of applied entries, for a node that stops.
+///
+/// The catalog on the disk may name these blocks. Their only copy would stay in the log for as long as the node is down,
+/// and a recovery from a damaged log may drop their entries. After a failure, the next start finds the bytes in the log.
+pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlock>) {
+    let error: Box<dyn Error> = match timeout(STOP_PATIENCE, write_committed(store, &blocks)).await {
+        // `Closed`: a concurrent stop has made its own attempt.
+        Ok(Ok(()) | Err(WriteError::Closed)) => return,
+        Ok(Err(error)) => error.into(),
+        Err(late) => late.into(),
+    };
+    warn!(error = error.as_ref(), "inlined_blocks_left_in_log");
+}
+
+/// Stores blocks of committed entries, which may use the reserve of a full store.
+async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Result<(), WriteError> {
+    for group in blocks.chunks(GROUP_BLOCKS_MAX) {
+        match write_together(store, group).await {
+            Err(WriteError::Full { .. } | WriteError::TooManyFiles) => {
+                for block in group {
+                    write_one(store, block.clone(), Space::Reserve).await?;
+                }
+            }
+            written => written?,
+        }
+    }
+    Ok(())
+}
+
+/// How long a stopping node goes on with these writes.
+const STOP_PATIENCE: Duration = Duration::from_secs(2);
+
+/// Blocks in one write of a stopping node.
+const GROUP_BLOCKS_MAX: usize = 512;
