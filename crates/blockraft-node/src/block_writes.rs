@@ -1,5 +1,4 @@
-//! Writes to a block store of either kind: a store that keeps checksums relies on the hashes of peers, and any other store
-//! gets hashed blocks.
+//! Writes of vouched blocks to any block store. For a store that keeps no checksums, the blocks are hashed first.
 
 use core::error::Error;
 use core::time::Duration;
@@ -19,7 +18,7 @@ pub(crate) async fn write_one(store: &dyn BlockStore, block: VouchedBlock, space
     }
 }
 
-/// Stores all blocks with one write.
+/// Stores all blocks with one write, outside the reserve.
 pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Result<(), WriteError> {
     match store.vouched() {
         Some(store) => store.put_vouched(blocks).await.map(drop),
@@ -32,8 +31,9 @@ pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBloc
 
 /// Stores the inlined blocks of applied entries, for a node that stops.
 ///
-/// The catalog on the disk may name these blocks. Their only copy would stay in the log for as long as the node is down,
-/// and a recovery from a damaged log may drop their entries. After a failure, the next start finds the bytes in the log.
+/// The catalog on the disk may name these blocks. Without this write, the log would hold their only copy while the node
+/// is down, and a recovery from a damaged log may drop their entries. If the write fails, the next start finds the bytes
+/// in the log.
 pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlock>) {
     let error: Box<dyn Error> = match timeout(STOP_PATIENCE, write_committed(store, &blocks)).await {
         // `Closed`: a concurrent stop has made its own attempt.
@@ -44,7 +44,7 @@ pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlo
     warn!(error = error.as_ref(), "inlined_blocks_left_in_log");
 }
 
-/// Stores blocks of committed entries, which may use the reserve of a full store.
+/// Stores the blocks in groups. Their entries are committed, so the blocks may use the reserve of a full store.
 async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Result<(), WriteError> {
     for group in blocks.chunks(GROUP_BLOCKS_MAX) {
         match write_together(store, group).await {
@@ -59,7 +59,7 @@ async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Res
     Ok(())
 }
 
-/// How long a stopping node goes on with these writes.
+/// How long a stopping node waits for the writes of its inlined blocks.
 const STOP_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Blocks in one write of a stopping node.

@@ -1,6 +1,7 @@
 //! Times of the stages of puts at this node, and of its disk writes for puts.
 
 use core::array;
+use core::convert::Infallible;
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
@@ -83,12 +84,16 @@ impl PutTimer {
 
 /// Traces the times of every minute with puts, until the node stops.
 pub(crate) async fn trace_times(timer: Arc<PutTimer>, driver: NodeDriver) {
+    tokio::select! {
+        _ = driver.stopped() => {}
+        never = trace_minutes(&timer) => match never {},
+    }
+}
+
+async fn trace_minutes(timer: &PutTimer) -> Infallible {
     let mut before = timer.times();
     loop {
-        tokio::select! {
-            _ = driver.stopped() => return,
-            () = sleep(TRACE_INTERVAL) => {}
-        }
+        sleep(TRACE_INTERVAL).await;
         let now = timer.times();
         let since = |(now, before): (&StageTimes, &StageTimes)| (now.stage.clone(), now.times.since(&before.times));
         let minute: Vec<(String, Histogram)> = now.stages.iter().zip(&before.stages).map(since).collect();
