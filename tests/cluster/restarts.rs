@@ -36,6 +36,26 @@ async fn a_node_that_stops_leaves_no_inlined_block_in_its_log_alone() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_next_start_stores_an_inlined_block_that_a_stop_could_not() {
+    let mut cluster = Cluster::start(1).await;
+    let id = cluster.leader().await;
+    let block = Block::hash(HashCode::Blake3, "inlined");
+    cluster.member(id).store.set(Trouble::Stalled);
+    cluster.node(id).put(block.clone()).await.expect("an inlined block needs only the log");
+    cluster.node(id).shutdown().await;
+    cluster.crash(id).await;
+    assert_eq!(cluster.member(id).store.written(), 0);
+    cluster.restart(id).await;
+    let store = &cluster.member(id).blocks;
+    let stored = || futures::executor::block_on(store.get(*block.multihash())).ok();
+    eventually("the block is in the store", PATIENCE, || {
+        stored().filter(|found| *found == Lookup::Present(block.clone()))
+    })
+    .await;
+    cluster.stop().await;
+}
+
 /// A follower's log loses a synced part at its end, including entries with inlined blocks.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_whose_log_lost_its_end_makes_it_good_and_votes_again() {

@@ -64,3 +64,18 @@ const STOP_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Blocks in one write of a stopping node.
 const GROUP_BLOCKS_MAX: usize = 512;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
+
+    use super::{GROUP_BLOCKS_MAX, write_at_stop};
+
+    #[tokio::test]
+    async fn a_stop_stores_more_blocks_than_one_write_takes() {
+        let (store, count) = (MemoryStore::new(), 2 * GROUP_BLOCKS_MAX + 1);
+        let blocks = (0..count).map(|number| Block::hash(HashCode::Blake3, number.to_string()).into());
+        write_at_stop(&store, blocks.collect()).await;
+        assert_eq!(store.count().await.unwrap(), count as u64);
+    }
+}

@@ -447,7 +447,8 @@ impl Node {
         let _ = self.shared.driver.transfer_leadership(to);
     }
 
-    /// Stops the node: refuses new writes, hands leadership over, flushes, closes transport and block store.
+    /// Stops the node: refuses new writes, hands leadership over, flushes, stores the inlined blocks that only the log
+    /// holds, closes transport and block store.
     ///
     /// Resolves in bounded time, when all of this is done. Then only handles to the node still hold its
     /// [parts](crate::Parts); once they are dropped, the same files may be opened again.
