@@ -58,6 +58,19 @@ async fn an_answer_that_was_given_arrives_if_the_node_waits_before_it_closes() {
     assert!(answer.is_ok_and(|(_, body)| body.len() == 1 << 20));
 }
 
+/// QUIC's own wait after a close would last at least three round trips. The clock is paused, so load adds no time.
+#[tokio::test]
+async fn a_client_closes_in_less_than_a_round_trip() {
+    let cluster = Cluster::new();
+    let (node, credentials) = (cluster.start(peer(1, 1)), cluster.client("alice"));
+    let address = far(node.transport.local_address(), ROUND_TRIP / 2).into();
+    let client = soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap();
+    tokio::time::pause();
+    let begun = tokio::time::Instant::now();
+    client.close().await;
+    assert!(begun.elapsed() < ROUND_TRIP, "{:?}", begun.elapsed());
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Closing {
     AtOnce,
