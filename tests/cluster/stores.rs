@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
 use blockraft_node::{Consistency, NodeConfig, Obstacle, StopReason, WriteError};
 use blockraft_tests::tuning::{STALL, calm, impatient};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
-use blockraft_types::NodeId;
+use blockraft_types::{NodeId, Turns};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 
@@ -62,6 +62,30 @@ async fn a_follower_without_room_stops_no_put_and_catches_up_when_it_has_room() 
     let blocks = blocks(0..40);
     put_all(&cluster, leader, &blocks).await;
     assert_eq!(cluster.terms(), terms);
+    cluster.member(full).store.set(Trouble::None);
+    holds_all(&cluster, full, &blocks).await;
+    cluster.stop().await;
+}
+
+/// Under load, small blocks go beside the log, which takes room at the first node. In the log they would need none.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_without_room_takes_small_puts_under_any_load() {
+    let cluster = Cluster::start_tuned(3, calm).await;
+    let (leader, full) = (cluster.leader().await, cluster.follower().await);
+    let node = cluster.node(full);
+    let mut turns = Turns::new(node.open_session().await.expect("a session"));
+    let first = turns.begin(60).expect("none is unanswered");
+    cluster.member(full).store.set(Trouble::Full);
+    let blocks: Vec<Block> = (0..181).map(|seed| block(seed, 1_000)).collect();
+    node.put(blocks[0].clone()).await.expect("a lone put is inlined");
+    let mut written = node.put_many(blocks[1..61].to_vec()).await;
+    written.extend(node.put_many_in(turns.turn(first), blocks[61..121].to_vec()).await);
+    written.extend(join_all(blocks[121..].iter().map(|block| node.put(block.clone()))).await);
+    assert_eq!(written.into_iter().filter_map(Result::err).collect::<Vec<_>>(), []);
+    holds_all(&cluster, leader, &blocks).await;
+
+    let refused = node.put(block(200, 60_000)).await;
+    assert!(matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::DiskFull, .. })), "{refused:?}");
     cluster.member(full).store.set(Trouble::None);
     holds_all(&cluster, full, &blocks).await;
     cluster.stop().await;

@@ -33,6 +33,8 @@ pub struct WriteCourse {
     /// The position at which the block was confirmed visible, if it was.
     present: Option<Position>,
     inline_bytes_max: u32,
+    /// A longer block is inlined only if this node has no room to store the block.
+    divert_above: u32,
     within: Duration,
     deadline: Moment,
     pause: Duration,
@@ -47,6 +49,8 @@ enum Bytes {
     Settled,
     /// The bytes have yet to be inlined or replicated.
     Here(Block),
+    /// The bytes are being replicated, although they may be inlined.
+    Diverted(Block),
     /// The block is visible with a complete copy here, so most likely every member has a copy: first submit the entry
     /// without bytes.
     Everywhere(Block),
@@ -186,11 +190,20 @@ impl WriteCourse {
             bytes: Bytes::Settled,
             present: None,
             inline_bytes_max: limits.inline_bytes_max,
+            divert_above: u32::MAX,
             within: limits.request_timeout,
             deadline: Moment(Duration::MAX),
             pause: RETRY_PAUSE_MIN,
             left_open: None,
         }
+    }
+
+    /// Spreads a block of more than `bytes`, even if the limits allow inlining. Call this method before
+    /// [`admitted`](Self::admitted).
+    ///
+    /// If this node's store is full, the block is inlined after all: the other members may have room.
+    pub const fn divert_above(&mut self, bytes: u32) {
+        self.divert_above = bytes;
     }
 
     /// When the write gives up.
@@ -244,6 +257,13 @@ impl WriteCourse {
     ///
     /// Over a narrow line the bytes may arrive after the deadline. Then the command gets as much time again.
     pub fn spread(&mut self, outcome: Option<Result<(), PutFailure>>, view: View) -> Step {
+        if let Bytes::Diverted(block) = core::mem::replace(&mut self.bytes, Bytes::Settled)
+            && outcome == Some(Err(PutFailure::Full))
+            && !view.is_stopping
+            && view.now.0.saturating_add(TRY_TIME_MIN) < self.deadline.0
+        {
+            return self.inline(block);
+        }
         let obstacle = match outcome {
             Some(Ok(())) => {
                 if self.deadline <= view.now {
@@ -304,16 +324,24 @@ impl WriteCourse {
                 self.bytes = Bytes::Everywhere(block);
                 step
             }
-            Bytes::Here(block) => {
+            Bytes::Here(block) | Bytes::Diverted(block) => {
                 let length = block.bytes().len() as u32; // a block is at most 64 MiB
                 if self.inline_bytes_max.min(INLINE_BYTES_MAX as u32) < length {
                     return Step::Spread(block);
                 }
-                let multihash = *block.multihash();
-                self.command = Command::Put { multihash, length, inline: Some(block.into_bytes()) }.into();
-                self.submit()
+                if self.divert_above < length {
+                    self.bytes = Bytes::Diverted(block.clone());
+                    return Step::Spread(block);
+                }
+                self.inline(block)
             }
         }
+    }
+
+    fn inline(&mut self, block: Block) -> Step {
+        let (multihash, length) = (*block.multihash(), block.bytes().len() as u32); // a block is at most 64 MiB
+        self.command = Command::Put { multihash, length, inline: Some(block.into_bytes()) }.into();
+        self.submit()
     }
 
     fn submit(&self) -> Step {

@@ -129,9 +129,9 @@ impl Writer {
     /// Puts a block. See [`Node::put`](crate::Node::put) and [`Node::put_in`](crate::Node::put_in).
     pub(crate) async fn put(&self, reader: &Reader, turn: Option<Turn>, block: Block) -> Result<Written, WriteError> {
         let begun = Instant::now();
-        let limits = NodeLimits { inline_bytes_max: self.inline_bytes_max_beside(0, 0), ..self.limits };
-        let course = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &limits);
-        let done = self.follow(course, Some(Put { block: &block, reader })).await?;
+        let (mut course, step) = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &self.limits);
+        course.divert_above(self.inline_bytes_max_beside(0, 0));
+        let done = self.follow((course, step), Some(Put { block: &block, reader })).await?;
         self.put_timer.put.end(begun);
         Ok(done.settled.into())
     }

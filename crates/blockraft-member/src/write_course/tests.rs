@@ -56,6 +56,36 @@ fn error(step: Step) -> WriteError {
     error
 }
 
+/// The step after a block of so many bytes was diverted and then spread with `outcome`.
+fn after_diversion(bytes: usize, outcome: Result<(), PutFailure>, view: View) -> Step {
+    let (mut course, _admit) = WriteCourse::put(None, block(bytes), false, &limits());
+    course.divert_above(10);
+    assert_eq!(course.admitted(at(0).now), Step::Spread(block(bytes)));
+    course.spread(Some(outcome), view)
+}
+
+#[test]
+fn a_diverted_block_is_inlined_only_if_the_store_is_full() {
+    let submit = |inline| {
+        let command = Command::Put { multihash: *block(100).multihash(), length: 100, inline };
+        Step::Submit(AnyRequest { turn: None, command: command.into() })
+    };
+    assert_eq!(after_diversion(100, Ok(()), at(1)), submit(None));
+    assert_eq!(after_diversion(100, Err(PutFailure::Full), at(1)), submit(Some(block(100).into_bytes())));
+    let failed = error(after_diversion(100, Err(PutFailure::Poisoned), at(1)));
+    assert!(matches!(failed, WriteError::NotProposed { reason: Obstacle::StoreFailed, .. }), "{failed:?}");
+}
+
+#[test]
+fn a_full_store_refuses_a_diverted_block_that_is_too_long_or_too_late() {
+    for (bytes, millis) in [(101, 1), (100, 9_999)] {
+        let refused = error(after_diversion(bytes, Err(PutFailure::Full), at(millis)));
+        assert!(matches!(refused, WriteError::NotProposed { reason: Obstacle::DiskFull, .. }), "{refused:?}");
+    }
+    let stopping = View { is_stopping: true, ..at(1) };
+    assert_eq!(error(after_diversion(100, Err(PutFailure::Full), stopping)), WriteError::Stopping);
+}
+
 #[test]
 fn a_long_block_is_spread_before_its_name_is_submitted() {
     let block = block(101);

@@ -8,7 +8,6 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_member::config::NodeLimits;
 use blockraft_member::freshness::Moment;
 use blockraft_member::write_course::{CommandFate, Done, Step, WriteCourse};
 use blockraft_member::write_error::WriteError;
@@ -40,14 +39,15 @@ impl Writer {
     ) -> Vec<Result<Written, WriteError>> {
         let begun = Instant::now();
         let turns = (0..).map(|number| turn.map(|turn| turn.plus(number)));
-        let Some((_room, limits)) = self.admit_group(reader, &blocks) else {
+        let Some((_room, inline_bytes_max)) = self.admit_group(reader, &blocks) else {
             let puts = stream::iter(turns.zip(blocks)).map(|(turn, block)| self.put(reader, turn, block));
             return puts.buffered(SIDE_BY_SIDE_MAX).collect().await;
         };
         self.put_timer.room.end_many(begun, blocks.len());
         let now = self.now();
         let begin = |(turn, block): (Option<Turn>, &Block)| {
-            let (mut course, _admit) = WriteCourse::put(turn, block.clone(), false, &limits);
+            let (mut course, _admit) = WriteCourse::put(turn, block.clone(), false, &self.limits);
+            course.divert_above(inline_bytes_max);
             let step = course.admitted(now);
             (course, step)
         };
@@ -69,9 +69,9 @@ impl Writer {
         answers.into_iter().map(|answer| answer.map(|done| done.settled.into())).collect()
     }
 
-    /// Room for all blocks, and the limits for their courses. `None` unless the blocks are new and small,
+    /// Room for all blocks, and the present length limit for inlining. `None` unless the blocks are new and small,
     /// go the same way, and need not wait.
-    fn admit_group(&self, reader: &Reader, blocks: &[Block]) -> Option<(Room<'_>, NodeLimits)> {
+    fn admit_group(&self, reader: &Reader, blocks: &[Block]) -> Option<(Room<'_>, u32)> {
         if !(2..=SIDE_BY_SIDE_MAX).contains(&blocks.len()) {
             return None;
         }
@@ -88,7 +88,7 @@ impl Writer {
         let _place = self.puts.try_acquire_many(blocks.len() as u32).ok()?;
         let _bytes = Some(self.put_bytes.try_acquire_many(bytes).ok()?);
         let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
-        (!reader.sees_any(&names)).then_some((Room { _place, _bytes }, NodeLimits { inline_bytes_max, ..self.limits }))
+        (!reader.sees_any(&names)).then_some((Room { _place, _bytes }, inline_bytes_max))
     }
 
     /// Begins all steps that spread a block, and replaces those that end soon with the next steps.
