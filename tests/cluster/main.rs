@@ -11,5 +11,6 @@ mod reads;
 mod restarts;
 mod sessions;
 mod snapshots;
+mod stops;
 mod stores;
 mod upgrades;

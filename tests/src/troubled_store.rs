@@ -17,6 +17,7 @@ pub struct TroubledStore {
     trouble: watch::Sender<Trouble>,
     written: AtomicUsize,
     written_together: AtomicUsize,
+    closes: AtomicUsize,
     /// Whether the store accepts blocks that a peer has hashed.
     keeps_checksums: bool,
 }
@@ -36,6 +37,8 @@ pub enum Trouble {
     Unresponsive,
     /// All reads find damage, however often the blocks are written again.
     Rotten,
+    /// Closing hangs until the trouble changes; all else goes on.
+    StalledClose,
 }
 
 /// Whether a put finds room.
@@ -55,6 +58,7 @@ impl TroubledStore {
             trouble: watch::Sender::new(Trouble::None),
             written: AtomicUsize::new(0),
             written_together: AtomicUsize::new(0),
+            closes: AtomicUsize::new(0),
             keeps_checksums,
         }
     }
@@ -77,12 +81,19 @@ impl TroubledStore {
         self.written_together.load(Ordering::Relaxed)
     }
 
+    /// How often the store was asked to close, in all lives of the node.
+    pub fn closes(&self) -> usize {
+        self.closes.load(Ordering::Relaxed)
+    }
+
     /// Waits while writes hang, then returns whether puts find room.
     async fn writable(&self) -> Result<Room, WriteError> {
         let mut trouble = self.trouble.subscribe();
         let found = *trouble.wait_for(|trouble| *trouble != Trouble::Stalled).await.expect("the sender lives in self");
         match found {
-            Trouble::None | Trouble::Stalled | Trouble::Unresponsive | Trouble::Rotten => Ok(Room::Enough),
+            Trouble::None | Trouble::Stalled | Trouble::Unresponsive | Trouble::Rotten | Trouble::StalledClose => {
+                Ok(Room::Enough)
+            }
             Trouble::Full => Ok(Room::None),
             Trouble::Broken => Err(WriteError::Poisoned { attempt: "sync in a test".to_owned() }),
         }
@@ -145,6 +156,9 @@ impl BlockStore for TroubledStore {
     }
 
     async fn close(&self) -> Result<(), WriteError> {
+        self.closes.fetch_add(1, Ordering::Relaxed);
+        let mut trouble = self.trouble.subscribe();
+        trouble.wait_for(|trouble| *trouble != Trouble::StalledClose).await.expect("the sender lives in self");
         self.inner.close().await
     }
 }

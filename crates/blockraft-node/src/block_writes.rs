@@ -36,12 +36,22 @@ pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBloc
 /// in the log.
 pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlock>) {
     let error: Box<dyn Error> = match timeout(STOP_PATIENCE, write_committed(store, &blocks)).await {
-        // `Closed`: a concurrent stop has made its own attempt.
+        // `Closed`: a cancelled stop has made its own attempt.
         Ok(Ok(()) | Err(WriteError::Closed)) => return,
         Ok(Err(error)) => error.into(),
         Err(late) => late.into(),
     };
     warn!(error = error.as_ref(), "inlined_blocks_left_in_log");
+}
+
+/// Closes the store of a node that stops. Acknowledged blocks don't depend on this last write.
+pub(crate) async fn close_at_stop(store: &dyn BlockStore) {
+    let error: Box<dyn Error> = match timeout(CLOSE_PATIENCE, store.close()).await {
+        Ok(Ok(())) => return,
+        Ok(Err(error)) => error.into(),
+        Err(late) => late.into(),
+    };
+    warn!(error = error.as_ref(), "block_store_close_failed");
 }
 
 /// Stores the blocks in groups. Their entries are committed, so the blocks may use the reserve of a full store.
@@ -61,6 +71,9 @@ async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Res
 
 /// How long a stopping node waits for the writes of its inlined blocks.
 const STOP_PATIENCE: Duration = Duration::from_secs(2);
+
+/// How long a stopping node waits for its store to close. A store may have to flush its index first.
+const CLOSE_PATIENCE: Duration = Duration::from_secs(15);
 
 /// Blocks in one write of a stopping node.
 const GROUP_BLOCKS_MAX: usize = 512;

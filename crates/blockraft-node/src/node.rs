@@ -21,12 +21,12 @@ use blockraft_wire::client::PutTimes;
 use futures::StreamExt;
 use futures::stream;
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{OnceCell, Semaphore, watch};
 use tokio::task::JoinHandle;
 
 use crate::answer::{Answer, Count, ListPage, Written};
 use crate::batch::ReadBatch;
-use crate::block_writes::write_at_stop;
+use crate::block_writes::{close_at_stop, write_at_stop};
 use crate::collection_policy::Collection;
 use crate::driver::NodeDriver;
 use crate::heard_starts::HeardStarts;
@@ -77,6 +77,8 @@ pub(crate) struct Shared {
     pub(crate) paused_imports: PausedImports,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) work_tracker: WorkTracker,
+    /// Set once a stop has closed the parts, which a later node may open again.
+    pub(crate) closed: OnceCell<()>,
 }
 
 impl Node {
@@ -451,7 +453,8 @@ impl Node {
     /// holds, closes transport and block store.
     ///
     /// Resolves in bounded time, when all of this is done. Then only handles to the node still hold its
-    /// [parts](crate::Parts); once they are dropped, the same files may be opened again.
+    /// [parts](crate::Parts); once they are dropped, the same files may be opened again. If a disk doesn't answer, the
+    /// node traces a warning and stops waiting, and the files may still be in use.
     pub async fn shutdown(&self) -> StopReason {
         let shared = &self.shared;
         shared.writer.close();
@@ -480,13 +483,16 @@ impl Node {
         self.shared.requests.finish(patience).await;
     }
 
+    /// Closes the parts once. Concurrent calls wait, and one of them takes over if the first is cancelled.
     async fn close(&self) {
+        self.shared.closed.get_or_init(|| self.close_parts()).await;
+    }
+
+    async fn close_parts(&self) {
         let shared = &self.shared;
         shared.inline.close();
         tokio::join!(shared.transport.close(), write_at_stop(shared.blocks.as_ref(), shared.inline.blocks()));
-        if let Err(error) = shared.blocks.close().await {
-            tracing::warn!(error = &error as &dyn std::error::Error, "block_store_close_failed");
-        }
+        close_at_stop(shared.blocks.as_ref()).await;
         for task in shared.tasks.lock().drain(..) {
             task.abort();
         }

@@ -24,7 +24,7 @@ use blockraft_member::write_batch;
 use blockraft_transport::Transport;
 use blockraft_types::{GroupId, Membership};
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -357,6 +357,7 @@ impl Wiring {
             paused_imports: PausedImports::default(),
             tasks: Mutex::new(tasks),
             work_tracker,
+            closed: OnceCell::new(),
         };
         let shared = Arc::new(shared);
         let finished = tokio::spawn(work_token.at(finish_pins(Arc::downgrade(&shared))));
