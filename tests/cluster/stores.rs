@@ -67,7 +67,7 @@ async fn a_follower_without_room_stops_no_put_and_catches_up_when_it_has_room() 
     cluster.stop().await;
 }
 
-/// Under load, small blocks go beside the log, which takes room at the first node. In the log they would need none.
+/// Under load, small blocks go beside the log, which needs room at the node that takes the put.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_without_room_takes_small_puts_under_any_load() {
     let cluster = Cluster::start_tuned(3, calm).await;

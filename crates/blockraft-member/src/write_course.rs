@@ -33,7 +33,7 @@ pub struct WriteCourse {
     /// The position at which the block was confirmed visible, if it was.
     present: Option<Position>,
     inline_bytes_max: u32,
-    /// A longer block is inlined only if this node has no room to store the block.
+    /// A longer block is inlined only if this node has no room to spread the block.
     divert_above: u32,
     within: Duration,
     deadline: Moment,
@@ -49,8 +49,10 @@ enum Bytes {
     Settled,
     /// The bytes have yet to be inlined or replicated.
     Here(Block),
-    /// The bytes are being replicated, although they may be inlined.
+    /// The bytes are being replicated, although the limits allow inlining.
     Diverted(Block),
+    /// The bytes are inlined, because this node had no room to replicate them.
+    InlinedInstead,
     /// The block is visible with a complete copy here, so most likely every member has a copy: first submit the entry
     /// without bytes.
     Everywhere(Block),
@@ -201,7 +203,7 @@ impl WriteCourse {
     /// Spreads a block of more than `bytes`, even if the limits allow inlining. Call this method before
     /// [`admitted`](Self::admitted).
     ///
-    /// If this node's store is full, the block is inlined after all: the other members may have room.
+    /// After [`PutFailure::Full`] the block is inlined after all: the other members may have room.
     pub const fn divert_above(&mut self, bytes: u32) {
         self.divert_above = bytes;
     }
@@ -262,6 +264,7 @@ impl WriteCourse {
             && !view.is_stopping
             && view.now.0.saturating_add(TRY_TIME_MIN) < self.deadline.0
         {
+            self.bytes = Bytes::InlinedInstead;
             return self.inline(block);
         }
         let obstacle = match outcome {
@@ -296,6 +299,12 @@ impl WriteCourse {
             CommandFate::NotProposed { reason: NotProposed::Invalid, leader } => {
                 return Step::Answer(Err(self.undone(self.not_proposed(Obstacle::Invalid, leader, view))));
             }
+            // The leader is full too. Under load, waiting puts would take the places of the deletes that make room.
+            CommandFate::NotProposed { reason: NotProposed::DiskFull, leader }
+                if matches!(self.bytes, Bytes::InlinedInstead) =>
+            {
+                return Step::Answer(Err(self.undone(self.not_proposed(Obstacle::DiskFull, leader, view))));
+            }
             CommandFate::NotProposed { reason, leader } => (obstacle(reason, leader), leader),
             CommandFate::Unknown { reason } if self.turn.is_some() || self.command.is_idempotent() => {
                 self.left_open = Some(reason);
@@ -318,7 +327,7 @@ impl WriteCourse {
     /// Gets the bytes to the members, inlined or separately, unless they are already there.
     fn carry(&mut self) -> Step {
         match core::mem::replace(&mut self.bytes, Bytes::Settled) {
-            Bytes::Settled => self.submit(),
+            Bytes::Settled | Bytes::InlinedInstead => self.submit(),
             Bytes::Everywhere(block) => {
                 let step = self.submit();
                 self.bytes = Bytes::Everywhere(block);

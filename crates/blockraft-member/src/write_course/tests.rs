@@ -86,6 +86,18 @@ fn a_full_store_refuses_a_diverted_block_that_is_too_long_or_too_late() {
     assert_eq!(error(after_diversion(100, Err(PutFailure::Full), stopping)), WriteError::Stopping);
 }
 
+/// Waiting puts would take the places of the deletes that make room.
+#[test]
+fn a_diverted_block_is_refused_at_once_if_the_leader_is_full_too() {
+    let (mut course, _admit) = WriteCourse::put(None, block(100), false, &limits());
+    course.divert_above(10);
+    course.admitted(at(0).now);
+    course.spread(Some(Err(PutFailure::Full)), at(1));
+    assert!(matches!(course.submitted(refused(NotProposed::Overloaded), at(2)), Step::Pause { .. }));
+    let refused = error(course.submitted(refused(NotProposed::DiskFull), at(50)));
+    assert!(matches!(refused, WriteError::NotProposed { reason: Obstacle::DiskFull, .. }), "{refused:?}");
+}
+
 #[test]
 fn a_long_block_is_spread_before_its_name_is_submitted() {
     let block = block(101);
