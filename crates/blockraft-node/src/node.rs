@@ -453,8 +453,11 @@ impl Node {
     /// holds, closes transport and block store.
     ///
     /// Resolves in bounded time, when all of this is done. Then only handles to the node still hold its
-    /// [parts](crate::Parts); once they are dropped, the same files may be opened again. If a disk doesn't answer, the
-    /// node traces a warning and stops waiting, and the files may still be in use.
+    /// [parts](crate::Parts); once they are dropped, the same files may be opened again. If a write doesn't end in
+    /// time, the node traces a warning and stops waiting, and the files may still be in use.
+    ///
+    /// The bound doesn't cover a part that blocks its caller's thread. The stores on disks do so at the end of their
+    /// close, and when they are dropped: they wait for their threads, even for one that hangs in the disk.
     pub async fn shutdown(&self) -> StopReason {
         let shared = &self.shared;
         shared.writer.close();
