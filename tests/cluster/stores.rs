@@ -91,6 +91,19 @@ async fn a_follower_without_room_takes_small_puts_under_any_load() {
     cluster.stop().await;
 }
 
+/// A store counts as full for a second after a refusal. Puts that retried for so long would go into its reserve.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_leader_refuses_small_puts_under_load_without_retries() {
+    let cluster = Cluster::start_tuned(1, calm).await;
+    let leader = cluster.leader().await;
+    cluster.member(leader).store.set(Trouble::Full);
+    let puts = cluster.node(leader).put_many((0..60).map(|seed| block(seed, 1_000)).collect());
+    for refused in puts.await {
+        assert!(matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::DiskFull, .. })), "{refused:?}");
+    }
+    cluster.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers() {
     let cluster = Cluster::start_tuned(3, impatient).await;
