@@ -1,4 +1,6 @@
-//! Writes of vouched blocks to any block store. For a store that keeps no checksums, the blocks are hashed first.
+//! A node's writes to any block store, including the last ones at a stop.
+//!
+//! For a store that keeps no checksums, vouched blocks are hashed first.
 
 use core::error::Error;
 use core::time::Duration;
@@ -72,7 +74,8 @@ async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Res
 /// How long a stopping node waits for the writes of its inlined blocks.
 const STOP_PATIENCE: Duration = Duration::from_secs(2);
 
-/// How long a stopping node waits for its store to close. A store may have to flush its index first.
+/// How long a stopping node waits for its store to close. Longer than the 10 s that `blockraft serve` allows for a
+/// stop, so that the program reports a store that hangs as a failure.
 const CLOSE_PATIENCE: Duration = Duration::from_secs(15);
 
 /// Blocks in one write of a stopping node.
