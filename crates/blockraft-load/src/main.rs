@@ -10,6 +10,10 @@ use clap::Parser;
 
 use crate::cli::Cli;
 
+/// The allocator of `blockraft`, so that the pipe differs from a node in consensus alone.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     let cli = Cli::parse();
     match runtime().and_then(|runtime| runtime.block_on(cli.run())) {

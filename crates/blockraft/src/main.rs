@@ -33,6 +33,10 @@ use crate::cli::{Asked, Cli, Command};
 use crate::exit::Failure;
 use crate::output::{Format, Output};
 
+/// Unlike glibc's allocator, mimalloc asks for huge pages. They save page faults, and make direct writes cheap.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     let cli = match Asked::read() {
         Asked::Command(cli) => cli,
