@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use crate::disk::{Disk, DiskFile};
 use crate::failure::Failure;
 use crate::format::segment::RECORDS_FROM;
 use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader, aligned, footer};
 use crate::index::{Location, Place};
+use crate::staged::Staged;
 
 /// An open segment. Appended records are durable after [`sync`](Self::sync), not before.
 #[derive(Debug)]
@@ -18,7 +21,7 @@ pub(crate) struct Active {
     tail: u64,
     /// Where the staged bytes go.
     staged_from: u64,
-    staged: Vec<u8>,
+    staged: Staged,
     synced: u64,
     /// The end of the bytes that are synced or on their way to the device.
     written_back: u64,
@@ -51,7 +54,7 @@ impl Active {
         tail: u64,
         entries: Vec<FooterEntry>,
     ) -> Self {
-        let staged = Vec::new();
+        let staged = Staged::default();
         let (staged_from, synced, written_back, allocated) = (tail, tail, tail, tail);
         Self { number, mark, file, tail, staged_from, staged, synced, written_back, allocated, entries }
     }
@@ -98,24 +101,15 @@ impl Active {
     }
 
     /// Appends a record. Returns its location, and how many bytes the call wrote to the file; the rest stays staged.
-    pub(crate) fn append(&mut self, kind: RecordKind, body: &[u8], body_crc: u32) -> Result<(Location, u64), Failure> {
-        self.start_writeback_if_due();
+    pub(crate) fn append(&mut self, kind: RecordKind, body: &Bytes, body_crc: u32) -> Result<(Location, u64), Failure> {
+        self.start_writeback();
         let location = Location { segment: self.number, offset: self.tail, length: body.len() as u32 };
         let header = RecordHeader { kind, length: location.length, body_crc, synced: self.synced };
-        header.encode(self.mark, self.tail, &mut self.staged);
-        let mut written = 0;
-        if body.len() > STAGED_BODY_BYTES_MAX {
-            written += self.write_staged()?;
-            self.write(body)?;
-            written += body.len() as u64;
-        } else {
-            self.staged.extend_from_slice(body);
-        }
+        self.staged.encode(|bytes| header.encode(self.mark, self.tail, bytes));
+        self.staged.push(body);
         self.tail += kind.record_bytes(location.length);
-        self.staged.resize((self.tail - self.staged_from) as usize, 0);
-        if self.staged.len() > STAGED_BYTES_MAX {
-            written += self.write_staged()?;
-        }
+        self.staged.pad_to((self.tail - self.staged_from) as usize);
+        let written = if STAGED_BYTES_MAX <= self.staged.len() { self.write_staged()? } else { 0 };
         self.entries.push(FooterEntry { kind, offset: location.offset, length: location.length });
         Ok((location, written))
     }
@@ -134,9 +128,9 @@ impl Active {
         // Two syncs: an intact footer must prove that all records are durable.
         let mut written = self.sync()?;
         let table = footer::encode(&self.entries, self.tail, self.mark);
-        self.write(&table)?;
-        written += table.len() as u64;
         let file_bytes = self.tail + table.len() as u64;
+        self.staged.push(&table.into());
+        written += self.write_staged()?;
         let seal = || format!("seal segment {}", self.number);
         self.file.truncate(file_bytes).map_err(Failure::to(seal))?;
         self.file.sync_data().map_err(Failure::to(seal))?;
@@ -144,32 +138,22 @@ impl Active {
     }
 
     /// Lets the device write the earlier records of a group commit while the later records are copied.
-    fn start_writeback_if_due(&mut self) {
+    fn start_writeback(&mut self) {
         let length = self.staged_from - self.written_back;
-        if WRITEBACK_BYTES_MIN <= length {
+        if 0 < length {
             self.file.start_writeback(self.written_back, length);
             self.written_back = self.staged_from;
         }
     }
 
+    /// Writes the staged bytes behind the bytes written before, and returns their number.
     fn write_staged(&mut self) -> Result<u64, Failure> {
-        let staged = std::mem::take(&mut self.staged);
-        self.write(&staged)?;
-        let written = staged.len() as u64;
-        self.staged = staged;
+        let write = || format!("write to segment {}", self.number);
+        self.file.write_parts_at(&self.staged.parts(), self.staged_from).map_err(Failure::to(write))?;
+        let written = self.staged.len() as u64;
+        self.staged_from += written;
         self.staged.clear();
         Ok(written)
-    }
-
-    /// Writes `bytes` to the file directly, behind the bytes written before.
-    fn write(&mut self, bytes: &[u8]) -> Result<(), Failure> {
-        if bytes.is_empty() {
-            return Ok(());
-        }
-        let write = || format!("write to segment {}", self.number);
-        self.file.write_at(bytes, self.staged_from).map_err(Failure::to(write))?;
-        self.staged_from += bytes.len() as u64;
-        Ok(())
     }
 }
 
@@ -193,8 +177,5 @@ pub(crate) fn room_for(kind: RecordKind, length: u32) -> u64 {
 
 const SUFFIX: &str = ".segment";
 const FOOTER_LINE_BYTES_MAX: u64 = 80;
-/// Larger bodies go to the file straight from the caller's memory.
-const STAGED_BODY_BYTES_MAX: usize = 64 << 10;
-const STAGED_BYTES_MAX: usize = 1 << 20;
-/// So many written bytes are worth a request to the device before their sync.
-const WRITEBACK_BYTES_MIN: u64 = 1 << 20;
+/// So many staged bytes are written without waiting for the sync.
+const STAGED_BYTES_MAX: usize = 4 << 20;

@@ -77,7 +77,8 @@ pub mod recovered;
 pub mod recovery;
 mod scan;
 pub mod segments;
-pub mod status;
+pub mod staged;
+mod status;
 pub mod store;
 pub mod table;
 

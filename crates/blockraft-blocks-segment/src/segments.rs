@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::limits::{BlockTooLarge, check_storable_bytes};
 use blockraft_blocks::{Block, Multihash, VouchedBlock, WriteError};
+use bytes::Bytes;
 use tracing::warn;
 
 use crate::active::{Active, room_for};
@@ -339,7 +340,7 @@ impl Segments {
     /// Appends a tombstone.
     pub(crate) fn bury(&mut self, batch: &mut IndexChanges, multihash: &Multihash) -> Result<(), Failure> {
         let kind = RecordKind::Tombstone(*multihash);
-        let location = self.append(kind, &[], 0)?;
+        let location = self.append(kind, &Bytes::new(), 0)?;
         *batch.tombstone_bytes.entry(location.segment).or_default() += kind.record_bytes(0);
         Ok(())
     }
@@ -357,7 +358,7 @@ impl Segments {
     /// Appends a record to the active segment, or to a new segment if the active one is full. While too many files are
     /// open for a new segment, tombstones and the copies of compaction may outgrow the active one: the number of stored
     /// blocks bounds their size.
-    pub(crate) fn append(&mut self, kind: RecordKind, body: &[u8], body_crc: u32) -> Result<Location, Failure> {
+    pub(crate) fn append(&mut self, kind: RecordKind, body: &Bytes, body_crc: u32) -> Result<Location, Failure> {
         let bytes = kind.record_bytes(body.len() as u32);
         self.roll_if_outgrown(bytes)?;
         if self.active.reserved_bytes() < bytes {

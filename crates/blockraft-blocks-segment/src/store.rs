@@ -160,7 +160,7 @@ impl SegmentStore {
         let (reader, recovered) = (segments.reader(), segments.recovered().clone());
         let status = Arc::new(Mutex::new(segments.status()));
         let (requests, received) = mpsc::channel();
-        let writer = Writer { segments, received, status: status.clone(), reclaiming: Vec::new() };
+        let writer = Writer { segments, received, status: status.clone(), reclaiming: Vec::new(), yields_left: 0 };
         let spawn = |name: String, body: Box<dyn FnOnce() + Send>| {
             let thread = thread::Builder::new().name(name.clone()).spawn(body);
             thread.map_err(|source| OpenError::Failed { attempt: format!("start thread {name}"), source })
@@ -403,6 +403,8 @@ struct Writer {
     received: Receiver<Request>,
     status: Arc<Mutex<Status>>,
     reclaiming: Vec<Reply>,
+    /// How many further batches begin with a yield.
+    yields_left: u8,
 }
 
 impl Writer {
@@ -421,7 +423,7 @@ impl Writer {
                     Err(_) => return,
                 }
             };
-            let requests: Vec<Request> = first.into_iter().chain(self.received.try_iter()).collect();
+            let requests = self.gather(first);
             if let Some(closing) = self.serve(requests) {
                 let flushed = self.segments.flush();
                 let Self { segments, received, .. } = self;
@@ -437,6 +439,19 @@ impl Writer {
             }
             self.publish();
         }
+    }
+
+    /// The requests of the next batch.
+    ///
+    /// A sync costs as much processor time as several large blocks. So with concurrent callers, threads that wait for
+    /// this core go first, and may add requests. With a free core, the batch begins at once.
+    fn gather(&mut self, first: Option<Request>) -> Vec<Request> {
+        if 0 < self.yields_left {
+            thread::yield_now();
+        }
+        let requests: Vec<Request> = first.into_iter().chain(self.received.try_iter()).collect();
+        self.yields_left = if 1 < requests.len() { YIELDS_MAX } else { self.yields_left.saturating_sub(1) };
+        requests
     }
 
     /// Answers requests in order. At a close, returns early with the channel for the close's answer.
@@ -565,6 +580,8 @@ const QUEUE_BYTES_MAX: u32 = 64 << 20;
 /// The writes of a call enter the queue in pieces of about this size.
 const CHUNK_BYTES_MAX: u32 = 4 << 20;
 const WRITE_OVERHEAD_BYTES: u32 = 256;
+/// After so many batches of one request, the callers no longer count as concurrent.
+const YIELDS_MAX: u8 = 8;
 const READ_THREADS: usize = 4;
 const READ_JOBS_MAX: usize = 64;
 /// How many blocks a thread reads before another may help.

@@ -1,6 +1,7 @@
 //! A real directory.
 
 use core::ops::Range;
+use core::sync::atomic::{AtomicBool, Ordering};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -10,7 +11,8 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::seam::{Disk, DiskFile};
+use super::direct;
+use super::seam::{Disk, DiskFile, write_each};
 use super::streaming::Streaming;
 
 /// A directory of a file system, locked against other processes until dropped.
@@ -97,11 +99,18 @@ impl Disk for DirectoryDisk {
 struct RealFile {
     file: File,
     streaming: Mutex<Streaming>,
+    /// False once the system has refused a direct write to this file.
+    takes_direct_writes: AtomicBool,
 }
 
 impl RealFile {
     fn new(file: File) -> Self {
-        Self { file, streaming: Mutex::default() }
+        Self { file, streaming: Mutex::default(), takes_direct_writes: AtomicBool::new(true) }
+    }
+
+    /// Whether long writes bypass the page cache at the moment.
+    fn writes_directly(&self) -> bool {
+        self.takes_direct_writes.load(Ordering::Relaxed) && self.streaming.lock().goes_on(Instant::now())
     }
 }
 
@@ -125,6 +134,17 @@ impl DiskFile for RealFile {
         Ok(())
     }
 
+    fn write_parts_at(&self, parts: &[&[u8]], offset: u64) -> io::Result<()> {
+        let length: u64 = parts.iter().map(|part| part.len() as u64).sum();
+        if length < DIRECT_BYTES_MIN || !self.writes_directly() {
+            return write_each(self, parts, offset);
+        }
+        let went_directly = direct::write(&self.file, parts, offset)?;
+        self.takes_direct_writes.store(went_directly, Ordering::Relaxed);
+        self.streaming.lock().written(offset..offset + length, Instant::now());
+        Ok(())
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         self.file.sync_data()?;
         let streamed = self.streaming.lock().synced();
@@ -135,7 +155,9 @@ impl DiskFile for RealFile {
     }
 
     fn start_writeback(&self, offset: u64, length: u64) {
-        write_out_or_evict(&self.file, offset..offset + length);
+        if !self.writes_directly() {
+            write_out_or_evict(&self.file, offset..offset + length);
+        }
     }
 
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()> {
@@ -173,6 +195,9 @@ fn write_out_or_evict(file: &File, bytes: Range<u64>) {
 
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 fn write_out_or_evict(_file: &File, _bytes: Range<u64>) {}
+
+/// From this length on, the saved pages outweigh the further requests to the device for the two partial pages.
+const DIRECT_BYTES_MIN: u64 = 512 << 10;
 
 /// The name of the directory's lock file.
 const LOCK: &str = "LOCK";

@@ -79,6 +79,15 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// The system's error; any part may have been written.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
+    /// Writes `parts` one behind the other, as [`write_at`](Self::write_at) would. The default calls `write_at` for each part.
+    ///
+    /// # Errors
+    ///
+    /// As [`write_at`](Self::write_at).
+    fn write_parts_at(&self, parts: &[&[u8]], offset: u64) -> io::Result<()> {
+        write_each(self, parts, offset)
+    }
+
     /// Makes written bytes durable, with the file length needed to read them back.
     ///
     /// # Errors
@@ -113,4 +122,13 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     ///
     /// The system's error.
     fn length(&self) -> io::Result<u64>;
+}
+
+/// Writes `parts` one behind the other, with a call for each part.
+pub(super) fn write_each(file: &(impl DiskFile + ?Sized), parts: &[&[u8]], mut offset: u64) -> io::Result<()> {
+    for part in parts {
+        file.write_at(part, offset)?;
+        offset += part.len() as u64;
+    }
+    Ok(())
 }

@@ -1,0 +1,90 @@
+//! Writes that bypass the page cache.
+//!
+//! The kernel needs no pages for a direct write, and none have to be evicted later. Only whole pages are written
+//! directly. The partial pages at both ends go through the cache, so a growing file needs no padding, and no page is
+//! written in both ways.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+
+/// Writes `parts` one behind the other from `offset` on. Returns false if the system refused direct writes, and all
+/// bytes went through the cache.
+pub(super) fn write(file: &File, parts: &[&[u8]], offset: u64) -> io::Result<bool> {
+    let mut direct = reopen(file);
+    split(parts, offset, rustix::param::page_size(), |bytes, offset, pages| {
+        if let (Pages::Whole, Some(opened)) = (pages, &direct) {
+            match opened.write_all_at(bytes, offset) {
+                // The file system needs a coarser alignment.
+                Err(error) if error.kind() == io::ErrorKind::InvalidInput => direct = None,
+                written => return written,
+            }
+        }
+        file.write_all_at(bytes, offset)
+    })?;
+    Ok(direct.is_some())
+}
+
+/// How a write lies in the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pages {
+    /// Address, offset and length are multiples of the page size.
+    Whole,
+    /// Within one page.
+    Partial,
+}
+
+/// Copies `parts` to aligned memory, and passes all bytes to `write`, in order and with their offsets.
+fn split(
+    parts: &[&[u8]],
+    mut offset: u64,
+    page_bytes: usize,
+    mut write: impl FnMut(&[u8], u64, Pages) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut left: usize = parts.iter().map(|part| part.len()).sum();
+    let mut buffer: Vec<u8> = Vec::with_capacity(left.min(PIECE_BYTES_MAX) + page_bytes);
+    let aligned_from = buffer.as_ptr().addr().wrapping_neg() % page_bytes;
+    let (mut parts, mut part): (_, &[u8]) = (parts.iter(), &[]);
+    while 0 < left {
+        let in_page = (offset % page_bytes as u64) as usize;
+        let (length, pages) = if 0 < in_page || left < page_bytes {
+            (left.min(page_bytes - in_page), Pages::Partial)
+        } else {
+            (left.min(PIECE_BYTES_MAX) / page_bytes * page_bytes, Pages::Whole)
+        };
+        // The capacity suffices, so the buffer never moves.
+        buffer.resize(aligned_from, 0);
+        while buffer.len() < aligned_from + length {
+            if part.is_empty() {
+                part = parts.next().ok_or(io::ErrorKind::UnexpectedEof)?;
+            }
+            let (taken, rest) = part.split_at(part.len().min(aligned_from + length - buffer.len()));
+            buffer.extend_from_slice(taken);
+            part = rest;
+        }
+        write(buffer.split_at(aligned_from).1, offset, pages)?;
+        (offset, left) = (offset + length as u64, left - length);
+    }
+    Ok(())
+}
+
+/// A second handle of `file`, for direct writes. The handle leads to the same file even after a rename.
+#[cfg(any(target_os = "linux", target_os = "android"))]
+fn reopen(file: &File) -> Option<File> {
+    use rustix::fs::{Mode, OFlags};
+    use std::os::fd::AsRawFd;
+
+    let flags = OFlags::WRONLY | OFlags::DIRECT | OFlags::CLOEXEC;
+    rustix::fs::open(format!("/proc/self/fd/{}", file.as_raw_fd()), flags, Mode::empty()).ok().map(File::from)
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "android")))]
+fn reopen(_file: &File) -> Option<File> {
+    None
+}
+
+/// The most bytes of one direct write, and so of the buffer.
+const PIECE_BYTES_MAX: usize = 8 << 20;
+
+#[cfg(test)]
+mod tests;
