@@ -45,7 +45,7 @@ pub struct Exchange<P> {
     proposals: Proposals,
     dissemination: Dissemination<P>,
     arrivals: Arrivals,
-    fetches: Fetches,
+    pub(crate) fetches: Fetches,
     serves: Serves,
     repairs: Repairs,
     inlines: Inlines<P>,
@@ -394,6 +394,7 @@ impl<P: Payload> Exchange<P> {
     fn arrived(&mut self, from: NodeId, header: BulkHeader, payload: P) {
         let named = payload.named();
         self.arrivals.end(named.name, from);
+        self.fetches.unpark(named.name);
         self.may_fetch = true;
         let expected = self.fetches.expected_length(named.name);
         let space = self.fetches.space(named.name);
@@ -520,6 +521,7 @@ impl<P: Payload> Exchange<P> {
     fn changed(&mut self, name: Multihash) {
         self.may_fetch = true;
         let retry_at = self.now.saturating_add(self.config.retry_ticks);
+        self.fetches.unpark(name);
         self.fetches.written(name, self.ledger.presence(name), retry_at);
         if let Some(length) = self.ledger.durable_length(name) {
             self.durable(Named { name, length });

@@ -12,6 +12,7 @@
 //! Once the store has no room for a fetched payload (for the gate: not even in the reserve), that credit allows single
 //! fetches with pauses, until one of them is written.
 
+use core::ops::ControlFlow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
@@ -41,8 +42,12 @@ pub(crate) enum Purpose {
 #[derive(Debug, Default)]
 pub(crate) struct Fetches {
     wants: BTreeMap<Multihash, Want>,
-    /// Wants not in flight, in the order of service.
-    queue: BTreeSet<(Rank, Multihash)>,
+    /// A want that isn't in flight is either queued or parked.
+    queues: Queues,
+    /// Wants that wait for a push, for the store or for the end of a pause. Events of other blocks cost them nothing.
+    parked: BTreeSet<Multihash>,
+    /// Whether an event may have ended the wait of any parked want.
+    reviews_parked: bool,
     in_flight: BTreeMap<u64, Multihash>,
     gate: Credit,
     other: Credit,
@@ -54,7 +59,20 @@ pub(crate) struct Fetches {
     /// Blocks of a snapshot missing at every reachable peer, including the leader.
     nobody: Vec<Multihash>,
     arrivals: u64,
+    /// How often a want was examined for a fetch.
+    #[cfg(test)]
+    pub(crate) looks: u64,
 }
+
+/// The wants of each pool, in the order of service.
+#[derive(Debug, Default)]
+struct Queues {
+    gate: Queue,
+    other: Queue,
+    snapshot: Queue,
+}
+
+type Queue = BTreeSet<(Rank, Multihash)>;
 
 /// Entries at the gate by index, then proposals and repairs by arrival, then snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -130,8 +148,9 @@ impl Fetches {
             Purpose::Snapshot => want.snapshot = true,
         }
         if want.stage == Stage::Idle {
-            self.queue.remove(&(before, named.name));
-            self.queue.insert((want.rank(), named.name));
+            self.parked.remove(&named.name);
+            self.queues.remove(before, named.name);
+            self.queues.insert(want.rank(), named.name);
         }
     }
 
@@ -146,11 +165,9 @@ impl Fetches {
             Purpose::Snapshot => want.snapshot = false,
         }
         let after = want.rank();
-        let is_idle = want.stage == Stage::Idle;
         let is_over = want.gate.is_none() && want.proposals == 0 && !want.repair && !want.snapshot;
-        if is_idle {
-            self.queue.remove(&(before, name));
-            self.queue.insert((after, name));
+        if self.queues.remove(before, name) {
+            self.queues.insert(after, name);
         }
         if is_over {
             self.forget(name);
@@ -230,11 +247,13 @@ impl Fetches {
     /// Gives up all fetches from `peer`.
     pub(crate) fn disconnected(&mut self, peer: NodeId) {
         self.heard.remove(&peer);
+        self.reviews_parked = true;
         self.give_up_if(|to, _, _| to == peer);
     }
 
     /// Ends all pauses: the new peer may have a missing block.
     pub(crate) fn connected(&mut self) {
+        self.reviews_parked = true;
         for want in self.wants.values_mut() {
             want.retry_at = 0;
         }
@@ -242,6 +261,7 @@ impl Fetches {
 
     /// Gives up fetches from peers that took too long.
     pub(crate) fn tick(&mut self, now: u64, config: &Config) {
+        self.reviews_parked = true;
         let rate = i64::try_from(config.snapshot_tick_bytes_max).unwrap_or(i64::MAX);
         self.snapshot_tokens = self.snapshot_tokens.saturating_add(rate).min(rate.saturating_mul(SNAPSHOT_BURST_TICKS));
         let (patience, heard) = (config.fetch_ticks_max, core::mem::take(&mut self.heard));
@@ -255,63 +275,72 @@ impl Fetches {
 
     /// Starts all possible fetches.
     pub(crate) fn pump<P: Payload>(&mut self, round: &mut Round<'_, P>) {
-        let mut started = Vec::new();
-        let (mut gate_open, mut other_open, mut snapshot_open) = (true, true, true);
-        for (rank, name) in &self.queue {
-            let pool = match rank {
-                Rank::Gate(_) => Pool::Gate,
-                Rank::Other(_) => Pool::Other,
-                Rank::Snapshot(_) => Pool::Snapshot,
-            };
-            let open = match pool {
-                Pool::Gate => &mut gate_open,
-                Pool::Other => &mut other_open,
-                Pool::Snapshot => &mut snapshot_open,
-            };
-            if !*open {
-                continue;
+        if core::mem::take(&mut self.reviews_parked) {
+            let may_start = |name: &Multihash| self.wants.get(name).is_some_and(|want| !want.must_wait(*name, round));
+            for name in self.parked.iter().copied().filter(may_start).collect::<Vec<_>>() {
+                self.unpark(name);
             }
-            let Some(want) = self.wants.get_mut(name) else { continue };
-            let absent = round.ledger.presence(*name) == Presence::Absent;
-            if want.retry_at > round.now || !absent || round.arrivals.is_arriving(*name) {
-                continue;
-            }
-            let (credit, limit) = match pool {
-                Pool::Gate => (&mut self.gate, (round.config.gate_fetches_max, round.config.gate_fetch_bytes_max)),
-                Pool::Other => (&mut self.other, (round.config.other_fetches_max, round.config.other_fetch_bytes_max)),
-                Pool::Snapshot => {
-                    let limit = (round.config.snapshot_fetches_max, round.config.snapshot_fetch_bytes_max);
-                    (&mut self.snapshot, limit)
-                }
-            };
-            let is_too_fast = pool == Pool::Snapshot && self.snapshot_tokens <= 0;
-            if is_too_fast || !credit.has_room(want.length, round.now, limit) {
-                *open = false;
-                continue;
-            }
-            let Some(to) = want.next_peer(round.view) else {
-                if want.snapshot && want.is_absent_everywhere(round.view) {
-                    self.nobody.push(*name);
-                }
-                want.asked.clear();
-                want.absent.clear();
-                want.retry_at = round.now.saturating_add(round.config.retry_ticks.max(1));
-                continue;
-            };
-            credit.take(want.length);
-            if pool == Pool::Snapshot {
-                self.snapshot_tokens -= i64::from(want.length);
-            }
-            let counter = round.tickets.draw();
-            want.asked.insert(to);
-            want.stage = Stage::Asked { counter, to, since: round.now, pool };
-            self.in_flight.insert(counter, *name);
-            let fetch = Fetch { ticket: round.tickets.remote(counter), name: *name, length: want.length };
-            round.out.push(Effect::Send { to, message: Message::Fetch(fetch) });
-            started.push((*rank, *name));
         }
-        for key in started {
-            self.queue.remove(&key);
+        for pool in [Pool::Gate, Pool::Other, Pool::Snapshot] {
+            while let Some(&(rank, name)) = self.queues.of(pool).first()
+                && self.start_or_park(pool, name, round).is_continue()
+            {
+                self.queues.remove(rank, name);
+            }
+        }
+    }
+
+    /// Starts the fetch of a queued want, or parks the want. Breaks if the want has to stay queued, for lack of credit.
+    fn start_or_park<P: Payload>(&mut self, pool: Pool, name: Multihash, round: &mut Round<'_, P>) -> ControlFlow<()> {
+        #[cfg(test)]
+        {
+            self.looks += 1;
+        }
+        let Some(want) = self.wants.get_mut(&name) else { return ControlFlow::Continue(()) };
+        if want.must_wait(name, round) {
+            self.parked.insert(name);
+            return ControlFlow::Continue(());
+        }
+        let (credit, limit) = match pool {
+            Pool::Gate => (&mut self.gate, (round.config.gate_fetches_max, round.config.gate_fetch_bytes_max)),
+            Pool::Other => (&mut self.other, (round.config.other_fetches_max, round.config.other_fetch_bytes_max)),
+            Pool::Snapshot => {
+                (&mut self.snapshot, (round.config.snapshot_fetches_max, round.config.snapshot_fetch_bytes_max))
+            }
+        };
+        let is_too_fast = pool == Pool::Snapshot && self.snapshot_tokens <= 0;
+        if is_too_fast || !credit.has_room(want.length, round.now, limit) {
+            return ControlFlow::Break(());
+        }
+        let Some(to) = want.next_peer(round.view) else {
+            if want.snapshot && want.is_absent_everywhere(round.view) {
+                self.nobody.push(name);
+            }
+            want.asked.clear();
+            want.absent.clear();
+            want.retry_at = round.now.saturating_add(round.config.retry_ticks.max(1));
+            self.parked.insert(name);
+            return ControlFlow::Continue(());
+        };
+        credit.take(want.length);
+        if pool == Pool::Snapshot {
+            self.snapshot_tokens -= i64::from(want.length);
+        }
+        let counter = round.tickets.draw();
+        want.asked.insert(to);
+        want.stage = Stage::Asked { counter, to, since: round.now, pool };
+        self.in_flight.insert(counter, name);
+        let fetch = Fetch { ticket: round.tickets.remote(counter), name, length: want.length };
+        round.out.push(Effect::Send { to, message: Message::Fetch(fetch) });
+        ControlFlow::Continue(())
+    }
+
+    /// Returns a parked want to its queue, after an event that may have ended the wait.
+    pub(crate) fn unpark(&mut self, name: Multihash) {
+        if self.parked.remove(&name)
+            && let Some(want) = self.wants.get(&name)
+        {
+            self.queues.insert(want.rank(), name);
         }
     }
 
@@ -358,7 +387,7 @@ impl Fetches {
             Stage::Storing { pool } => pool,
         };
         want.stage = Stage::Idle;
-        self.queue.insert((want.rank(), name));
+        self.queues.insert(want.rank(), name);
         let length = want.length;
         self.credit(pool).give_back(length);
     }
@@ -366,7 +395,8 @@ impl Fetches {
     fn forget(&mut self, name: Multihash) {
         self.give_up(name);
         if let Some(want) = self.wants.remove(&name) {
-            self.queue.remove(&(want.rank(), name));
+            self.parked.remove(&name);
+            self.queues.remove(want.rank(), name);
         }
     }
 
@@ -391,7 +421,40 @@ pub(crate) struct Round<'a, P> {
     pub(crate) out: &'a mut Vec<Effect<P>>,
 }
 
+impl Queues {
+    const fn of(&mut self, pool: Pool) -> &mut Queue {
+        match pool {
+            Pool::Gate => &mut self.gate,
+            Pool::Other => &mut self.other,
+            Pool::Snapshot => &mut self.snapshot,
+        }
+    }
+
+    fn insert(&mut self, rank: Rank, name: Multihash) {
+        self.of(rank.pool()).insert((rank, name));
+    }
+
+    fn remove(&mut self, rank: Rank, name: Multihash) -> bool {
+        self.of(rank.pool()).remove(&(rank, name))
+    }
+}
+
+impl Rank {
+    const fn pool(self) -> Pool {
+        match self {
+            Self::Gate(_) => Pool::Gate,
+            Self::Other(_) => Pool::Other,
+            Self::Snapshot(_) => Pool::Snapshot,
+        }
+    }
+}
+
 impl Want {
+    /// Whether a fetch would be too early: during a pause, before the store has reported the absence, or beside a push.
+    fn must_wait<P: Payload>(&self, name: Multihash, round: &Round<'_, P>) -> bool {
+        round.now < self.retry_at || round.ledger.presence(name) != Presence::Absent || round.arrivals.is_arriving(name)
+    }
+
     const fn new(length: u32, arrival: u64) -> Self {
         Self {
             length,

@@ -20,6 +20,8 @@ pub(crate) struct Gate {
     admitted: BTreeMap<Position, Vec<Multihash>>,
     /// The payloads missing for waiting entries, with the first entry that needs each payload.
     lacking: BTreeMap<Multihash, (LogIndex, u32)>,
+    /// How many of these payloads the first waiting entry needs.
+    first_lacks: usize,
     /// The names leased for waiting entries.
     leased: BTreeSet<Multihash>,
     waiting_for: Option<Position>,
@@ -79,20 +81,17 @@ impl Gate {
         self.leased = leased;
         self.lacking = lacking;
         self.waiting_for = rest.first().map(|entry| entry.position);
+        self.first_lacks = self.lacking.values().filter(|(index, _)| Some(*index) == self.waiting_for()).count();
         (prefix, held)
     }
 
     /// Records a durable payload, and tells whether the first waiting entry may be complete now.
     pub(crate) fn durable(&mut self, named: Named) -> GateMove {
         match self.lacking.get(&named.name).copied() {
-            Some((_, length)) if length == named.length => {
+            Some((index, length)) if length == named.length => {
                 self.lacking.remove(&named.name);
-                let first = self.lacking.values().map(|(index, _)| *index).min();
-                if self.waiting_for.is_some_and(|waiting| first.is_none_or(|first| first > waiting.index)) {
-                    GateMove::FirstComplete
-                } else {
-                    GateMove::Closer
-                }
+                self.first_lacks -= usize::from(Some(index) == self.waiting_for());
+                if self.first_lacks == 0 { GateMove::FirstComplete } else { GateMove::Closer }
             }
             Some(_) | None => GateMove::Unmoved,
         }

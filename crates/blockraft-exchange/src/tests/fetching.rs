@@ -2,10 +2,11 @@
 
 use blockraft_types::{BootNonce, LogIndex, RemoteTicket};
 
-use super::desk::{B, C, Desk, ME, block, config, fetches, receipts, stores, ticket_of};
+use super::desk::{B, C, Desk, ME, at, block, config, fetches, receipts, stores, ticket_of};
 use crate::effect::{Space, StoreIntent};
 use crate::input::{ServeOutcome, StoreFailure};
 use crate::message::{Fetch, Message, Missing, MissingReason, Verdict};
+use crate::payload::EntryNames;
 use crate::{BulkHeader, Config, Effect, Input, Named};
 
 /// An append often overtakes the push of its payload: an immediate fetch would transfer the bytes twice.
@@ -312,4 +313,24 @@ fn what_the_gate_waits_for_may_use_the_reserve_once_it_found_no_room() {
     }
     let expected = [(block(1), Space::Common), (block(2), Space::Common), (block(1), Space::Reserve)];
     assert_eq!(spaces, [expected[0], expected[1], expected[2], expected[1]]);
+}
+
+/// A follower often gets an entry while the entry's pushes are on their way or being written.
+#[test]
+fn the_search_for_fetches_grows_no_faster_than_the_entry() {
+    for is_pushed in [true, false] {
+        let (mut desk, blocks): (_, Vec<Named>) = (Desk::led_by(B), (1..=500).map(block).collect());
+        if is_pushed {
+            blocks.iter().for_each(|block| desk.announced(B, *block));
+        }
+        desk.step(Input::Tick);
+        let entry = EntryNames { position: at(1, 1), names: blocks.clone() };
+        assert_eq!(desk.exchange.reserve_append(&[entry]), 0);
+        assert_eq!(fetches(&desk.store_knows_nothing()).is_empty(), is_pushed);
+        (1..).zip(&blocks).for_each(|(counter, block)| desk.pushed(B, *block, counter));
+        blocks.iter().for_each(|block| desk.stored(*block));
+        assert_eq!(desk.effects().iter().filter(|effect| **effect == Effect::GateMoved).count(), 1);
+        let looks = desk.exchange.fetches.looks;
+        assert!(looks <= 10 * 500, "{looks} looks at 500 blocks");
+    }
 }
