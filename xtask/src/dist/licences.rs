@@ -26,6 +26,9 @@ pub(crate) fn collect(workspace: &Workspace) -> Result<String> {
         if package.name == "librocksdb-sys" {
             rocksdb = Some(folder.to_owned());
         }
+        if package.name == "libmimalloc-sys" {
+            texts.extend(licence_files(&folder.join("mimalloc"))?);
+        }
         if texts.is_empty() {
             texts.push(package.mit(&template)?);
         }
