@@ -77,8 +77,8 @@ pub mod recovered;
 pub mod recovery;
 mod scan;
 pub mod segments;
-pub mod staged;
-mod status;
+mod staged;
+pub mod status;
 pub mod store;
 pub mod table;
 

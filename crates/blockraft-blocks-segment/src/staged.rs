@@ -6,7 +6,7 @@ use bytes::Bytes;
 #[derive(Debug, Default)]
 pub(crate) struct Staged {
     copied: Vec<u8>,
-    /// Each long piece, behind the given number of copied bytes.
+    /// Each long piece, with its position in `copied`.
     shared: Vec<(usize, Bytes)>,
     shared_bytes: usize,
 }

@@ -443,8 +443,8 @@ impl Writer {
 
     /// The requests of the next batch.
     ///
-    /// A sync costs as much processor time as several large blocks. So with concurrent callers, threads that wait for
-    /// this core go first, and may add requests. With a free core, the batch begins at once.
+    /// Every sync costs processor time. So with concurrent callers, this thread first yields its core to waiting threads,
+    /// which may add requests. If no thread waits, the batch begins at once.
     fn gather(&mut self, first: Option<Request>) -> Vec<Request> {
         if 0 < self.yields_left {
             thread::yield_now();

@@ -10,7 +10,7 @@ use clap::Parser;
 
 use crate::cli::Cli;
 
-/// The allocator of `blockraft`, so that the pipe differs from a node in consensus alone.
+/// The allocator of `blockraft`, so that the baseline without consensus (`pipe`) is comparable to a node.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -33,7 +33,7 @@ use crate::cli::{Asked, Cli, Command};
 use crate::exit::Failure;
 use crate::output::{Format, Output};
 
-/// Unlike glibc's allocator, mimalloc asks for huge pages. They save page faults, and make direct writes cheap.
+/// Unlike glibc's allocator, mimalloc asks for huge pages. Buffers for blocks then cause fewer page faults.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

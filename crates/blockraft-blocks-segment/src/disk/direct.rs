@@ -1,28 +1,46 @@
 //! Writes that bypass the page cache.
 //!
 //! The kernel needs no pages for a direct write, and none have to be evicted later. Only whole pages are written
-//! directly. The partial pages at both ends go through the cache, so a growing file needs no padding, and no page is
-//! written in both ways.
+//! directly. The partial pages at both ends go through the cache, so a growing file needs no padding, and a direct
+//! write never touches earlier bytes.
 
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-/// Writes `parts` one behind the other from `offset` on. Returns false if the system refused direct writes, and all
-/// bytes went through the cache.
-pub(super) fn write(file: &File, parts: &[&[u8]], offset: u64) -> io::Result<bool> {
-    let mut direct = reopen(file);
+use rustix::io::Errno;
+
+/// The system's answer to direct writes to a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Support {
+    Given,
+    /// Too many files are open for the second handle.
+    Later,
+    Refused,
+}
+
+/// Writes `parts` one behind the other from `offset` on. Bytes that can't be written directly go through the cache.
+pub(super) fn write(file: &File, parts: &[&[u8]], offset: u64) -> io::Result<Support> {
+    write_with(file, reopen(file), parts, offset)
+}
+
+/// As [`write()`], with the handle for direct writes.
+fn write_with(file: &File, mut direct: io::Result<impl FileExt>, parts: &[&[u8]], offset: u64) -> io::Result<Support> {
     split(parts, offset, rustix::param::page_size(), |bytes, offset, pages| {
-        if let (Pages::Whole, Some(opened)) = (pages, &direct) {
+        if let (Pages::Whole, Ok(opened)) = (pages, &direct) {
             match opened.write_all_at(bytes, offset) {
                 // The file system needs a coarser alignment.
-                Err(error) if error.kind() == io::ErrorKind::InvalidInput => direct = None,
+                Err(error) if error.kind() == io::ErrorKind::InvalidInput => direct = Err(error),
                 written => return written,
             }
         }
         file.write_all_at(bytes, offset)
     })?;
-    Ok(direct.is_some())
+    Ok(match direct {
+        Ok(_) => Support::Given,
+        Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::MFILE | Errno::NFILE)) => Support::Later,
+        Err(_) => Support::Refused,
+    })
 }
 
 /// How a write lies in the file.
@@ -70,17 +88,17 @@ fn split(
 
 /// A second handle of `file`, for direct writes. The handle leads to the same file even after a rename.
 #[cfg(any(target_os = "linux", target_os = "android"))]
-fn reopen(file: &File) -> Option<File> {
+fn reopen(file: &File) -> io::Result<File> {
     use rustix::fs::{Mode, OFlags};
     use std::os::fd::AsRawFd;
 
     let flags = OFlags::WRONLY | OFlags::DIRECT | OFlags::CLOEXEC;
-    rustix::fs::open(format!("/proc/self/fd/{}", file.as_raw_fd()), flags, Mode::empty()).ok().map(File::from)
+    Ok(rustix::fs::open(format!("/proc/self/fd/{}", file.as_raw_fd()), flags, Mode::empty())?.into())
 }
 
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
-fn reopen(_file: &File) -> Option<File> {
-    None
+fn reopen(_file: &File) -> io::Result<File> {
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// The most bytes of one direct write, and so of the buffer.

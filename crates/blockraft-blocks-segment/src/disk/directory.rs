@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::direct;
+use super::direct::{self, Support};
 use super::seam::{Disk, DiskFile, write_each};
 use super::streaming::Streaming;
 
@@ -139,8 +139,9 @@ impl DiskFile for RealFile {
         if length < DIRECT_BYTES_MIN || !self.writes_directly() {
             return write_each(self, parts, offset);
         }
-        let went_directly = direct::write(&self.file, parts, offset)?;
-        self.takes_direct_writes.store(went_directly, Ordering::Relaxed);
+        if direct::write(&self.file, parts, offset)? == Support::Refused {
+            self.takes_direct_writes.store(false, Ordering::Relaxed);
+        }
         self.streaming.lock().written(offset..offset + length, Instant::now());
         Ok(())
     }
@@ -155,9 +156,7 @@ impl DiskFile for RealFile {
     }
 
     fn start_writeback(&self, offset: u64, length: u64) {
-        if !self.writes_directly() {
-            write_out_or_evict(&self.file, offset..offset + length);
-        }
+        write_out_or_evict(&self.file, offset..offset + length);
     }
 
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()> {
@@ -196,7 +195,7 @@ fn write_out_or_evict(file: &File, bytes: Range<u64>) {
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 fn write_out_or_evict(_file: &File, _bytes: Range<u64>) {}
 
-/// From this length on, the saved pages outweigh the further requests to the device for the two partial pages.
+/// Shorter writes go through the cache: the two partial pages of a direct write are further requests to the device.
 const DIRECT_BYTES_MIN: u64 = 512 << 10;
 
 /// The name of the directory's lock file.

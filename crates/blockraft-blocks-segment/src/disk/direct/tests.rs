@@ -9,6 +9,51 @@ fn pattern(length: usize) -> Vec<u8> {
     (0..=250).collect::<Vec<u8>>().repeat(length / 251 + 1).split_at(length).0.to_vec()
 }
 
+/// Asks the file system by another way than `reopen`.
+#[cfg(target_os = "linux")]
+fn support_of_temporary_files() -> Support {
+    use rustix::fs::{Mode, OFlags};
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let opened = rustix::fs::open(file.path(), OFlags::WRONLY | OFlags::DIRECT, Mode::empty());
+    if opened.is_ok() { Support::Given } else { Support::Refused }
+}
+
+#[cfg(not(target_os = "linux"))]
+fn support_of_temporary_files() -> Support {
+    Support::Refused
+}
+
+/// A handle whose writes fail.
+struct Failing(Errno);
+
+impl FileExt for Failing {
+    fn read_at(&self, _: &mut [u8], _: u64) -> io::Result<usize> {
+        Err(self.0.into())
+    }
+
+    fn write_at(&self, _: &[u8], _: u64) -> io::Result<usize> {
+        Err(self.0.into())
+    }
+}
+
+#[test]
+fn a_refusal_leads_through_the_cache_but_a_failure_of_the_disk_does_not() {
+    let bytes = pattern(300_007);
+    for (direct, expected) in [
+        (Ok(Failing(Errno::INVAL)), Ok(Support::Refused)),
+        (Err(Errno::NOENT.into()), Ok(Support::Refused)),
+        (Err(Errno::MFILE.into()), Ok(Support::Later)),
+        (Ok(Failing(Errno::IO)), Err(Some(Errno::IO))),
+    ] {
+        let (mut file, mut read) = (tempfile::tempfile().unwrap(), Vec::new());
+        let support = write_with(&file, direct, &[&bytes], 0);
+        assert_eq!(support.map_err(|error| Errno::from_io_error(&error)), expected);
+        file.read_to_end(&mut read).unwrap();
+        assert_eq!(read == bytes, expected.is_ok());
+    }
+}
+
 #[test]
 fn all_whole_pages_are_aligned_and_only_the_ends_are_partial() {
     for offset in [0, 1, PAGE - 1, PAGE, 3 * PAGE + 8] {
@@ -55,7 +100,7 @@ fn cached_reads_between_the_writes_see_exactly_the_written_bytes() {
     let mut end = 0;
     for piece in bytes.chunks(300_007) {
         let (first, second) = piece.split_at(48);
-        write(&file, &[first, second], end as u64).unwrap();
+        assert_eq!(write(&file, &[first, second], end as u64).unwrap(), support_of_temporary_files());
         end += piece.len();
         let mut last = [0; 100];
         file.read_exact_at(&mut last, end as u64 - 100).unwrap();
