@@ -42,11 +42,11 @@ pub(crate) enum Purpose {
 #[derive(Debug, Default)]
 pub(crate) struct Fetches {
     wants: BTreeMap<Multihash, Want>,
-    /// A want that isn't in flight is either queued or parked.
+    /// Idle wants that aren't parked.
     queues: Queues,
-    /// Wants that wait for a push, for the store or for the end of a pause. Events of other blocks cost them nothing.
+    /// Idle wants that wait for a push, for the store or for the end of a pause.
     parked: BTreeSet<Multihash>,
-    /// Whether an event may have ended the wait of any parked want.
+    /// Whether the next `pump` checks all parked wants: after a tick or a change of connections.
     reviews_parked: bool,
     in_flight: BTreeMap<u64, Multihash>,
     gate: Credit,
@@ -139,6 +139,8 @@ impl Fetches {
         let want = self.wants.entry(named.name).or_insert_with(|| Want::new(named.length, arrival));
         let before = want.rank();
         match purpose {
+            // The gate repeats its wants after every admitted entry.
+            Purpose::Gate(index) if want.gate == Some(index) => return,
             Purpose::Gate(index) => want.gate = Some(want.gate.map_or(index, |gate| gate.min(index))),
             Purpose::Proposal(origin) => {
                 want.proposals += 1;
@@ -290,7 +292,7 @@ impl Fetches {
         }
     }
 
-    /// Starts the fetch of a queued want, or parks the want. Breaks if the want has to stay queued, for lack of credit.
+    /// Starts the fetch of a queued want, or parks the want. Returns `Break` if the pool's credit or rate is used up.
     fn start_or_park<P: Payload>(&mut self, pool: Pool, name: Multihash, round: &mut Round<'_, P>) -> ControlFlow<()> {
         #[cfg(test)]
         {
@@ -450,7 +452,8 @@ impl Rank {
 }
 
 impl Want {
-    /// Whether a fetch would be too early: during a pause, before the store has reported the absence, or beside a push.
+    /// Whether a fetch would be too early: during a pause, before the store has reported the absence, or while a
+    /// push is on its way.
     fn must_wait<P: Payload>(&self, name: Multihash, round: &Round<'_, P>) -> bool {
         round.now < self.retry_at || round.ledger.presence(name) != Presence::Absent || round.arrivals.is_arriving(name)
     }

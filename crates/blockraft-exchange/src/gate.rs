@@ -20,7 +20,7 @@ pub(crate) struct Gate {
     admitted: BTreeMap<Position, Vec<Multihash>>,
     /// The payloads missing for waiting entries, with the first entry that needs each payload.
     lacking: BTreeMap<Multihash, (LogIndex, u32)>,
-    /// How many of these payloads the first waiting entry needs.
+    /// How many payloads in `lacking` the first waiting entry needs.
     first_lacks: usize,
     /// The names leased for waiting entries.
     leased: BTreeSet<Multihash>,
@@ -103,7 +103,7 @@ impl Gate {
 
     /// Releases the leases of an appended entry: the log protects its payloads from now on.
     pub(crate) fn appended<P: Payload>(&mut self, position: Position, ledger: &mut Ledger<P>) {
-        self.release_admitted(|admitted| admitted == position, ledger);
+        release_all(&self.admitted.remove(&position).unwrap_or_default(), ledger);
     }
 
     /// Releases admitted entries up to `position`: every such entry is in the durable log or was dropped.
@@ -120,7 +120,7 @@ impl Gate {
         if !self.waiting_for.is_some_and(is_dropped) {
             return Vec::new();
         }
-        self.waiting_for = None;
+        (self.waiting_for, self.first_lacks) = (None, 0);
         for name in core::mem::take(&mut self.leased) {
             ledger.release(name, Holder::Gate);
         }

@@ -19,6 +19,7 @@ pub(crate) struct Proposals {
 
 #[derive(Debug)]
 struct Proposal {
+    /// In ascending order if any payload was missing.
     names: Vec<Named>,
     missing: BTreeSet<Multihash>,
     deadline: u64,
@@ -54,7 +55,11 @@ impl Proposals {
             self.waiting.entry(*name).or_default().insert(ticket);
         }
         self.waiting_count += usize::from(!missing.is_empty());
-        self.open.insert(ticket, Proposal { names: names.to_vec(), missing, deadline });
+        let mut names = names.to_vec();
+        if !missing.is_empty() {
+            names.sort_unstable_by_key(|named| named.name);
+        }
+        self.open.insert(ticket, Proposal { names, missing, deadline });
         lacking.into_iter().collect::<BTreeSet<Named>>().into_iter().collect()
     }
 
@@ -69,7 +74,13 @@ impl Proposals {
         for ticket in self.waiting.remove(&durable.name).unwrap_or_default() {
             let Some(proposal) = self.open.get_mut(&ticket) else { continue };
             proposal.missing.remove(&durable.name);
-            if proposal.names.iter().any(|named| named.name == durable.name && named.length != durable.length) {
+            let (_, from_name) =
+                proposal.names.split_at(proposal.names.partition_point(|named| named.name < durable.name));
+            if from_name
+                .iter()
+                .take_while(|named| named.name == durable.name)
+                .any(|named| named.length != durable.length)
+            {
                 settled.push(Settled::Refused(ticket, ProposalRefusal::Length));
                 self.waiting_count -= usize::from(proposal.missing.is_empty());
             } else if proposal.missing.is_empty() {

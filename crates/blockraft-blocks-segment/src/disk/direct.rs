@@ -2,7 +2,7 @@
 //!
 //! The kernel needs no pages for a direct write, and none have to be evicted later. Only whole pages are written
 //! directly. The partial pages at both ends go through the cache, so a growing file needs no padding, and a direct
-//! write never touches earlier bytes.
+//! write never touches bytes that the file already has.
 
 use std::fs::File;
 use std::io;
@@ -14,7 +14,7 @@ use rustix::io::Errno;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Support {
     Given,
-    /// Too many files are open for the second handle.
+    /// Too many files are open to open the file for direct writes. A later call may succeed.
     Later,
     Refused,
 }

@@ -195,7 +195,7 @@ fn write_out_or_evict(file: &File, bytes: Range<u64>) {
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 fn write_out_or_evict(_file: &File, _bytes: Range<u64>) {}
 
-/// Shorter writes go through the cache: the two partial pages of a direct write are further requests to the device.
+/// Shorter writes go through the cache: the two partial pages of a direct write cost extra requests to the device.
 const DIRECT_BYTES_MIN: u64 = 512 << 10;
 
 /// The name of the directory's lock file.

@@ -315,6 +315,21 @@ fn what_the_gate_waits_for_may_use_the_reserve_once_it_found_no_room() {
     assert_eq!(spaces, [expected[0], expected[1], expected[2], expected[1]]);
 }
 
+#[test]
+fn entries_that_complete_one_by_one_cause_no_new_search_for_the_later_blocks() {
+    let (mut desk, blocks): (_, Vec<Named>) = (Desk::led_by(B), (1..=100).map(block).collect());
+    blocks.iter().for_each(|block| desk.announced(B, *block));
+    assert_eq!(desk.offer(1, &blocks), 0);
+    assert_eq!(fetches(&desk.store_knows_nothing()), []);
+    for (index, block) in (1..).zip(&blocks) {
+        desk.pushed(B, *block, index);
+        desk.stored(*block);
+        assert_eq!(desk.offer(index, &blocks[index as usize - 1..]), 1);
+    }
+    let looks = desk.exchange.fetches.looks;
+    assert!(looks <= 10 * 100, "{looks} looks at 100 blocks");
+}
+
 /// A follower often gets an entry while the entry's pushes are on their way or being written.
 #[test]
 fn the_search_for_fetches_grows_no_faster_than_the_entry() {

@@ -9,7 +9,7 @@ fn pattern(length: usize) -> Vec<u8> {
     (0..=250).collect::<Vec<u8>>().repeat(length / 251 + 1).split_at(length).0.to_vec()
 }
 
-/// Asks the file system by another way than `reopen`.
+/// Asks the file system without using `reopen`.
 #[cfg(target_os = "linux")]
 fn support_of_temporary_files() -> Support {
     use rustix::fs::{Mode, OFlags};
