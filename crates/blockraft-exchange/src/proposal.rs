@@ -19,8 +19,9 @@ pub(crate) struct Proposals {
 
 #[derive(Debug)]
 struct Proposal {
-    /// In ascending order if any payload was missing.
     names: Vec<Named>,
+    /// The names that weren't durable at the start, each with every length claimed for it.
+    claims: BTreeSet<Named>,
     missing: BTreeSet<Multihash>,
     deadline: u64,
 }
@@ -48,19 +49,16 @@ impl Proposals {
         for named in names {
             ledger.lease(named.name, Holder::Proposer);
         }
-        let lacking: Vec<Named> =
+        let claims: BTreeSet<Named> =
             names.iter().filter(|named| ledger.durable_length(named.name).is_none()).copied().collect();
-        let missing: BTreeSet<Multihash> = lacking.iter().map(|named| named.name).collect();
+        let missing: BTreeSet<Multihash> = claims.iter().map(|named| named.name).collect();
         for name in &missing {
             self.waiting.entry(*name).or_default().insert(ticket);
         }
         self.waiting_count += usize::from(!missing.is_empty());
-        let mut names = names.to_vec();
-        if !missing.is_empty() {
-            names.sort_unstable_by_key(|named| named.name);
-        }
-        self.open.insert(ticket, Proposal { names, missing, deadline });
-        lacking.into_iter().collect::<BTreeSet<Named>>().into_iter().collect()
+        let lacking = claims.iter().copied().collect();
+        self.open.insert(ticket, Proposal { names: names.to_vec(), claims, missing, deadline });
+        lacking
     }
 
     pub(crate) fn is_open(&self, ticket: ProposalTicket) -> bool {
@@ -74,13 +72,8 @@ impl Proposals {
         for ticket in self.waiting.remove(&durable.name).unwrap_or_default() {
             let Some(proposal) = self.open.get_mut(&ticket) else { continue };
             proposal.missing.remove(&durable.name);
-            let (_, from_name) =
-                proposal.names.split_at(proposal.names.partition_point(|named| named.name < durable.name));
-            if from_name
-                .iter()
-                .take_while(|named| named.name == durable.name)
-                .any(|named| named.length != durable.length)
-            {
+            let any_length = Named { length: 0, ..durable }..=Named { length: u32::MAX, ..durable };
+            if proposal.claims.range(any_length).any(|claim| claim.length != durable.length) {
                 settled.push(Settled::Refused(ticket, ProposalRefusal::Length));
                 self.waiting_count -= usize::from(proposal.missing.is_empty());
             } else if proposal.missing.is_empty() {

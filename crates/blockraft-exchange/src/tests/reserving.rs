@@ -183,6 +183,23 @@ fn a_name_with_another_length_than_its_block_never_enters() {
 }
 
 #[test]
+fn a_waiting_proposal_is_refused_once_a_block_shows_a_wrong_length() {
+    let (ticket, length) = (ProposalTicket(1), block(2).length);
+    for claimed in [length - 1, length, length + 1] {
+        let mut desk = Desk::led_by(ME);
+        let names = [block(3), block(2), block(1), Named { length: claimed, ..block(2) }];
+        assert_eq!(desk.exchange.reserve_proposal(ticket, &names, None), Admission::Wait);
+        for Named { name, length } in [block(1), block(3), block(2)] {
+            desk.step(Input::Statted { name, length: Some(length) });
+        }
+        let effects = desk.effects();
+        let refused = Effect::ProposalRefused { ticket, reason: ProposalRefusal::Length };
+        assert_eq!(effects.contains(&refused), claimed != length);
+        assert_eq!(effects.contains(&Effect::ProposalReady { ticket }), claimed == length);
+    }
+}
+
+#[test]
 fn a_failed_sync_ends_every_wait_and_takes_nothing_new() {
     let mut desk = Desk::led_by(ME);
     desk.step(Input::Put { op: PutId(1), payload: block(1) });
