@@ -16,11 +16,10 @@ use bytes::Bytes;
 use tracing::warn;
 
 use crate::active::file_name;
-use crate::disk::DiskFile;
+use crate::disk::{DiskFile, are_too_many_open};
 use crate::emptying::Emptying;
 use crate::ends::{read_header, read_table};
 use crate::failure::Failure;
-use crate::files::are_too_many_open;
 use crate::format::segment::RECORDS_FROM;
 use crate::format::{FooterEntry, RecordKind};
 use crate::index::{Covered, Location, Usage};

@@ -7,10 +7,9 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rustix::io::Errno;
 
 use crate::active::file_name;
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, are_too_many_open};
 
 /// All segments, with the open files of some.
 #[derive(Debug)]
@@ -147,12 +146,6 @@ impl State {
         let segment = *self.by_use.first_key_value()?.1;
         self.close(segment)
     }
-}
-
-/// Whether the process, or the whole system, is at its limit of open files. The condition passes.
-pub(crate) fn are_too_many_open(error: &io::Error) -> bool {
-    let code = error.raw_os_error();
-    code == Some(Errno::MFILE.raw_os_error()) || code == Some(Errno::NFILE.raw_os_error())
 }
 
 /// How many files RocksDB may open at once to write a table of the index, with some to spare.

@@ -10,7 +10,8 @@ use crc_fast::{CrcAlgorithm, Digest};
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::files::{SegmentFiles, are_too_many_open};
+use crate::disk::are_too_many_open;
+use crate::files::SegmentFiles;
 use crate::format::{Mark, RecordHeader, RecordKind};
 use crate::index::{Index, Location};
 

@@ -16,10 +16,9 @@ use bytes::Bytes;
 use tracing::warn;
 
 use crate::active::{Active, room_for};
-use crate::disk::Disk;
+use crate::disk::{Disk, are_too_many_open};
 use crate::emptying::Emptying;
 use crate::failure::Failure;
-use crate::files::are_too_many_open;
 use crate::format::RecordKind;
 use crate::format::segment::RECORDS_FROM;
 use crate::index::{Covered, Index, Location, Usage};

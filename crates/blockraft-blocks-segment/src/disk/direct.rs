@@ -8,14 +8,14 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-use rustix::io::Errno;
+use super::seam::are_too_many_open;
 
 /// The system's answer to direct writes to a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Support {
-    Given,
+    Available,
     /// Too many files are open to open the file for direct writes. A later call may succeed.
-    Later,
+    TooManyFiles,
     Refused,
 }
 
@@ -37,8 +37,8 @@ fn write_with(file: &File, mut direct: io::Result<impl FileExt>, parts: &[&[u8]]
         file.write_all_at(bytes, offset)
     })?;
     Ok(match direct {
-        Ok(_) => Support::Given,
-        Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::MFILE | Errno::NFILE)) => Support::Later,
+        Ok(_) => Support::Available,
+        Err(error) if are_too_many_open(&error) => Support::TooManyFiles,
         Err(_) => Support::Refused,
     })
 }

@@ -4,6 +4,8 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 
+use rustix::io::Errno;
+
 /// A directory.
 ///
 /// Names created, renamed or removed are durable after [`sync_directory`](Self::sync_directory), and in any state
@@ -131,4 +133,10 @@ pub(super) fn write_each(file: &(impl DiskFile + ?Sized), parts: &[&[u8]], mut o
         offset += part.len() as u64;
     }
     Ok(())
+}
+
+/// Whether the process, or the whole system, is at its limit of open files. The condition passes.
+pub(crate) fn are_too_many_open(error: &io::Error) -> bool {
+    let code = error.raw_os_error();
+    code == Some(Errno::MFILE.raw_os_error()) || code == Some(Errno::NFILE.raw_os_error())
 }

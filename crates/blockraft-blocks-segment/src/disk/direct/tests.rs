@@ -1,5 +1,7 @@
 use std::io::Read;
 
+use rustix::io::Errno;
+
 use super::*;
 
 const PAGE: usize = 4096;
@@ -16,7 +18,7 @@ fn support_of_temporary_files() -> Support {
 
     let file = tempfile::NamedTempFile::new().unwrap();
     let opened = rustix::fs::open(file.path(), OFlags::WRONLY | OFlags::DIRECT, Mode::empty());
-    if opened.is_ok() { Support::Given } else { Support::Refused }
+    if opened.is_ok() { Support::Available } else { Support::Refused }
 }
 
 #[cfg(not(target_os = "linux"))]
@@ -43,7 +45,7 @@ fn a_refusal_leads_through_the_cache_but_a_failure_of_the_disk_does_not() {
     for (direct, expected) in [
         (Ok(Failing(Errno::INVAL)), Ok(Support::Refused)),
         (Err(Errno::NOENT.into()), Ok(Support::Refused)),
-        (Err(Errno::MFILE.into()), Ok(Support::Later)),
+        (Err(Errno::MFILE.into()), Ok(Support::TooManyFiles)),
         (Ok(Failing(Errno::IO)), Err(Some(Errno::IO))),
     ] {
         let (mut file, mut read) = (tempfile::tempfile().unwrap(), Vec::new());

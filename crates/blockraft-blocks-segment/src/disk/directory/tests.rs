@@ -29,3 +29,18 @@ fn a_stream_of_long_and_short_writes_is_read_back_from_a_new_handle() {
     let length = disk.open("stream").expect("created").read_at(&mut read, 0).expect("a sound disk");
     assert!(read[..length] == written);
 }
+
+/// `/dev/null` refuses direct writes, so the refusal shows which write was the first attempt.
+#[test]
+fn only_a_long_write_within_a_stream_goes_directly() {
+    let long = DIRECT_BYTES_MIN as usize;
+    for (is_stream, length, is_tried) in [(false, long, false), (true, long - 1, false), (true, long, true)] {
+        let file = RealFile::new(OpenOptions::new().write(true).open("/dev/null").expect("a device"));
+        if is_stream {
+            // The time lies ahead, so that the stream doesn't end on a slow machine.
+            file.streaming.lock().written(0..64 << 20, Instant::now() + core::time::Duration::from_secs(3_600));
+        }
+        file.write_parts_at(&[&vec![1; length]], 0).expect("written through the cache");
+        assert_eq!(!file.takes_direct_writes.load(Ordering::Relaxed), is_tried, "{length} bytes, stream: {is_stream}");
+    }
+}
