@@ -20,7 +20,7 @@ pub struct Config {
     pub push_ticks_max: u64,
     /// The pause before a failed operation is repeated.
     pub retry_ticks: u64,
-    /// Announced pushes remembered per peer; further announcements are ignored.
+    /// Announced pushes remembered per peer; further announcements are ignored. As many refused pushes are remembered.
     pub announced_max: usize,
     /// Payload bytes being written at the same time, besides this node's open puts; beyond the limit, pushes from peers are refused.
     pub arriving_bytes_max: u64,

@@ -360,9 +360,11 @@ impl<P: Payload> Exchange<P> {
 
     fn receive(&mut self, from: NodeId, message: Message) {
         match message {
+            // The bytes have overtaken their announcement.
+            Message::PushBegun(push) if self.ledger.needs_no_write(push.name) => {}
             Message::PushBegun(push) => {
                 let deadline = self.now.saturating_add(self.config.fetch_ticks_max);
-                self.arrivals.announce(push.name, from, deadline, self.config.announced_max);
+                self.arrivals.announce(push, from, deadline, self.config.announced_max);
             }
             Message::Receipt(receipt) => {
                 if let Some(counter) = self.tickets.own(receipt.ticket) {
@@ -555,6 +557,9 @@ impl<P: Payload> Exchange<P> {
     }
 
     fn send_receipt(&mut self, to: NodeId, ticket: RemoteTicket, named: Named, verdict: Verdict) {
+        if verdict != Verdict::Durable {
+            self.arrivals.refuse(ticket, to, self.config.announced_max);
+        }
         let receipt = Receipt { ticket, name: named.name, length: named.length, verdict };
         self.out.push(Effect::Send { to, message: Message::Receipt(receipt) });
     }

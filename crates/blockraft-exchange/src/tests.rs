@@ -1,5 +1,6 @@
 //! Scripted tests of single rules, and randomised tests of their combination.
 
+mod announcing;
 mod desk;
 mod fetching;
 mod pushing;
