@@ -27,10 +27,10 @@ use crate::handshakes::{Address, Admission, Handshakes, Place};
 use crate::limits::QuicLimits;
 use crate::lost_keys::{KeyFingerprint, LostKeys};
 use crate::peer::dialling::{DialConfigs, Dialling};
+use crate::peer::handshake;
 use crate::peer::handshake::Ourselves;
 use crate::peer::link::{self, Route};
 use crate::peer::pairing::{Pair, Pairing};
-use crate::peer::{bulk_lane, handshake};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::IdentityPolicy;
 use crate::refusal::{Refusal, Refusals};
@@ -211,6 +211,11 @@ impl QuicTransport {
         self.shared.endpoint().expect("the transport is open").rebind_abstract(socket).expect("it has an address");
     }
 
+    #[cfg(test)]
+    pub(crate) fn bulk_stats(&self, peer: NodeId) -> quinn::ConnectionStats {
+        self.shared.connections.route(peer).expect("the peer is connected").bulk.connection.stats()
+    }
+
     /// Resolves when every given answer has arrived or its client is gone.
     ///
     /// Closing the transport then loses no answer. Callers need a time limit, since a client that died in silence
@@ -236,7 +241,7 @@ impl Transport for QuicTransport {
     }
 
     async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        let give = |route: Route, transfer| async move { bulk_lane::give(&route.bulk, to, transfer).await };
+        let give = |route: Route, transfer| async move { route.bulk.give(to, transfer).await };
         self.shared.connections.carry_bulk(to, transfer, give).await
     }
 
@@ -281,7 +286,7 @@ impl Transport for QuicTransport {
     fn bulk_bytes_delivered(&self, peer: NodeId) -> u64 {
         // QUIC continues to send only while earlier data arrives.
         self.shared.connections.route(peer).map_or(0, |route| {
-            let stats = route.bulk.stats();
+            let stats = route.bulk.connection.stats();
             stats.udp_tx.bytes.saturating_sub(stats.path.lost_bytes)
         })
     }
@@ -493,7 +498,7 @@ fn protocol(connection: &quinn::Connection) -> Option<Vec<u8>> {
 }
 
 fn path(route: &Route) -> PathStatus {
-    let mtu = route.bulk.stats().path.current_mtu;
+    let mtu = route.bulk.connection.stats().path.current_mtu;
     PathStatus { round_trip: route.control.rtt(), mtu_bytes: mtu }
 }
 

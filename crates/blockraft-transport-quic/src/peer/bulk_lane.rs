@@ -4,6 +4,7 @@
 //! with [`RECEIVED`](StopCode::Received). So a single frame confirms the transfer. An acknowledgement of QUIC wouldn't,
 //! since it comes before the receiver has decided to take the bytes.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -11,10 +12,12 @@ use blockraft_transport::bulk_inbox::BulkBudget;
 use blockraft_transport::limits::{BULK_BODY_BYTES_MAX, BULK_HEADER_BYTES_MAX};
 use blockraft_transport::{Bulk, BulkError};
 use blockraft_types::NodeId;
+use parking_lot::Mutex;
 use quinn::{Connection, RecvStream, SendStream, VarInt, WriteError};
 use tokio::time::{sleep, timeout};
 
 use crate::frame::{Preamble, StreamError, read_counted};
+use crate::limits::STREAMS_MAX;
 
 /// The outcome of a transfer, as reported by the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,22 +28,44 @@ pub(crate) enum StopCode {
     TooSlow,
 }
 
-/// Sends a transfer and waits for the receiver's verdict.
-pub(crate) async fn give(bulk: &Connection, peer: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-    let lost = BulkError::Lost { peer };
-    let stream = bulk.open_uni().await.map_err(|_| lost)?;
-    let mut stream = Abandoned { stream };
-    let told = match stream.write(transfer).await {
-        Ok(()) => stream.stream.stopped().await.map_err(|_| lost)?.ok_or(lost)?,
-        Err(WriteError::Stopped(code)) => code,
-        Err(WriteError::ConnectionLost(_) | WriteError::ClosedStream | WriteError::ZeroRttRejected) => {
-            return Err(lost);
+/// The sending side of a bulk connection.
+#[derive(Clone, Debug)]
+pub(crate) struct BulkLane {
+    pub(crate) connection: Connection,
+    /// Streams of received transfers. Their resets wait for the next transfer and share its datagrams, which saves a
+    /// datagram and its acknowledgement.
+    spent: Arc<Mutex<Vec<Abandoned>>>,
+}
+
+impl BulkLane {
+    pub(crate) fn new(connection: Connection) -> Self {
+        Self { connection, spent: Arc::default() }
+    }
+
+    /// Sends a transfer and waits for the receiver's verdict.
+    pub(crate) async fn give(&self, peer: NodeId, transfer: Bulk) -> Result<(), BulkError> {
+        self.spent.lock().clear();
+        let lost = BulkError::Lost { peer };
+        let stream = self.connection.open_uni().await.map_err(|_| lost)?;
+        let mut stream = Abandoned { stream };
+        let told = match stream.write(transfer).await {
+            Ok(()) => stream.stream.stopped().await.map_err(|_| lost)?.ok_or(lost)?,
+            Err(WriteError::Stopped(code)) => code,
+            Err(WriteError::ConnectionLost(_) | WriteError::ClosedStream | WriteError::ZeroRttRejected) => {
+                return Err(lost);
+            }
+        };
+        match StopCode::from_code(told) {
+            Some(StopCode::Received) => {
+                let mut spent = self.spent.lock();
+                if spent.len() < SPENT_STREAMS_MAX {
+                    spent.push(stream);
+                }
+                Ok(())
+            }
+            Some(StopCode::NoRoom) => Err(BulkError::Refused { peer }),
+            Some(StopCode::Malformed | StopCode::TooSlow) | None => Err(lost),
         }
-    };
-    match StopCode::from_code(told) {
-        Some(StopCode::Received) => Ok(()),
-        Some(StopCode::NoRoom) => Err(BulkError::Refused { peer }),
-        Some(StopCode::Malformed | StopCode::TooSlow) | None => Err(lost),
     }
 }
 
@@ -80,6 +105,7 @@ async fn receive(stream: &mut RecvStream, budget: &BulkBudget, patience: Duratio
 }
 
 /// A stream that is reset on drop unless the receiver has stopped it; quinn would finish the stream.
+#[derive(Debug)]
 struct Abandoned {
     stream: SendStream,
 }
@@ -112,3 +138,6 @@ impl StopCode {
         [Self::Received, Self::NoRoom, Self::Malformed, Self::TooSlow].into_iter().find(|known| known.code() == code)
     }
 }
+
+/// A spent stream counts as open at the receiver. Transfers that already wait for a stream need the others.
+const SPENT_STREAMS_MAX: usize = STREAMS_MAX as usize / 8;

@@ -10,6 +10,7 @@ use crate::endpoint::{Purpose, widen};
 use crate::frame::read_bytes;
 use crate::limits::QuicLimits;
 use crate::lost_keys::LostKeys;
+use crate::peer::bulk_lane::BulkLane;
 use crate::peer::pairing::Pair;
 use crate::peer::{bulk_lane, handshake};
 use crate::refusal::Refusal;
@@ -18,7 +19,7 @@ use crate::refusal::Refusal;
 #[derive(Clone, Debug)]
 pub(crate) struct Route {
     pub(crate) control: quinn::Connection,
-    pub(crate) bulk: quinn::Connection,
+    pub(crate) bulk: BulkLane,
     /// The newest version of the messages above the transport that the peer speaks.
     pub(crate) wire_version_max: u16,
 }
@@ -27,7 +28,7 @@ impl Pair {
     pub(crate) fn route(&self) -> Route {
         Route {
             control: self.control.connection.clone(),
-            bulk: self.bulk.connection.clone(),
+            bulk: BulkLane::new(self.bulk.connection.clone()),
             wire_version_max: self.control.hello.wire_version_max,
         }
     }

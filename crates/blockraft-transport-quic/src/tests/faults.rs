@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use crate::client::connection::{ClientConnection, RequestError};
 use crate::endpoint::{self, ResetKey};
-use crate::limits::QuicLimits;
+use crate::limits::{QuicLimits, STREAMS_MAX};
 use crate::refusal::Refusal;
 use crate::socket::{self, SharedSocket};
 use crate::tests::harness::{CLUSTER, Cluster, Node, loopback, peer, soon};
@@ -213,6 +213,31 @@ async fn a_transfer_that_finds_no_room_is_refused_in_bounded_time() {
     assert_eq!(soon("a refusal", refused).await, BulkError::Refused { peer: NodeId(1) });
     assert_eq!(two.transport.peers()[0].bulks_refused, 1);
     assert_eq!(one.transport.receive_bulk().await, Some((peer(2, 1), transfer)));
+}
+
+async fn transfer(from: &Node, to: &Node) {
+    let transfer = Bulk { header: "h".into(), body: "b".into() };
+    let (sent, received) = tokio::join!(from.transport.bulk(NodeId(1), transfer), to.transport.receive_bulk());
+    assert_eq!((sent, received.is_some()), (Ok(()), true));
+}
+
+#[tokio::test]
+async fn the_stream_of_a_transfer_is_reset_only_with_the_next_transfer() {
+    let cluster = Cluster::new();
+    let (one, two) = connected(&cluster).await;
+    for earlier in 0..3 {
+        soon("a transfer", transfer(&two, &one)).await;
+        // The round trip gives the bulk connection time to send a reset.
+        slowest_round_trip(&one, &two, 1).await;
+        assert_eq!(two.transport.bulk_stats(NodeId(1)).frame_tx.reset_stream, earlier);
+    }
+}
+
+#[tokio::test]
+async fn transfers_that_wait_for_a_stream_need_no_later_transfer() {
+    let cluster = Cluster::new();
+    let (one, two) = connected(&cluster).await;
+    soon("all transfers", all((0..4 * STREAMS_MAX).map(|_| transfer(&two, &one)).collect())).await;
 }
 
 #[tokio::test]
