@@ -6,10 +6,6 @@
 //! Pushes are advisory: a full lane is skipped, and the peer fetches the payload when the entry arrives. A put queues
 //! for room only in the leader's lane, or in all full lanes while the expected holders form no quorum.
 //!
-//! A peer must hear of a push before the block's entry, or it would fetch a second copy. A follower announces each push
-//! at its start, because the entry takes another path. The leader announces only the pushes that are still on their way
-//! when the put is ready: most have arrived by then, and its entry follows on the same lane.
-//!
 //! The local write waits while the store has a large backlog. A put at a follower can end without that write; the gate then
 //! fetches the block. On a full disk, the pushes wait for the local write to succeed.
 
@@ -86,7 +82,6 @@ struct Push {
     /// The tick at which the current stage began; `u64::MAX` once found overdue.
     since: u64,
     stage: PushStage,
-    is_announced: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -384,39 +379,15 @@ impl<P: Payload> Dissemination<P> {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if transfer.spread.reaches(round.view.targets()) {
             // No member is left to push to, or to queue for.
-            return self.tell_ready(name, round);
+            return transfer.tell_ready(&mut self.puts, round);
         }
         if let Some(last) = round.now.checked_sub(round.config.retry_ticks.max(1)) {
             transfer.spread.forget_failures(last);
         }
         self.push_where_there_is_room(name, round);
         self.queue_where_needed(name, round);
-        self.tell_ready(name, round);
-    }
-
-    /// Reports the waiting puts of a block as ready, if a quorum holds the block.
-    fn tell_ready(&mut self, name: Multihash, round: &mut Round<'_, P>) {
-        let Some(transfer) = self.transfers.get_mut(&name) else { return };
-        if !round.view.may_propose(|node| transfer.spread.holds(node)) {
-            return;
-        }
-        // A peer without a push fetches the block when the entry arrives, and a later push would be a second copy.
-        transfer.spread.leave_queues();
-        if core::mem::replace(&mut transfer.is_ready, true) {
-            return;
-        }
-        for counter in transfer.spread.unanswered() {
-            if let Some(push) = self.pushes.get_mut(&counter) {
-                push.announce(counter, round);
-            }
-        }
-        for op in &transfer.puts {
-            if let Some(put) = self.puts.get_mut(op)
-                && put.stage == PutStage::Waiting
-            {
-                put.stage = PutStage::Ready;
-                round.out.push(Effect::PutReady { op: *op, holders: transfer.spread.holders().collect() });
-            }
+        if let Some(transfer) = self.transfers.get_mut(&name) {
+            transfer.tell_ready(&mut self.puts, round);
         }
     }
 
@@ -503,12 +474,9 @@ impl<P: Payload> Dissemination<P> {
         let ticket = round.tickets.remote(counter);
         transfer.spread.set_ask(to, Ask::Pushed { counter });
         self.lanes.entry(to).or_default().take(length);
-        let mut push = Push { to, name, length, since: round.now, stage: PushStage::Sending, is_announced: false };
-        if transfer.is_ready || round.view.leader() != Some(round.view.me()) {
-            push.announce(counter, round);
-        }
-        self.pushes.insert(counter, push);
+        self.pushes.insert(counter, Push { to, name, length, since: round.now, stage: PushStage::Sending });
         self.sending.insert((name, to), counter);
+        round.out.push(Effect::Send { to, message: Message::PushBegun(PushBegun { ticket, name, length }) });
         round.out.push(Effect::Push { to, ticket, payload: transfer.payload.clone() });
     }
 
@@ -541,12 +509,24 @@ impl<P: Payload> Dissemination<P> {
     }
 }
 
-impl Push {
-    /// Tells the peer of the push, once, and only while the lane holds the bytes.
-    fn announce<P>(&mut self, counter: u64, round: &mut Round<'_, P>) {
-        if self.stage == PushStage::Sending && !core::mem::replace(&mut self.is_announced, true) {
-            let push = PushBegun { ticket: round.tickets.remote(counter), name: self.name, length: self.length };
-            round.out.push(Effect::Send { to: self.to, message: Message::PushBegun(push) });
+impl<P> Transfer<P> {
+    /// Reports the waiting puts as ready, if a quorum holds the block.
+    fn tell_ready(&mut self, puts: &mut SeededMap<PutId, Put>, round: &mut Round<'_, P>) {
+        if !round.view.may_propose(|node| self.spread.holds(node)) {
+            return;
+        }
+        // A peer without a push fetches the block when the entry arrives, and a later push would be a second copy.
+        self.spread.leave_queues();
+        if core::mem::replace(&mut self.is_ready, true) {
+            return;
+        }
+        for op in &self.puts {
+            if let Some(put) = puts.get_mut(op)
+                && put.stage == PutStage::Waiting
+            {
+                put.stage = PutStage::Ready;
+                round.out.push(Effect::PutReady { op: *op, holders: self.spread.holders().collect() });
+            }
         }
     }
 }

@@ -360,7 +360,7 @@ impl<P: Payload> Exchange<P> {
 
     fn receive(&mut self, from: NodeId, message: Message) {
         match message {
-            // The bytes have overtaken their announcement.
+            // The block is here already, perhaps because the bytes have overtaken their announcement.
             Message::PushBegun(push) if self.ledger.needs_no_write(push.name) => {}
             Message::PushBegun(push) => {
                 let deadline = self.now.saturating_add(self.config.fetch_ticks_max);

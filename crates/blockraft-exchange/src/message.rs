@@ -13,7 +13,7 @@ use crate::manifest::{Manifest, Rest};
 /// A message for the control lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// A push is on the bulk lane.
+    /// A push has been handed to the bulk lane.
     PushBegun(PushBegun),
     /// The result of a push.
     Receipt(Receipt),
@@ -78,7 +78,8 @@ pub struct ChunkWanted {
 
 /// Announces a payload on its way, so that the receiver doesn't fetch the same bytes meanwhile.
 ///
-/// Not every push is announced, and an announcement may arrive after its payload.
+/// Every push is announced at its start: bytes that the transport has delivered may still wait for the receiver's check
+/// when their entry arrives. An announcement may arrive after its payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushBegun {
     /// The push.

@@ -50,14 +50,6 @@ impl Spread {
         self.find(node)?.ask
     }
 
-    /// The counters of the pushes without a receipt.
-    pub(super) fn unanswered(&self) -> impl Iterator<Item = u64> {
-        self.0.iter().filter(|member| !member.holds).filter_map(|member| match member.ask? {
-            Ask::Pushed { counter } | Ask::Late { counter } => Some(counter),
-            Ask::Queued | Ask::Skipped | Ask::Failed { .. } => None,
-        })
-    }
-
     pub(super) fn set_ask(&mut self, node: NodeId, ask: Ask) {
         self.change(node, |member| member.ask = Some(ask));
     }

@@ -1,9 +1,9 @@
 //! When pushes are announced, and announcements that the bytes have overtaken.
 
-use blockraft_types::{NodeId, RemoteTicket, Term};
+use blockraft_types::{NodeId, RemoteTicket};
 
 use super::desk::{B, C, Desk, ME, block, config, fetches, pushes, receipts, ticket_of};
-use crate::input::{PushOutcome, StoreFailure};
+use crate::input::StoreFailure;
 use crate::message::{Message, PushBegun, RefusalReason, Verdict};
 use crate::{Config, Effect, Input, Named, PutId};
 
@@ -15,68 +15,19 @@ fn announcements(effects: &[Effect<Named>]) -> Vec<(NodeId, RemoteTicket)> {
     effects.iter().filter_map(announcement).collect()
 }
 
-/// Puts block 1, and returns the tickets of the pushes to B and C, and the announcements.
-fn put(desk: &mut Desk) -> (RemoteTicket, RemoteTicket, Vec<(NodeId, RemoteTicket)>) {
-    desk.step(Input::Put { op: PutId(1), payload: block(1) });
-    desk.stored(block(1));
-    let effects = desk.effects();
-    (pushes(&effects, B)[0].0, pushes(&effects, C)[0].0, announcements(&effects))
-}
-
 fn announce(desk: &mut Desk, block: Named, counter: u64) {
     let push = PushBegun { ticket: ticket_of(B, counter), name: block.name, length: block.length };
     desk.step(Input::Message { from: B, message: Message::PushBegun(push) });
 }
 
 #[test]
-fn a_follower_announces_each_push_once_and_at_its_start() {
-    let mut desk = Desk::led_by(B);
-    let (to_b, to_c, announced) = put(&mut desk);
-    assert_eq!(announced, [(B, to_b), (C, to_c)]);
-    desk.receipt(B, to_b, block(1), Verdict::Durable);
-    assert_eq!(announcements(&desk.effects()), []);
-}
-
-#[test]
-fn the_leader_announces_nothing_if_all_bytes_arrive_before_the_put_is_ready() {
-    let mut desk = Desk::led_by(ME);
-    let (to_b, to_c, announced) = put(&mut desk);
-    assert_eq!(announced, []);
-    desk.step(Input::PushEnded { to: C, ticket: to_c, outcome: PushOutcome::Sent });
-    desk.receipt(B, to_b, block(1), Verdict::Durable);
-    assert!(matches!(desk.effects()[..], [Effect::PutReady { .. }]));
-}
-
-#[test]
-fn the_leader_announces_a_push_on_its_way_before_the_put_is_ready() {
-    let mut desk = Desk::led_by(ME);
-    let (to_b, to_c, _) = put(&mut desk);
-    desk.receipt(B, to_b, block(1), Verdict::Durable);
-    let effects = desk.effects();
-    assert!(matches!(effects[..], [Effect::Send { .. }, Effect::PutReady { .. }]), "{effects:?}");
-    assert_eq!(announcements(&effects), [(C, to_c)]);
-
-    desk.step(Input::Put { op: PutId(2), payload: block(1) });
-    assert!(matches!(desk.effects()[..], [Effect::PutReady { .. }]), "a second put shares the announcement");
-}
-
-#[test]
-fn a_deposed_leader_announces_its_pushes() {
-    let mut desk = Desk::led_by(ME);
-    let (to_b, to_c, _) = put(&mut desk);
-    desk.step(Input::Leader { term: Term(2), leader: Some(B) });
-    desk.receipt(B, to_b, block(1), Verdict::Durable);
-    assert_eq!(announcements(&desk.effects()), [(C, to_c)]);
-}
-
-#[test]
-fn a_push_that_a_closed_put_left_behind_is_announced_for_the_next_put() {
-    let mut desk = Desk::led_by(ME);
-    let (to_b, to_c, _) = put(&mut desk);
-    desk.step(Input::PutClosed { op: PutId(1) });
-    desk.step(Input::Put { op: PutId(2), payload: block(1) });
-    desk.receipt(B, to_b, block(1), Verdict::Durable);
-    assert_eq!(announcements(&desk.effects()), [(C, to_c)]);
+fn leader_and_follower_announce_each_push_at_its_start() {
+    for leader in [ME, B] {
+        let mut desk = Desk::led_by(leader);
+        desk.step(Input::Put { op: PutId(1), payload: block(1) });
+        let effects = desk.effects();
+        assert_eq!(announcements(&effects), [B, C].map(|peer| (peer, pushes(&effects, peer)[0].0)));
+    }
 }
 
 #[test]
