@@ -104,7 +104,7 @@ async fn receive(stream: &mut RecvStream, budget: &BulkBudget, patience: Duratio
     StopCode::Received
 }
 
-/// A stream that is reset on drop unless the receiver has stopped it; quinn would finish the stream.
+/// A stream that is reset on drop; quinn would finish the stream.
 #[derive(Debug)]
 struct Abandoned {
     stream: SendStream,
@@ -139,5 +139,6 @@ impl StopCode {
     }
 }
 
-/// A spent stream counts as open at the receiver. Transfers that already wait for a stream need the others.
+/// A spent stream counts against [`STREAMS_MAX`] until a new transfer begins. The remaining streams serve the transfers
+/// that already wait for one.
 const SPENT_STREAMS_MAX: usize = STREAMS_MAX as usize / 8;

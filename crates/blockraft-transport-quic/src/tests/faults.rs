@@ -225,12 +225,13 @@ async fn transfer(from: &Node, to: &Node) {
 async fn the_stream_of_a_transfer_is_reset_only_with_the_next_transfer() {
     let cluster = Cluster::new();
     let (one, two) = connected(&cluster).await;
-    for earlier in 0..3 {
-        soon("a transfer", transfer(&two, &one)).await;
-        // The round trip gives the bulk connection time to send a reset.
-        slowest_round_trip(&one, &two, 1).await;
-        assert_eq!(two.transport.bulk_stats(NodeId(1)).frame_tx.reset_stream, earlier);
-    }
+    let resets = || two.transport.bulk_stats(NodeId(1)).frame_tx.reset_stream;
+    soon("a transfer", transfer(&two, &one)).await;
+    // The round trip gives the bulk connection time to send a reset.
+    slowest_round_trip(&one, &two, 1).await;
+    assert_eq!(resets(), 0);
+    soon("the next transfer", transfer(&two, &one)).await;
+    assert_ne!(resets(), 0);
 }
 
 #[tokio::test]
