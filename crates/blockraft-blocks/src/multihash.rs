@@ -71,8 +71,12 @@ impl Multihash {
         }
     }
 
+    #[inline]
     fn of_sha2_256(digest: &sha256::Digest) -> Self {
-        Self::wrap(HashCode::Sha2_256, digest).expect("the digest has the length of its hash function")
+        let mut bytes = [0; MULTIHASH_BYTES_MAX];
+        bytes[..SHA2_256_HEAD.len()].copy_from_slice(&SHA2_256_HEAD);
+        bytes[SHA2_256_HEAD.len()..SHA2_256_BYTES].copy_from_slice(digest);
+        Self { bytes, length: SHA2_256_BYTES as u8 }
     }
 
     /// Makes a multihash of a known digest.
@@ -100,7 +104,16 @@ impl Multihash {
     /// # Errors
     ///
     /// Each variant of [`ParseMultihashError`] but `Base58`.
+    #[inline]
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ParseMultihashError> {
+        match bytes.strip_prefix(&SHA2_256_HEAD).map(<&sha256::Digest>::try_from) {
+            Some(Ok(digest)) => Ok(Self::of_sha2_256(digest)),
+            _ => Self::parse(bytes),
+        }
+    }
+
+    /// As [`from_bytes`](Self::from_bytes), without the shortcut for sha2-256.
+    fn parse(bytes: &[u8]) -> Result<Self, ParseMultihashError> {
         let (code, rest) = varint(bytes).ok_or(ParseMultihashError::Varint)?;
         let hash = HashCode::try_from(code)?;
         let (digest_bytes, digest) = varint(rest).ok_or(ParseMultihashError::Varint)?;
@@ -120,7 +133,7 @@ impl Multihash {
     #[must_use]
     pub fn hash_code(&self) -> HashCode {
         let code = unsigned_varint::decode::u64(&self.bytes).ok().map(|(code, _)| code);
-        code.and_then(|code| HashCode::try_from(code).ok()).expect("only `wrap` makes a multihash, from a HashCode")
+        code.and_then(|code| HashCode::try_from(code).ok()).expect("every multihash is made from a HashCode")
     }
 
     /// The digest alone.
@@ -244,6 +257,10 @@ pub(crate) fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
 
 /// The longest accepted multihash in bytes: code and length of sha2-512, and its digest.
 pub const MULTIHASH_BYTES_MAX: usize = 66;
+
+/// Code and digest length of sha2-256, and the length of such a multihash.
+const SHA2_256_HEAD: [u8; 2] = [0x12, 32];
+const SHA2_256_BYTES: usize = 34;
 
 /// More characters than 66 bytes ever need in base58.
 const BASE58_CHARACTERS_MAX: usize = 92;

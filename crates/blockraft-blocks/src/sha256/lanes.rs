@@ -1,6 +1,7 @@
 //! SHA-256 (FIPS 180-4) of several messages at once, each in a lane of an x86-64 processor's vectors.
 //!
-//! The code replaces a library that would add minutes to every build of the workspace.
+//! The library `tape-sha256` 0.2.2 is as fast for sixteen long messages. For up to eight, its code for AVX-512 takes 1.5
+//! times as long.
 
 use core::array::from_fn;
 
@@ -20,6 +21,14 @@ pub(crate) enum Lanes {
     Avx512(V4),
 }
 
+/// How a processor hashes a message without lanes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Alone {
+    InSoftware,
+    /// With SHA instructions.
+    InHardware,
+}
+
 impl Lanes {
     /// The kinds that this processor has, the fastest first.
     pub(crate) fn available() -> impl Iterator<Item = Self> {
@@ -36,12 +45,15 @@ impl Lanes {
 
     /// Whether the messages take less time as a group than one after the other. A group takes as long as its longest
     /// message does in a lane, which is longer than hashing that message alone.
-    pub(crate) fn pays(self, messages: &[&[u8]]) -> bool {
+    pub(crate) fn pays(self, messages: &[&[u8]], alone: Alone) -> bool {
         let lengths = || messages.iter().map(|message| message.len());
         let longest = lengths().max().unwrap_or(0);
-        let bytes_min = match self {
-            Self::Avx512(_) if messages.len() <= V3::U32_LANES => longest.saturating_add(longest / 4 * 3),
-            Self::Avx512(_) | Self::Avx2(_) => longest.saturating_mul(3),
+        let is_narrow = messages.len() <= V3::U32_LANES;
+        let bytes_min = match (self, alone) {
+            (Self::Avx512(_), Alone::InSoftware) if is_narrow => longest.saturating_add(longest / 4 * 3),
+            (Self::Avx512(_) | Self::Avx2(_), Alone::InSoftware) => longest.saturating_mul(3),
+            (Self::Avx512(_), Alone::InHardware) => longest.saturating_mul(if is_narrow { 6 } else { 10 }),
+            (Self::Avx2(_), Alone::InHardware) => return false,
         };
         bytes_min <= lengths().sum()
     }

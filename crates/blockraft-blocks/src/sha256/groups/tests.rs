@@ -1,4 +1,4 @@
-use super::{Lanes, are_sound, in_lanes};
+use super::{Alone, Lanes, are_sound, in_lanes};
 use crate::sha256::library::of;
 use crate::sha256::of_many;
 
@@ -34,10 +34,22 @@ fn each_lane_counts_for_itself_whatever_the_others_hold() {
     let alone: Vec<_> = messages.iter().map(|message| of(message)).collect();
     assert_eq!(of_many(&messages), alone);
     for lanes in Lanes::available() {
-        assert!(in_lanes(lanes, &messages) == alone, "{lanes:?}");
+        for single in [Alone::InSoftware, Alone::InHardware] {
+            assert!(in_lanes(lanes, single, &messages) == alone, "{lanes:?}, {single:?}");
+        }
         for width in 1..=lanes.count() {
             let together: Vec<_> = messages.chunks(width).flat_map(|group| lanes.of_group(group)).collect();
             assert!(together == alone, "{width} of {lanes:?}");
         }
+    }
+}
+
+#[test]
+fn beside_sha_instructions_only_well_filled_lanes_of_avx_512_pay() {
+    let (long, short): (&[u8], &[u8]) = (&[0; 4_096], &[0; 64]);
+    for lanes in Lanes::available() {
+        assert!(lanes.pays(&[long; 4], Alone::InSoftware) && !lanes.pays(&[long; 4], Alone::InHardware));
+        assert_eq!(lanes.pays(&[long; 8], Alone::InHardware), matches!(lanes, Lanes::Avx512(_)));
+        assert!(!lanes.pays(&[[long; 4], [short; 4]].concat(), Alone::InHardware));
     }
 }
