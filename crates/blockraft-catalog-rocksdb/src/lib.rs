@@ -44,8 +44,10 @@
 //!
 //! # Limits
 //!
-//! [`RocksTableOptions`] limits the memory to two memtables, the write-behind buffers and the cache, plus a few MiB for
-//! RocksDB itself. Memory doesn't grow with the catalog. A cache of 32 MiB has room for the filters of about ten
+//! [`RocksTableOptions`] limits the memory to two memtables, the write-behind buffers, a key filter of half a memtable
+//! and the cache, plus a few MiB for RocksDB itself.
+//!
+//! Memory doesn't grow with the catalog. A cache of 32 MiB has room for the filters of about ten
 //! million blocks; with more blocks, a look-up of an absent block reads a few KiB. [`RocksTable::open_bounded`] limits
 //! the number of open files.
 

@@ -61,9 +61,13 @@ impl BufferedTable {
     /// A buffer is full with `bytes_max`, at most 64 MiB, and its last batch may add as much again. With its indexes,
     /// a full buffer takes up to about three times these bytes. There are two buffers, and an open view may keep two
     /// earlier ones.
+    ///
+    /// After many writes, a Bloom filter of four times `bytes_max` answers most look-ups of absent keys. The filter holds
+    /// a key per byte, and is built only for a table that fills at most three quarters. An open view may keep an earlier
+    /// filter.
     #[must_use]
     pub fn new(table: RocksTable, bytes_max: usize) -> Self {
-        Self::over(table, RocksTable::write_borrowed, bytes_max)
+        Self::over(table.filtered(4 * bytes_max.min(BYTES_MAX)), RocksTable::write_borrowed, bytes_max)
     }
 }
 

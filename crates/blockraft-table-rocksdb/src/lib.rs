@@ -3,7 +3,7 @@
 //! The database has a single column family and no write-ahead log: the users of a table have a log or segments, from
 //! which the latest writes can be restored. A batch costs no sync; a flush writes out the memtable.
 //!
-//! A [`BufferedTable`] in front of the table makes small batches with random keys cheaper.
+//! A [`BufferedTable`] in front of the table makes small batches with random keys cheaper, and look-ups of absent keys.
 //!
 //! The table is not a general key-value store, and unsuitable if every write must be durable at once.
 //!
@@ -38,11 +38,13 @@
 //! [`Options`] limits the memory: two memtables and the cache, plus a few MiB used by RocksDB itself, independent of
 //! the size of the table. A cache of 32 MiB has room for the filters of about ten million keys; with more keys, a
 //! look-up of an absent key reads a few KiB. The number of open files is limited too. A [`BufferedTable`] adds
-//! its buffers.
+//! its buffers and its filter.
 
+mod bloom;
 mod buffer;
 pub mod buffered;
 mod buffered_view;
+mod key_filter;
 pub mod options;
 pub mod table;
 mod worker;

@@ -3,13 +3,16 @@
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{Change, KeyRange, Table, View, WriteBatch};
 use rocksdb::{DB, Direction, IteratorMode, ReadOptions, Snapshot};
 use smallvec::SmallVec;
 
+use crate::bloom::Bloom;
 use crate::buffer::Value;
+use crate::key_filter::{KeyFilter, Scanned};
 use crate::options::{Options, without_wal};
 
 /// A [`Table`] in its own RocksDB database.
@@ -22,6 +25,7 @@ pub struct RocksTable {
     prefix: Option<u8>,
     /// The options for reads without a view. Kept, since new options need an allocation.
     latest: Arc<ReadOptions>,
+    filter: Option<Arc<KeyFilter>>,
 }
 
 /// What to do if no database exists.
@@ -38,6 +42,8 @@ struct RocksView<'a> {
     /// Points to the snapshot, and so must be dropped first.
     options: ReadOptions,
     snapshot: Snapshot<'a>,
+    /// Has every key of the snapshot.
+    bloom: Option<Arc<Bloom>>,
 }
 
 impl RocksTable {
@@ -48,7 +54,7 @@ impl RocksTable {
     pub fn open(path: &Path, options: &Options, missing: Missing) -> Result<Self, rocksdb::Error> {
         let mut rocksdb = options.rocksdb()?;
         rocksdb.create_if_missing(missing == Missing::Made);
-        Ok(Self { database: Arc::new(DB::open(&rocksdb, path)?), prefix: None, latest: Arc::default() })
+        Ok(Self { database: Arc::new(DB::open(&rocksdb, path)?), prefix: None, latest: Arc::default(), filter: None })
     }
 
     /// Restricts the table to the database keys that start with `prefix`; callers leave the prefix out.
@@ -63,6 +69,11 @@ impl RocksTable {
         &self.database
     }
 
+    /// Adds a [`KeyFilter`] of `bytes`. From now on, only this value may write to the table.
+    pub(crate) fn filtered(self, bytes: usize) -> Self {
+        Self { filter: Some(Arc::new(KeyFilter::new(bytes))), ..self }
+    }
+
     /// As [`Table::write`], without an allocation for each change.
     pub(crate) fn write_borrowed(&self, changes: &[(&[u8], Value<'_>)]) -> Result<(), WriteError> {
         let bytes = changes.iter().map(|(key, value)| CHANGE_BYTES + key.len() + value.map_or(0, <[u8]>::len)).sum();
@@ -73,11 +84,40 @@ impl RocksTable {
                 None => rocksdb.delete(prefixed(self.prefix, key)),
             }
         }
-        self.write_batch(rocksdb)
+        self.write_batch(rocksdb, changes.iter().filter_map(|(key, value)| value.and(Some(*key))))
     }
 
-    fn write_batch(&self, batch: rocksdb::WriteBatch) -> Result<(), WriteError> {
-        self.database.write_opt(batch, &without_wal()).map_err(|source| WriteError { source: source.into() })
+    /// Writes a batch that sets `keys`.
+    fn write_batch<'a>(
+        &self,
+        batch: rocksdb::WriteBatch,
+        keys: impl Iterator<Item = &'a [u8]>,
+    ) -> Result<(), WriteError> {
+        let write = || self.database.write_opt(batch, &without_wal());
+        let written = match &self.filter {
+            Some(filter) => filter.write(keys, write, |first, count, bloom| self.scan_keys(first, count, bloom)),
+            None => write(),
+        };
+        written.map_err(|source| WriteError { source: source.into() })
+    }
+
+    /// Inserts up to `count` keys from `first` on into `bloom`.
+    fn scan_keys(&self, first: &[u8], mut count: usize, bloom: &Bloom) -> Scanned {
+        let mut options = ReadOptions::default();
+        options.fill_cache(false);
+        options.set_max_skippable_internal_keys(SKIPPED_KEYS_MAX);
+        let begun = Instant::now();
+        let mut rows = self.database.raw_iterator_opt(options);
+        rows.seek(prefixed(self.prefix, first));
+        while let Some(key) = rows.key().and_then(|key| key.strip_prefix(self.prefix.as_slice())) {
+            if count == 0 || SCAN_TIME_MAX <= begun.elapsed() {
+                return Scanned::Until(key.to_vec());
+            }
+            bloom.insert(key);
+            count -= 1;
+            rows.next();
+        }
+        if rows.status().is_ok() { Scanned::All } else { Scanned::Failed }
     }
 
     fn get_with(&self, key: &[u8], options: &ReadOptions) -> Result<Option<Vec<u8>>, ReadError> {
@@ -87,30 +127,41 @@ impl RocksTable {
 
 impl Table for RocksTable {
     fn view(&self) -> Box<dyn View + '_> {
-        let (mut options, snapshot) = (ReadOptions::default(), self.database.snapshot());
+        let (snapshot, bloom) = match &self.filter {
+            Some(filter) => filter.with_snapshot(|| self.database.snapshot()),
+            None => (self.database.snapshot(), None),
+        };
+        let mut options = ReadOptions::default();
         options.set_snapshot(&snapshot);
-        Box::new(RocksView { table: self, options, snapshot })
+        Box::new(RocksView { table: self, options, snapshot, bloom })
     }
 
     /// Reads without a view, because creating a view costs more than the look-up.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
+        if self.filter.as_ref().is_some_and(|filter| filter.excludes(key)) {
+            return Ok(None);
+        }
         self.get_with(key, &self.latest)
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
         let mut rocksdb = rocksdb::WriteBatch::default();
-        for change in batch.changes {
+        for change in &batch.changes {
             match change {
-                Change::Set { key, value } => rocksdb.put(prefixed(self.prefix, &key), value),
-                Change::Remove { key } => rocksdb.delete(prefixed(self.prefix, &key)),
+                Change::Set { key, value } => rocksdb.put(prefixed(self.prefix, key), value),
+                Change::Remove { key } => rocksdb.delete(prefixed(self.prefix, key)),
                 // RocksDB rejects a whole batch because of a range with its end before its start.
                 Change::RemoveRange { first, end } if first < end => {
-                    rocksdb.delete_range(prefixed(self.prefix, &first), prefixed(self.prefix, &end));
+                    rocksdb.delete_range(prefixed(self.prefix, first), prefixed(self.prefix, end));
                 }
                 Change::RemoveRange { .. } => {}
             }
         }
-        self.write_batch(rocksdb)
+        let keys = batch.changes.iter().filter_map(|change| match change {
+            Change::Set { key, .. } => Some(key.as_slice()),
+            Change::Remove { .. } | Change::RemoveRange { .. } => None,
+        });
+        self.write_batch(rocksdb, keys)
     }
 
     /// Writes out and syncs the memtable.
@@ -119,14 +170,27 @@ impl Table for RocksTable {
     }
 }
 
+impl RocksView<'_> {
+    fn may_contain(&self, key: &[u8]) -> bool {
+        self.bloom.as_ref().is_none_or(|bloom| bloom.may_contain(key))
+    }
+}
+
 impl View for RocksView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
-        self.table.get_with(key, &self.options)
+        if self.may_contain(key) { self.table.get_with(key, &self.options) } else { Ok(None) }
     }
 
     fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
-        let keys = keys.iter().map(|key| prefixed(self.table.prefix, key));
-        self.table.database.multi_get_opt(keys, &self.options).into_iter().map(|value| value.map_err(unread)).collect()
+        let mut values = vec![None; keys.len()];
+        let asked: Vec<_> = keys.iter().zip(&mut values).filter(|(key, _)| self.may_contain(key)).collect();
+        if !asked.is_empty() {
+            let keys = asked.iter().map(|(key, _)| prefixed(self.table.prefix, key));
+            for (found, (_, value)) in self.table.database.multi_get_opt(keys, &self.options).into_iter().zip(asked) {
+                *value = found.map_err(unread)?;
+            }
+        }
+        Ok(values)
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
@@ -166,6 +230,11 @@ fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<[u8; KEY_BYTES]> {
     prefixed.extend_from_slice(key);
     prefixed
 }
+
+/// Later writes wait for the filter's scan, which has to step over removed keys until RocksDB has compacted them. These
+/// limits are for the removed keys in a row, and for the part of the scan that one write performs.
+pub(crate) const SKIPPED_KEYS_MAX: u64 = 65_536;
+const SCAN_TIME_MAX: Duration = Duration::from_millis(50);
 
 /// Keys up to this length need no allocation.
 const KEY_BYTES: usize = 96;

@@ -1,0 +1,58 @@
+//! A Bloom filter with all bits of a key in one word, so that a look-up misses the processor's caches once at most.
+
+use core::hash::BuildHasher;
+use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+
+use foldhash::quality::RandomState;
+
+/// A superset of the inserted keys. Readers see an insertion once they have synchronised with its thread.
+pub(crate) struct Bloom {
+    /// Never empty.
+    words: Box<[AtomicU64]>,
+    /// The insertions that set a new bit.
+    keys: AtomicUsize,
+    hasher: RandomState,
+}
+
+impl Bloom {
+    pub(crate) fn new(bytes: usize) -> Self {
+        let words = (0..=bytes.saturating_sub(1) / size_of::<u64>()).map(|_| AtomicU64::new(0)).collect();
+        Self { words, keys: AtomicUsize::new(0), hasher: RandomState::default() }
+    }
+
+    /// For one thread at a time. Without atomic updates, the cache misses of successive insertions overlap.
+    pub(crate) fn insert(&self, key: &[u8]) {
+        let (word, bits) = self.place(key);
+        let before = word.load(Ordering::Relaxed);
+        if before & bits != bits {
+            word.store(before | bits, Ordering::Relaxed);
+            self.keys.store(self.keys.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
+        }
+    }
+
+    /// False only for a key that was never inserted.
+    pub(crate) fn may_contain(&self, key: &[u8]) -> bool {
+        let (word, bits) = self.place(key);
+        word.load(Ordering::Relaxed) & bits == bits
+    }
+
+    /// Whether the filter has a key per byte. Up to then, it rules out more than 95 % of the other keys.
+    pub(crate) fn is_full(&self) -> bool {
+        size_of_val(&*self.words) <= self.keys.load(Ordering::Relaxed)
+    }
+
+    /// Whether at least a quarter of the filter is free.
+    pub(crate) fn has_headroom(&self) -> bool {
+        self.keys.load(Ordering::Relaxed) <= size_of_val(&*self.words) / 4 * 3
+    }
+
+    /// The hash's upper half chooses the word, and its lower half the bits.
+    fn place(&self, key: &[u8]) -> (&AtomicU64, u64) {
+        let hash = self.hasher.hash_one(key);
+        let bits = (0..PROBES).fold(0, |bits, number| bits | 1 << (hash >> (6 * number) & 63));
+        (&self.words[(hash >> 32) as usize % self.words.len()], bits)
+    }
+}
+
+/// The bits that a key sets.
+const PROBES: u32 = 4;

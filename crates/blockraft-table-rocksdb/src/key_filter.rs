@@ -1,0 +1,119 @@
+//! A filter of all keys of a table, which answers most look-ups of absent keys without RocksDB.
+//!
+//! Every new block is such a look-up, and RocksDB would ask a filter for each memtable and level.
+//!
+//! The filter exists only in memory, and only for a table with many writes. Each write adds its own keys, and scans
+//! some of the table's earlier keys. Reads use the filter once that scan has reached the end. Removed keys stay in the
+//! filter, so a full filter is built again. A table with too many keys has no filter.
+
+use core::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, RwLock};
+
+use crate::bloom::Bloom;
+
+pub(crate) struct KeyFilter {
+    bytes: usize,
+    /// Has every key of the table. Set exactly in [`Stage::Complete`].
+    complete: RwLock<Option<Arc<Bloom>>>,
+    /// Locked for every write to the table.
+    stage: Mutex<Stage>,
+}
+
+enum Stage {
+    /// A scan begins after so many further keys are written.
+    Waiting(usize),
+    /// The filter has the keys before `next`, and all keys written since the scan began.
+    Scanning {
+        bloom: Arc<Bloom>,
+        next: Vec<u8>,
+    },
+    Complete(Arc<Bloom>),
+}
+
+/// How a part of a scan ended.
+pub(crate) enum Scanned {
+    /// Before this key.
+    Until(Vec<u8>),
+    All,
+    /// At damage, or at a long run of removed keys.
+    Failed,
+}
+
+// After a panic, the filter has too many keys at worst.
+impl UnwindSafe for KeyFilter {}
+impl RefUnwindSafe for KeyFilter {}
+
+impl KeyFilter {
+    /// A filter of `bytes`, for up to as many keys.
+    pub(crate) fn new(bytes: usize) -> Self {
+        Self { bytes, complete: RwLock::default(), stage: Mutex::new(Stage::Waiting(bytes / BYTES_PER_FIRST_KEY)) }
+    }
+
+    /// Whether the table certainly lacks the key.
+    pub(crate) fn excludes(&self, key: &[u8]) -> bool {
+        self.complete.read().as_ref().is_some_and(|bloom| !bloom.may_contain(key))
+    }
+
+    /// Takes a snapshot of the table, and returns a filter with all of its keys, if there is one.
+    pub(crate) fn with_snapshot<S>(&self, snapshot: impl FnOnce() -> S) -> (S, Option<Arc<Bloom>>) {
+        // An earlier filter could lack keys written since, and a later one keys removed since.
+        let complete = self.complete.read();
+        (snapshot(), complete.clone())
+    }
+
+    /// Runs `write`, which sets `keys`. Then `scan` may have to insert a number of keys, from a first key on.
+    pub(crate) fn write<'a, T>(
+        &self,
+        keys: impl Iterator<Item = &'a [u8]>,
+        write: impl FnOnce() -> T,
+        scan: impl FnOnce(&[u8], usize, &Bloom) -> Scanned,
+    ) -> T {
+        let mut stage = self.stage.lock();
+        let count = match &*stage {
+            Stage::Waiting(_) => keys.count(),
+            Stage::Scanning { bloom, .. } | Stage::Complete(bloom) => keys.inspect(|key| bloom.insert(key)).count(),
+        };
+        let written = write();
+        match &mut *stage {
+            Stage::Waiting(left) if count < *left => *left -= count,
+            Stage::Waiting(_) => *stage = Stage::Scanning { bloom: Arc::new(Bloom::new(self.bytes)), next: Vec::new() },
+            Stage::Complete(bloom) if bloom.is_full() => {
+                *self.complete.write() = None;
+                *stage = Stage::Waiting(0);
+            }
+            Stage::Complete(_) | Stage::Scanning { .. } => {}
+        }
+        if let Stage::Scanning { bloom, next } = &mut *stage
+            && 0 < count
+        {
+            match scan(next, count.saturating_mul(SCANNED_PER_KEY), bloom) {
+                Scanned::Until(key) if bloom.has_headroom() => *next = key,
+                Scanned::All if bloom.has_headroom() => {
+                    *self.complete.write() = Some(Arc::clone(bloom));
+                    *stage = Stage::Complete(Arc::clone(bloom));
+                }
+                // A filter without headroom would soon have to be built again.
+                Scanned::Until(_) | Scanned::All => {
+                    *stage = Stage::Waiting(self.bytes.saturating_mul(RETRY_KEYS_PER_BYTE))
+                }
+                // Without a filter, the reads report any damage themselves.
+                Scanned::Failed => *stage = Stage::Waiting(self.bytes),
+            }
+        }
+        written
+    }
+}
+
+/// The first scan begins when the written keys are worth the filter's memory.
+const BYTES_PER_FIRST_KEY: usize = 1_024;
+
+/// Keys that are scanned for each written key.
+const SCANNED_PER_KEY: usize = 4;
+
+/// After a scan has found too many keys, the next one waits for so many times the keys of a full filter.
+const RETRY_KEYS_PER_BYTE: usize = 8;
+
+#[cfg(test)]
+mod tests;
