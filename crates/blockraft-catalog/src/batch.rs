@@ -218,22 +218,25 @@ impl BatchBuilder {
     pub fn push_any(&mut self, request: impl Into<AnyRequest>) -> Result<(), PushError> {
         let AnyRequest { turn, command } = request.into();
         let (command, body) = WireCommand::split(command, self.limits.inline_bytes_max.min(INLINE_BYTES_MAX))?;
-        let head = postcard::to_allocvec(&command).expect("a command has no value that postcard refuses");
-        let turn_bytes = postcard::to_allocvec(&turn).expect("a turn has no value that postcard refuses");
-        let grown = self.encoded_bytes() + turn_bytes.len() + head.len() + body.len();
+        let turn_from = self.turns_and_heads.len();
+        append(&mut self.turns_and_heads, &turn);
+        let head_from = self.turns_and_heads.len();
+        append(&mut self.turns_and_heads, &command);
+        let grown = self.encoded_bytes() + body.len();
         let walks = self.walks + usize::from(command.walks());
         let fits = self.commands < self.limits.commands_max.min(COMMANDS_MAX)
             && walks <= WALKS_MAX
             && grown <= self.limits.batch_bytes_max.min(BATCH_BYTES_MAX);
         if !fits && 0 < self.commands {
+            self.turns_and_heads.truncate(turn_from);
             return Err(PushError::Full);
         }
         self.version = self.version.max(command.version(turn.as_ref()));
         self.commands += 1;
         self.walks = walks;
-        self.heads.extend_from_slice(&head);
-        self.turns_and_heads.extend_from_slice(&turn_bytes);
-        self.turns_and_heads.extend_from_slice(&head);
+        if self.version == BATCH_VERSION {
+            self.heads.extend_from_slice(self.turns_and_heads.split_at(head_from).1);
+        }
         self.body_bytes += body.len();
         if !body.is_empty() {
             self.bodies.push(body);
@@ -267,6 +270,10 @@ impl BatchBuilder {
         }
         bytes.into()
     }
+}
+
+fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
+    *bytes = postcard::to_extend(value, core::mem::take(bytes)).expect("a request has no value that postcard refuses");
 }
 
 /// Encodes one batch.
@@ -324,7 +331,8 @@ fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBa
     if COMMANDS_MAX < count as usize {
         return Err(DecodeBatchError::TooMany { found: count });
     }
-    let mut heads = Vec::new();
+    // Each command takes at least a byte.
+    let mut heads = Vec::with_capacity(rest.len().min(count as usize));
     let (mut named, mut walks) = (0_u64, 0);
     for number in 0..count {
         let taken = match version {
@@ -348,11 +356,12 @@ fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBa
         return Err(DecodeBatchError::Bodies { named, found: rest.len() as u64 });
     }
     let mut bodies = body.slice_ref(rest);
-    let request = |(number, (turn, head)): (u32, Head)| {
+    let mut requests = Vec::with_capacity(heads.len());
+    for (number, (turn, head)) in (0..).zip(heads) {
         let command = head.join(&mut bodies).map_err(|source| DecodeBatchError::Links { number, source })?;
-        Ok(AnyRequest { turn, command })
-    };
-    (0..).zip(heads).map(request).collect()
+        requests.push(AnyRequest { turn, command });
+    }
+    Ok(requests)
 }
 
 /// A command as encoded before the inlined bodies.

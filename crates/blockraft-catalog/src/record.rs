@@ -67,7 +67,9 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 }
 
 pub(crate) fn encode_as<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
-    postcard::to_extend(value, vec![version]).expect("a record has no value that postcard refuses")
+    let mut record = Vec::with_capacity(USUAL_BYTES);
+    record.push(version);
+    postcard::to_extend(value, record).expect("a record has no value that postcard refuses")
 }
 
 pub(crate) fn decode<'de, T: Deserialize<'de>>(record: &'de [u8]) -> Result<T, DecodeRecordError> {
@@ -87,3 +89,6 @@ pub(crate) fn decode_as<'de, T: Deserialize<'de>>(supported: u8, record: &'de [u
 }
 
 const RECORD_VERSION: u8 = 1;
+
+/// Room for the row of a block, the most frequent record.
+const USUAL_BYTES: usize = 32;

@@ -75,7 +75,7 @@ impl Run<'_> {
         };
         self.dag.look_ahead(requests.iter().filter_map(put).collect());
         let mut outcomes = Vec::with_capacity(requests.len());
-        let mut effects = Vec::new();
+        let mut effects = Vec::with_capacity(requests.len());
         for (number, AnyRequest { turn, command }) in (0..).zip(requests) {
             self.dag.begin(self.collects_since.map(|_| position));
             let outcome = match command {

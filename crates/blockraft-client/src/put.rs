@@ -55,7 +55,8 @@ impl Client {
         if on_unknown == OnUnknown::Resolve && block.bytes().len() <= SMALL_BYTES_MAX {
             return SMALL_PUTS.carry_out(self, block, deadline).await;
         }
-        let mut outcomes = self.put_batch(vec![block], on_unknown, deadline).await;
+        // Boxed, or the future of every small put would be as large.
+        let mut outcomes = Box::pin(self.put_batch(vec![block], on_unknown, deadline)).await;
         outcomes.pop().expect("a batch of one block has one outcome")
     }
 

@@ -11,10 +11,11 @@
 
 mod spread;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{BootNonce, NodeId};
+use smallvec::SmallVec;
 
 use crate::config::Config;
 use crate::dissemination::spread::{Ask, Spread};
@@ -51,7 +52,7 @@ pub(crate) struct Dissemination<P> {
 struct Transfer<P> {
     payload: P,
     /// In ascending order.
-    puts: Vec<PutId>,
+    puts: SmallVec<[PutId; 1]>,
     spread: Spread,
     /// Whether all of `puts` were reported as ready.
     is_ready: bool,
@@ -138,7 +139,7 @@ impl<P: Payload> Dissemination<P> {
             round.ledger.lease(name, Holder::Proposer);
             Transfer {
                 payload: payload.clone(),
-                puts: Vec::new(),
+                puts: SmallVec::new(),
                 spread: Spread::default(),
                 is_ready: false,
                 place: None,
@@ -398,7 +399,7 @@ impl<P: Payload> Dissemination<P> {
             return;
         }
         let length = transfer.payload.length();
-        let mut to_push = Vec::new();
+        let mut to_push = SmallVec::<[NodeId; 6]>::new();
         for &peer in round.view.targets() {
             if transfer.spread.holds(peer) || transfer.spread.ask(peer).is_some() {
                 continue;
@@ -525,7 +526,10 @@ impl<P> Transfer<P> {
                 && put.stage == PutStage::Waiting
             {
                 put.stage = PutStage::Ready;
-                round.out.push(Effect::PutReady { op: *op, holders: self.spread.holders().collect() });
+                // `collect` would sort the holders in a list of their own first.
+                let mut holders = BTreeSet::new();
+                holders.extend(self.spread.holders());
+                round.out.push(Effect::PutReady { op: *op, holders });
             }
         }
     }

@@ -12,11 +12,11 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{BootNonce, LogIndex};
 
 use crate::config::Config;
+use crate::cursor_map::CursorMap;
 use crate::effect::{Effect, Space, StoreIntent};
 use crate::input::StoreFailure;
 use crate::ledger::record::{Grace, Holder, Record, Row, State, Waiter, count};
 use crate::payload::{Named, Payload};
-use crate::seeded_map::{NameMap, seeded_map, shrink};
 use crate::status::LeaseCounts;
 use crate::ticket::CheckTicket;
 
@@ -41,9 +41,12 @@ pub(crate) struct Completed {
 
 #[derive(Debug)]
 pub(crate) struct Ledger<P> {
-    records: NameMap<Record<P>>,
+    records: CursorMap<Record<P>>,
     /// Blocks to be reclaimed unless they have a row, by the tick from which they may be reclaimed.
     due: BTreeSet<(u64, Multihash)>,
+    /// Blocks that got a later tick than the present one, and enter `due` before its next use. Most blocks get their
+    /// entry sooner, and so never enter.
+    due_later: Vec<Multihash>,
     /// Deleted blocks, by their delete entry, until the log is compacted past the entry.
     held: BTreeMap<LogIndex, BTreeSet<Multihash>>,
     held_blocks: usize,
@@ -76,8 +79,9 @@ pub(crate) struct Ledger<P> {
 impl<P: Payload> Ledger<P> {
     pub(crate) fn new(config: &Config, boot: BootNonce) -> Self {
         Self {
-            records: seeded_map(boot),
+            records: CursorMap::new(boot),
             due: BTreeSet::new(),
+            due_later: Vec::new(),
             held: BTreeMap::new(),
             held_blocks: 0,
             compacted: LogIndex::ZERO,
@@ -104,7 +108,13 @@ impl<P: Payload> Ledger<P> {
 
     pub(crate) fn tick(&mut self, now: u64) {
         self.now = now;
-        shrink(&mut self.records);
+        self.complete_due();
+        self.records.shrink();
+    }
+
+    fn complete_due(&mut self) {
+        let later = core::mem::take(&mut self.due_later).into_iter();
+        self.due.extend(later.filter_map(|name| Some((self.records.get(&name)?.due?, name))));
     }
 
     pub(crate) fn presence(&self, name: Multihash) -> Presence {
@@ -134,7 +144,7 @@ impl<P: Payload> Ledger<P> {
 
     /// Leases the block, so that a reclamation can't start. The block may be absent.
     pub(crate) fn lease(&mut self, name: Multihash, holder: Holder) {
-        let record = self.records.entry(name).or_insert_with(Record::new);
+        let record = self.records.get_or_insert(name, Record::new);
         *count(&mut record.leases, holder) += 1;
         *count(&mut self.leases, holder) += 1;
         self.settle(name);
@@ -158,7 +168,7 @@ impl<P: Payload> Ledger<P> {
             return;
         }
         let now = self.now;
-        let record = self.records.entry(named.name).or_insert_with(Record::new);
+        let record = self.records.get_or_insert(named.name, Record::new);
         // A repeated request starts a new grace period: another node may rely on a new receipt.
         if record.row != Row::Visible {
             record.staged_since = Some(now);
@@ -193,7 +203,7 @@ impl<P: Payload> Ledger<P> {
 
     /// Asks the store for the block, unless the state is known or an operation is in progress.
     pub(crate) fn stat(&mut self, name: Multihash, out: &mut Vec<Effect<P>>) {
-        let record = self.records.entry(name).or_insert_with(Record::new);
+        let record = self.records.get_or_insert(name, Record::new);
         if record.state == State::Unknown {
             record.state = State::Statting;
             out.push(Effect::Stat { name });
@@ -203,7 +213,7 @@ impl<P: Payload> Ledger<P> {
 
     /// Records a missing or damaged copy found by a read.
     pub(crate) fn damaged(&mut self, name: Multihash, length: u32) {
-        let record = self.records.entry(name).or_insert_with(Record::new);
+        let record = self.records.get_or_insert(name, Record::new);
         // A copy known to be bad needs no question to the store; the answer to a question in progress will be ignored.
         let is_statting = record.state == State::Statting && record.again.is_none();
         if is_statting || matches!(record.state, State::Unknown | State::Durable | State::Absent) {
@@ -276,7 +286,7 @@ impl<P: Payload> Ledger<P> {
     }
 
     pub(crate) fn log_gained(&mut self, named: Named) {
-        let record = self.records.entry(named.name).or_insert_with(Record::new);
+        let record = self.records.get_or_insert(named.name, Record::new);
         if record.state == State::Unknown {
             record.length = named.length;
             record.is_suspected = true;
@@ -307,7 +317,7 @@ impl<P: Payload> Ledger<P> {
 
     /// Records a delete by the entry at `index`: the bytes stay until the log is compacted past the entry.
     pub(crate) fn deleted(&mut self, name: Multihash, index: LogIndex) {
-        let record = self.records.entry(name).or_insert_with(Record::new);
+        let record = self.records.get_or_insert(name, Record::new);
         record.row = Row::Absent;
         record.trusted_until = 0;
         record.held_until = record.held_until.max(index);
@@ -359,7 +369,7 @@ impl<P: Payload> Ledger<P> {
             record.is_suspected = true;
             record.length = named.length;
             record.staged_since = Some(self.now);
-            self.records.insert(named.name, record);
+            self.records.get_or_insert(named.name, || record);
             self.settle(named.name);
         }
     }
@@ -409,6 +419,7 @@ impl<P: Payload> Ledger<P> {
 
     /// Makes the oldest staged blocks due now, until `bytes` are covered; recently staged blocks stay.
     pub(crate) fn evict(&mut self, bytes: u64) {
+        self.complete_due();
         let mut freed = 0_u64;
         let mut victims = Vec::new();
         for (_, name) in &self.due {
@@ -559,8 +570,9 @@ impl<P: Payload> Ledger<P> {
             if let Some(old) = record.due {
                 self.due.remove(&(old, name));
             }
-            if let Some(new) = due {
-                self.due.insert((new, name));
+            match due {
+                Some(new) if self.now < new => self.due_later.push(name),
+                due => self.due.extend(due.map(|new| (new, name))),
             }
             record.due = due;
         }

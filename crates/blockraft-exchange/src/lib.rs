@@ -103,6 +103,7 @@ pub mod status;
 pub mod ticket;
 
 mod arrivals;
+mod cursor_map;
 mod dissemination;
 mod fetch;
 mod gate;
