@@ -13,6 +13,8 @@ use std::sync::Arc;
 use blockraft_blocks::limits::{BlockTooLarge, check_storable_bytes};
 use blockraft_blocks::{Block, Multihash, VouchedBlock, WriteError};
 use bytes::Bytes;
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
 use tracing::warn;
 
 use crate::active::{Active, room_for};
@@ -121,8 +123,8 @@ pub(crate) enum MoreFiles {
 /// The changes that a group commit makes to the index.
 #[derive(Debug, Default)]
 pub(crate) struct IndexChanges {
-    /// For each block, its location in the index before and after the commit. RocksDB inserts sorted keys faster.
-    changes: BTreeMap<Multihash, (Option<Location>, Option<Location>)>,
+    /// For each block, its location in the index before and after the commit.
+    changes: IndexMap<Multihash, (Option<Location>, Option<Location>), RandomState>,
     /// Bytes of appended tombstones, by segment.
     tombstone_bytes: BTreeMap<u64, u64>,
 }
@@ -286,8 +288,7 @@ impl Segments {
             VouchedWrite::Put(block) | VouchedWrite::PutReserved(block) => *block.multihash(),
             VouchedWrite::Delete(multihash) => *multihash,
         };
-        let mut names: Vec<Multihash> = writes.iter().map(name).collect();
-        names.sort_unstable();
+        let names: Vec<Multihash> = writes.iter().map(name).collect();
         let found = self.index.get_many(&names).map_err(Failure::to(|| "read the block index"))?;
         let changes = names.into_iter().zip(found).map(|(name, location)| (name, (location, location))).collect();
         Ok(IndexChanges { changes, ..IndexChanges::default() })
@@ -420,7 +421,8 @@ impl Segments {
             self.status.bytes_written += self.active.sync()?;
             self.status.syncs += 1;
         }
-        let changes: Vec<_> = batch.changes.into_iter().filter(|(_, (before, after))| before != after).collect();
+        let mut changes = batch.changes;
+        changes.retain(|_, (before, after)| before != after);
         if changes.is_empty() && batch.tombstone_bytes.is_empty() {
             return Ok(());
         }

@@ -72,18 +72,48 @@ impl<P: MemberPayload> NodeGate<P> {
         }
     }
 
-    /// Forwards the effects of the data plane, and keeps the changes for the driver.
+    /// As [`handle`](AppendGate::handle) for each event, but the effects go to `perform` instead of the channel.
+    pub fn handle_all(
+        &mut self,
+        events: impl IntoIterator<Item = Input<P>>,
+        mut perform: impl FnMut(Effect<P>),
+    ) -> GateChanges {
+        for event in events {
+            self.note(&event);
+            self.exchange.step(event);
+            Self::drain_to(&mut self.exchange, &mut self.pending, &mut perform);
+        }
+        core::mem::take(&mut self.pending)
+    }
+
+    /// Updates the gate's own state, before the data plane gets the event.
+    fn note(&mut self, event: &Input<P>) {
+        match event {
+            Input::Applied { index, .. } => self.told = self.told.max(*index),
+            Input::Put { payload, .. } | Input::Arrived { payload, .. } => self.inline.want(&payload.name()),
+            Input::InlineApplied { payload, .. } if self.exchange.is_awaited(payload.name()) => {
+                self.inline.want(&payload.name());
+            }
+            _ => {}
+        }
+    }
+
     fn drain(&mut self) {
-        for effect in self.exchange.drain_effects() {
+        // After the node has stopped, effects are no longer performed; the loop is about to end too.
+        Self::drain_to(&mut self.exchange, &mut self.pending, |effect| drop(self.effects.send(effect)));
+    }
+
+    /// Forwards the effects of the data plane, and keeps the changes for the driver.
+    fn drain_to(exchange: &mut Exchange<P>, pending: &mut GateChanges, mut perform: impl FnMut(Effect<P>)) {
+        for effect in exchange.drain_effects() {
             match effect {
-                Effect::GateMoved => self.pending.held = HeldChange::Recheck,
-                Effect::ProposalReady { ticket } => self.pending.released.push(ProposalTicket(ticket.0)),
+                Effect::GateMoved => pending.held = HeldChange::Recheck,
+                Effect::ProposalReady { ticket } => pending.released.push(ProposalTicket(ticket.0)),
                 Effect::ProposalRefused { ticket, reason } => {
-                    self.pending.refused.push((ProposalTicket(ticket.0), refusal(reason)));
+                    pending.refused.push((ProposalTicket(ticket.0), refusal(reason)));
                 }
-                Effect::SnapshotComplete { manifest } => self.pending.snapshot = Some(snapshot_of(manifest)),
-                // After the node has stopped, effects are no longer performed; the loop is about to end too.
-                other => drop(self.effects.send(other)),
+                Effect::SnapshotComplete { manifest } => pending.snapshot = Some(snapshot_of(manifest)),
+                other => perform(other),
             }
         }
     }
@@ -172,14 +202,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     }
 
     fn handle(&mut self, event: Self::Event) -> GateChanges {
-        match &event {
-            Input::Applied { index, .. } => self.told = self.told.max(*index),
-            Input::Put { payload, .. } | Input::Arrived { payload, .. } => self.inline.want(&payload.name()),
-            Input::InlineApplied { payload, .. } if self.exchange.is_awaited(payload.name()) => {
-                self.inline.want(&payload.name());
-            }
-            _ => {}
-        }
+        self.note(&event);
         self.step(event);
         core::mem::take(&mut self.pending)
     }

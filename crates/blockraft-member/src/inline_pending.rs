@@ -6,11 +6,12 @@
 //! stored yet, and only the size of the log limits the bytes.
 
 use std::collections::BTreeSet;
-use std::collections::hash_map::Entry;
 
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_types::LogIndex;
-use foldhash::HashMap;
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
+use indexmap::map::Entry;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
@@ -25,7 +26,8 @@ pub struct InlinePending {
 
 #[derive(Debug, Default)]
 struct State {
-    blocks: HashMap<Multihash, Pending>,
+    /// The blocks of an entry lie next to each other, which saves misses of the processor's caches.
+    blocks: IndexMap<Multihash, Pending, RandomState>,
     bytes: usize,
     /// Whether the store recently had no room.
     store_full: bool,
@@ -119,7 +121,7 @@ impl InlinePending {
         } else if let Some(next) = pending.further.pop_first() {
             pending.entry = next;
         } else {
-            state.blocks.remove(multihash);
+            state.blocks.swap_remove(multihash);
         }
         state.bytes -= freed;
         drop(state);

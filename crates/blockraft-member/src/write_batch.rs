@@ -50,7 +50,7 @@ pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled
     };
     let first = gathered.first().map(kind);
     let mut batch = BatchBuilder::new(limits);
-    let (mut askers, mut refused) = (Vec::new(), Vec::new());
+    let (mut askers, mut refused) = (Vec::with_capacity(gathered.len()), Vec::new());
     let mut submissions = core::mem::take(gathered).into_iter();
     while let Some(submission) = submissions.next() {
         if Some(kind(&submission)) != first {

@@ -2,8 +2,9 @@
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_driver::DriverHandle;
-use blockraft_member::gate::NodeGate;
 use blockraft_member::machine::CatalogMachine;
 
+use crate::group_gate::GroupGate;
+
 /// The handle of the node's driver.
-pub(crate) type NodeDriver = DriverHandle<CatalogMachine<VouchedBlock>, NodeGate<VouchedBlock>>;
+pub(crate) type NodeDriver = DriverHandle<CatalogMachine<VouchedBlock>, GroupGate>;

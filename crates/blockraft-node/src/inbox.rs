@@ -24,6 +24,7 @@ use tracing::{debug, info, warn};
 
 use crate::driver::NodeDriver;
 use crate::exchange_frame::{self, Pushed, Transfer, VOUCHED_ENTRIES_SINCE};
+use crate::group_gate::Inputs;
 use crate::requests::Requests;
 use crate::rollback_guard::RollbackGuard;
 use crate::verifier::Verifier;
@@ -43,6 +44,9 @@ pub(crate) struct Inbox {
     pub(crate) verifier: Verifier,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
     pub(crate) keeps_checksums: bool,
+    /// The bytes that each input of a group counts at least. The loop's queue takes a group for one message, so its limit
+    /// for bytes has to bound the number of inputs.
+    pub(crate) input_bytes_min: usize,
 }
 
 impl Inbox {
@@ -112,17 +116,16 @@ impl Inbox {
     fn exchange(&self, from: NodeId, bytes: Bytes) -> Result<(), frame::DecodeError> {
         let frame_bytes = bytes.len();
         let messages = exchange_frame::decode_messages(bytes)?;
-        let bytes_each = frame_bytes / messages.len().max(1);
-        for message in messages {
-            let _lost_as_by_a_network = self.driver.gate_message(Input::Message { from, message }, bytes_each);
-        }
+        let bytes = frame_bytes.max(self.input_bytes_min.saturating_mul(messages.len()));
+        let inputs = Inputs::each(messages, move |message| Input::Message { from, message });
+        let _lost_as_by_a_network = self.driver.gate_message(inputs, bytes);
         Ok(())
     }
 
     /// Hands a payload to the data plane. Waits for room, so that no further transfer is read meanwhile.
     async fn arrived(&self, from: NodeId, header: BulkHeader, payload: VouchedBlock) {
         let bytes = payload.bytes().len();
-        let _ = self.driver.gate_payload(Input::Arrived { from, header, payload }, bytes).await;
+        let _ = self.driver.gate_payload(Input::Arrived { from, header, payload }.into(), bytes).await;
     }
 
     /// Decodes commands before the consensus loop gets them: the loop has heartbeats to send.
@@ -203,7 +206,7 @@ impl Inbox {
         }
         match received_chunk(after, rest, body) {
             Ok(chunk) => {
-                let _ = self.driver.gate_payload(Input::ChunkArrived { from, export, chunk }, body.len()).await;
+                let _ = self.driver.gate_payload(Input::ChunkArrived { from, export, chunk }.into(), body.len()).await;
             }
             Err(error) => warn!(peer = from.0, error = &error as &dyn std::error::Error, "refused_rows"),
         }
@@ -215,31 +218,36 @@ impl Inbox {
         if length != body.len() as u64 {
             return warn!(peer = from.node.0, said = length, bytes = body.len(), "refused_transfer");
         }
+        let bytes = body.len().max(self.input_bytes_min.saturating_mul(pushes.len()));
+        let mut arrived = Vec::with_capacity(pushes.len());
+        let refuse = |pushed: &Pushed, error: &dyn core::error::Error| {
+            warn!(peer = from.node.0, header = ?pushed.header(), %error, "refused_payload");
+        };
         // The lengths add up to that of the body, so no block exceeds the body.
-        let cut = pushes.into_iter().map(|pushed| (pushed, body.split_to(pushed.length as usize)));
-        let cut: Vec<(Pushed, Bytes)> = cut.collect();
-        let (headers, payloads): (Vec<BulkHeader>, Vec<_>) = if self.keeps_checksums {
-            let received = |(pushed, bytes): (Pushed, Bytes)| {
-                let payload = VouchedBlock::receive(pushed.name, bytes, pushed.checksum);
-                (pushed.header(), payload.map_err(|error| Box::new(error) as Box<dyn core::error::Error + Send>))
-            };
-            cut.into_iter().map(received).unzip()
+        let mut bytes_of = |pushed: &Pushed| body.split_to(pushed.length as usize);
+        if self.keeps_checksums {
+            for pushed in &pushes {
+                match VouchedBlock::receive(pushed.name, bytes_of(pushed), pushed.checksum) {
+                    Ok(payload) => arrived.push((pushed.ticket, payload)),
+                    Err(error) => refuse(pushed, &error),
+                }
+            }
         } else {
-            let said = cut.iter().map(|(pushed, bytes)| (pushed.name, bytes.clone())).collect();
+            let said = pushes.iter().map(|pushed| (pushed.name, bytes_of(pushed))).collect();
             // Without an answer the runtime is shutting down.
             let Some(verified) = self.verifier.verify(said).await else { return };
-            let verified = verified.into_iter().map(|block| match block {
-                Ok(block) => Ok(VouchedBlock::from(block)),
-                Err(error) => Err(Box::new(error) as Box<dyn core::error::Error + Send>),
-            });
-            cut.iter().map(|(pushed, _)| pushed.header()).zip(verified).unzip()
-        };
-        for (header, payload) in headers.into_iter().zip(payloads) {
-            match payload {
-                Ok(payload) => self.arrived(from.node, header, payload).await,
-                Err(error) => warn!(peer = from.node.0, ?header, %error, "refused_payload"),
+            for (pushed, block) in pushes.iter().zip(verified) {
+                match block {
+                    Ok(block) => arrived.push((pushed.ticket, block.into())),
+                    Err(error) => refuse(pushed, &error),
+                }
             }
         }
+        let inputs = Inputs::each(arrived, move |(ticket, payload)| {
+            let header = BulkHeader::Push { ticket, name: *payload.multihash() };
+            Input::Arrived { from: from.node, header, payload }
+        });
+        let _ = self.driver.gate_payload(inputs, bytes).await;
     }
 
     async fn payload(&self, from: Peer, bulk: Bulk) {

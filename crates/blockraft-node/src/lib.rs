@@ -29,7 +29,7 @@
 //!
 //! Besides the driver's own threads (`raft`, `apply`, `log`, `log-read`), a node has these tokio tasks:
 //!
-//! - one performs the data plane's effects, with a task for every effect
+//! - one performs the data plane's effects, with a task for every write or transfer
 //! - one reads the control lane
 //! - sixteen read and verify bulk transfers
 //! - one batches commands
@@ -131,8 +131,10 @@ mod cover;
 mod deferred_stores;
 mod distance;
 mod driver;
+mod effect_queue;
 mod exchange_frame;
 mod filling_pins;
+mod group_gate;
 mod inbox;
 mod inlining;
 mod late_puts;

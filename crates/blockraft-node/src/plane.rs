@@ -1,10 +1,9 @@
 //! The hands of the data plane: performs what the exchange wants done, and reports back.
 //!
-//! One task takes the effects in order and starts each on its own; the exchange bounds how many there are. Payload bytes
-//! are shared, never copied.
+//! One task takes all waiting effects and starts them; the exchange bounds how many there are. Small blocks share
+//! their writes and transfers.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::store::Lookup;
@@ -32,9 +31,10 @@ use tracing::{debug, error, warn};
 use crate::block_writes::{write_one, write_together};
 use crate::deferred_stores::DeferredStores;
 use crate::driver::NodeDriver;
+use crate::effect_queue::{EffectReceiver, Effects, Parcel};
 use crate::exchange_frame::{self, CHECKSUMS_SINCE, GROUP_MEMBERS_MAX, GROUPS_SINCE};
+use crate::group_gate::Inputs;
 use crate::put_timer::PutTimer;
-use crate::rounds::SMALL_BYTES_MAX;
 use crate::snapshot_tasks::Exports;
 use crate::waiting::{Repair, Waiting};
 use crate::work_tracker::WorkToken;
@@ -59,51 +59,36 @@ pub(crate) struct Plane {
     pub(crate) work_token: WorkToken,
 }
 
-/// What goes to one peer at the same time.
-#[derive(Debug, Default)]
-struct Parcel {
-    messages: Vec<Message>,
-    /// Small blocks.
-    pushes: Vec<(RemoteTicket, VouchedBlock)>,
-}
-
 impl Plane {
     /// Performs effects until the exchange is gone.
-    pub(crate) async fn run(self, mut effects: mpsc::UnboundedReceiver<Effect<VouchedBlock>>) {
-        let mut waiting = Vec::new();
-        while 0 < effects.recv_many(&mut waiting, EFFECTS_MAX).await {
-            let (mut small, mut deferred) = (Vec::new(), Vec::new());
-            let mut parcels: BTreeMap<NodeId, Parcel> = BTreeMap::new();
-            for effect in waiting.drain(..) {
-                match effect {
-                    Effect::Send { to, message } => parcels.entry(to).or_default().messages.push(message),
-                    Effect::Push { to, ticket, payload } if payload.bytes().len() <= SMALL_BYTES_MAX => {
-                        parcels.entry(to).or_default().pushes.push((ticket, payload));
-                    }
-                    Effect::Store { payload, space: Space::Common, .. } if payload.bytes().len() <= SMALL_BYTES_MAX => {
-                        let may_wait = self.inline.may_wait(payload.multihash());
-                        if may_wait { &mut deferred } else { &mut small }.push(payload);
-                    }
-                    effect => self.perform(effect),
-                }
-            }
+    pub(crate) async fn run(self, mut effects: EffectReceiver) {
+        while let Some(Effects { parcels, stores, ready, others }) = effects.take().await {
+            others.into_iter().for_each(|effect| self.perform(effect));
+            ready.iter().for_each(|op| self.waiting.puts.settle(op, Ok(())));
             for (to, parcel) in parcels {
                 self.send_parcel(to, parcel);
             }
-            if !deferred.is_empty() && !self.inline.has_room() {
-                // Entries wait until these are stored.
-                small.extend(self.deferred.take());
-                small.append(&mut deferred);
-            }
-            if !small.is_empty() {
-                self.spawn(|plane| async move { plane.store_together(small).await });
-            }
-            if self.deferred.add(deferred) {
-                self.spawn(|plane| async move { plane.store_deferred().await });
-            }
+            in_groups(stores, STORED_TOGETHER_MAX).for_each(|blocks| self.store_small(blocks));
         }
     }
 
+    /// Begins one write for the blocks, except for inlined blocks that may wait.
+    fn store_small(&self, mut blocks: Vec<VouchedBlock>) {
+        let mut deferred: Vec<_> = blocks.extract_if(.., |block| self.inline.may_wait(block.multihash())).collect();
+        if !deferred.is_empty() && !self.inline.has_room() {
+            // Entries wait until these are stored.
+            blocks.extend(self.deferred.take());
+            blocks.append(&mut deferred);
+        }
+        if !blocks.is_empty() {
+            self.spawn(|plane| async move { plane.store_together(blocks).await });
+        }
+        if self.deferred.add(deferred) {
+            self.spawn(|plane| async move { plane.store_deferred().await });
+        }
+    }
+
+    /// Performs any effect by itself.
     fn perform(&self, effect: Effect<VouchedBlock>) {
         match effect {
             Effect::Store { payload, space, .. } => {
@@ -164,9 +149,9 @@ impl Plane {
         let _ = self.imports.send(job);
     }
 
-    fn tell(&self, input: Input<VouchedBlock>) {
+    fn tell(&self, inputs: impl Into<Inputs>) {
         // A driver that has stopped has no data plane to tell.
-        let _ = self.driver.gate(input);
+        let _ = self.driver.gate(inputs.into());
     }
 
     async fn store(&self, block: VouchedBlock, space: Space) {
@@ -186,12 +171,11 @@ impl Plane {
         let begun = Instant::now();
         let together = write_together(self.blocks.as_ref(), &blocks).await.is_ok();
         self.put_timer.block_write.end(begun);
+        if together {
+            return self.tell(Inputs::each(blocks, |block| Input::Stored { name: *block.multihash(), result: Ok(()) }));
+        }
         for block in blocks {
-            if together {
-                self.tell(Input::Stored { name: *block.multihash(), result: Ok(()) });
-            } else {
-                self.store(block, Space::Common).await;
-            }
+            self.store(block, Space::Common).await;
         }
     }
 
@@ -260,33 +244,28 @@ impl Plane {
     fn send_parcel(&self, to: NodeId, Parcel { messages, pushes }: Parcel) {
         let shares = GROUPS_SINCE <= self.transport.wire_version(to);
         if shares && 1 < messages.len() {
-            let mut messages = messages.into_iter().peekable();
-            while messages.peek().is_some() {
-                let group = messages.by_ref().take(GROUP_MEMBERS_MAX).collect();
+            for group in in_groups(messages, GROUP_MEMBERS_MAX) {
                 self.send_frame(to, exchange_frame::encode_messages(group));
             }
         } else {
             messages.iter().for_each(|message| self.send(to, message));
         }
-        for group in pushes.chunks(if shares { GROUP_MEMBERS_MAX } else { 1 }) {
-            let (plane, group) = (self.clone(), group.to_vec());
-            drop(tokio::spawn(async move {
+        for group in in_groups(pushes, if shares { GROUP_MEMBERS_MAX } else { 1 }) {
+            self.spawn(|plane| async move {
                 match group.as_slice() {
                     [(ticket, payload)] => plane.push(to, *ticket, payload).await,
-                    group => plane.push_together(to, group).await,
+                    _ => plane.push_together(to, group).await,
                 }
-            }));
+            });
         }
     }
 
-    async fn push_together(&self, to: NodeId, pushes: &[(RemoteTicket, VouchedBlock)]) {
-        let outcome = match exchange_frame::encode_pushes(pushes) {
+    async fn push_together(&self, to: NodeId, pushes: Vec<(RemoteTicket, VouchedBlock)>) {
+        let outcome = match exchange_frame::encode_pushes(&pushes) {
             Ok((header, body)) => self.transfer(to, Bulk { header, body }).await,
             Err(_) => PushOutcome::Failed,
         };
-        for (ticket, _) in pushes {
-            self.tell(Input::PushEnded { to, ticket: *ticket, outcome });
-        }
+        self.tell(Inputs::each(pushes, move |(ticket, _)| Input::PushEnded { to, ticket, outcome }));
     }
 
     fn send(&self, to: NodeId, message: &Message) {
@@ -360,6 +339,17 @@ impl Plane {
     }
 }
 
+/// Divides `items` into groups of at most `items_max`, in order.
+fn in_groups<T>(items: Vec<T>, items_max: usize) -> impl Iterator<Item = Vec<T>> {
+    let mut items = items.into_iter();
+    core::iter::from_fn(move || match items.len() {
+        0 => None,
+        // The last group reuses the list's memory.
+        left if left <= items_max => Some(core::mem::take(&mut items).collect()),
+        _ => Some(items.by_ref().take(items_max).collect()),
+    })
+}
+
 fn unreadable(attempt: &'static str, error: &ReadError) {
     error!(attempt, error = error as &dyn std::error::Error, "block_store_unreadable");
 }
@@ -368,5 +358,18 @@ fn unreadable(attempt: &'static str, error: &ReadError) {
 /// peer that is gone ends its transfers sooner, with the connection.
 const BULK_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Effects that are looked at together.
-const EFFECTS_MAX: usize = 1_024;
+/// The most small blocks that begin their write together.
+const STORED_TOGETHER_MAX: usize = 1_024;
+
+#[cfg(test)]
+mod tests {
+    use super::in_groups;
+
+    #[test]
+    fn groups_are_full_but_for_the_last_and_never_empty() {
+        for count in 0..8 {
+            let items: Vec<u8> = (0..count).collect();
+            assert!(in_groups(items.clone(), 3).eq(items.chunks(3)), "{count}");
+        }
+    }
+}

@@ -341,7 +341,7 @@ impl Reader {
             Ok(Ok(Lookup::Absent | Lookup::Damaged)) => {
                 if let Ok(AsOf { value: Some(Row { length, .. }), .. }) = rows.visible(&name) {
                     // A stopped driver refuses the put as well.
-                    let _ = driver.gate(Input::Repair { name, length });
+                    let _ = driver.gate(Input::Repair { name, length }.into());
                 }
                 Copy::Doubtful
             }
@@ -514,7 +514,7 @@ impl Reader {
     pub(crate) async fn repair(&self, multihash: Multihash, length: u32, deadline: Instant) -> Result<(), ReadError> {
         let mut place = self.waiting.repairs.wait(multihash);
         let question = Input::Repair { name: multihash, length };
-        self.driver.gate(question).map_err(|_| ReadError::Stopping)?;
+        self.driver.gate(question.into()).map_err(|_| ReadError::Stopping)?;
         match timeout_at(deadline, place.answer()).await {
             Ok(Some(Repair::Done)) => Ok(()),
             Ok(Some(Repair::Failed)) | Err(_) => Err(ReadError::NoCopy { multihash }),

@@ -36,7 +36,7 @@ pub(crate) async fn watch_lag(
             Some(News::Enough) => info!(node = core.id.0, "enough_voters_close"),
             None => {}
         }
-        if driver.gate(Input::Measured { measure: measure(&core, rows.state().bytes) }).is_err() {
+        if driver.gate(Input::Measured { measure: measure(&core, rows.state().bytes) }.into()).is_err() {
             return;
         }
     }

@@ -91,7 +91,7 @@ impl Scrubber {
             while asked.len() < ASKED_MAX {
                 let Some(spoken) = lost.pop_front() else { break };
                 let Named { name, length } = spoken.named;
-                self.driver.gate(Input::Repair { name, length }).map_err(|_| ScrubError::Stopped)?;
+                self.driver.gate(Input::Repair { name, length }.into()).map_err(|_| ScrubError::Stopped)?;
                 asked.push(Asked { spoken, until: Instant::now() + ASKED_FOR });
             }
             looks.tick().await;

@@ -59,7 +59,7 @@ impl Exports {
             Ok(_) => drop(self.open().insert(export, questions)),
             Err(error) => {
                 error!(error = &error as &dyn std::error::Error, "snapshot_not_begun");
-                let _ = teller.gate(Input::ExportReady { export, manifest: None });
+                let _ = teller.gate(Input::ExportReady { export, manifest: None }.into());
             }
         }
     }
@@ -103,7 +103,7 @@ impl Held {
         let held = rows.export();
         let manifest = held.as_ref().map(|held| manifest_of(held.manifest(), &genesis)).ok();
         // A stopped driver sends no requests: the loop below ends at once.
-        let _ = driver.gate(Input::ExportReady { export, manifest });
+        let _ = driver.gate(Input::ExportReady { export, manifest }.into());
         let answered = held.and_then(|held| {
             info!(position = %held.manifest().state.position, "gives_snapshot");
             let mut chunks = ExportReader::new(&held)?;
@@ -148,7 +148,7 @@ pub(crate) async fn import_all(
         importer = lent;
         match done {
             // A stopped driver needs no snapshot.
-            Ok(told) => drop(told.map(|input| driver.gate(input))),
+            Ok(told) => drop(told.map(|input| driver.gate(input.into()))),
             Err(error) => {
                 error!(error = &error as &dyn std::error::Error, "snapshot_not_written");
                 return driver.fail_gate(Arc::new(error));

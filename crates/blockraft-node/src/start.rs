@@ -8,7 +8,7 @@ use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter};
 use blockraft_driver::{Driver, DriverConfig, DriverParts, LogThread, TransportOutbox};
-use blockraft_exchange::{Effect, Input, Status};
+use blockraft_exchange::{Input, Status};
 use blockraft_log::LogStore;
 use blockraft_member::applied_feed::AppliedFeed;
 use blockraft_member::assembly::{Assembly, Ground};
@@ -36,6 +36,8 @@ use crate::commit_notices::CommitNotices;
 use crate::deferred_stores::DeferredStores;
 use crate::distance::Distance;
 use crate::driver::NodeDriver;
+use crate::effect_queue::EffectReceiver;
+use crate::group_gate::{GroupGate, Inputs};
 use crate::import_watch::watch_imports;
 use crate::inbox::Inbox;
 use crate::linking::LINK_READS_MAX;
@@ -222,7 +224,7 @@ struct DataPlane {
     importer: SnapshotImporter<Arc<dyn Table>>,
     applied_feed: Arc<AppliedFeed<VouchedBlock>>,
     inputs: mpsc::UnboundedReceiver<Input<VouchedBlock>>,
-    effects: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
+    effects: EffectReceiver,
     status: watch::Receiver<Status>,
     named: Vec<Spoken>,
     is_in_doubt: bool,
@@ -238,11 +240,12 @@ impl Wiring {
         consensus: ConsensusLoop,
     ) -> Result<(NodeDriver, DataPlane), StartError> {
         let (membership_index, membership) = assembly.membership;
+        let (gate, effects) = GroupGate::new(assembly.gate, assembly.wishes);
         let data_plane = DataPlane {
             importer: assembly.importer,
             applied_feed: assembly.told,
             inputs: assembly.tellings,
-            effects: assembly.wishes,
+            effects,
             status: assembly.exchange_status,
             named: assembly.named,
             is_in_doubt: assembly.is_in_doubt,
@@ -259,7 +262,7 @@ impl Wiring {
             log: LogThread::start(log).map_err(StartError::LogThread)?,
             outbox: CommitNotices::start(GuardedOutbox { rollback_guard: Arc::clone(&self.rollback_guard), outbox }),
             state_machine: assembly.machine,
-            gate: assembly.gate,
+            gate,
         };
         if consensus == ConsensusLoop::Thread {
             return Ok((Driver::start(config, parts).map_err(StartError::Driver)?, data_plane));
@@ -306,7 +309,7 @@ impl Wiring {
         let exchange = data_plane.status.clone();
 
         let mut tasks = self.data_plane_tasks(&driver, data_plane, &work_token, genesis);
-        let inbox = self.inbox(&driver, requests.clone());
+        let inbox = self.inbox(&driver, config, requests.clone());
         tasks.extend((0..BULK_TASKS).map(|_| tokio::spawn(inbox.clone().run_bulk())));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
         let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), limits.import_lease);
@@ -396,7 +399,7 @@ impl Wiring {
         }
     }
 
-    fn inbox(&self, driver: &NodeDriver, requests: Requests) -> Inbox {
+    fn inbox(&self, driver: &NodeDriver, config: &DriverConfig, requests: Requests) -> Inbox {
         Inbox {
             group: self.group,
             driver: driver.clone(),
@@ -408,6 +411,7 @@ impl Wiring {
             decoded: Arc::clone(&self.decoded),
             verifier: self.verifier.clone(),
             keeps_checksums: self.blocks.vouched().is_some(),
+            input_bytes_min: config.message_bytes_max / config.messages_max.max(1),
         }
     }
 
@@ -438,8 +442,9 @@ impl Wiring {
         };
         let teller = driver.clone();
         let tell = async move {
-            while let Some(input) = inputs.recv().await {
-                if teller.gate(input).is_err() {
+            let mut group = Vec::new();
+            while 0 < inputs.recv_many(&mut group, APPLIED_INPUTS_MAX).await {
+                if teller.gate(Inputs::each(core::mem::take(&mut group), |input| input)).is_err() {
                     return;
                 }
             }
@@ -461,6 +466,9 @@ impl Wiring {
 
 /// Tasks that read bulk transfers. Blocks from concurrent transfers are verified together.
 const BULK_TASKS: usize = 16;
+
+/// Reports of applied entries and their inlined blocks that enter the loop together.
+const APPLIED_INPUTS_MAX: usize = 128;
 
 /// Reads queued for the next read-index round; further reads wait for a place.
 const READ_ASKERS_MAX: usize = 4_096;

@@ -1,14 +1,15 @@
 //! Callers whose answers arrive through another task.
 
 use core::hash::Hash;
-use std::collections::HashMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_exchange::effect::PutFailure;
 use blockraft_exchange::ticket::PutId;
 use blockraft_types::NodeId;
 use blockraft_wire::node::{ChangeMembersResult, ForwardResult, ReadIndexResult};
+use foldhash::HashMap;
 use parking_lot::{Mutex, MutexGuard};
+use smallvec::SmallVec;
 use tokio::sync::oneshot;
 
 /// All open requests since the start of the node. Every entry belongs to a waiting caller, and goes with the caller.
@@ -36,8 +37,11 @@ pub(crate) enum Repair {
 /// Waiting callers by key.
 #[derive(Debug)]
 pub(crate) struct Desk<K, V> {
-    askers: Mutex<HashMap<K, Vec<oneshot::Sender<V>>>>,
+    askers: Mutex<HashMap<K, Askers<V>>>,
 }
+
+/// Most keys have one caller.
+type Askers<V> = SmallVec<[oneshot::Sender<V>; 1]>;
 
 impl<K: Eq + Hash + Clone, V: Clone> Desk<K, V> {
     /// Waits for an answer to `key`. Take the place before the question leaves.
@@ -69,7 +73,7 @@ impl<K: Eq + Hash + Clone, V: Clone> Desk<K, V> {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<K, Vec<oneshot::Sender<V>>>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<K, Askers<V>>> {
         // No statement under the lock can panic.
         self.askers.lock()
     }
@@ -77,7 +81,7 @@ impl<K: Eq + Hash + Clone, V: Clone> Desk<K, V> {
 
 impl<K, V> Default for Desk<K, V> {
     fn default() -> Self {
-        Self { askers: Mutex::new(HashMap::new()) }
+        Self { askers: Mutex::default() }
     }
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod put_group;
 
 use core::num::NonZeroU64;
+use core::ops::Range;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
@@ -29,6 +30,7 @@ use crate::answer::Written;
 use crate::distance::Distance;
 use crate::driver::NodeDriver;
 use crate::exchange_frame::GROUPS_SINCE;
+use crate::group_gate::Inputs;
 use crate::inlining::Inlining;
 use crate::late_puts::LatePuts;
 use crate::put_timer::{Counts, PutTimer};
@@ -194,7 +196,7 @@ impl Writer {
         put: Option<Put<'_>>,
     ) -> Result<Done, WriteError> {
         // Held until the write is over.
-        let (mut _room, mut _round, mut _spread) = (None, None, None);
+        let (mut _room, mut _round, mut _hold) = (None, None, None);
         let timer = &self.put_timer;
         loop {
             let begun = Instant::now();
@@ -220,9 +222,10 @@ impl Writer {
                         _round = self.transfers.join(1).await;
                     }
                     let name = *block.multihash();
-                    let mut open = self.open_put(block);
+                    let (hold, mut open) = self.open_puts(vec![block]);
+                    let mut open = open.pop().expect("each block gets a put");
                     let (outcome, view) = self.spread(&mut open, &name, Instant::now()).await;
-                    _spread = Some(open);
+                    _hold = Some(hold);
                     ended(&timer.copies);
                     course.spread(outcome, view)
                 }
@@ -273,12 +276,17 @@ impl Writer {
         Ok(Room { _place, _bytes })
     }
 
-    /// Has the data plane begin to spread a block.
-    fn open_put(&self, block: Block) -> OpenPut<'_> {
-        let op = PutId(self.next_put.fetch_add(1, Ordering::Relaxed));
-        let place = self.waiting.puts.wait(op);
-        let is_taken = self.driver.gate(Input::Put { op, payload: block.into() }).is_ok();
-        OpenPut { writer: self, op, place: is_taken.then_some(place) }
+    /// Has the data plane begin to spread blocks. Returns a put for each block, in order.
+    fn open_puts(&self, blocks: Vec<Block>) -> (Hold<'_>, Vec<OpenPut<'_>>) {
+        let first = self.next_put.fetch_add(blocks.len() as u64, Ordering::Relaxed);
+        let ops = first..first + blocks.len() as u64;
+        let open = |op| OpenPut { op, place: Some(self.waiting.puts.wait(op)) };
+        let mut open: Vec<OpenPut<'_>> = ops.clone().map(PutId).map(open).collect();
+        let put = |(op, block): (u64, Block)| Input::Put { op: PutId(op), payload: block.into() };
+        if self.driver.gate(Inputs::each(ops.clone().zip(blocks), put)).is_err() {
+            open.iter_mut().for_each(|put| put.place = None);
+        }
+        (Hold { driver: &self.driver, ops }, open)
     }
 
     /// Waits until the payload is durable on a commit quorum that includes the leader.
@@ -355,11 +363,17 @@ async fn check_copy(put: Option<Put<'_>>) -> Copy {
     }
 }
 
-/// A put whose payload the data plane holds. Dropping the value, also by cancellation, closes the put: a payload that
+/// Puts whose payloads the data plane holds. Dropping the value, also by cancellation, closes the puts: a payload that
 /// no entry names is reclaimed after the grace period.
 #[derive(Debug)]
+struct Hold<'a> {
+    driver: &'a NodeDriver,
+    ops: Range<u64>,
+}
+
+/// A put that waits for the data plane's report.
+#[derive(Debug)]
 struct OpenPut<'a> {
-    writer: &'a Writer,
     op: PutId,
     /// Where the data plane's report arrives; `None` after the report, and if the driver has stopped.
     place: Option<Place<'a, PutId, Result<(), PutFailure>>>,
@@ -374,10 +388,10 @@ impl OpenPut<'_> {
     }
 }
 
-impl Drop for OpenPut<'_> {
+impl Drop for Hold<'_> {
     fn drop(&mut self) {
         // A stopped driver holds no payload.
-        let _ = self.writer.driver.gate(Input::PutClosed { op: self.op });
+        let _ = self.driver.gate(Inputs::each(self.ops.clone(), |op| Input::PutClosed { op: PutId(op) }));
     }
 }
 

@@ -212,3 +212,24 @@ fn an_inlined_block_is_not_delayed_if_an_entry_or_a_put_waits_for_it() {
     drop(gate.handle(Input::Put { op: PutId(1), payload: BlockPayload(blocks[1].clone()) }));
     assert_eq!(blocks.map(|block| inline.may_wait(block.multihash())), [false, false, true]);
 }
+
+#[test]
+fn a_group_of_events_has_the_effects_and_the_changes_of_all_its_members() {
+    let mut gate = gate(&Arc::new(InlinePending::new(1_000)));
+    let blocks = [1, 2].map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 100]));
+    let names = blocks.each_ref().map(|block| *block.multihash());
+    let (index, mut effects) = (LogIndex(4), Vec::new());
+    let inlined = blocks.into_iter().map(|block| Input::InlineApplied { index, payload: BlockPayload(block) });
+    let applied = Input::Applied { index, created: names.to_vec(), deleted: vec![] };
+    assert_eq!(gate.handle_all(inlined.chain([applied]), |effect| effects.push(effect)), GateChanges::default());
+    assert!(matches!(effects[..], [Effect::Store { .. }, Effect::Store { .. }]));
+
+    let tickets = [ProposalTicket(1), ProposalTicket(2)];
+    for (ticket, multihash) in tickets.into_iter().zip(names) {
+        let put = Command::Put { multihash, length: 100, inline: None };
+        let body = batch::encode([put], batch::BatchLimits::default()).expect("one put fits");
+        assert_eq!(gate.admit_proposal(ticket, &body), Admission::Wait);
+    }
+    assert_eq!(gate.handle_all(names.map(|name| Input::Stored { name, result: Ok(()) }), drop).released, tickets);
+    assert_eq!(gate.compaction_floor(), index);
+}

@@ -18,7 +18,7 @@ use futures::{StreamExt, stream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{LATE, OpenPut, Put, Room, STOPPED, Submission, Writer, not_proposed, submission};
+use super::{Hold, LATE, OpenPut, Put, Room, STOPPED, Submission, Writer, not_proposed, submission};
 use crate::answer::Written;
 use crate::reader::Reader;
 use crate::rounds::{Round, SMALL_BYTES_MAX};
@@ -53,7 +53,7 @@ impl Writer {
         };
         let mut courses: Vec<(WriteCourse, Step)> = turns.zip(&blocks).map(begin).collect();
         // The round and the data plane's leases last until the puts are over.
-        let (_round, mut open) = self.spread_group(&mut courses).await;
+        let (_round, _hold, mut open) = self.spread_group(&mut courses).await;
         if !courses.iter().any(|(_, step)| matches!(step, Step::Spread(_))) {
             self.submit_group(&mut courses, &blocks).await;
         }
@@ -92,17 +92,20 @@ impl Writer {
     }
 
     /// Begins all steps that spread a block, and replaces those that end soon with the next steps.
-    async fn spread_group(&self, courses: &mut [(WriteCourse, Step)]) -> (Option<Arc<Round>>, Vec<OpenPut<'_>>) {
+    async fn spread_group(
+        &self,
+        courses: &mut [(WriteCourse, Step)],
+    ) -> (Option<Arc<Round>>, Option<Hold<'_>>, Vec<OpenPut<'_>>) {
         if !courses.iter().all(|(_, step)| matches!(step, Step::Spread(_))) {
-            return (None, Vec::new());
+            return (None, None, Vec::new());
         }
         let begun = Instant::now();
         let round = self.transfers.join(courses.len()).await;
-        let open = |(_, step): &(WriteCourse, Step)| match step {
-            Step::Spread(block) => Some(self.open_put(block.clone())),
+        let block = |(_, step): &(WriteCourse, Step)| match step {
+            Step::Spread(block) => Some(block.clone()),
             _ => None,
         };
-        let mut open: Vec<OpenPut<'_>> = courses.iter().filter_map(open).collect();
+        let (hold, mut open) = self.open_puts(courses.iter().filter_map(block).collect());
         let mut outcomes = Vec::with_capacity(open.len());
         let all = async {
             for put in &mut open {
@@ -115,7 +118,7 @@ impl Writer {
         for ((course, step), outcome) in courses.iter_mut().zip(outcomes) {
             *step = course.spread(outcome, if outcome.is_some() { view } else { self.stopping() });
         }
-        (round, open)
+        (round, Some(hold), open)
     }
 
     /// Takes the remaining steps of a put alone. `open` is the put's place in the data plane, if its group has spread blocks.

@@ -1,0 +1,53 @@
+use blockraft_blocks::{Block, HashCode};
+use blockraft_exchange::effect::StoreIntent;
+use bytes::Bytes;
+use futures::FutureExt;
+
+use super::*;
+
+fn store(bytes: impl Into<Bytes>, space: Space) -> Effect<VouchedBlock> {
+    Effect::Store { payload: Block::hash(HashCode::Sha2_256, bytes).into(), intent: StoreIntent::Keep, space }
+}
+
+fn ready(op: u64) -> Effect<VouchedBlock> {
+    Effect::PutReady { op: PutId(op), holders: [].into() }
+}
+
+#[test]
+fn the_receiver_wakes_once_for_all_waiting_effects_and_gets_the_last_ones() {
+    let (sender, mut receiver) = new();
+    let mut take = || receiver.take().now_or_never().map(|effects| effects.map(|effects| effects.ready));
+    sender.send(|_| {});
+    assert_eq!(take(), None);
+    for op in [2, 1] {
+        sender.send(|push| push(ready(op)));
+    }
+    assert_eq!([take(), take()], [Some(Some(vec![PutId(2), PutId(1)])), None]);
+    sender.send(|push| push(ready(3)));
+    drop(sender);
+    assert_eq!([take(), take()], [Some(Some(vec![PutId(3)])), Some(None)]);
+}
+
+#[test]
+fn only_small_blocks_outside_the_reserve_share_a_write() {
+    for (length, space, shares) in [
+        (SMALL_BYTES_MAX, Space::Common, true),
+        (SMALL_BYTES_MAX + 1, Space::Common, false),
+        (1, Space::Reserve, false),
+    ] {
+        let (sender, mut receiver) = new();
+        sender.send(|push| push(store(vec![0; length], space)));
+        let effects = receiver.take().now_or_never().unwrap().unwrap();
+        assert_eq!([effects.stores.len(), effects.others.len()], [shares, !shares].map(usize::from));
+    }
+}
+
+#[test]
+fn no_payload_is_kept_without_a_receiver() {
+    let ((sender, receiver), bytes) = (new(), Bytes::from(vec![0; 10]));
+    sender.send(|push| push(store(bytes.clone(), Space::Common)));
+    assert!(!bytes.is_unique());
+    drop(receiver);
+    sender.send(|push| push(store(bytes.clone(), Space::Common)));
+    assert!(bytes.is_unique());
+}
