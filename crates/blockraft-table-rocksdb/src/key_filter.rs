@@ -96,7 +96,7 @@ impl KeyFilter {
                 }
                 // A filter without headroom would soon have to be built again.
                 Scanned::Until(_) | Scanned::All => {
-                    *stage = Stage::Waiting(self.bytes.saturating_mul(RETRY_KEYS_PER_BYTE))
+                    *stage = Stage::Waiting(self.bytes.saturating_mul(RETRY_KEYS_PER_BYTE));
                 }
                 // Without a filter, the reads report any damage themselves.
                 Scanned::Failed => *stage = Stage::Waiting(self.bytes),
