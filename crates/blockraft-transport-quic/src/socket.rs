@@ -4,6 +4,7 @@ use std::io::{self, IoSliceMut};
 use std::net::{SocketAddr, UdpSocket};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use quinn::udp::{RecvMeta, Transmit};
@@ -22,6 +23,36 @@ pub(crate) struct SharedSocket {
     _open: watch::Sender<()>,
     /// The largest datagram that peers may send.
     pub(crate) datagram_bytes_max: u16,
+    sent: Sent,
+}
+
+/// The kinds of datagrams that a socket has ever sent, on any connection.
+#[derive(Debug, Default)]
+struct Sent {
+    /// A datagram so long that two don't fit into a system call.
+    long: AtomicBool,
+    /// A datagram to an address outside loopback.
+    remote: AtomicBool,
+}
+
+impl Sent {
+    fn record(&self, transmit: &Transmit<'_>) {
+        let kind = if !transmit.destination.ip().to_canonical().is_loopback() {
+            &self.remote
+        } else if SENT_BYTES_MAX < 2 * datagram_bytes(transmit) {
+            &self.long
+        } else {
+            return;
+        };
+        if !kind.load(Ordering::Relaxed) {
+            kind.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether a batch of datagrams may save system calls.
+    fn gains_from_batches(&self) -> bool {
+        self.remote.load(Ordering::Relaxed) || !self.long.load(Ordering::Relaxed)
+    }
 }
 
 /// Signals the close of a [`SharedSocket`].
@@ -34,7 +65,7 @@ impl SharedSocket {
         let (open, released) = watch::channel(());
         let datagram_bytes_max = datagram_bytes_max(&socket)?;
         let inner = TokioRuntime.wrap_udp_socket(socket)?;
-        Ok((Arc::new(Self { inner, _open: open, datagram_bytes_max }), PortReleased(released)))
+        Ok((Arc::new(Self { inner, _open: open, datagram_bytes_max, sent: Sent::default() }), PortReleased(released)))
     }
 }
 
@@ -50,8 +81,9 @@ impl AsyncUdpSocket for SharedSocket {
         Box::pin(SharedPoller { inner: Arc::clone(&self.inner).create_io_poller(), _socket: self })
     }
 
-    /// quinn passes ten datagrams at once whatever their size, so those on loopback take several system calls.
+    /// quinn passes up to ten datagrams at once whatever their size, so long ones take several system calls.
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
+        self.sent.record(transmit);
         let mut parts = parts(transmit);
         parts.next().map_or(Ok(()), |first| self.inner.try_send(&first))?;
         // After an error quinn would send the first part again. QUIC repeats the rest like any lost datagrams.
@@ -72,8 +104,10 @@ impl AsyncUdpSocket for SharedSocket {
         self.inner.local_addr()
     }
 
+    /// quinn builds a batch in a buffer per connection. Ten long datagrams would push other data out of the processor's
+    /// cache, and save no system call.
     fn max_transmit_segments(&self) -> usize {
-        self.inner.max_transmit_segments()
+        if self.sent.gains_from_batches() { self.inner.max_transmit_segments() } else { 1 }
     }
 
     /// quinn multiplies this number by the largest datagram to size its buffers. The kernel joins no more datagrams
@@ -93,9 +127,14 @@ fn datagram_bytes_max(socket: &UdpSocket) -> io::Result<u16> {
     Ok(if buffer_bytes < LOOPBACK_BUFFER_BYTES_MIN { MTU_BYTES_MAX } else { LOOPBACK_MTU_BYTES_MAX })
 }
 
+/// The length of the first datagram of a batch.
+fn datagram_bytes(transmit: &Transmit<'_>) -> usize {
+    transmit.segment_size.unwrap_or(transmit.contents.len())
+}
+
 /// Splits a batch of datagrams into batches that the kernel accepts.
 fn parts<'a>(transmit: &Transmit<'a>) -> impl Iterator<Item = Transmit<'a>> {
-    let datagram_bytes = transmit.segment_size.unwrap_or(transmit.contents.len()).max(1);
+    let datagram_bytes = datagram_bytes(transmit).max(1);
     let part_bytes = (SENT_BYTES_MAX / datagram_bytes).max(1) * datagram_bytes;
     transmit.contents.chunks(part_bytes).map(move |contents| {
         let segment_size = transmit.segment_size.filter(|size| *size < contents.len());
