@@ -114,6 +114,23 @@ impl Active {
         Ok((location, written))
     }
 
+    /// Ends a long batch at a page boundary with a void record, if the file prefers whole pages. The void takes only
+    /// reserved space before `end_max`.
+    pub(crate) fn pad(&mut self, end_max: u64) {
+        let Some(page_bytes) = self.file.preferred_page_bytes().map(|bytes| aligned(bytes.get().into())) else {
+            return;
+        };
+        let void_bytes_min = RecordKind::Void.header_bytes();
+        let end = (self.tail + void_bytes_min).next_multiple_of(page_bytes);
+        let is_long = BATCH_PER_PADDING_MIN * (page_bytes + void_bytes_min) <= self.tail - self.synced;
+        if is_long && !self.tail.is_multiple_of(page_bytes) && end <= end_max.min(self.allocated) {
+            let header = RecordHeader::void(end - self.tail, self.synced);
+            self.staged.encode(|bytes| header.encode(self.mark, self.tail, bytes));
+            self.staged.pad_to((end - self.staged_from) as usize);
+            self.tail = end;
+        }
+    }
+
     /// Makes all appended records durable, and returns the number of bytes written.
     pub(crate) fn sync(&mut self) -> Result<u64, Failure> {
         let written = self.write_staged()?;
@@ -179,3 +196,5 @@ const SUFFIX: &str = ".segment";
 const FOOTER_LINE_BYTES_MAX: u64 = 80;
 /// So many staged bytes are written without waiting for the sync.
 const STAGED_BYTES_MAX: usize = 4 << 20;
+/// A batch has at least so many bytes per byte of padding.
+pub(crate) const BATCH_PER_PADDING_MIN: u64 = 16;

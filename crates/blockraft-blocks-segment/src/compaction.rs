@@ -126,7 +126,7 @@ impl Segments {
     fn worth_emptying(&self, thoroughness: Thoroughness) -> Option<u64> {
         let least_percent = match thoroughness {
             Thoroughness::Lazy => 50,
-            Thoroughness::Thorough => 10,
+            Thoroughness::Thorough => THOROUGH_PERCENT,
         };
         let active = (thoroughness == Thoroughness::Thorough && self.active.records() > 0)
             .then(|| (self.active.number(), self.active.record_bytes()));
@@ -268,3 +268,9 @@ enum Carried {
 const STEP_RECORDS_MAX: usize = 1_024;
 /// How often compaction tries to read a body.
 const READS_MAX: usize = 2;
+
+/// The share of dead bytes at which a thorough compaction begins.
+const THOROUGH_PERCENT: u64 = 10;
+
+// Padding counts as dead. With more padding, compaction would copy the same blocks for ever.
+const _: () = assert!(100 < THOROUGH_PERCENT * crate::active::BATCH_PER_PADDING_MIN);

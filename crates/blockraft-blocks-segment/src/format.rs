@@ -3,7 +3,7 @@
 //! ```text
 //!        0  segment header, again at 2048        magic, version, number, mark, CRC
 //!     4096  records, each padded to 8 bytes      header (mark, CRC, kind, length, synced, multihash), then the body
-//!     tail  footer table (sealed segments only)  kind, multihash, offset, length of every record
+//!     tail  footer table (sealed segments only)  kind, multihash, offset, length of each record; voids optional
 //! end - 64  trailer (sealed segments only)       magic, version, where the table is, CRCs
 //! ```
 //!

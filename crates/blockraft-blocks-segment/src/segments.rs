@@ -418,6 +418,7 @@ impl Segments {
     /// Syncs the appended records, then updates the index.
     pub(crate) fn commit(&mut self, batch: IndexChanges) -> Result<(), Failure> {
         if self.active.is_dirty() {
+            self.active.pad(self.options.segment_bytes_max);
             self.status.bytes_written += self.active.sync()?;
             self.status.syncs += 1;
         }

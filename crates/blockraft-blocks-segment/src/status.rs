@@ -8,7 +8,7 @@ pub struct Status {
     pub blocks: u64,
     /// Bytes of live records.
     pub live_bytes: u64,
-    /// Bytes of all other records, which compaction can free sooner or later.
+    /// Bytes of all other records: those that compaction can free sooner or later, and the padding of batches.
     pub dead_bytes: u64,
     /// The number of segment files.
     pub segments: u64,

@@ -2,6 +2,7 @@ mod compaction;
 mod damage;
 mod files;
 mod format;
+mod padding;
 mod poison;
 mod power;
 mod stale;

@@ -1,8 +1,8 @@
 //! Hashes received blocks in groups, apart from the tasks that must stay quick. Only a short hash is done in the
 //! caller's task: always if it is very short, and otherwise if no other block would share the group.
 //!
-//! A group is hashed in little more time than a single block. But no block waits for a full group: while a group is
-//! hashed, the next one gathers, and it is the larger the busier the node is.
+//! Vector lanes hash a group faster than its blocks one by one. But no block waits for a full group: the next group
+//! gathers while the previous group is hashed, and so grows with the load.
 
 use std::collections::VecDeque;
 use std::num::NonZero;

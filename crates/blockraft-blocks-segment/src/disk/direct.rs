@@ -1,8 +1,8 @@
 //! Writes that bypass the page cache.
 //!
 //! The kernel needs no pages for a direct write, and none have to be evicted later. Only whole pages are written
-//! directly. The partial pages at both ends go through the cache, so a growing file needs no padding, and a direct
-//! write never touches bytes that the file already has.
+//! directly. Partial pages at the ends go through the cache, so a direct write never touches bytes that the file
+//! already has.
 
 use std::fs::File;
 use std::io;
@@ -19,14 +19,30 @@ pub(super) enum Support {
     Refused,
 }
 
-/// Writes `parts` one behind the other from `offset` on. Bytes that can't be written directly go through the cache.
-pub(super) fn write(file: &File, parts: &[&[u8]], offset: u64) -> io::Result<Support> {
-    write_with(file, reopen(file), parts, offset)
+/// The handle and the buffer for direct writes to one file, kept from write to write.
+#[derive(Debug, Default)]
+pub(super) struct Direct {
+    handle: Option<File>,
+    buffer: Vec<u8>,
 }
 
-/// As [`write()`], with the handle for direct writes.
-fn write_with(file: &File, mut direct: io::Result<impl FileExt>, parts: &[&[u8]], offset: u64) -> io::Result<Support> {
-    split(parts, offset, rustix::param::page_size(), |bytes, offset, pages| {
+impl Direct {
+    /// Writes `parts` one behind the other from `offset` on. Bytes that can't be written directly go through the cache.
+    pub(super) fn write(&mut self, file: &File, parts: &[&[u8]], offset: u64) -> io::Result<Support> {
+        let handle = self.handle.take().map_or_else(|| reopen(file), Ok);
+        write_with(file, handle.map(|handle| &*self.handle.insert(handle)), &mut self.buffer, parts, offset)
+    }
+}
+
+/// As [`Direct::write`], with any handle for direct writes.
+fn write_with(
+    file: &File,
+    mut direct: io::Result<&impl FileExt>,
+    buffer: &mut Vec<u8>,
+    parts: &[&[u8]],
+    offset: u64,
+) -> io::Result<Support> {
+    split(buffer, parts, offset, rustix::param::page_size(), |bytes, offset, pages| {
         if let (Pages::Whole, Ok(opened)) = (pages, &direct) {
             match opened.write_all_at(bytes, offset) {
                 // The file system needs a coarser alignment.
@@ -52,15 +68,19 @@ enum Pages {
     Partial,
 }
 
-/// Copies `parts` to aligned memory, and passes all bytes to `write`, in order and with their offsets.
+/// Copies `parts` to aligned memory in `buffer`, and passes all bytes to `write`, in order and with their offsets.
 fn split(
+    buffer: &mut Vec<u8>,
     parts: &[&[u8]],
     mut offset: u64,
     page_bytes: usize,
     mut write: impl FnMut(&[u8], u64, Pages) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut left: usize = parts.iter().map(|part| part.len()).sum();
-    let mut buffer: Vec<u8> = Vec::with_capacity(left.min(PIECE_BYTES_MAX) + page_bytes);
+    let capacity = left.min(PIECE_BYTES_MAX).next_multiple_of(GROWTH_BYTES) + page_bytes;
+    if buffer.capacity() < capacity {
+        *buffer = Vec::with_capacity(capacity);
+    }
     let aligned_from = buffer.as_ptr().addr().wrapping_neg() % page_bytes;
     let (mut parts, mut part): (_, &[u8]) = (parts.iter(), &[]);
     while 0 < left {
@@ -100,6 +120,9 @@ fn reopen(file: &File) -> io::Result<File> {
 fn reopen(_file: &File) -> io::Result<File> {
     Err(io::ErrorKind::Unsupported.into())
 }
+
+/// The buffer grows in steps of this size.
+const GROWTH_BYTES: usize = 1 << 20;
 
 /// The most bytes of one direct write, and so of the buffer.
 const PIECE_BYTES_MAX: usize = 8 << 20;

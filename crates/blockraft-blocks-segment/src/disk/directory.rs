@@ -1,5 +1,6 @@
 //! A real directory.
 
+use core::num::NonZeroU32;
 use core::ops::Range;
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -11,7 +12,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::direct::{self, Support};
+use super::direct::{Direct, Support};
 use super::seam::{Disk, DiskFile, write_each};
 use super::streaming::Streaming;
 
@@ -99,18 +100,15 @@ impl Disk for DirectoryDisk {
 struct RealFile {
     file: File,
     streaming: Mutex<Streaming>,
+    /// Released with the first write outside a stream, and when the segment is sealed.
+    direct: Mutex<Option<Direct>>,
     /// False once the system has refused a direct write to this file.
     takes_direct_writes: AtomicBool,
 }
 
 impl RealFile {
     fn new(file: File) -> Self {
-        Self { file, streaming: Mutex::default(), takes_direct_writes: AtomicBool::new(true) }
-    }
-
-    /// Whether long writes bypass the page cache at the moment.
-    fn writes_directly(&self) -> bool {
-        self.takes_direct_writes.load(Ordering::Relaxed) && self.streaming.lock().goes_on(Instant::now())
+        Self { file, streaming: Mutex::default(), direct: Mutex::default(), takes_direct_writes: AtomicBool::new(true) }
     }
 }
 
@@ -136,14 +134,25 @@ impl DiskFile for RealFile {
 
     fn write_parts_at(&self, parts: &[&[u8]], offset: u64) -> io::Result<()> {
         let length: u64 = parts.iter().map(|part| part.len() as u64).sum();
-        if length < DIRECT_BYTES_MIN || !self.writes_directly() {
+        let Some(page_bytes) = self.preferred_page_bytes() else {
+            *self.direct.lock() = None;
+            return write_each(self, parts, offset);
+        };
+        let has_whole_pages = [offset, length].iter().all(|bytes| bytes.is_multiple_of(page_bytes.get().into()));
+        if length < DIRECT_BYTES_MIN && !has_whole_pages {
             return write_each(self, parts, offset);
         }
-        if direct::write(&self.file, parts, offset)? == Support::Refused {
+        if self.direct.lock().get_or_insert_default().write(&self.file, parts, offset)? == Support::Refused {
             self.takes_direct_writes.store(false, Ordering::Relaxed);
         }
         self.streaming.lock().written(offset..offset + length, Instant::now());
         Ok(())
+    }
+
+    fn preferred_page_bytes(&self) -> Option<NonZeroU32> {
+        let is_direct =
+            self.takes_direct_writes.load(Ordering::Relaxed) && self.streaming.lock().goes_on(Instant::now());
+        NonZeroU32::new(rustix::param::page_size().try_into().ok()?).filter(|_| is_direct)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -164,6 +173,8 @@ impl DiskFile for RealFile {
     }
 
     fn truncate(&self, length: u64) -> io::Result<()> {
+        // Sealing truncates a segment, whose file then stays open only for reads.
+        *self.direct.lock() = None;
         self.file.set_len(length)
     }
 
@@ -195,7 +206,7 @@ fn write_out_or_evict(file: &File, bytes: Range<u64>) {
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 fn write_out_or_evict(_file: &File, _bytes: Range<u64>) {}
 
-/// Shorter writes go through the cache: the two partial pages of a direct write cost extra requests to the device.
+/// Shorter writes with partial pages go through the cache: these pages would cost a direct write extra requests.
 const DIRECT_BYTES_MIN: u64 = 512 << 10;
 
 /// The name of the directory's lock file.

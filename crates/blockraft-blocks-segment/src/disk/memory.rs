@@ -5,6 +5,7 @@
 use core::panic::{RefUnwindSafe, UnwindSafe};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::num::NonZeroU32;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -53,6 +54,7 @@ struct State {
     counters: DiskCounters,
     open_files: usize,
     open_files_max: usize,
+    preferred_page_bytes: Option<NonZeroU32>,
 }
 
 /// A byte whose next `reads` reads fail.
@@ -114,8 +116,15 @@ impl MemoryDisk {
                 counters: DiskCounters::default(),
                 open_files: 0,
                 open_files_max: usize::MAX,
+                preferred_page_bytes: None,
             })),
         }
+    }
+
+    /// Sets the [preferred page size](DiskFile::preferred_page_bytes) of all files; zero for none.
+    #[cfg(test)]
+    pub(crate) fn set_preferred_page_bytes(&self, page_bytes: u32) {
+        self.state.lock().preferred_page_bytes = NonZeroU32::new(page_bytes);
     }
 
     /// Bounds the bytes in all files together.
@@ -453,6 +462,10 @@ impl DiskFile for MemoryFile {
         file.dirty_sectors.extend(from / SECTOR_BYTES..to.div_ceil(SECTOR_BYTES));
         state.counters.bytes_written += bytes.len() as u64;
         step.conclude()
+    }
+
+    fn preferred_page_bytes(&self) -> Option<NonZeroU32> {
+        self.state.lock().preferred_page_bytes
     }
 
     fn sync_data(&self) -> io::Result<()> {

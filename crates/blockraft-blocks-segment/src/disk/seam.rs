@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io;
+use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use rustix::io::Errno;
@@ -88,6 +89,13 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// As [`write_at`](Self::write_at).
     fn write_parts_at(&self, parts: &[&[u8]], offset: u64) -> io::Result<()> {
         write_each(self, parts, offset)
+    }
+
+    /// The size of a page, a power of two, while writes of whole pages are cheaper than other writes.
+    ///
+    /// The store then pads long batches to the end of a page. The default is `None`.
+    fn preferred_page_bytes(&self) -> Option<NonZeroU32> {
+        None
     }
 
     /// Makes written bytes durable, with the file length needed to read them back.

@@ -48,9 +48,9 @@ const fn is_stream(window: &Range<u64>) -> bool {
     WINDOW_BYTES_MIN <= window.end - window.start
 }
 
-/// So many bytes within [`WINDOW_TIME_MAX`] are a stream: 16 MiB a second.
+/// So many bytes within [`WINDOW_TIME_MAX`] are a stream: 8 MiB a second.
 const WINDOW_BYTES_MIN: u64 = 4 << 20;
-const WINDOW_TIME_MAX: Duration = Duration::from_millis(250);
+const WINDOW_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// The largest unit of the page cache on systems with pages of 4 KiB.
 const FOLIO_BYTES_MAX: u64 = 2 << 20;
@@ -89,11 +89,11 @@ mod tests {
         };
         let seen: Vec<bool> = (0..12).map(write).collect();
         assert_eq!(seen, [[false; 4], [true; 4], [true; 4]].concat());
-        assert!(!streaming.goes_on(at(800)));
+        assert!(!streaming.goes_on(at(1_050)));
     }
 
     #[test]
     fn slow_writes_stay_in_the_cache() {
-        assert_eq!(dropped(Duration::from_millis(100)), []);
+        assert_eq!(dropped(Duration::from_millis(200)), []);
     }
 }

@@ -1,4 +1,4 @@
-//! A record: a block, a tombstone, or a void in place of writes that a crash tore.
+//! A record: a block, a tombstone, or a void without content.
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::multihash::MULTIHASH_BYTES_MAX;
@@ -28,7 +28,7 @@ pub enum RecordKind {
     Block(Multihash),
     /// The deletion of a block: earlier records of the block are dead.
     Tombstone(Multihash),
-    /// A filler over writes that a crash tore. None of the writes was acknowledged.
+    /// A filler up to the end of a page, or over unacknowledged writes that a crash tore.
     Void,
 }
 

@@ -39,6 +39,8 @@ impl World {
     fn new(seed: u64, syncs: Syncs) -> Self {
         let disk = MemoryDisk::new(seed);
         disk.set_syncs(syncs);
+        // Pages so small that many batches are padded.
+        disk.set_preferred_page_bytes([64, 0, 128][seed as usize % 3]);
         let expected = (0..KEYS).map(|key| (key, Expected::Absent)).collect();
         Self { disk, table: MemoryTable::new(), chance: Chance::new(seed ^ 0x5eed), expected }
     }

@@ -43,13 +43,13 @@ impl FileExt for Failing {
 fn a_refusal_leads_through_the_cache_but_a_failure_of_the_disk_does_not() {
     let bytes = pattern(300_007);
     for (direct, expected) in [
-        (Ok(Failing(Errno::INVAL)), Ok(Support::Refused)),
+        (Ok(&Failing(Errno::INVAL)), Ok(Support::Refused)),
         (Err(Errno::NOENT.into()), Ok(Support::Refused)),
         (Err(Errno::MFILE.into()), Ok(Support::TooManyFiles)),
-        (Ok(Failing(Errno::IO)), Err(Some(Errno::IO))),
+        (Ok(&Failing(Errno::IO)), Err(Some(Errno::IO))),
     ] {
         let (mut file, mut read) = (tempfile::tempfile().unwrap(), Vec::new());
-        let support = write_with(&file, direct, &[&bytes], 0);
+        let support = write_with(&file, direct, &mut Vec::new(), &[&bytes], 0);
         assert_eq!(support.map_err(|error| Errno::from_io_error(&error)), expected);
         file.read_to_end(&mut read).unwrap();
         assert_eq!(read == bytes, expected.is_ok());
@@ -58,6 +58,7 @@ fn a_refusal_leads_through_the_cache_but_a_failure_of_the_disk_does_not() {
 
 #[test]
 fn all_whole_pages_are_aligned_and_only_the_ends_are_partial() {
+    let mut buffer = Vec::new();
     for offset in [0, 1, PAGE - 1, PAGE, 3 * PAGE + 8] {
         for length in [0, 1, PAGE - 1, PAGE, PAGE + 1, 5 * PAGE + 7, PIECE_BYTES_MAX, 2 * PIECE_BYTES_MAX + PAGE + 9] {
             let bytes = pattern(length);
@@ -76,7 +77,7 @@ fn all_whole_pages_are_aligned_and_only_the_ends_are_partial() {
                 written.extend_from_slice(bytes);
                 Ok(())
             };
-            split(&parts, offset as u64, PAGE, record).unwrap();
+            split(&mut buffer, &parts, offset as u64, PAGE, record).unwrap();
             assert!(written == bytes, "{length} bytes at {offset}");
             assert_eq!(whole_pages, ((offset + length) / PAGE).saturating_sub(offset.div_ceil(PAGE)));
         }
@@ -90,7 +91,7 @@ fn a_failed_write_is_the_last() {
         calls += 1;
         Err(io::ErrorKind::StorageFull.into())
     };
-    let error = split(&[&pattern(3 * PAGE)], 1, PAGE, fail).unwrap_err();
+    let error = split(&mut Vec::new(), &[&pattern(3 * PAGE)], 1, PAGE, fail).unwrap_err();
     assert_eq!((error.kind(), calls), (io::ErrorKind::StorageFull, 1));
 }
 
@@ -99,10 +100,10 @@ fn cached_reads_between_the_writes_see_exactly_the_written_bytes() {
     // The file has no name, as after a removal.
     let mut file = tempfile::tempfile().unwrap();
     let bytes = pattern(3 << 20);
-    let mut end = 0;
+    let (mut direct, mut end) = (Direct::default(), 0);
     for piece in bytes.chunks(300_007) {
         let (first, second) = piece.split_at(48);
-        assert_eq!(write(&file, &[first, second], end as u64).unwrap(), support_of_temporary_files());
+        assert_eq!(direct.write(&file, &[first, second], end as u64).unwrap(), support_of_temporary_files());
         end += piece.len();
         let mut last = [0; 100];
         file.read_exact_at(&mut last, end as u64 - 100).unwrap();
