@@ -55,7 +55,6 @@ fn large_blocks_are_written_once_and_small_ones_nearly() {
     let small = seen(1 << 10, 64);
     println!("256 KiB: {large:?}, 1 KiB: {small:?}");
     assert!(large.syncs < 256 && small.syncs < 4_096, "syncs are not shared");
-    // A batch of a single block is padded by 1.6 %.
-    assert!(large.ratio <= 1.05 && large.segments <= 1.02, "256 KiB: {large:?}");
+    assert!(large.ratio <= 1.05 && large.segments <= 1.01, "256 KiB: {large:?}");
     assert!(small.ratio <= 1.5 && small.segments <= 1.1, "1 KiB: {small:?}");
 }
