@@ -19,7 +19,7 @@ use crate::sha256;
 /// Multihashes are ordered by their bytes, and stores list blocks in the same order. Text is base58btc of the bytes, as
 /// IPFS prints multihashes (`Qm…` for sha2-256). With serde, a multihash is a byte string, or text in human-readable
 /// formats; both are validated when read.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Eq)]
 pub struct Multihash {
     // No valid multihash is a prefix of another, so comparing the padded arrays compares the bytes.
     bytes: [u8; MULTIHASH_BYTES_MAX],
@@ -125,6 +125,7 @@ impl Multihash {
 
     /// The multihash bytes, at most [`MULTIHASH_BYTES_MAX`].
     #[must_use]
+    #[inline]
     pub fn as_bytes(&self) -> &[u8] {
         self.bytes.get(..usize::from(self.length)).unwrap_or(&self.bytes)
     }
@@ -154,7 +155,24 @@ impl Hash for Multihash {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
         // Neither padding nor length is needed, since no multihash is a prefix of another.
-        state.write(self.as_bytes());
+        // Hashers take words more quickly than a slice of unknown length.
+        match self.as_bytes().as_chunks() {
+            ([first, second], &[third, fourth]) => {
+                state.write_u128(u128::from_ne_bytes(*first));
+                state.write_u128(u128::from_ne_bytes(*second));
+                state.write_u16(u16::from_ne_bytes([third, fourth]));
+            }
+            _ => state.write(self.as_bytes()),
+        }
+    }
+}
+
+impl PartialEq for Multihash {
+    /// Compares short pieces, which needs no call to the C library. The bytes determine the length.
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        let ((ours, our_rest), (theirs, their_rest)) = (self.bytes.as_chunks::<16>(), other.bytes.as_chunks::<16>());
+        ours.iter().zip(theirs).all(|(ours, theirs)| ours == theirs) && our_rest == their_rest
     }
 }
 

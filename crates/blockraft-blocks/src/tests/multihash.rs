@@ -17,6 +17,24 @@ const OF_NOTHING: [(HashCode, &str); 5] = [
     (HashCode::Blake2b256, "a0e402200e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8"),
 ];
 
+/// Clients choose the names that they delete or look up, so an ignored byte would let them flood a hash table.
+#[test]
+fn every_byte_of_a_digest_counts_for_equality_and_for_hash_tables() {
+    let hasher = std::hash::RandomState::new();
+    let hashed = |name: Multihash| std::hash::BuildHasher::hash_one(&hasher, name);
+    for hash in [HashCode::Sha2_256, HashCode::Sha2_512, HashCode::Blake2b256] {
+        let with_one_at = |place| {
+            let digest: Vec<u8> = (0..hash.digest_bytes()).map(|byte| u8::from(Some(byte) == place)).collect();
+            Multihash::wrap(hash, &digest).unwrap()
+        };
+        for name in (0..hash.digest_bytes()).map(Some).map(with_one_at) {
+            assert_eq!(name, Multihash::from_bytes(name.as_bytes()).unwrap());
+            assert_ne!(name, with_one_at(None));
+            assert_ne!(hashed(name), hashed(with_one_at(None)));
+        }
+    }
+}
+
 #[test]
 fn the_digests_are_those_of_the_specifications() {
     for (hash, expected) in OF_NOTHING {
