@@ -6,8 +6,9 @@ use bytes::Bytes;
 
 use crate::disk::{Disk, DiskFile};
 use crate::failure::Failure;
+use crate::format::footer::Footer;
 use crate::format::segment::RECORDS_FROM;
-use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader, aligned, footer};
+use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader, aligned};
 use crate::index::{Location, Place};
 use crate::staged::Staged;
 
@@ -26,7 +27,7 @@ pub(crate) struct Active {
     /// The end of the bytes that are synced or on their way to the device.
     written_back: u64,
     allocated: u64,
-    entries: Vec<FooterEntry>,
+    footer: Footer,
 }
 
 impl Active {
@@ -43,20 +44,25 @@ impl Active {
         file.write_at(&SegmentHeader { number, mark }.encode(), 0).map_err(Failure::to(create))?;
         file.sync_data().map_err(Failure::to(create))?;
         disk.sync_directory().map_err(Failure::to(create))?;
-        Ok(Self::resume(number, mark, file, RECORDS_FROM, Vec::new()))
+        Ok(Self::resume(number, mark, file, RECORDS_FROM, &[]))
     }
 
     /// Resumes a segment whose records up to `tail` are `entries`, all synced.
-    pub(crate) fn resume(
-        number: u64,
-        mark: Mark,
-        file: Arc<dyn DiskFile>,
-        tail: u64,
-        entries: Vec<FooterEntry>,
-    ) -> Self {
+    pub(crate) fn resume(number: u64, mark: Mark, file: Arc<dyn DiskFile>, tail: u64, entries: &[FooterEntry]) -> Self {
         let staged = Staged::default();
         let (staged_from, synced, written_back, allocated) = (tail, tail, tail, tail);
-        Self { number, mark, file, tail, staged_from, staged, synced, written_back, allocated, entries }
+        Self {
+            number,
+            mark,
+            file,
+            tail,
+            staged_from,
+            staged,
+            synced,
+            written_back,
+            allocated,
+            footer: Footer::of(entries),
+        }
     }
 
     pub(crate) fn number(&self) -> u64 {
@@ -76,7 +82,7 @@ impl Active {
     }
 
     pub(crate) fn records(&self) -> usize {
-        self.entries.len()
+        self.footer.entries()
     }
 
     /// Whether some appended records are not synced.
@@ -110,7 +116,7 @@ impl Active {
         self.tail += kind.record_bytes(location.length);
         self.staged.pad_to((self.tail - self.staged_from) as usize);
         let written = if STAGED_BYTES_MAX <= self.staged.len() { self.write_staged()? } else { 0 };
-        self.entries.push(FooterEntry { kind, offset: location.offset, length: location.length });
+        self.footer.push(&FooterEntry { kind, offset: location.offset, length: location.length });
         Ok((location, written))
     }
 
@@ -144,7 +150,7 @@ impl Active {
     pub(crate) fn seal(&mut self) -> Result<u64, Failure> {
         // Two syncs: an intact footer must prove that all records are durable.
         let mut written = self.sync()?;
-        let table = footer::encode(&self.entries, self.tail, self.mark);
+        let table = core::mem::take(&mut self.footer).finish(self.tail, self.mark);
         let file_bytes = self.tail + table.len() as u64;
         self.staged.push(&table.into());
         written += self.write_staged()?;

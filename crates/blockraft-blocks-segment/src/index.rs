@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
+use blockraft_table::key_list::KeyList;
 use blockraft_table::table::Pair;
 use blockraft_table::{Change, KeyRange, Table, WriteBatch};
 
@@ -66,9 +67,9 @@ impl Index {
 
     /// As [`get`](Self::get), for each block.
     pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> io::Result<Vec<Option<Location>>> {
-        let keys: Vec<Vec<u8>> = multihashes.iter().map(row_key).collect();
-        let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
-        let values = self.table.view().get_many(&keys).map_err(|error| io_error(error.source))?;
+        let mut keys = KeyList::with_capacity(multihashes.len());
+        multihashes.iter().for_each(|multihash| keys.push(&[ROW], multihash.as_bytes()));
+        let values = self.table.view().get_many(&keys.as_slices()).map_err(|error| io_error(error.source))?;
         let decode = |value: Vec<u8>| decode_location(&value).ok_or_else(|| damaged("row"));
         values.into_iter().map(|value| value.map(decode).transpose()).collect()
     }

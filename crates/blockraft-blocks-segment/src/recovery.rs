@@ -282,7 +282,7 @@ impl Opening {
         // learns of it.
         file.sync_data().map_err(Failure::to(resume))?;
         self.replay(number, &entries, tail)?;
-        Ok(Active::resume(number, mark, file, tail, entries))
+        Ok(Active::resume(number, mark, file, tail, &entries))
     }
 
     fn bodies_from(&self, segment: u64) -> u64 {

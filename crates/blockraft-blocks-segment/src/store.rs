@@ -220,11 +220,11 @@ impl SegmentStore {
     }
 
     /// Hands writes to the writer thread, as much at a time as the queue has room for, and waits for all of them.
-    async fn write(&self, writes: Vec<VouchedWrite>) -> Result<Vec<Written>, WriteError> {
+    async fn write(&self, writes: impl ExactSizeIterator<Item = VouchedWrite>) -> Result<Vec<Written>, WriteError> {
         let mut answers = Vec::new();
-        let mut writes = writes.into_iter().peekable();
+        let mut writes = writes.peekable();
         while writes.peek().is_some() {
-            let mut chunk = Vec::new();
+            let mut chunk = Vec::with_capacity(writes.len().min(USUAL_WRITES_MAX));
             let mut bytes = 0;
             while let Some(write) =
                 writes.next_if(|write| chunk.is_empty() || bytes + queue_bytes(write) <= CHUNK_BYTES_MAX)
@@ -255,8 +255,7 @@ impl SegmentStore {
         write: fn(VouchedBlock) -> VouchedWrite,
         blocks: &[VouchedBlock],
     ) -> Result<Vec<PutOutcome>, WriteError> {
-        let writes: Vec<VouchedWrite> = blocks.iter().cloned().map(write).collect();
-        let written = self.write(writes).await?;
+        let written = self.write(blocks.iter().cloned().map(write)).await?;
         let outcome = |written| match written {
             Written::Created => Ok(PutOutcome::Created),
             Written::Full { free_bytes } => Err(WriteError::Full { free_bytes, reserve_bytes: self.reserve_bytes }),
@@ -330,7 +329,7 @@ impl BlockStore for SegmentStore {
     }
 
     async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
-        let written = self.write(multihashes.iter().copied().map(VouchedWrite::Delete).collect()).await?;
+        let written = self.write(multihashes.iter().copied().map(VouchedWrite::Delete)).await?;
         let outcome = |written| match written {
             Written::Deleted => DeleteOutcome::Deleted,
             _ => DeleteOutcome::Absent,
@@ -462,7 +461,7 @@ impl Writer {
             match request {
                 Request::Write { writes: more, _room: room, reply } => {
                     waiting.push((more.len(), room, reply));
-                    writes.extend(more);
+                    if writes.is_empty() { writes = more } else { writes.extend(more) }
                 }
                 Request::Flush { reply } => {
                     self.commit(&mut writes, &mut waiting);
@@ -579,6 +578,8 @@ const INDEX: &str = "index";
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
 /// The writes of a call enter the queue in pieces of about this size.
 const CHUNK_BYTES_MAX: u32 = 4 << 20;
+/// A piece has room for so many writes from the start.
+const USUAL_WRITES_MAX: usize = 512;
 const WRITE_OVERHEAD_BYTES: u32 = 256;
 /// After so many batches of one request, the callers no longer count as concurrent.
 const YIELDS_MAX: u8 = 8;

@@ -31,6 +31,11 @@ impl View for BufferedView<'_> {
 
     fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
         let buffer = self.buffer.read();
+        // New blocks are in no buffer, and need none of the lists below.
+        if !keys.iter().any(|key| buffer.copy(self.version, key).is_some()) {
+            drop(buffer);
+            return self.below.get_many(keys);
+        }
         let changed: Vec<_> = keys.iter().map(|key| buffer.copy(self.version, key)).collect();
         drop(buffer);
         let unchanged: Vec<&[u8]> =

@@ -24,6 +24,7 @@
 //! Reading, writing and flushing have separate error types. A failed write or flush is final: no write is allowed until
 //! the table is reopened.
 
+pub mod key_list;
 pub mod memory;
 pub mod suite;
 pub mod table;

@@ -31,18 +31,44 @@ pub struct Trailer {
 /// The table and the trailer, ready to stand at `table_from`.
 #[must_use]
 pub fn encode(entries: &[FooterEntry], table_from: u64, mark: Mark) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(entries.len() * 48 + TRAILER_BYTES);
-    for entry in entries {
-        let multihash = entry.kind.multihash().map(|multihash| multihash.as_bytes()).unwrap_or_default();
-        bytes.extend_from_slice(&[entry.kind.code(), multihash.len() as u8]);
-        bytes.extend_from_slice(multihash);
-        bytes.extend_from_slice(&entry.offset.to_le_bytes());
-        bytes.extend_from_slice(&entry.length.to_le_bytes());
+    Footer::of(entries).finish(table_from, mark)
+}
+
+/// A footer under construction. Encoded entries take about half the memory of a list of [`FooterEntry`].
+#[derive(Debug, Default)]
+pub(crate) struct Footer {
+    table: Vec<u8>,
+    entries: usize,
+}
+
+impl Footer {
+    pub(crate) fn of(entries: &[FooterEntry]) -> Self {
+        let mut footer = Self::default();
+        entries.iter().for_each(|entry| footer.push(entry));
+        footer
     }
-    let table_crc = crc32c::crc32c(&bytes);
-    let trailer = Trailer { table_from, table_bytes: bytes.len() as u64, table_crc, mark };
-    bytes.extend_from_slice(&trailer.encode());
-    bytes
+
+    pub(crate) const fn entries(&self) -> usize {
+        self.entries
+    }
+
+    pub(crate) fn push(&mut self, entry: &FooterEntry) {
+        let multihash = entry.kind.multihash().map(|multihash| multihash.as_bytes()).unwrap_or_default();
+        self.table.extend_from_slice(&[entry.kind.code(), multihash.len() as u8]);
+        self.table.extend_from_slice(multihash);
+        self.table.extend_from_slice(&entry.offset.to_le_bytes());
+        self.table.extend_from_slice(&entry.length.to_le_bytes());
+        self.entries += 1;
+    }
+
+    /// The table and the trailer, ready to stand at `table_from`.
+    pub(crate) fn finish(self, table_from: u64, mark: Mark) -> Vec<u8> {
+        let mut bytes = self.table;
+        let table_crc = crc32c::crc32c(&bytes);
+        let trailer = Trailer { table_from, table_bytes: bytes.len() as u64, table_crc, mark };
+        bytes.extend_from_slice(&trailer.encode());
+        bytes
+    }
 }
 
 /// Reads a table; `None` if damaged.

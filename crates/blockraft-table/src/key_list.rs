@@ -1,0 +1,42 @@
+//! The keys of a look-up with [`View::get_many`](crate::View::get_many), without an allocation for each key.
+
+/// Keys in one buffer.
+///
+/// ```
+/// let mut keys = blockraft_table::key_list::KeyList::with_capacity(2);
+/// keys.push(b"row/", b"one");
+/// keys.push(b"", b"");
+/// keys.push(b"row/", b"three");
+/// assert_eq!(keys.as_slices(), [&b"row/one"[..], b"", b"row/three"]);
+/// ```
+#[derive(Clone, Debug)]
+pub struct KeyList {
+    bytes: Vec<u8>,
+    lengths: Vec<usize>,
+}
+
+impl KeyList {
+    /// An empty list with room for `keys` keys of the usual length.
+    #[must_use]
+    pub fn with_capacity(keys: usize) -> Self {
+        Self { bytes: Vec::with_capacity(keys * USUAL_KEY_BYTES), lengths: Vec::with_capacity(keys) }
+    }
+
+    /// Adds the key that consists of `prefix` and `rest`.
+    #[inline]
+    pub fn push(&mut self, prefix: &[u8], rest: &[u8]) {
+        self.bytes.extend_from_slice(prefix);
+        self.bytes.extend_from_slice(rest);
+        self.lengths.push(prefix.len() + rest.len());
+    }
+
+    /// The keys, in order.
+    #[must_use]
+    pub fn as_slices(&self) -> Vec<&[u8]> {
+        let mut rest = self.bytes.as_slice();
+        self.lengths.iter().map(|length| rest.split_off(..*length).unwrap_or_default()).collect()
+    }
+}
+
+/// A short prefix and a digest of 256 bits.
+const USUAL_KEY_BYTES: usize = 48;
