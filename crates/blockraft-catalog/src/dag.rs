@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Position};
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
 
 use crate::bond::Bond;
 use crate::keys::Keys;
@@ -21,14 +23,19 @@ pub(crate) struct DagRun<'a> {
     view: Box<dyn View + 'a>,
     keys: Keys,
     limits: PinLimits,
-    rows: BTreeMap<Multihash, Option<Row>>,
+    /// The rows that were changed or looked up ahead, in order of insertion: the hasher's seed affects no result.
+    rows: IndexMap<Multihash, KnownRow, RandomState>,
     bonds: BTreeMap<Multihash, Option<Bond>>,
     links: BTreeMap<Vertex, Option<Links>>,
-    /// The view's rows from the last [`look_ahead`](Self::look_ahead), sorted by block.
-    ahead: Vec<(Multihash, Option<Row>)>,
     /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
     /// age.
     renewal: Option<Position>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct KnownRow {
+    row: Option<Row>,
+    is_changed: bool,
 }
 
 /// The result of removing a block.
@@ -46,23 +53,24 @@ impl<'a> DagRun<'a> {
             view,
             keys,
             limits,
-            rows: BTreeMap::new(),
+            rows: IndexMap::default(),
             bonds: BTreeMap::new(),
             links: BTreeMap::new(),
-            ahead: Vec::new(),
             renewal: None,
         }
     }
 
     /// Looks up the blocks of coming puts together, which costs less than one by one.
-    pub(crate) fn look_ahead(&mut self, mut names: Vec<Multihash>) {
+    pub(crate) fn look_ahead(&mut self, names: Vec<Multihash>) {
         if names.len() < LOOKED_AHEAD_MIN {
             return;
         }
-        names.sort_unstable();
         // After an error each put looks for itself, and reports the error if it needs the row.
         let rows = rows_of(self.view.as_ref(), self.keys, &names).unwrap_or_default();
-        self.ahead = names.into_iter().zip(rows).collect();
+        self.rows.reserve(rows.len());
+        for (name, row) in names.into_iter().zip(rows) {
+            self.rows.entry(name).or_insert(KnownRow { row, is_changed: false });
+        }
     }
 
     /// Prepares for a command; `None` before the first collection by age.
@@ -75,7 +83,7 @@ impl<'a> DagRun<'a> {
         if let Some(now) = self.renewal
             && let Some(row) = self.row(multihash)?
         {
-            self.rows.insert(*multihash, Some(Row { created: now, ..row }));
+            self.set_row(*multihash, Some(Row { created: now, ..row }));
         }
         Ok(())
     }
@@ -91,7 +99,7 @@ impl<'a> DagRun<'a> {
             self.renew(&multihash)?;
             return Ok(Outcome::AlreadyPresent);
         }
-        self.rows.insert(multihash, Some(Row { length, created }));
+        self.set_row(multihash, Some(Row { length, created }));
         Ok(Outcome::Created)
     }
 
@@ -102,7 +110,7 @@ impl<'a> DagRun<'a> {
         if bond.is_held() {
             return Ok(Removal::Held);
         }
-        self.rows.insert(multihash, None);
+        self.set_row(multihash, None);
         for &codec in &bond.linked {
             self.links.insert(Vertex { multihash, codec }, None);
         }
@@ -216,17 +224,20 @@ impl<'a> DagRun<'a> {
         !self.bonds.is_empty()
     }
 
-    /// The changes to write to the table.
-    pub(crate) fn finish(self) -> Vec<Change> {
-        let Self { view: _, keys, limits: _, rows, bonds, links, ahead: _, renewal: _ } = self;
+    /// The changes to write to the table, with room for `further` changes.
+    pub(crate) fn finish(self, further: usize) -> Vec<Change> {
+        let Self { view: _, keys, limits: _, rows, bonds, links, renewal: _ } = self;
         let changed = |key, value| match value {
             Some(value) => Change::Set { key, value },
             None => Change::Remove { key },
         };
-        let rows = rows.iter().map(|(name, row)| changed(keys.row(name), row.as_ref().map(Row::encode)));
+        let mut changes = Vec::with_capacity(rows.len() + bonds.len() + links.len() + further);
+        let rows = rows.iter().filter(|(_, known)| known.is_changed);
+        let rows = rows.map(|(name, known)| changed(keys.row(name), known.row.as_ref().map(Row::encode)));
         let bonds = bonds.iter().map(|(name, bond)| changed(keys.bond(name), bond.as_ref().map(Bond::encode)));
         let links = links.iter().map(|(vertex, links)| changed(keys.links(vertex), links.as_ref().map(Links::encode)));
-        rows.chain(bonds).chain(links).collect()
+        changes.extend(rows.chain(bonds).chain(links));
+        changes
     }
 
     /// The blocks that a pin of `root` covers, and the missing parts.
@@ -239,9 +250,8 @@ impl<'a> DagRun<'a> {
     }
 
     fn row(&self, multihash: &Multihash) -> Result<Option<Row>, RowError> {
-        let ahead = || self.ahead.get(self.ahead.binary_search_by(|(name, _)| name.cmp(multihash)).ok()?);
-        match self.rows.get(multihash).or_else(|| ahead().map(|(_, row)| row)) {
-            Some(row) => Ok(*row),
+        match self.rows.get(multihash) {
+            Some(known) => Ok(known.row),
             None => row_in(self.view.as_ref(), self.keys, multihash),
         }
     }
@@ -263,6 +273,10 @@ impl<'a> DagRun<'a> {
         }
         self.set_bond(multihash, bond);
         Ok(())
+    }
+
+    fn set_row(&mut self, multihash: Multihash, row: Option<Row>) {
+        self.rows.insert(multihash, KnownRow { row, is_changed: true });
     }
 
     fn set_bond(&mut self, multihash: Multihash, bond: Bond) {

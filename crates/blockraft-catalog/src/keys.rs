@@ -23,6 +23,7 @@
 //! In each pair of letters, the lower case belongs to the first [`Slot`] and the upper case to the second.
 
 use blockraft_blocks::{Codec, Multihash};
+use blockraft_table::key_list::KeyList;
 use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
 
 use crate::gradual_pin::Part;
@@ -93,6 +94,13 @@ impl Keys {
 
     pub(crate) fn row(self, multihash: &Multihash) -> Vec<u8> {
         self.of_block(Kind::Rows, multihash)
+    }
+
+    /// As [`row`](Self::row), for each block.
+    pub(crate) fn rows(self, multihashes: &[Multihash]) -> KeyList {
+        let (prefix, mut keys) = (self.first(Kind::Rows), KeyList::with_capacity(multihashes.len()));
+        multihashes.iter().for_each(|multihash| keys.push(&prefix, multihash.as_bytes()));
+        keys
     }
 
     pub(crate) fn bond(self, multihash: &Multihash) -> Vec<u8> {

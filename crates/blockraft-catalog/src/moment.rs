@@ -104,10 +104,13 @@ pub(crate) fn rows_of(view: &dyn View, keys: Keys, multihashes: &[Multihash]) ->
     if let [multihash] = multihashes {
         return Ok(vec![row_in(view, keys, multihash)?]);
     }
-    let keys: Vec<Vec<u8>> = multihashes.iter().map(|multihash| keys.row(multihash)).collect();
-    let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
-    let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
-    multihashes.iter().zip(records).map(|(multihash, record)| decode_row(multihash, record)).collect()
+    let keys = keys.rows(multihashes);
+    let records = view.get_many(&keys.as_slices()).map_err(|source| RowError::Table { source })?;
+    let mut rows = Vec::with_capacity(records.len());
+    for (multihash, record) in multihashes.iter().zip(records) {
+        rows.push(decode_row(multihash, record)?);
+    }
+    Ok(rows)
 }
 
 fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<Row>, RowError> {

@@ -73,7 +73,9 @@ impl Run<'_> {
             AnyCommand::Basic(Command::Put { multihash, .. }) => Some(multihash),
             _ => None,
         };
-        self.dag.look_ahead(requests.iter().filter_map(put).collect());
+        let mut names = Vec::with_capacity(requests.len());
+        names.extend(requests.iter().filter_map(put));
+        self.dag.look_ahead(names);
         let mut outcomes = Vec::with_capacity(requests.len());
         let mut effects = Vec::with_capacity(requests.len());
         for (number, AnyRequest { turn, command }) in (0..).zip(requests) {
@@ -277,7 +279,7 @@ impl Run<'_> {
             graphs = Graphs::Gradual;
         }
         let changed_pins = gradual.take_changed();
-        let mut changes = dag.finish();
+        let mut changes = dag.finish(sessions.changes(keys).len() + 1);
         changes.extend(gradual.finish(collects_since));
         changes.extend(sessions.changes(keys));
         changes.extend(imports.changes(keys));

@@ -43,8 +43,8 @@ impl Session {
         let before = self.settled.len();
         // `min`: a turn that contradicts itself must not remove the outcome that it asks for.
         self.first_unanswered = self.first_unanswered.max(turn.first_unanswered.min(turn.sequence));
-        if self.settled.first_key_value().is_some_and(|(first, _)| *first < self.first_unanswered) {
-            self.settled = self.settled.split_off(&self.first_unanswered);
+        while let Some(answered) = self.settled.first_entry().filter(|first| *first.key() < self.first_unanswered) {
+            answered.remove();
         }
         let known = match self.settled.get(&turn.sequence) {
             Some(settled) => Known::Settled(*settled),

@@ -5,6 +5,7 @@
 //! entry on every replica. An expired session is refused from then on, and its name is never reused.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use blockraft_types::{LogIndex, SessionId, Turn};
 
@@ -177,11 +178,10 @@ impl<'a> SessionsRun<'a> {
     }
 
     fn session(&mut self, id: &SessionId) -> Option<&mut Session> {
-        if !self.changed.sessions.contains_key(id) {
-            let session = self.before.sessions.get(id)?;
-            self.changed.sessions.insert(*id, Some(session.clone()));
+        match self.changed.sessions.entry(*id) {
+            Entry::Occupied(changed) => changed.into_mut().as_mut(),
+            Entry::Vacant(place) => place.insert(Some(self.before.sessions.get(id)?.clone())).as_mut(),
         }
-        self.changed.sessions.get_mut(id)?.as_mut()
     }
 
     /// Lets sessions expire until the table is within its bounds.
@@ -210,7 +210,7 @@ impl<'a> SessionsRun<'a> {
 
 impl ChangedSessions {
     /// The changes to write to the table.
-    pub(crate) fn changes(&self, keys: Keys) -> impl Iterator<Item = Change> {
+    pub(crate) fn changes(&self, keys: Keys) -> impl ExactSizeIterator<Item = Change> {
         self.sessions.iter().map(move |(id, session)| {
             let key = keys.session(id);
             match session {
