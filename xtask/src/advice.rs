@@ -15,9 +15,6 @@ pub(crate) struct Package {
 /// A C and C++ compiler with its standard library.
 pub(crate) const COMPILER: Package = Package { apt: "g++", dnf: "gcc-c++", apk: "g++", pacman: "gcc", brew: "llvm" };
 
-/// `make`, which builds jemalloc.
-pub(crate) const MAKE: Package = Package { apt: "make", dnf: "make", apk: "make", pacman: "make", brew: "make" };
-
 /// libclang with its headers, to generate the Rust side of RocksDB's C interface.
 pub(crate) const LIBCLANG: Package =
     Package { apt: "libclang-dev", dnf: "clang-devel", apk: "clang-dev", pacman: "clang", brew: "llvm" };

@@ -1,6 +1,6 @@
 //! `cargo xtask setup`: finds or installs everything that a build needs.
 //!
-//! If an installation fails, the error names the exact command. Beyond the toolchain, a build needs a C++ compiler, `make`,
+//! If an installation fails, the error names the exact command. Beyond the toolchain, a build needs a C++ compiler,
 //! libclang (for the Rust side of RocksDB's C interface) and RocksDB itself. Its C++ sources take two cores about five
 //! minutes, so the library is built once per machine, shared by all checkouts and profiles, and named in the untracked
 //! `.cargo/local.toml`. A plain `cargo build` works without the setup too, but compiles RocksDB again for each profile.
@@ -42,7 +42,6 @@ pub(crate) fn ensure(workspace: &Workspace) -> Result<()> {
 fn prepare(workspace: &Workspace) -> Result<LocalConfig> {
     toolchain::check(workspace)?;
     let compiler = compiler::find()?;
-    compiler::check_make()?;
     let mut config = LocalConfig::of(workspace);
     config.extend(libclang::find_or_install(&config)?);
     config.extend(rocksdb::find_or_build(workspace, &config, &compiler)?);

@@ -12,7 +12,7 @@ use crate::cli::Cli;
 
 /// The allocator of `blockraft`, so that the baseline without consensus (`pipe`) is comparable to a node.
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();

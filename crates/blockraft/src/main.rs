@@ -33,10 +33,9 @@ use crate::cli::{Asked, Cli, Command};
 use crate::exit::Failure;
 use crate::output::{Format, Output};
 
-/// jemalloc hands out the most recently freed memory first, which is still in the processor's cache. It also keeps the
-/// pages of freed buffers for some seconds, so that blocks cause few page faults.
+/// Unlike glibc's allocator, mimalloc asks for huge pages. Buffers for blocks then cause fewer page faults.
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let cli = match Asked::read() {

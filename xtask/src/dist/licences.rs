@@ -26,8 +26,8 @@ pub(crate) fn collect(workspace: &Workspace) -> Result<String> {
         if package.name == "librocksdb-sys" {
             rocksdb = Some(folder.to_owned());
         }
-        if package.name == "tikv-jemalloc-sys" {
-            texts.extend(licence_files(&folder.join("jemalloc"))?);
+        if package.name == "libmimalloc-sys" {
+            texts.extend(licence_files(&folder.join("mimalloc"))?);
         }
         if texts.is_empty() {
             texts.push(package.mit(&template)?);

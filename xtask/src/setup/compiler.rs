@@ -1,4 +1,4 @@
-//! Finds the C++ compiler and `make`, or names the command that installs them.
+//! Finds the C++ compiler, or names the command that installs a compiler.
 
 use std::process::Command;
 
@@ -24,17 +24,6 @@ pub(crate) fn find() -> Result<Compiler> {
         Err(cause) => bail!(
             "a C++ compiler is needed (RocksDB is C++) and `{program}` does not answer: {cause:#}\nInstall one:\n  {}",
             advice::install(advice::COMPILER)
-        ),
-    }
-}
-
-/// Fails unless `make` answers.
-pub(crate) fn check_make() -> Result<()> {
-    match process::capture(Command::new("make").arg("--version")) {
-        Ok(_) => Ok(()),
-        Err(cause) => bail!(
-            "`make` is needed to build jemalloc, and does not answer: {cause:#}\nInstall it:\n  {}",
-            advice::install(advice::MAKE)
         ),
     }
 }
