@@ -43,8 +43,8 @@ pub trait StateMachine: Send + 'static {
     /// [`ApplyError`] is final: the driver stops and names the entry.
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<Self::Output>, ApplyError>;
 
-    /// Whether [`apply`](Self::apply) usually takes well under a millisecond for `entries`, and waits for no write
-    /// to a disk. By default never.
+    /// Whether [`apply`](Self::apply) usually takes only microseconds for `entries`, and waits for no write to a
+    /// disk. By default never.
     ///
     /// A loop that [runs as a future](crate::Driver::start_as_future_with_apply_thread) applies such entries itself while
     /// the apply thread is idle, which saves two switches of threads. Meanwhile the driver sends no heartbeat. If that

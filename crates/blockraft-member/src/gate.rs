@@ -188,7 +188,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         if self.exchange.is_full() && body.has_inlined() {
             return Admission::Refuse(GateRefusal::NoRoom);
         }
-        let names = listed(|| body.beside());
+        let names: Vec<Named> = body.beside().collect();
         let admission = self.exchange.reserve_proposal(blockraft_exchange::ProposalTicket(ticket.0), &names, None);
         self.drain();
         match admission {
@@ -222,8 +222,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
             LogEvent::Appended { entries } => {
                 for entry in entries {
                     self.unpersisted.push_back(entry.head.position);
-                    let body = self.bodies.of(entry);
-                    let names = listed(|| body.named());
+                    let names = self.bodies.of(entry).named().collect();
                     self.step(Input::Appended { position: entry.head.position, names });
                 }
             }
@@ -292,14 +291,7 @@ fn needed(entry: &Entry, body: &Decoded) -> Option<EntryNames> {
         error!(position = %entry.head.position, "refused_false_inline");
         return None;
     }
-    Some(EntryNames { position: entry.head.position, names: listed(|| body.beside()) })
-}
-
-/// Counts the names first: a growing list would be copied several times.
-fn listed<I: Iterator<Item = Named>>(names: impl Fn() -> I) -> Vec<Named> {
-    let mut listed = Vec::with_capacity(names().count());
-    listed.extend(names());
-    listed
+    Some(EntryNames { position: entry.head.position, names: body.beside().collect() })
 }
 
 fn snapshot_of(manifest: Manifest) -> Snapshot {

@@ -30,8 +30,6 @@ pub struct CatalogMachine<P = BlockPayload> {
     inline: Arc<InlinePending>,
     feed: Arc<AppliedFeed<P>>,
     bodies: Arc<DecodedBodies>,
-    /// Whether the last applied commands all created blocks.
-    takes_new_blocks: bool,
 }
 
 impl<P> CatalogMachine<P> {
@@ -42,7 +40,7 @@ impl<P> CatalogMachine<P> {
         bodies: Arc<DecodedBodies>,
     ) -> Self {
         let flusher = catalog.flusher();
-        Self { catalog, flusher, inline, feed, bodies, takes_new_blocks: false }
+        Self { catalog, flusher, inline, feed, bodies }
     }
 
     /// The cache of decoded bodies.
@@ -109,9 +107,6 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
             index: entries.first().map_or(LogIndex::ZERO, |entry| entry.head.position.index),
             source: Box::new(source),
         })?;
-        let mut outcomes = applied.iter().flat_map(|applied| &applied.outcomes).peekable();
-        self.takes_new_blocks = outcomes.peek().is_some()
-            && outcomes.all(|outcome| matches!(outcome, AnyOutcome::Basic(Settled { outcome: Outcome::Created, .. })));
         Ok(applied.into_iter().map(|applied| applied.outcomes).collect())
     }
 
@@ -120,8 +115,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
     fn is_quick(&self, entries: &[Entry]) -> bool {
         let puts = |entry: &Entry| self.bodies.peek(entry)?.puts_alone();
         let puts: Option<usize> = entries.iter().map(puts).sum();
-        let puts_max = if self.takes_new_blocks { QUICK_NEW_PUTS_MAX } else { QUICK_PUTS_MAX };
-        puts.is_some_and(|puts| puts <= puts_max) && self.inline.has_room() && self.catalog.has_room_in_memory()
+        puts.is_some_and(|puts| puts <= QUICK_PUTS_MAX) && self.inline.has_room() && self.catalog.has_room_in_memory()
     }
 
     fn install(&mut self, anchor: Anchor) -> Result<(), InstallError> {
@@ -139,7 +133,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
 /// The results of an applied entry for the data plane: its inlined blocks, the visible blocks, and the deleted blocks.
 fn inputs_of<P: MemberPayload>(applied: &AppliedAny, body: &Decoded) -> Vec<Input<P>> {
     let index = applied.position.index;
-    let mut created: Vec<Multihash> = Vec::with_capacity(applied.effects.len());
+    let mut created: Vec<Multihash> = Vec::new();
     let mut deleted: Vec<Multihash> = Vec::new();
     for effect in &applied.effects {
         match effect {
@@ -169,10 +163,6 @@ fn inputs_of<P: MemberPayload>(applied: &AppliedAny, body: &Decoded) -> Vec<Inpu
 
 /// So many puts are applied in about the time of a switch to another thread and back.
 const QUICK_PUTS_MAX: usize = 8;
-
-/// The limit during a run of new blocks, whose look-ups mostly end at the table's filters. The loop's thread makes as
-/// many look-ups when it admits a client's group of small puts.
-const QUICK_NEW_PUTS_MAX: usize = 64;
 
 #[cfg(test)]
 mod tests;

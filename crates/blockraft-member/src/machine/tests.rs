@@ -65,16 +65,6 @@ fn only_a_few_puts_are_quick() {
 }
 
 #[test]
-fn more_puts_are_quick_only_after_new_blocks() {
-    for (earlier, is_quick) in [(vec![put(0), put(1)], true), (vec![put(0), put(0)], false)] {
-        let mut machine = machine(true);
-        machine.apply(&[entry(&machine, earlier)]).unwrap();
-        assert_eq!(machine.is_quick(&[entry(&machine, (0..QUICK_NEW_PUTS_MAX).map(put))]), is_quick);
-        assert!(!machine.is_quick(&[entry(&machine, (0..=QUICK_NEW_PUTS_MAX).map(put))]));
-    }
-}
-
-#[test]
 fn no_entry_is_quick_if_it_would_wait_for_table_or_store() {
     let without_room = machine(false);
     assert!(!without_room.is_quick(&[entry(&without_room, [put(0)])]));
