@@ -4,7 +4,7 @@ use blockraft_blocks::VouchedBlock;
 use blockraft_driver::DriverHandle;
 use blockraft_member::machine::CatalogMachine;
 
-use crate::group_gate::GroupGate;
+use crate::plane::group_gate::GroupGate;
 
 /// The handle of the node's driver.
 pub(crate) type NodeDriver = DriverHandle<CatalogMachine<VouchedBlock>, GroupGate>;

@@ -25,23 +25,23 @@ use tokio::sync::{OnceCell, Semaphore, watch};
 use tokio::task::JoinHandle;
 
 use crate::answer::{Answer, Count, ListPage, Written};
-use crate::batch::ReadBatch;
-use crate::block_writes::{close_at_stop, write_at_stop};
-use crate::collection_policy::Collection;
 use crate::driver::NodeDriver;
-use crate::heard_starts::HeardStarts;
-use crate::paused_imports::PausedImports;
-use crate::put_timer::PutTimer;
-use crate::read_error::ReadError;
-use crate::reader::Reader;
-use crate::releases::Releases;
-use crate::requests::Requests;
-use crate::rollback_guard::RollbackGuard;
+use crate::gc::collection_policy::Collection;
+use crate::gc::paused_imports::PausedImports;
+use crate::peers::heard_starts::HeardStarts;
+use crate::peers::releases::Releases;
+use crate::peers::requests::Requests;
+use crate::peers::rollback_guard::RollbackGuard;
+use crate::plane::block_writes::{close_at_stop, write_at_stop};
+use crate::read::batch::ReadBatch;
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
 use crate::status::Status;
-use crate::verifier::Verifier;
 use crate::work_tracker::WorkTracker;
-use crate::writer::Writer;
-use crate::writer::put_group::SIDE_BY_SIDE_MAX;
+use crate::write::put_timer::PutTimer;
+use crate::write::verifier::Verifier;
+use crate::write::writer::Writer;
+use crate::write::writer::put_group::SIDE_BY_SIDE_MAX;
 
 /// A handle to a running node.
 ///

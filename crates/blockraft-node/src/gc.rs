@@ -1,0 +1,9 @@
+//! Garbage collection, and the imports that protect blocks from it.
+
+pub mod collection;
+pub mod collection_policy;
+pub(crate) mod filling_pins;
+pub mod import;
+pub mod import_watch;
+pub(crate) mod paused_imports;
+pub(crate) mod renewals;

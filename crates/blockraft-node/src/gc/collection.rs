@@ -1,0 +1,277 @@
+//! Continuous collection: the leader removes old blocks without a pin, slowly.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::moment::RowError;
+use blockraft_catalog::{GraphCommand, GraphOutcome, Names, Row};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_types::{LogIndex, Role};
+use thiserror::Error;
+use tokio::time::{Instant, MissedTickBehavior, interval};
+use tracing::{debug, info, warn};
+
+use crate::driver::NodeDriver;
+use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
+use crate::node::Node;
+use crate::peers::releases::Releases;
+use crate::pins::graph::Collected;
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
+use crate::write::writer::Writer;
+
+/// The unpinned blocks on a page of the listing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Survey {
+    /// All unpinned blocks.
+    pub unpinned: Collected,
+    /// The number of blocks that are old enough for a continuous collection.
+    pub old_blocks: u64,
+    /// The length of these blocks in bytes.
+    pub old_bytes: u64,
+}
+
+impl Node {
+    /// Sets whether and how fast this node collects blocks while it leads. Use the same policy on all nodes.
+    pub fn set_collection_policy(&self, policy: CollectionPolicy) {
+        *self.shared.collection.policy.lock() = policy;
+    }
+
+    /// The policy of this node.
+    #[must_use]
+    pub fn collection_policy(&self) -> CollectionPolicy {
+        *self.shared.collection.policy.lock()
+    }
+
+    /// The time since this node began to count the age of blocks. No block is known to be older.
+    #[must_use]
+    pub fn ages_known_for(&self) -> Duration {
+        self.shared.collection.begun.elapsed()
+    }
+
+    /// Counts the unpinned blocks on a page of at most `limit` rows of the listing behind `after`.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn survey(&self, after: Option<Multihash>, limit: usize) -> Result<Survey, ReadError> {
+        let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
+        let before = self.shared.collection.old_before();
+        let mut survey = Survey::default();
+        survey.unpinned.next = page.next;
+        for (_, row) in page.rows {
+            survey.unpinned.blocks += 1;
+            survey.unpinned.bytes += u64::from(row.length);
+            if row.created.index < before {
+                survey.old_blocks += 1;
+                survey.old_bytes += u64::from(row.length);
+            }
+        }
+        Ok(survey)
+    }
+}
+
+/// Collects blocks while this node leads and its policy says so.
+#[derive(Debug)]
+pub(crate) struct Collector {
+    pub(crate) collection: Arc<Collection>,
+    pub(crate) driver: NodeDriver,
+    pub(crate) reader: Reader,
+    pub(crate) writer: Writer,
+    pub(crate) releases: Arc<Releases>,
+}
+
+/// A walk through all rows.
+#[derive(Debug, Default)]
+struct Walk {
+    stage: Stage,
+    after: Option<Multihash>,
+    blocks: u64,
+    bytes: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum Stage {
+    /// The node doesn't collect, or has just begun to.
+    #[default]
+    New,
+    /// A member of an earlier release takes part, or isn't connected.
+    WaitsForMember,
+    Walks,
+    RestsUntil(Instant),
+}
+
+/// An unbroken time in which pins keep the collection waiting.
+#[derive(Debug, Default)]
+struct Pause {
+    since: Option<Instant>,
+    /// The length at the last warning.
+    warned: Duration,
+}
+
+impl Pause {
+    /// The length of the pause, once in each [`LONG_PAUSE`].
+    fn overdue(&mut self, now: Instant) -> Option<Duration> {
+        let length = now.saturating_duration_since(*self.since.get_or_insert(now));
+        if length < self.warned + LONG_PAUSE {
+            return None;
+        }
+        self.warned = length;
+        Some(length)
+    }
+}
+
+/// Why a walk didn't go on.
+#[derive(Debug, Error)]
+enum WalkError {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+impl Collector {
+    /// Runs until the node has stopped. Every node notes the ages of entries, so that a new leader knows the ages.
+    pub(crate) async fn run(self) {
+        let mut looks = interval(LOOK_PERIOD);
+        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut walk = Walk::default();
+        let mut pause = Pause::default();
+        loop {
+            tokio::select! {
+                _ = looks.tick() => {}
+                () = self.writer.closed() => return,
+            }
+            let policy = match self.settled() {
+                Ok(settled) => self.collection.note(settled),
+                Err(error) => {
+                    warn!(error = &error as &dyn core::error::Error, "ages_not_noted");
+                    continue;
+                }
+            };
+            // Every node follows the pins: any node may be asked to collect.
+            let is_pinning = self.is_pinning();
+            if policy.mode == CollectionMode::Off || self.driver.roles().borrow().role != Role::Leader {
+                (walk, pause) = (Walk::default(), Pause::default());
+                continue;
+            }
+            if !is_pinning {
+                pause = Pause::default();
+            } else if let Some(length) = pause.overdue(Instant::now()) {
+                warn!(seconds = length.as_secs(), "collection_paused_by_pins");
+            }
+            // A graph that is being pinned may consist of old blocks.
+            if self.writer.is_busy() || is_pinning {
+                continue;
+            }
+            match self.go_on(&mut walk, policy).await {
+                Ok(()) => {}
+                Err(WalkError::Write(WriteError::Stopping) | WalkError::Read(ReadError::Stopping)) => return,
+                Err(error) => debug!(error = &error as &dyn core::error::Error, "collection_paused"),
+            }
+        }
+    }
+
+    async fn go_on(&self, walk: &mut Walk, policy: CollectionPolicy) -> Result<(), WalkError> {
+        match walk.stage {
+            Stage::RestsUntil(end) if Instant::now() < end => return Ok(()),
+            Stage::RestsUntil(_) => *walk = Walk { stage: Stage::Walks, ..Walk::default() },
+            Stage::Walks => {}
+            Stage::New | Stage::WaitsForMember => {
+                if let Some(member) = self.releases.without_gradual_pins() {
+                    if matches!(walk.stage, Stage::New) {
+                        warn!(member = member.0, "collection_waits_for_member");
+                        walk.stage = Stage::WaitsForMember;
+                    }
+                    return Ok(());
+                }
+                // From the first command on, imports are protected by the age of rows.
+                self.collect(&[], LogIndex::ZERO).await?;
+                let CollectionPolicy { grace, blocks_per_second, .. } = policy;
+                info!(grace_seconds = grace.as_secs(), blocks_per_second, "began_to_collect");
+                walk.stage = Stage::Walks;
+            }
+        }
+        let before = self.collection.old_before();
+        // Blocks that lost their last pin before the first collection have the age of their put.
+        if self.reader.rows.collects_since().is_none_or(|since| before <= since) {
+            return Ok(());
+        }
+        let mut room = policy.blocks_per_second.max(1) as usize;
+        for _ in 0..PAGES_PER_LOOK {
+            if self.is_pinning() {
+                return Ok(());
+            }
+            let page = self.reader.collectable(walk.after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
+            let is_old = |(_, row): &&(Multihash, Row)| row.created.index < before;
+            let names: Vec<Multihash> = page.rows.iter().filter(is_old).map(|(name, _)| *name).take(room).collect();
+            if !names.is_empty() {
+                let Some((blocks, bytes)) = self.collect(&names, before).await? else { return Ok(()) };
+                walk.blocks += blocks;
+                walk.bytes += bytes;
+            }
+            room -= names.len();
+            if room == 0 {
+                walk.after = names.last().copied();
+                return Ok(());
+            }
+            walk.after = page.next;
+            if page.next.is_none() {
+                info!(blocks = walk.blocks, bytes = walk.bytes, "collected");
+                let rest = (policy.grace / WALKS_PER_GRACE).min(REST_MAX);
+                walk.stage = Stage::RestsUntil(Instant::now() + rest);
+                return Ok(());
+            }
+        }
+        Ok(())
+    }
+
+    /// The number and the bytes of the collected blocks; `None` while an import protects all blocks.
+    async fn collect(&self, names: &[Multihash], before: LogIndex) -> Result<Option<(u64, u64)>, WriteError> {
+        let mut all = (0, 0);
+        // An empty list is a command as well.
+        let lists = if names.is_empty() { vec![Names::default()] } else { Names::lists(names).collect() };
+        for names in lists {
+            match self.writer.run(GraphCommand::CollectOlder { names, before }).await?.graph {
+                Some(GraphOutcome::Collected { blocks, bytes }) => all = (all.0 + u64::from(blocks), all.1 + bytes),
+                _ => return Ok(None),
+            }
+        }
+        Ok(Some(all))
+    }
+
+    /// The last entry before all open imports, so that the age of later blocks is counted from the end of the imports.
+    fn settled(&self) -> Result<LogIndex, RowError> {
+        let imports = self.reader.rows.imports()?;
+        let oldest = imports.value.iter().map(|(import, _)| import.opened).min();
+        Ok(oldest.map_or(imports.position.index, LogIndex::previous))
+    }
+
+    /// Whether a pin takes hold of its blocks, as far as is known.
+    fn is_pinning(&self) -> bool {
+        self.collection.is_pinning(&self.reader.rows).unwrap_or_else(|error| {
+            warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
+            true
+        })
+    }
+}
+
+/// How often a leader collects, and each node notes the age of entries.
+const LOOK_PERIOD: Duration = Duration::from_secs(1);
+
+/// A pause that is worth a warning.
+const LONG_PAUSE: Duration = Duration::from_secs(600);
+
+/// Pages that are read at a time, at most: few enough for the reads of clients beside.
+const PAGES_PER_LOOK: usize = 10;
+
+/// Walks through all rows in one grace age, if blocks are few.
+const WALKS_PER_GRACE: u32 = 24;
+
+/// The longest rest between two walks.
+const REST_MAX: Duration = Duration::from_secs(3_600);
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,67 @@
+//! Which pins stop a collection.
+
+use blockraft_catalog::{GraphCommand, GraphOutcome, Label, Links, Notes, PinMode};
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use super::{FillingPins, PATIENCE};
+use crate::pins::graph::PinError;
+use crate::pins::graph::tests::{HOUR, block, leaf, lone_node, root};
+
+#[tokio::test]
+async fn a_pin_counts_until_it_is_complete_or_has_not_moved_for_a_while() {
+    let node = lone_node(HOUR).await;
+    let (mut pins, begun) = (FillingPins::default(), Instant::now());
+    let mut is_any_moving = |now| pins.is_any_moving(&node.shared.rows, now).expect("readable");
+    assert!(!is_any_moving(begun));
+    // More pins than a call reads.
+    for number in 0..300 {
+        let name = Label::new(format!("{number}")).expect("short");
+        node.open_pin(leaf(1), PinMode::Direct, name, Notes::default()).await.expect("opened");
+    }
+    assert!(!is_any_moving(begun), "their root is absent");
+    node.put(block(0)).await.expect("put");
+    node.link(root(), Links::new([leaf(2)]).expect("few")).await.expect("linked");
+    let last = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
+    assert!(is_any_moving(begun));
+    assert!(is_any_moving(begun + PATIENCE / 2));
+    let later = begun + PATIENCE;
+    assert!(!is_any_moving(later), "all of them wait for a block");
+
+    // An attempt in vain changes the frontier, and so does success.
+    assert!(matches!(node.advance_pin(last.pin, HOUR).await, Err(PinError::Incomplete { .. })));
+    assert!(is_any_moving(later) || is_any_moving(later));
+    assert!(!is_any_moving(later + PATIENCE) && !is_any_moving(later + PATIENCE));
+    node.put(block(2)).await.expect("put");
+    node.advance_pin(last.pin, HOUR).await.expect("complete");
+    assert!(!is_any_moving(later + PATIENCE) && !is_any_moving(later + PATIENCE));
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_pin_that_moves_again_counts_at_once_however_many_others_wait() {
+    let node = lone_node(HOUR).await;
+    let (mut pins, begun) = (FillingPins::default(), Instant::now());
+    // More than two calls read in turn.
+    let others = (0..600).map(|number| {
+        let name = Label::new(format!("{number}")).expect("short");
+        node.open_pin(leaf(1), PinMode::Direct, name, Notes::default())
+    });
+    for opened in join_all(others).await {
+        opened.expect("opened");
+    }
+    let last = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
+    let later = begun + PATIENCE;
+    let mut is_any_moving = |now| pins.is_any_moving(&node.shared.rows, now).expect("readable");
+    assert!(!is_any_moving(begun), "their roots are absent");
+    assert!(!is_any_moving(later), "all of them wait for a block");
+    assert!(!is_any_moving(later), "the last pin was read in turn");
+
+    node.put(block(0)).await.expect("put");
+    node.link(root(), Links::new([leaf(2)]).expect("few")).await.expect("linked");
+    let advanced = node.graph_command(GraphCommand::AdvancePin { pin: last.pin }).await.expect("advanced");
+    assert_eq!(advanced.0, GraphOutcome::PinGoesOn { wanted: 1 });
+    assert!(is_any_moving(later));
+    assert!(!is_any_moving(later + PATIENCE));
+    node.shutdown().await;
+}

@@ -1,0 +1,53 @@
+//! Renews blocks before a client that puts the blocks, or has an import open, hears of their presence.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::{GraphCommand, Names};
+use blockraft_member::write_error::WriteError;
+use blockraft_types::LogIndex;
+use futures::{StreamExt, TryStreamExt, stream};
+use tokio::sync::mpsc;
+use tracing::debug;
+
+use crate::read::reader::Renewal;
+use crate::write::writer::Writer;
+
+/// Serves requests for renewals: all waiting requests share a command.
+pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<Renewal>, writer: Writer) {
+    let mut round = Vec::new();
+    while queue.recv_many(&mut round, ROUND_ASKERS_MAX).await != 0 {
+        round.retain(|renewal: &Renewal| !renewal.asker.is_closed());
+        let names: BTreeSet<Multihash> = round.iter().flat_map(|renewal| renewal.names.iter().copied()).collect();
+        let names: Vec<Multihash> = names.into_iter().collect();
+        let renewed = match renew(&names, &writer).await {
+            Ok(index) => Some(index),
+            Err(error) => {
+                debug!(error = &error as &dyn core::error::Error, "blocks_not_renewed");
+                None
+            }
+        };
+        for Renewal { asker, .. } in round.drain(..) {
+            // The client may have gone away.
+            let _ = asker.send(renewed);
+        }
+    }
+}
+
+async fn renew(names: &[Multihash], writer: &Writer) -> Result<LogIndex, WriteError> {
+    let renewed = stream::iter(Names::lists(names)).map(async |names| {
+        let done = writer.run(GraphCommand::Renew { names }).await?;
+        Ok(done.settled.position.index)
+    });
+    // The lists share few entries.
+    renewed.buffer_unordered(LISTS_MAX).try_fold(LogIndex::ZERO, async |last, index| Ok(last.max(index))).await
+}
+
+/// Requests that wait for the next round, at most. Further callers wait for a place.
+pub(crate) const RENEWALS_MAX: usize = 64;
+
+/// Callers that share a round, at most.
+const ROUND_ASKERS_MAX: usize = 64;
+
+/// Lists that are renewed at once.
+const LISTS_MAX: usize = 64;

@@ -1,0 +1,184 @@
+//! Exchange of high-water marks between two nodes, before any message of consensus.
+//!
+//! The [check](blockraft_member::rollback_check) decides, and the [marks](blockraft_member::high_water) hold how far
+//! every peer has come. This file has the questions and answers, and holds back consensus messages until the peer has
+//! answered. Holding back a message, in either direction, repeats the question, so a lost question or answer does no
+//! harm.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_driver::{Dispatch, Outbox, TransportOutbox};
+use blockraft_member::config::Identity;
+use blockraft_member::high_water::{HighWaterMark, HighWaterMarks};
+use blockraft_member::rollback_check::{RollbackCheck, RolledBack};
+use blockraft_transport::{Incoming, Peer, Transport};
+use blockraft_types::message::{Ballot, RequestVote, RequestVoteReply};
+use blockraft_types::{GroupId, Membership, Message, NodeId, RemoteTicket};
+use blockraft_wire::node::{self, NodeMessage, Recall, RecallReply};
+use blockraft_wire::{Kind, frame};
+use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::time::{Instant, sleep_until};
+use tracing::debug;
+
+use crate::peers::heard_starts::HeardStarts;
+
+/// Asks other members for their marks of this node, and answers their questions.
+#[derive(Debug)]
+pub(crate) struct RollbackGuard {
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) identity: Identity,
+    pub(crate) group: GroupId,
+    pub(crate) check: Mutex<RollbackCheck>,
+    pub(crate) marks: Mutex<HighWaterMarks>,
+    pub(crate) starts: Arc<HeardStarts>,
+}
+
+impl RollbackGuard {
+    /// Asks all awaited members, for `patience` at most, and then lets the node take part.
+    ///
+    /// Returns the peers connected by then: their connections are not reported again.
+    ///
+    /// # Errors
+    /// This node must not take part.
+    pub(crate) async fn ask_all(&self, patience: Duration) -> Result<BTreeSet<NodeId>, RolledBack> {
+        let mut connected = BTreeSet::new();
+        let deadline = Instant::now() + patience;
+        let mut next_question = Instant::now();
+        while !self.check().is_complete() {
+            tokio::select! {
+                biased;
+                // The deadline is checked first: messages may arrive faster than they are read.
+                () = sleep_until(deadline) => break,
+                incoming = self.transport.receive() => match incoming {
+                    Some(Incoming::Connected(peer)) => {
+                        connected.insert(peer.node);
+                        self.ask(peer.node);
+                    }
+                    Some(Incoming::Disconnected(peer)) => drop(connected.remove(&peer)),
+                    Some(Incoming::Message { from, frame }) => self.hear(from, frame)?,
+                    None => break,
+                },
+                () = sleep_until(next_question) => {
+                    let awaited: Vec<NodeId> = self.check().awaited().collect();
+                    awaited.into_iter().for_each(|node| self.ask(node));
+                    next_question = Instant::now() + QUESTION_INTERVAL;
+                }
+            }
+        }
+        self.check().take_part();
+        Ok(connected)
+    }
+
+    fn hear(&self, from: Peer, frame: Bytes) -> Result<(), RolledBack> {
+        if !matches!(frame::kind(&frame), Ok(Kind::Node)) {
+            return Ok(());
+        }
+        match node::decode(frame) {
+            Ok(NodeMessage::Recall(question)) if question.group == self.group => self.serve(from, question.ticket),
+            Ok(NodeMessage::RecallReply(reply)) => return self.answered(from, reply),
+            Ok(_) => {}
+            Err(error) => debug!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_frame"),
+        }
+        Ok(())
+    }
+
+    /// Asks `peer`. Without a connection the question is dropped; connecting repeats it.
+    pub(crate) fn ask(&self, peer: NodeId) {
+        self.send(peer, &NodeMessage::Recall(Recall { group: self.group, ticket: self.ticket() }));
+    }
+
+    /// Whether consensus messages may pass between this node and `peer`. Asks the peer if its answer is missing.
+    pub(crate) fn may_talk(&self, peer: NodeId) -> bool {
+        let has_answered = self.check().has_answered(peer);
+        if !has_answered {
+            self.ask(peer);
+        }
+        has_answered
+    }
+
+    /// Takes an answer, and ignores answers to other questions.
+    ///
+    /// # Errors
+    /// This node must no longer take part.
+    pub(crate) fn answered(&self, by: Peer, reply: RecallReply) -> Result<(), RolledBack> {
+        if reply.group != self.group || reply.ticket != self.ticket() {
+            return Ok(());
+        }
+        let RecallReply { term, voted_for, index, .. } = reply;
+        self.check().answer(by.node, HighWaterMark { term, voted_for, index })
+    }
+
+    /// Sends a node its high-water mark.
+    pub(crate) fn serve(&self, from: Peer, ticket: RemoteTicket) {
+        let HighWaterMark { term, voted_for, index } = self.marks().recall(from);
+        self.starts.asked(from);
+        // If the reply is lost, the node asks again.
+        self.send(
+            from.node,
+            &NodeMessage::RecallReply(RecallReply { group: self.group, ticket, term, voted_for, index }),
+        );
+    }
+
+    /// Updates the peer's high-water mark, to detect a later rollback of its disk.
+    pub(crate) fn heard(&self, from: Peer, message: &Message, members: &Membership) {
+        let mut marks = self.marks();
+        let before = marks.recall(from);
+        marks.heard(self.identity.node, from, message, members);
+        if members.incarnation(from.node) == Some(from.incarnation) && !is_pre_vote(message) {
+            self.starts.heard(from);
+            if marks.recall(from) != before {
+                self.starts.advanced(from);
+            }
+        }
+    }
+
+    /// High-water marks of the other members.
+    pub(crate) fn marks(&self) -> MutexGuard<'_, HighWaterMarks> {
+        self.marks.lock()
+    }
+
+    fn check(&self) -> MutexGuard<'_, RollbackCheck> {
+        self.check.lock()
+    }
+
+    fn send(&self, to: NodeId, message: &NodeMessage) {
+        let _not_connected = node::encode(message).map(|frame| self.transport.send(to, frame));
+    }
+
+    const fn ticket(&self) -> RemoteTicket {
+        // Zero is unique to this question: the counters of all others begin at one.
+        RemoteTicket { incarnation: self.identity.incarnation, boot: self.identity.boot, counter: 0 }
+    }
+}
+
+/// Whether `message` asks for a pre-vote or answers the request. Neither promises anything, and an old copy of a data
+/// directory sends both while the answer of the only peer that remembers more is late.
+const fn is_pre_vote(message: &Message) -> bool {
+    matches!(
+        message,
+        Message::RequestVote(RequestVote { ballot: Ballot::PreVote, .. })
+            | Message::RequestVoteReply(RequestVoteReply { ballot: Ballot::PreVote, .. })
+    )
+}
+
+/// Sends consensus messages only to peers that have answered.
+#[derive(Debug)]
+pub(crate) struct GuardedOutbox {
+    pub(crate) rollback_guard: Arc<RollbackGuard>,
+    pub(crate) outbox: TransportOutbox,
+}
+
+impl Outbox for GuardedOutbox {
+    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+        if self.rollback_guard.may_talk(to) { self.outbox.send(to, group, message, bodies) } else { Dispatch::Dropped }
+    }
+}
+
+/// Questions are repeated, since messages may be lost.
+const QUESTION_INTERVAL: Duration = Duration::from_millis(50);
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,372 @@
+//! Pins, imports and collection on a running node.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Cid, Codec, HashCode, MemoryStore};
+use blockraft_catalog::{
+    Label, Lack, Links, ListedPin, MemoryTable, Missing, Notes, Outcome, PinMode, PinPhase, ReferenceChange, Target,
+    Vertex,
+};
+use blockraft_graph::file::FileBuilder;
+use blockraft_graph::profile::{Leaves, Profile};
+use blockraft_log::MemoryDisk;
+use blockraft_member::config::{Identity, NodeConfig};
+use blockraft_member::consistency::Consistency;
+use blockraft_transport::{Network, Peer};
+use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
+use tokio::time::{interval, timeout};
+
+use super::{CollectError, PinError};
+use crate::gc::import::ImportError;
+use crate::node::Node;
+use crate::parts::Parts;
+use crate::pins::gradual_pins::{PinProgress, ReleaseProgress};
+use crate::pins::linking::Pinning;
+use crate::pins::references::{Publication, PublishError, ReferenceError};
+use crate::start::start;
+
+pub(crate) async fn lone_node(import_lease: Duration) -> Node {
+    let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(1));
+    let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
+    let mut config = NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]));
+    config.limits.import_lease = import_lease;
+    let parts = Parts {
+        log: Box::new(MemoryDisk::new().open()),
+        transport: Arc::new(Network::new().endpoint(Peer { node, incarnation, boot })),
+        blocks: Arc::new(MemoryStore::new()),
+        table: Arc::new(MemoryTable::new()),
+    };
+    start(config, parts).await.expect("it starts from nothing")
+}
+
+pub(crate) fn block(seed: u8) -> Block {
+    Block::hash(HashCode::Blake3, vec![seed; 300])
+}
+
+pub(crate) fn leaf(seed: u8) -> Vertex {
+    Vertex { multihash: *block(seed).multihash(), codec: Codec::RAW }
+}
+
+pub(crate) fn root() -> Vertex {
+    Vertex { multihash: *block(0).multihash(), codec: Codec::DAG_PB }
+}
+
+pub(crate) async fn is_there(node: &Node, vertex: Vertex) -> bool {
+    node.stat(vertex.multihash, Consistency::Linearizable).await.expect("stat").value.is_some()
+}
+
+#[tokio::test]
+async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_there() {
+    let node = lone_node(HOUR).await;
+    let import = node.open_import().await.expect("opened");
+    for seed in [0, 1, 9] {
+        node.put(block(seed)).await.expect("put");
+    }
+    node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
+    match node.pin(root(), PinMode::Recursive).await {
+        Err(PinError::Incomplete { missing, .. }) => {
+            assert_eq!(missing, [Missing { vertex: leaf(2), lack: Lack::Block }]);
+        }
+        other => panic!("{other:?}"),
+    }
+    node.put(block(2)).await.expect("put");
+    assert_eq!(node.pin(root(), PinMode::Recursive).await.expect("pinned").outcome, Outcome::Pinned);
+    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Held)));
+    import.end().await.expect("ended");
+
+    assert_eq!(node.delete(leaf(2).multihash).await.expect("answered").outcome, Outcome::HeldByPin);
+    let collected = node.collect(None, 100).await.expect("collected");
+    assert_eq!((collected.blocks, collected.bytes, collected.next), (1, 300, None));
+    for held in [root(), leaf(1), leaf(2)] {
+        assert!(is_there(&node, held).await);
+    }
+    assert!(!is_there(&node, leaf(9)).await);
+
+    node.unpin(root(), PinMode::Recursive).await.expect("unpinned");
+    assert_eq!(node.collect(None, 100).await.expect("collected").blocks, 3);
+    node.shutdown().await;
+}
+
+/// A file of 40 chunks, as `blockraft-graph` makes it, with two levels of nodes.
+pub(crate) fn file() -> (Vertex, Vec<Block>) {
+    let profile = Profile { chunk_bytes: 100, links_per_node: 8, ..Profile::default() };
+    let mut builder = FileBuilder::new(profile);
+    let bytes: Vec<u8> = (0..40_u8).flat_map(|chunk| [chunk; 100]).collect();
+    let mut blocks = builder.push(bytes);
+    let built = builder.finish();
+    blocks.extend(built.blocks);
+    let root = Vertex::of(&built.cid).expect("a file of many chunks is no inline CID");
+    (root, blocks.into_iter().map(|named| named.block).collect())
+}
+
+#[tokio::test]
+async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
+    let node = lone_node(HOUR).await;
+    let (root, blocks) = file();
+    let lacking = blocks.first().expect("a leaf").clone();
+    for block in blocks.iter().skip(1).chain([&block(9)]) {
+        node.put(block.clone()).await.expect("put");
+    }
+    match node.pin_with_links(root, PinMode::Recursive, HOUR).await {
+        Err(PinError::Incomplete { missing, .. }) => {
+            let vertex = Vertex { multihash: *lacking.multihash(), codec: Codec::RAW };
+            assert_eq!(missing, [Missing { vertex, lack: Lack::Block }]);
+        }
+        other => panic!("{other:?}"),
+    }
+    node.put(lacking).await.expect("put");
+    // Without time, each call gets one step further.
+    let mut calls = 1;
+    while let Pinning::GoesOn { .. } =
+        node.pin_with_links(root, PinMode::Recursive, Duration::ZERO).await.expect("whole")
+    {
+        calls += 1;
+        assert!(calls < 100);
+    }
+    let pins = node.pins(None, 100, Consistency::default()).await.expect("listed").value;
+    assert_eq!((pins.pins, pins.next), (vec![(root, PinMode::Recursive)], None));
+    assert_eq!(node.collectable(None, 1_000).await.expect("listed").blocks, 1);
+    assert_eq!(node.collect(None, 1_000).await.expect("collected").blocks, 1);
+    for block in &blocks {
+        assert!(node.has(*block.multihash(), Consistency::default()).await.expect("answered").value);
+    }
+    node.shutdown().await;
+}
+
+/// More blocks than one command may pin.
+#[tokio::test]
+async fn a_graph_too_large_for_one_command_is_pinned_in_steps_and_treated_like_any_other() {
+    let node = lone_node(HOUR).await;
+    let profile = Profile { chunk_bytes: 4, links_per_node: 1_000, ..Profile::default() };
+    let mut builder = FileBuilder::new(profile);
+    let mut blocks = builder.push((0..70_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
+    let built = builder.finish();
+    blocks.extend(built.blocks);
+    let root = Vertex::of(&built.cid).expect("a file of many chunks is no inline CID");
+    let blocks: Vec<Block> = blocks.into_iter().map(|named| named.block).collect();
+    let (leaf, count) = (*blocks.first().expect("a leaf").multihash(), blocks.len() as u64);
+    assert!(70_000 < count);
+    for written in node.put_many(blocks).await {
+        written.expect("put");
+    }
+
+    let mut calls = 0;
+    let written = loop {
+        match node.pin_with_links(root, PinMode::Recursive, Duration::from_millis(300)).await.expect("whole") {
+            Pinning::Done(written) => break written,
+            Pinning::GoesOn { .. } => calls += 1,
+        }
+    };
+    assert_eq!((written.outcome, 0 < calls), (Outcome::Pinned, true));
+    match node.pin_with_links(root, PinMode::Recursive, HOUR).await {
+        Ok(Pinning::Done(again)) => assert_eq!(again.outcome, Outcome::AlreadyPinned),
+        other => panic!("{other:?}"),
+    }
+    let pinned = async || {
+        let (mut pins, mut after) = (Vec::new(), None);
+        loop {
+            let page = node.pins(after, 1_000, Consistency::default()).await.expect("listed").value;
+            pins.extend(page.pins);
+            after = page.next;
+            if after.is_none() {
+                return pins;
+            }
+        }
+    };
+    assert_eq!(pinned().await, [(root, PinMode::Recursive)]);
+    let holders = node.holders(leaf, None, 10, Consistency::default()).await.expect("listed").value.items;
+    let [(pin, Codec::RAW)] = holders[..] else { panic!("{holders:?}") };
+    let record = node.gradual_pin(pin, Consistency::default()).await.expect("read").value.expect("it exists");
+    assert_eq!((record.phase, record.blocks), (PinPhase::Complete, count));
+    assert_eq!(node.delete(leaf).await.expect("answered").outcome, Outcome::HeldByPin);
+    assert_eq!(node.collectable(None, 1_000).await.expect("listed").blocks, 0);
+
+    assert_eq!(node.unpin(root, PinMode::Recursive).await.expect("unpinned").outcome, Outcome::Unpinned);
+    assert_eq!(pinned().await, []);
+    assert_eq!(node.unpin(root, PinMode::Recursive).await.expect("answered").outcome, Outcome::NotPinned);
+    // The leader gives back what the request had no time for.
+    until(|| node.shared.rows.gradual_pin(&pin).expect("readable").value.is_none()).await;
+    assert_eq!(node.delete(leaf).await.expect("answered").outcome, Outcome::Deleted);
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
+    let node = lone_node(HOUR).await;
+    let (root, blocks) = file();
+    let lacking = blocks.first().expect("a leaf").clone();
+    for block in blocks.iter().skip(1) {
+        node.put(block.clone()).await.expect("put");
+    }
+    let name = Label::new("backup").expect("short");
+    let open = || node.open_pin(root, PinMode::Recursive, name.clone(), Notes::default());
+    let opened = open().await.expect("opened");
+    let again = open().await.expect("opened");
+    assert_eq!((again.pin, opened.existed, again.existed), (opened.pin, false, true));
+    match node.advance_pin(opened.pin, HOUR).await {
+        Err(PinError::Incomplete { missing, .. }) => {
+            let vertex = Vertex { multihash: *lacking.multihash(), codec: Codec::RAW };
+            assert_eq!(missing, [Missing { vertex, lack: Lack::Block }]);
+        }
+        other => panic!("{other:?}"),
+    }
+    node.put(lacking.clone()).await.expect("put");
+    assert!(matches!(node.advance_pin(opened.pin, HOUR).await, Ok(PinProgress::Complete { .. })));
+    // A pin with a name is its owner's.
+    assert_eq!(node.unpin(root, PinMode::Recursive).await.expect("answered").outcome, Outcome::NotPinned);
+    let listed = node.all_pins(None, 10, Consistency::default()).await.expect("listed").value.items;
+    assert!(matches!(&listed[..], [ListedPin::Gradual { id, pin }] if *id == opened.pin && pin.name == name));
+    assert!(matches!(node.release_pin(opened.pin, HOUR).await, Ok(ReleaseProgress::Released { .. })));
+    assert!(matches!(node.advance_pin(opened.pin, HOUR).await, Err(PinError::Gone { .. })));
+    assert_eq!(node.delete(*lacking.multihash()).await.expect("answered").outcome, Outcome::Deleted);
+    node.shutdown().await;
+}
+
+/// A pin of this kind grows by one long layer of blocks whose links the log lacks.
+#[tokio::test]
+async fn few_steps_are_in_vain_while_links_are_read() {
+    let node = lone_node(HOUR).await;
+    let profile = Profile { chunk_bytes: 4, links_per_node: 5_000, leaves: Leaves::DagPb, ..Profile::default() };
+    let mut builder = FileBuilder::new(profile);
+    let mut blocks = builder.push((0..5_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
+    let built = builder.finish();
+    blocks.extend(built.blocks);
+    let root = Vertex::of(&built.cid).expect("a file of many chunks is no inline CID");
+    for written in node.put_many(blocks.into_iter().map(|named| named.block).collect()).await {
+        written.expect("put");
+    }
+    let opened = node.open_pin(root, PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
+    // Without time, each call takes one step.
+    let mut steps = 1;
+    while let PinProgress::GoesOn { .. } =
+        node.advance_reading(opened.pin, Duration::ZERO, Duration::ZERO).await.expect("whole")
+    {
+        steps += 1;
+        assert!(steps < 100);
+    }
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_pin_in_vain_leaves_a_pin_with_notes_that_waits_for_blocks() {
+    let node = lone_node(HOUR).await;
+    let (root, blocks) = file();
+    for block in blocks.iter().skip(1) {
+        node.put(block.clone()).await.expect("put");
+    }
+    let label = |text| Label::new(text).expect("short");
+    let notes = Notes::new([(label("ordered by"), label("somebody"))].into()).expect("few");
+    let ordered = node.open_pin(root, PinMode::Recursive, Label::default(), notes).await.expect("opened").pin;
+    let in_vain = node.pin_with_links(root, PinMode::Recursive, HOUR).await;
+    assert!(matches!(in_vain, Err(PinError::Incomplete { .. })));
+    let found = node.gradual_pin(ordered, Consistency::default()).await.expect("read").value;
+    assert_eq!(found.map(|pin| pin.phase), Some(PinPhase::Filling));
+
+    // A pin without notes is given up.
+    let name = label("backup");
+    let opened = node.open_pin(root, PinMode::Recursive, name.clone(), Notes::default()).await.expect("opened").pin;
+    let in_vain = node.pin_named(root, PinMode::Recursive, name, HOUR).await;
+    assert!(matches!(in_vain, Err(PinError::Incomplete { .. })));
+    let found = node.gradual_pin(opened, Consistency::default()).await.expect("read").value;
+    assert!(found.is_none_or(|pin| pin.phase == PinPhase::Releasing));
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_all() {
+    let node = lone_node(HOUR).await;
+    let import = node.open_import().await.expect("opened");
+    node.put(block(1)).await.expect("put");
+    let opened = node.open_pin(leaf(1), PinMode::Direct, Label::default(), Notes::default()).await.expect("opened");
+    let (name, target) = (Label::new("latest").expect("short"), Target(Cid::v1(Codec::RAW, leaf(1).multihash)));
+    let change = |expected: &Option<Target>, target: &Option<Target>| ReferenceChange {
+        name: name.clone(),
+        expected: expected.clone(),
+        target: target.clone(),
+    };
+    let publish = |expected: Option<Target>| {
+        let reference = Some(change(&expected, &Some(target.clone())));
+        node.publish(Publication { import: Some(import.id()), pin: Some(opened.pin), reference })
+    };
+    assert_eq!(publish(None).await, Err(PublishError::PinIncomplete));
+    node.advance_pin(opened.pin, HOUR).await.expect("complete");
+    assert_eq!(publish(Some(target.clone())).await, Err(PublishError::ReferenceDiffers));
+    let position = publish(None).await.expect("published");
+    assert_eq!(publish(Some(target.clone())).await, Err(PublishError::ImportExpired));
+
+    let found = node.reference(name.clone(), Consistency::default()).await.expect("read").value.expect("it is set");
+    assert_eq!((&found.target, found.set), (&target, position));
+    let listed = node.references("la".into(), None, 10, Consistency::default()).await.expect("listed").value;
+    assert_eq!(listed.references, [(name.clone(), found)]);
+    let differs = node.change_reference(change(&None, &None)).await;
+    assert!(matches!(differs, Err(ReferenceError::Differs { .. })));
+    node.change_reference(change(&Some(target.clone()), &None)).await.expect("deleted");
+    assert_eq!(node.reference(name.clone(), Consistency::default()).await.expect("read").value, None);
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_block_that_its_codec_does_not_explain_is_named() {
+    let node = lone_node(HOUR).await;
+    node.put(block(1)).await.expect("put");
+    let vertex = Vertex { multihash: *block(1).multihash(), codec: Codec::DAG_PB };
+    match node.pin_with_links(vertex, PinMode::Recursive, HOUR).await {
+        Err(PinError::Links { vertex: named, .. }) => assert_eq!(named, vertex),
+        other => panic!("{other:?}"),
+    }
+    assert!(matches!(node.pin_with_links(vertex, PinMode::Direct, HOUR).await, Ok(Pinning::Done(_))));
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_expires() {
+    let node = lone_node(Duration::from_secs(1)).await;
+    node.put(block(1)).await.expect("put");
+    let (kept, dropped) = (node.open_import().await.expect("opened"), node.open_import().await.expect("opened"));
+    drop(dropped);
+    let open = || node.shared.rows.imports().expect("readable").value;
+    until(|| open().len() == 1).await;
+    assert!(open().last_kept(&kept.id()).is_some_and(|at| kept.id().opened < at), "it was kept meanwhile");
+    assert!(kept.is_kept());
+    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Held)));
+    kept.end().await.expect("it was open still");
+    assert_eq!(node.collect(None, 100).await.expect("collected").blocks, 1);
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn an_import_whose_keeper_was_away_for_too_long_is_told_so() {
+    let node = lone_node(Duration::from_millis(100)).await;
+    let import = node.open_import().await.expect("opened");
+    import.keeper.abort();
+    until(|| node.shared.rows.imports().expect("readable").value.is_empty()).await;
+    assert!(!import.is_kept());
+    assert!(matches!(import.end().await, Err(ImportError::Expired)));
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_pin_takes_hold_of_a_block_that_came_while_others_are_absent() {
+    let node = lone_node(HOUR).await;
+    node.put(block(0)).await.expect("put");
+    node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
+    let opened = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
+    assert!(matches!(node.advance_pin(opened.pin, HOUR).await, Err(PinError::Incomplete { .. })));
+    node.put(block(1)).await.expect("put");
+    let held = || node.shared.rows.gradual_pin(&opened.pin).expect("readable").value.map(|pin| pin.blocks);
+    until(|| held() == Some(2)).await;
+    node.shutdown().await;
+}
+
+pub(crate) async fn until(mut holds: impl FnMut() -> bool) {
+    let looking = async {
+        let mut looks = interval(Duration::from_millis(5));
+        while !holds() {
+            looks.tick().await;
+        }
+    };
+    timeout(Duration::from_secs(30), looking).await.expect("in time");
+}
+
+pub(crate) const HOUR: Duration = Duration::from_secs(3_600);

@@ -1,0 +1,249 @@
+//! Pinning a graph whose links are not recorded yet: the node reads the links from its blocks.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use blockraft_catalog::{
+    Completeness, Label, Lack, Links, Missing, Notes, Outcome, PinLimits, PinMode, PinPhase, Vertex,
+};
+use blockraft_graph::links::{LinksLimits, links, stored};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_types::{ImportId, Position};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+use tracing::info;
+
+use crate::answer::{Answer, Written};
+use crate::gc::import::{Import, ImportError};
+use crate::node::Node;
+use crate::pins::gradual_pins::{OpenedPin, PinProgress};
+use crate::pins::graph::{LinkError, PinError};
+use crate::read::read_error::ReadError;
+
+/// How far pinning a graph has come.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Pinning {
+    /// The pin is set.
+    Done(Written),
+    /// The time is over. The links read so far are recorded, and the next call goes on from there.
+    GoesOn {
+        /// The position of the last look at the graph.
+        position: Position,
+    },
+}
+
+impl Node {
+    /// Pins `root` like [`pin`](Self::pin), and records missing links before, as the blocks have them.
+    ///
+    /// The call ends after about `time_max`, since large graphs take long. A graph over the
+    /// [limits](blockraft_catalog::PinLimits) of one command gets a gradual pin without a name, which
+    /// [`pins`](Self::pins) lists from the first step on. Once blocks were ever collected by age, a graph whose links
+    /// aren't recorded gets such a pin as well. [`unpin`](Self::unpin) removes either kind.
+    ///
+    /// # Errors
+    /// See [`PinError`]. Links recorded until then stay recorded. A gradual pin that can't be completed is released,
+    /// unless somebody else opened the pin with [notes](Notes).
+    pub async fn pin_with_links(&self, root: Vertex, mode: PinMode, time_max: Duration) -> Result<Pinning, PinError> {
+        let deadline = Instant::now() + time_max;
+        let paused = &self.shared.paused_imports;
+        let mut import = None;
+        if mode == PinMode::Recursive
+            && let Some(paused) = paused.resume(&root)
+        {
+            import = self.resumed(paused).await;
+        }
+        let pinning = self.pin_within(root, mode, deadline, &mut import).await;
+        match (import, &pinning) {
+            (None, _) => {}
+            (Some(import), Ok(Pinning::GoesOn { .. })) => paused.pause(root, import.id(), self.shared.writer.clone()),
+            (Some(import), _) => {
+                if let Err(error) = import.end().await {
+                    // The import expires by itself.
+                    info!(error = &error as &dyn std::error::Error, "import_not_ended");
+                }
+            }
+        }
+        pinning
+    }
+
+    /// A paused import, unless the import has expired.
+    async fn resumed(&self, import: ImportId) -> Option<Import> {
+        // The calls may be too short for a renewal by the import itself.
+        match self.keep_import(import).await {
+            Err(ImportError::Expired) => None,
+            Ok(_) | Err(ImportError::TooMany | ImportError::Write(_)) => Some(self.kept(import)),
+        }
+    }
+
+    /// Pins `root`, and opens `import` if links have to be read.
+    async fn pin_within(
+        &self,
+        root: Vertex,
+        mode: PinMode,
+        deadline: Instant,
+        import: &mut Option<Import>,
+    ) -> Result<Pinning, PinError> {
+        let mut at_least = Position::ZERO;
+        if mode == PinMode::Recursive && self.shared.reader.nameless_pin(root, mode, at_least.index).await?.is_some() {
+            return self.pin_large(root, deadline).await;
+        }
+        loop {
+            // A command whose graph is incomplete would walk through the graph on every replica, in vain.
+            let missing = match mode {
+                PinMode::Direct => Vec::new(),
+                PinMode::Recursive => {
+                    let Answer { value, position } = self.reach(root, Consistency::Confirmed { at_least }).await?;
+                    at_least = position;
+                    match value {
+                        Completeness::Complete { .. } => Vec::new(),
+                        Completeness::Incomplete { missing } => missing,
+                        Completeness::TooLarge => return self.pin_large(root, deadline).await,
+                    }
+                }
+            };
+            let unread = |missing: &Missing| (missing.lack == Lack::Links).then_some(missing.vertex);
+            let unread: Vec<Vertex> = missing.iter().filter_map(unread).collect();
+            if unread.is_empty() {
+                if !missing.is_empty() {
+                    return Err(PinError::Incomplete { missing, position: at_least });
+                }
+                return self.pin(root, mode).await.map(Pinning::Done);
+            }
+            if self.shared.rows.collects_since().is_some() {
+                // A collection waits for gradual pins alone, and reading the links may take long.
+                return self.pin_large(root, deadline).await;
+            }
+            if import.is_none() {
+                // Until the first collection by age, any open import keeps all blocks.
+                *import = match self.open_import().await {
+                    Ok(import) => Some(import),
+                    Err(ImportError::Write(error)) => return Err(error.into()),
+                    // Others are open, and keep the blocks as well.
+                    Err(ImportError::TooMany | ImportError::Expired) => None,
+                };
+            }
+            if let Progress::TimeIsOver = self.record_below(unread, &mut at_least, deadline).await? {
+                return Ok(Pinning::GoesOn { position: at_least });
+            }
+        }
+    }
+
+    /// Records the links of `unread` and of the blocks below, as far as nobody has recorded them.
+    async fn record_below(
+        &self,
+        mut unread: Vec<Vertex>,
+        at_least: &mut Position,
+        deadline: Instant,
+    ) -> Result<Progress, PinError> {
+        let mut met: BTreeSet<Vertex> = unread.iter().copied().collect();
+        let mut reading = FuturesUnordered::new();
+        loop {
+            while reading.len() < SIDE_BY_SIDE_MAX
+                && let Some(vertex) = unread.pop()
+            {
+                reading.push(self.record_links(vertex));
+            }
+            let Some(recorded) = reading.next().await else { return Ok(Progress::Done) };
+            if let Some((position, below)) = recorded? {
+                *at_least = (*at_least).max(position);
+                for &vertex in below.as_slice() {
+                    // A larger graph can't be pinned.
+                    let is_new = !vertex.is_raw() && met.len() < PinLimits::FORMAT.vertices_max && met.insert(vertex);
+                    if is_new && !self.has_links(vertex)? {
+                        unread.push(vertex);
+                    }
+                }
+            }
+            if deadline <= Instant::now() {
+                return Ok(Progress::TimeIsOver);
+            }
+        }
+    }
+
+    /// Pins a graph that is too large for one command.
+    async fn pin_large(&self, root: Vertex, deadline: Instant) -> Result<Pinning, PinError> {
+        let pinned = self.pin_in_steps(root, PinMode::Recursive, Label::default(), Notes::default(), deadline).await;
+        pinned.map_err(|error| match error {
+            PinError::Write(WriteError::MemberTooOld { node }) => PinError::MemberTooOld { node },
+            error => error,
+        })
+    }
+
+    /// Pins a graph of any size by a gradual pin.
+    pub(crate) async fn pin_in_steps(
+        &self,
+        root: Vertex,
+        mode: PinMode,
+        name: Label,
+        notes: Notes,
+        deadline: Instant,
+    ) -> Result<Pinning, PinError> {
+        let OpenedPin { pin, existed, position } = self.open_pin(root, mode, name, notes.clone()).await?;
+        let mut is_ordered = false;
+        if existed {
+            let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?;
+            if let Some(found) = &found.value
+                && notes.as_map().iter().any(|(key, value)| found.notes.as_map().get(key) != Some(value))
+            {
+                return Err(PinError::OtherNotes);
+            }
+            if found.value.as_ref().is_some_and(|found| found.phase == PinPhase::Complete) {
+                return Ok(Pinning::Done(Written { outcome: Outcome::AlreadyPinned, position: found.position }));
+            }
+            // A pin with the notes of somebody else may wait for its blocks.
+            is_ordered = found.value.is_some_and(|found| found.notes != notes);
+        }
+        match self.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
+            Ok(PinProgress::Complete { position }) => Ok(Pinning::Done(Written { outcome: Outcome::Pinned, position })),
+            Ok(PinProgress::GoesOn { position, .. }) => Ok(Pinning::GoesOn { position }),
+            Err(error @ (PinError::Write(_) | PinError::Read(_))) => Err(error),
+            Err(error) if is_ordered => Err(error),
+            Err(error) => {
+                // As after one command, no block is pinned. Without an answer, the listing shows the pin still.
+                if let Err(error) = self.release_pin(pin, Duration::ZERO).await {
+                    info!(%pin, error = &error as &dyn std::error::Error, "pin_not_released");
+                }
+                Err(error)
+            }
+        }
+    }
+
+    fn has_links(&self, vertex: Vertex) -> Result<bool, ReadError> {
+        let links = self.shared.rows.links(&vertex);
+        links.map(|links| links.value.is_some()).map_err(|error| ReadError::Storage { what: error.to_string() })
+    }
+
+    /// Reads a block and records its links; `None` if the block is gone.
+    pub(crate) async fn record_links(&self, vertex: Vertex) -> Result<Option<(Position, Links)>, PinError> {
+        let found = {
+            // The blocks of all requests together take a bounded part of the memory.
+            let _place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
+            let Some(block) = self.get(vertex.multihash, Consistency::default()).await?.value else { return Ok(None) };
+            let limits = LinksLimits::default();
+            let read = move || links(vertex.codec, block.bytes(), limits).and_then(|cids| stored(cids, limits));
+            let read = spawn_blocking(read).await.map_err(|_| WriteError::Stopping)?;
+            read.map_err(|source| PinError::Links { vertex, source })?
+        };
+        let found = Links::new(found.iter().filter_map(Vertex::of)).map_err(|_| PinError::TooLarge)?;
+        match self.link(vertex, found.clone()).await {
+            Ok(written) => Ok(Some((written.position, found))),
+            Err(LinkError::Absent) => Ok(None),
+            Err(LinkError::TooManyCodecs) => Err(PinError::TooManyCodecs),
+            Err(LinkError::Write(error)) => Err(error.into()),
+        }
+    }
+}
+
+enum Progress {
+    Done,
+    TimeIsOver,
+}
+
+/// How many blocks a request reads or records at once: as many commands ride in few entries.
+const SIDE_BY_SIDE_MAX: usize = 64;
+
+/// How many blocks all requests together hold in memory to read their links.
+pub(crate) const LINK_READS_MAX: usize = 8;

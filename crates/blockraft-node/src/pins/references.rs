@@ -1,0 +1,119 @@
+//! Named references to CIDs, and publishing a finished import.
+
+use blockraft_catalog::{GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_types::{ImportId, Position};
+use thiserror::Error;
+
+use crate::answer::Answer;
+use crate::node::Node;
+use crate::pins::graph::foreign_outcome;
+use crate::read::read_error::ReadError;
+
+/// Why a reference was not changed.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum ReferenceError {
+    /// The reference is not as expected: read it again.
+    #[error("the reference was changed meanwhile, as of {position}")]
+    Differs {
+        /// The position of the refused change.
+        position: Position,
+    },
+    /// The write isn't known to have happened.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+/// What to publish: every part is optional.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Publication {
+    /// The import to end.
+    pub import: Option<ImportId>,
+    /// The gradual pin that must be complete.
+    pub pin: Option<PinId>,
+    /// The reference to change.
+    pub reference: Option<ReferenceChange>,
+}
+
+/// Why nothing was published.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum PublishError {
+    /// The import has expired, or was ended before.
+    #[error("the import isn't open any more")]
+    ImportExpired,
+    /// The pin doesn't exist.
+    #[error("the pin doesn't exist")]
+    PinAbsent,
+    /// The pin doesn't hold all blocks of its graph.
+    #[error("the pin isn't complete")]
+    PinIncomplete,
+    /// The reference is not as expected.
+    #[error("the reference was changed meanwhile")]
+    ReferenceDiffers,
+    /// The write isn't known to have happened.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+impl Node {
+    /// The reference with this name, if any.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn reference(
+        &self,
+        name: Label,
+        consistency: Consistency,
+    ) -> Result<Answer<Option<Reference>>, ReadError> {
+        self.shared.reader.look_up(consistency, move |rows| rows.reference(&name)).await
+    }
+
+    /// Lists the references whose names begin with `prefix`, from the first name behind `after`.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn references(
+        &self,
+        prefix: String,
+        after: Option<Label>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<ReferencePage>, ReadError> {
+        self.shared.reader.look_up(consistency, move |rows| rows.references(&prefix, after.as_ref(), limit)).await
+    }
+
+    /// Sets, moves or deletes a reference, provided that it is as expected. Returns the position of the change.
+    ///
+    /// A reference holds no block: [pin](Self::pin) the graph as well.
+    ///
+    /// # Errors
+    /// See [`ReferenceError`]. After [`Unknown`](WriteError::Unknown), read the reference before you repeat the call.
+    pub async fn change_reference(&self, change: ReferenceChange) -> Result<Position, ReferenceError> {
+        let (outcome, position) = self.graph_command(GraphCommand::MoveReference(change)).await?;
+        match outcome {
+            GraphOutcome::ReferenceMoved => Ok(position),
+            GraphOutcome::ReferenceDiffers => Err(ReferenceError::Differs { position }),
+            _ => Err(foreign_outcome().into()),
+        }
+    }
+
+    /// Ends an import and changes a reference if a pin is complete: all of it or nothing. Returns the position.
+    ///
+    /// # Errors
+    /// See [`PublishError`].
+    pub async fn publish(&self, publication: Publication) -> Result<Position, PublishError> {
+        let Publication { import, pin, reference } = publication;
+        let (outcome, position) = self.graph_command(GraphCommand::Publish { import, pin, reference }).await?;
+        match outcome {
+            GraphOutcome::Published => Ok(position),
+            GraphOutcome::ImportExpired => Err(PublishError::ImportExpired),
+            GraphOutcome::PinAbsent => Err(PublishError::PinAbsent),
+            GraphOutcome::PinIncomplete => Err(PublishError::PinIncomplete),
+            GraphOutcome::ReferenceDiffers => Err(PublishError::ReferenceDiffers),
+            _ => Err(foreign_outcome().into()),
+        }
+    }
+}

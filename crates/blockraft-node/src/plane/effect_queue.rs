@@ -1,0 +1,98 @@
+//! The data plane's effects on their way from the consensus loop to the task that performs them.
+//!
+//! Effects that can share a write, a frame or a transfer wait in one list. The data plane bounds their number.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use blockraft_blocks::VouchedBlock;
+use blockraft_exchange::Effect;
+use blockraft_exchange::effect::Space;
+use blockraft_exchange::message::Message;
+use blockraft_exchange::ticket::PutId;
+use blockraft_types::{NodeId, RemoteTicket};
+use parking_lot::Mutex;
+use tokio::sync::mpsc;
+
+use crate::write::rounds::SMALL_BYTES_MAX;
+
+/// Waiting effects. Each list keeps the data plane's order.
+#[derive(Debug, Default)]
+pub(crate) struct Effects {
+    pub(crate) parcels: BTreeMap<NodeId, Parcel>,
+    /// Small blocks to store outside the reserve.
+    pub(crate) stores: Vec<VouchedBlock>,
+    /// Puts whose payload is durable on a quorum. Such a put gets no further report.
+    pub(crate) ready: Vec<PutId>,
+    pub(crate) others: Vec<Effect<VouchedBlock>>,
+}
+
+/// What goes to one peer at the same time.
+#[derive(Debug, Default)]
+pub(crate) struct Parcel {
+    pub(crate) messages: Vec<Message>,
+    /// Small blocks.
+    pub(crate) pushes: Vec<(RemoteTicket, VouchedBlock)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct EffectSender {
+    waiting: Weak<Mutex<Effects>>,
+    added: mpsc::Sender<()>,
+}
+
+#[derive(Debug)]
+pub(crate) struct EffectReceiver {
+    waiting: Arc<Mutex<Effects>>,
+    added: mpsc::Receiver<()>,
+}
+
+/// Both ends of an empty queue.
+pub(crate) fn new() -> (EffectSender, EffectReceiver) {
+    let (waiting, (sender, receiver)) = (Arc::default(), mpsc::channel(1));
+    (EffectSender { waiting: Arc::downgrade(&waiting), added: sender }, EffectReceiver { waiting, added: receiver })
+}
+
+impl Effects {
+    #[inline]
+    fn push(&mut self, effect: Effect<VouchedBlock>) {
+        match effect {
+            Effect::Send { to, message } => self.parcels.entry(to).or_default().messages.push(message),
+            Effect::Push { to, ticket, payload } if payload.bytes().len() <= SMALL_BYTES_MAX => {
+                self.parcels.entry(to).or_default().pushes.push((ticket, payload));
+            }
+            Effect::Store { payload, space: Space::Common, .. } if payload.bytes().len() <= SMALL_BYTES_MAX => {
+                self.stores.push(payload);
+            }
+            Effect::PutReady { op, .. } => self.ready.push(op),
+            other => self.others.push(other),
+        }
+    }
+}
+
+impl EffectSender {
+    /// Lets `add` push effects, and then wakes the receiver once. Without a receiver, the effects are dropped.
+    pub(crate) fn send<T>(&self, add: impl FnOnce(&mut dyn FnMut(Effect<VouchedBlock>)) -> T) -> T {
+        let (waiting, mut has_added) = (self.waiting.upgrade().unwrap_or_default(), false);
+        // Locked for each effect, so that the receiver's thread never waits for `add`.
+        let result = add(&mut |effect| {
+            waiting.lock().push(effect);
+            has_added = true;
+        });
+        if has_added {
+            let _or_woken_already = self.added.try_send(());
+        }
+        result
+    }
+}
+
+impl EffectReceiver {
+    /// Waits for a wake-up, and takes all effects, if any. `None` once the sender is gone and no effect is left.
+    pub(crate) async fn take(&mut self) -> Option<Effects> {
+        self.added.recv().await?;
+        Some(core::mem::take(&mut self.waiting.lock()))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,375 @@
+//! The hands of the data plane: performs what the exchange wants done, and reports back.
+//!
+//! One task takes all waiting effects and starts them; the exchange bounds how many there are. Small blocks share
+//! their writes and transfers.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::store::Lookup;
+use blockraft_blocks::{BlockStore, Multihash, ReadError, VouchedBlock, WriteError};
+use blockraft_catalog::CatalogReader;
+use blockraft_catalog::table::Table;
+use blockraft_exchange::effect::Space;
+use blockraft_exchange::input::{PushOutcome, ServeOutcome, StoreFailure};
+use blockraft_exchange::message::{BulkHeader, Message};
+use blockraft_exchange::payload::Named;
+use blockraft_exchange::ticket::{CheckTicket, ExportTicket, ServeTicket};
+use blockraft_exchange::{Chunk, Effect, Input};
+use blockraft_member::applied_feed::AppliedFeed;
+use blockraft_member::inline_pending::InlinePending;
+use blockraft_member::snapshot::{Job, sent_row};
+use blockraft_transport::{Bulk, Transport};
+use blockraft_types::{BodyDigest, NodeId, RemoteTicket};
+use blockraft_wire::frame::EncodeError;
+use blockraft_wire::snapshot::{SnapshotRow, encode_rows};
+use bytes::Bytes;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout};
+use tracing::{debug, error, warn};
+
+use crate::driver::NodeDriver;
+use crate::plane::block_writes::{write_one, write_together};
+use crate::plane::deferred_stores::DeferredStores;
+use crate::plane::effect_queue::{EffectReceiver, Effects, Parcel};
+use crate::plane::exchange_frame::{self, CHECKSUMS_SINCE, GROUP_MEMBERS_MAX, GROUPS_SINCE};
+use crate::plane::group_gate::Inputs;
+use crate::plane::snapshot_tasks::Exports;
+use crate::waiting::{Repair, Waiting};
+use crate::work_tracker::WorkToken;
+use crate::write::put_timer::PutTimer;
+
+/// What performs the effects. Cheap to clone: every task gets a clone.
+#[derive(Clone, Debug)]
+pub(crate) struct Plane {
+    pub(crate) driver: NodeDriver,
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) blocks: Arc<dyn BlockStore>,
+    pub(crate) rows: CatalogReader<Arc<dyn Table>>,
+    pub(crate) inline: Arc<InlinePending>,
+    pub(crate) deferred: Arc<DeferredStores>,
+    pub(crate) waiting: Arc<Waiting>,
+    pub(crate) applied_feed: Arc<AppliedFeed<VouchedBlock>>,
+    pub(crate) exports: Arc<Exports>,
+    /// To whoever puts snapshots together. The data plane wants one thing at a time.
+    pub(crate) imports: mpsc::UnboundedSender<Job>,
+    pub(crate) put_timer: Arc<PutTimer>,
+    /// Fields are dropped in their order: nothing of the disks is held any more when this goes.
+    #[expect(dead_code, reason = "it is held, by each effect that is performed, and never read")]
+    pub(crate) work_token: WorkToken,
+}
+
+impl Plane {
+    /// Performs effects until the exchange is gone.
+    pub(crate) async fn run(self, mut effects: EffectReceiver) {
+        while let Some(Effects { parcels, stores, ready, others }) = effects.take().await {
+            others.into_iter().for_each(|effect| self.perform(effect));
+            ready.iter().for_each(|op| self.waiting.puts.settle(op, Ok(())));
+            for (to, parcel) in parcels {
+                self.send_parcel(to, parcel);
+            }
+            in_groups(stores, STORED_TOGETHER_MAX).for_each(|blocks| self.store_small(blocks));
+        }
+    }
+
+    /// Begins one write for the blocks, except for inlined blocks that may wait.
+    fn store_small(&self, mut blocks: Vec<VouchedBlock>) {
+        let mut deferred: Vec<_> = blocks.extract_if(.., |block| self.inline.may_wait(block.multihash())).collect();
+        if !deferred.is_empty() && !self.inline.has_room() {
+            // Entries wait until these are stored.
+            blocks.extend(self.deferred.take());
+            blocks.append(&mut deferred);
+        }
+        if !blocks.is_empty() {
+            self.spawn(|plane| async move { plane.store_together(blocks).await });
+        }
+        if self.deferred.add(deferred) {
+            self.spawn(|plane| async move { plane.store_deferred().await });
+        }
+    }
+
+    /// Performs any effect by itself.
+    fn perform(&self, effect: Effect<VouchedBlock>) {
+        match effect {
+            Effect::Store { payload, space, .. } => {
+                self.spawn(|plane| async move { plane.store(payload, space).await });
+            }
+            Effect::Stat { name } => self.spawn(|plane| async move { plane.stat(name).await }),
+            Effect::Delete { name } => self.spawn(|plane| async move { plane.delete(name).await }),
+            Effect::ListStore { after, limit } => self.spawn(|plane| async move { plane.list(after, limit).await }),
+            Effect::CheckRows { ticket, names } => {
+                let plane = self.clone();
+                drop(tokio::task::spawn_blocking(move || plane.check_rows(ticket, names)));
+            }
+            Effect::Send { to, message } => self.send(to, &message),
+            Effect::Push { to, ticket, payload } => {
+                self.spawn(|plane| async move { plane.push(to, ticket, &payload).await });
+            }
+            Effect::Serve { to, serve, ticket, name } => {
+                self.spawn(|plane| async move { plane.serve(to, serve, ticket, name).await });
+            }
+            Effect::InlineStored { index, name } => self.inline.stored(index, &name),
+            Effect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
+            Effect::PutFailed { op, reason } => self.waiting.puts.settle(&op, Err(reason)),
+            Effect::Repaired { name } => self.waiting.repairs.settle_all(&name, Repair::Done),
+            Effect::RepairFailed { name } => self.waiting.repairs.settle_all(&name, Repair::Failed),
+            Effect::OpenExport { export } => {
+                self.exports.begin(export, self.driver.clone());
+            }
+            Effect::SendChunk { to, export, remote, after, rows_max, payload_bytes_max } => {
+                self.spawn(|plane| async move {
+                    let chunk = plane.exports.read(export, after, rows_max, payload_bytes_max).await;
+                    plane.send_chunk(to, export, remote, chunk).await;
+                });
+            }
+            Effect::CloseExport { export } => self.exports.close(export),
+            Effect::ImportChunk { chunk } => self.import(Job::Import(chunk)),
+            Effect::SealImport { manifest } => self.import(Job::Seal(manifest)),
+            Effect::ClearImport => self.import(Job::Clear),
+            Effect::SnapshotStuck { name, position } => error!(%name, %position, "snapshot_lacks_block"),
+            // The gate keeps these for the driver.
+            Effect::GateMoved
+            | Effect::ProposalReady { .. }
+            | Effect::ProposalRefused { .. }
+            | Effect::SnapshotComplete { .. } => {}
+        }
+    }
+
+    fn spawn<F: Future<Output = ()> + Send + 'static>(&self, work: impl FnOnce(Self) -> F) {
+        drop(tokio::spawn(work(self.clone())));
+    }
+
+    /// A method, since a closure that names fields takes those alone, and the token would be gone before the work is done.
+    fn check_rows(&self, ticket: CheckTicket, names: Vec<Multihash>) {
+        self.applied_feed.check_rows(&self.rows, ticket, names);
+    }
+
+    fn import(&self, job: Job) {
+        // Whoever puts snapshots together has ended only after it stopped the node.
+        let _ = self.imports.send(job);
+    }
+
+    fn tell(&self, inputs: impl Into<Inputs>) {
+        // A driver that has stopped has no data plane to tell.
+        let _ = self.driver.gate(inputs.into());
+    }
+
+    async fn store(&self, block: VouchedBlock, space: Space) {
+        let name = *block.multihash();
+        let begun = Instant::now();
+        let result = write_one(self.blocks.as_ref(), block, space).await;
+        self.put_timer.block_write.end(begun);
+        let result = result.map_err(|error| self.store_failure("put", name, error));
+        self.tell(Input::Stored { name, result });
+    }
+
+    /// Stores blocks with one write. If that fails, each is tried by itself: one that finds no room speaks for itself alone.
+    async fn store_together(&self, blocks: Vec<VouchedBlock>) {
+        if blocks.is_empty() {
+            return;
+        }
+        let begun = Instant::now();
+        let together = write_together(self.blocks.as_ref(), &blocks).await.is_ok();
+        self.put_timer.block_write.end(begun);
+        if together {
+            return self.tell(Inputs::each(blocks, |block| Input::Stored { name: *block.multihash(), result: Ok(()) }));
+        }
+        for block in blocks {
+            self.store(block, Space::Common).await;
+        }
+    }
+
+    /// Stores the held blocks after a delay. A stopping node stores them before it closes the store.
+    async fn store_deferred(&self) {
+        tokio::select! {
+            biased;
+            _ = self.driver.stopped() => return,
+            () = self.inline.wanted() => {}
+            () = self.deferred.due() => {}
+        }
+        self.store_together(self.deferred.take()).await;
+    }
+
+    async fn stat(&self, name: Multihash) {
+        let length = match self.blocks.stat(name).await {
+            Ok(length) => length,
+            Err(error) => {
+                unreadable("stat", &error);
+                None
+            }
+        };
+        self.tell(Input::Statted { name, length });
+    }
+
+    async fn delete(&self, name: Multihash) {
+        let result = self.blocks.delete(name).await.map(|_| ());
+        let result = result.map_err(|error| self.store_failure("delete", name, error));
+        self.tell(Input::Removed { name, result });
+    }
+
+    /// A full store is waited out. One that failed to write is given up and the node with it: a leader that can't keep
+    /// payloads would stand in the way of those who can.
+    fn store_failure(&self, attempt: &'static str, name: Multihash, error: WriteError) -> StoreFailure {
+        match error {
+            WriteError::Full { .. } | WriteError::TooManyFiles => {
+                // The gate says it once, for all of them.
+                debug!(%name, attempt, error = &error as &dyn std::error::Error, "no_room");
+                StoreFailure::Full
+            }
+            error => {
+                error!(%name, attempt, error = &error as &dyn std::error::Error, "block_store_failed");
+                self.driver.fail_gate(Arc::new(error));
+                StoreFailure::Poisoned
+            }
+        }
+    }
+
+    async fn list(&self, after: Option<Multihash>, limit: usize) {
+        match self.blocks.list(after, limit).await {
+            Ok(page) => {
+                let entries =
+                    page.entries.iter().map(|listed| Named { name: listed.multihash, length: listed.length }).collect();
+                self.tell(Input::StoreListed { entries, next: page.next });
+            }
+            Err(error) => {
+                // The sweep is a courtesy: orphans of an earlier life stay until the next start.
+                warn!(error = &error as &dyn std::error::Error, "store_listing_failed");
+                self.tell(Input::StoreListed { entries: Vec::new(), next: None });
+            }
+        }
+    }
+
+    /// Sends what goes to one peer at the same time: small blocks share transfers, and messages a frame, if the peer knows how
+    /// to read that.
+    fn send_parcel(&self, to: NodeId, Parcel { messages, pushes }: Parcel) {
+        let shares = GROUPS_SINCE <= self.transport.wire_version(to);
+        if shares && 1 < messages.len() {
+            for group in in_groups(messages, GROUP_MEMBERS_MAX) {
+                self.send_frame(to, exchange_frame::encode_messages(group));
+            }
+        } else {
+            messages.iter().for_each(|message| self.send(to, message));
+        }
+        for group in in_groups(pushes, if shares { GROUP_MEMBERS_MAX } else { 1 }) {
+            self.spawn(|plane| async move {
+                match group.as_slice() {
+                    [(ticket, payload)] => plane.push(to, *ticket, payload).await,
+                    _ => plane.push_together(to, group).await,
+                }
+            });
+        }
+    }
+
+    async fn push_together(&self, to: NodeId, pushes: Vec<(RemoteTicket, VouchedBlock)>) {
+        let outcome = match exchange_frame::encode_pushes(&pushes) {
+            Ok((header, body)) => self.transfer(to, Bulk { header, body }).await,
+            Err(_) => PushOutcome::Failed,
+        };
+        self.tell(Inputs::each(pushes, move |(ticket, _)| Input::PushEnded { to, ticket, outcome }));
+    }
+
+    fn send(&self, to: NodeId, message: &Message) {
+        self.send_frame(to, exchange_frame::encode_message(message));
+    }
+
+    fn send_frame(&self, to: NodeId, frame: Result<Bytes, EncodeError>) {
+        let sent = frame.map(|frame| self.transport.send(to, frame));
+        if !matches!(sent, Ok(Ok(()))) {
+            debug!(peer = to.0, "data_plane_message_dropped");
+        }
+    }
+
+    async fn push(&self, to: NodeId, ticket: RemoteTicket, block: &VouchedBlock) {
+        let header = BulkHeader::Push { ticket, name: *block.multihash() };
+        let outcome = self.bulk(to, &header, block.bytes().clone(), Some(block.checksum())).await;
+        self.tell(Input::PushEnded { to, ticket, outcome });
+    }
+
+    async fn send_chunk(&self, to: NodeId, export: ExportTicket, remote: RemoteTicket, chunk: Option<Chunk>) {
+        if let Some(Chunk { after, rows, rest, clients }) = chunk {
+            let rows: Vec<SnapshotRow> = rows.iter().map(sent_row).collect();
+            let body = Bytes::from(encode_rows(&rows, &clients));
+            let header = BulkHeader::Chunk { export: remote, after, rest, digest: BodyDigest::of(&body) };
+            self.bulk(to, &header, body, None).await;
+        }
+        self.tell(Input::ChunkSent { export });
+    }
+
+    async fn serve(&self, to: NodeId, serve: ServeTicket, ticket: RemoteTicket, name: Multihash) {
+        let found = match self.inline.get(&name) {
+            Some(block) => Ok(Lookup::Present(block)),
+            None => self.blocks.get(name).await,
+        };
+        let outcome = match found {
+            Ok(Lookup::Present(block)) => {
+                let checksum = block.checksum();
+                self.bulk(to, &BulkHeader::Fetched { ticket, name }, block.into_bytes(), Some(checksum)).await;
+                ServeOutcome::Sent
+            }
+            Ok(Lookup::Absent) => ServeOutcome::Absent,
+            Ok(Lookup::Damaged) => ServeOutcome::Damaged,
+            Err(error) => {
+                unreadable("get", &error);
+                ServeOutcome::Damaged
+            }
+        };
+        self.tell(Input::Served { ticket: serve, outcome });
+    }
+
+    async fn bulk(&self, to: NodeId, header: &BulkHeader, body: Bytes, checksum: Option<u32>) -> PushOutcome {
+        let checksum = checksum.filter(|_| CHECKSUMS_SINCE <= self.transport.wire_version(to));
+        let Ok(header) = exchange_frame::encode_bulk_header(header, checksum) else {
+            return PushOutcome::Failed;
+        };
+        self.transfer(to, Bulk { header, body }).await
+    }
+
+    async fn transfer(&self, to: NodeId, bulk: Bulk) -> PushOutcome {
+        match timeout(BULK_TIMEOUT, self.transport.bulk(to, bulk)).await {
+            Ok(Ok(())) => PushOutcome::Sent,
+            Ok(Err(error)) => {
+                debug!(peer = to.0, error = &error as &dyn std::error::Error, "bulk_transfer_failed");
+                PushOutcome::Failed
+            }
+            Err(_) => {
+                debug!(peer = to.0, "bulk_transfer_timed_out");
+                PushOutcome::Failed
+            }
+        }
+    }
+}
+
+/// Divides `items` into groups of at most `items_max`, in order.
+fn in_groups<T>(items: Vec<T>, items_max: usize) -> impl Iterator<Item = Vec<T>> {
+    let mut items = items.into_iter();
+    core::iter::from_fn(move || match items.len() {
+        0 => None,
+        // The last group reuses the list's memory.
+        left if left <= items_max => Some(core::mem::take(&mut items).collect()),
+        _ => Some(items.by_ref().take(items_max).collect()),
+    })
+}
+
+fn unreadable(attempt: &'static str, error: &ReadError) {
+    error!(attempt, error = error as &dyn std::error::Error, "block_store_unreadable");
+}
+
+/// How long a transfer may take, with the wait for earlier transfers: on a line of 2 Mbit/s, the longest block takes 270 s. A
+/// peer that is gone ends its transfers sooner, with the connection.
+const BULK_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The most small blocks that begin their write together.
+const STORED_TOGETHER_MAX: usize = 1_024;
+
+#[cfg(test)]
+mod tests {
+    use super::in_groups;
+
+    #[test]
+    fn groups_are_full_but_for_the_last_and_never_empty() {
+        for count in 0..8 {
+            let items: Vec<u8> = (0..count).collect();
+            assert!(in_groups(items.clone(), 3).eq(items.chunks(3)), "{count}");
+        }
+    }
+}

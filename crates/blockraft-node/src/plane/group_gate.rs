@@ -1,0 +1,113 @@
+//! The node's gate, which takes the data plane's inputs in groups and hands its effects on in groups.
+//!
+//! A small block causes 13 inputs and 10 effects in a cluster of three. In groups, they share their locks and
+//! wake-ups, and are copied less often.
+
+use core::fmt;
+
+use blockraft_blocks::VouchedBlock;
+use blockraft_core::ProposalTicket;
+use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent};
+use blockraft_exchange::{Effect, Input};
+use blockraft_member::gate::NodeGate;
+use blockraft_types::{Entry, LogIndex};
+use bytes::Bytes;
+use tokio::sync::mpsc;
+
+use crate::plane::effect_queue::{self, EffectReceiver, EffectSender};
+
+/// Inputs for the data plane that take one place in the loop's queue.
+pub(crate) struct Inputs(Box<dyn Iterator<Item = Input<VouchedBlock>> + Send>);
+
+impl Inputs {
+    /// An input for each item, in order. The loop calls `input`, which must not block.
+    pub(crate) fn each<T>(
+        items: impl IntoIterator<Item = T, IntoIter: Send + 'static>,
+        input: impl FnMut(T) -> Input<VouchedBlock> + Send + 'static,
+    ) -> Self {
+        Self(Box::new(items.into_iter().map(input)))
+    }
+}
+
+impl From<Input<VouchedBlock>> for Inputs {
+    fn from(input: Input<VouchedBlock>) -> Self {
+        Self(Box::new(core::iter::once(input)))
+    }
+}
+
+impl fmt::Debug for Inputs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Inputs").finish_non_exhaustive()
+    }
+}
+
+/// A [`NodeGate`] whose events are [`Inputs`].
+#[derive(Debug)]
+pub(crate) struct GroupGate {
+    gate: NodeGate<VouchedBlock>,
+    /// The effects that no input has caused. Empty between calls, so that all effects enter the queue in order.
+    channel: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
+    effects: EffectSender,
+}
+
+impl GroupGate {
+    /// Wraps `gate`, which sends its effects to `channel`.
+    pub(crate) fn new(
+        gate: NodeGate<VouchedBlock>,
+        channel: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
+    ) -> (Self, EffectReceiver) {
+        let (effects, receiver) = effect_queue::new();
+        let mut gate = Self { gate, channel, effects };
+        // The replay of the log has left effects.
+        gate.forward_effects();
+        (gate, receiver)
+    }
+
+    fn call<T>(&mut self, call: impl FnOnce(&mut NodeGate<VouchedBlock>) -> T) -> T {
+        let result = call(&mut self.gate);
+        self.forward_effects();
+        result
+    }
+
+    fn forward_effects(&mut self) {
+        while let Ok(effect) = self.channel.try_recv() {
+            self.effects.send(|push| push(effect));
+        }
+    }
+}
+
+impl AppendGate for GroupGate {
+    type Event = Inputs;
+
+    fn admit(&mut self, entries: &[Entry]) -> usize {
+        self.call(|gate| gate.admit(entries))
+    }
+
+    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> Admission {
+        self.call(|gate| gate.admit_proposal(ticket, body))
+    }
+
+    fn handle(&mut self, Inputs(inputs): Inputs) -> GateChanges {
+        self.effects.send(|push| self.gate.handle_all(inputs, push))
+    }
+
+    fn tick(&mut self) -> GateChanges {
+        self.call(NodeGate::tick)
+    }
+
+    fn observe(&mut self, event: LogEvent<'_>) {
+        self.call(|gate| gate.observe(event));
+    }
+
+    fn compaction_floor(&self) -> LogIndex {
+        self.gate.compaction_floor()
+    }
+
+    fn compaction_wanted(&self) -> Option<LogIndex> {
+        self.gate.compaction_wanted()
+    }
+
+    fn is_obstructed(&self) -> bool {
+        self.gate.is_obstructed()
+    }
+}

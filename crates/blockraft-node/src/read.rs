@@ -1,0 +1,6 @@
+//! Reads: read indexes, look-ups in the catalog, and the bytes of blocks.
+
+pub(crate) mod batch;
+pub mod read_error;
+pub(crate) mod reader;
+pub(crate) mod uptime;

@@ -1,0 +1,163 @@
+//! Batches of reads: one look at the catalog for all blocks, then their bytes in any order.
+//!
+//! One read index suffices, and none is taken if this replica is up to date and has all blocks. The answer's position
+//! is that of the look: every block was present or absent at this position, as reported.
+
+use core::sync::atomic::{AtomicBool, Ordering};
+
+use blockraft_blocks::{Block, Multihash, VouchedBlock};
+use blockraft_catalog::AsOf;
+use blockraft_member::batch_course::{BatchCourse, Step};
+use blockraft_member::consistency::Consistency;
+use tokio::time::{Instant, timeout_at};
+
+use crate::answer::Answer;
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
+
+/// Blocks with known rows, whose bytes are still to be read.
+///
+/// [Finish](Self::finish) the batch before you report anything about its blocks.
+#[derive(Debug)]
+pub struct ReadBatch {
+    reader: Reader,
+    names: Vec<Multihash>,
+    consistency: Consistency,
+    course: BatchCourse,
+    /// Whether a block was deleted, and its bytes reclaimed, before the batch could read them.
+    any_gone: AtomicBool,
+}
+
+impl ReadBatch {
+    pub(crate) async fn begin(
+        reader: Reader,
+        names: Vec<Multihash>,
+        consistency: Consistency,
+    ) -> Result<Self, ReadError> {
+        let (mut course, step) = BatchCourse::begin(consistency, reader.sight());
+        follow(&reader, &names, (&mut course, step)).await?;
+        Ok(Self { reader, names, consistency, course, any_gone: AtomicBool::new(false) })
+    }
+
+    /// The length of every block in bytes, in the order asked; `None` for absent blocks.
+    pub fn lengths(&self) -> impl Iterator<Item = Option<u32>> {
+        self.course.rows().iter().map(|row| row.map(|row| row.length))
+    }
+
+    /// The bytes of the block at `place`, counted from zero; `None` if the block is absent, or was deleted meanwhile.
+    ///
+    /// Repairs a bad copy here. Dropping the future stops only the waiting.
+    ///
+    /// # Errors
+    /// See [`ReadError`]; no error ever means that the block is absent.
+    pub async fn read(&self, place: usize) -> Result<Option<Block>, ReadError> {
+        self.read_until(place, self.reader.deadline()).await
+    }
+
+    async fn read_until(&self, place: usize, deadline: Instant) -> Result<Option<Block>, ReadError> {
+        let (Some(&multihash), Some(Some(row))) = (self.names.get(place), self.course.rows().get(place)) else {
+            return Ok(None);
+        };
+        loop {
+            if let Some(block) = self.reader.copy(multihash, deadline).await? {
+                return Ok(Some(block));
+            }
+            // Look at the row again before calling it damage: a delete may have been applied in between.
+            if self.reader.look(multihash)?.value.is_none() {
+                self.any_gone.store(true, Ordering::Relaxed);
+                return Ok(None);
+            }
+            if deadline <= Instant::now() {
+                return Err(ReadError::NoCopy { multihash });
+            }
+            self.reader.repair(multihash, row.length, deadline).await?;
+        }
+    }
+
+    /// As [`read`](Self::read), for a caller that hashes the bytes anyway: only their checksum is checked, if the store
+    /// keeps checksums.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read).
+    pub async fn read_vouched(&self, place: usize) -> Result<Option<VouchedBlock>, ReadError> {
+        let deadline = self.reader.deadline();
+        if let (Some(&multihash), Some(Some(_))) = (self.names.get(place), self.course.rows().get(place))
+            && let Some(block) = self.reader.vouched_copy(multihash, deadline).await
+        {
+            return Ok(Some(block));
+        }
+        Ok(self.read_until(place, deadline).await?.map(VouchedBlock::from))
+    }
+
+    /// Whether this node has a good copy of the block at `place`. Reads the copy, and repairs no bad one.
+    pub async fn has_copy(&self, place: usize) -> bool {
+        let Some(&multihash) = self.names.get(place) else { return false };
+        let checked = timeout_at(self.reader.deadline(), self.reader.reads_copy(multihash));
+        if matches!(checked.await, Ok(true)) {
+            return true;
+        }
+        matches!(self.reader.copy(multihash, self.reader.deadline()).await, Ok(Some(_)))
+    }
+
+    /// Whether the blocks are present, all as of the answer's position.
+    ///
+    /// The answer overrides the bytes: a block that was read but isn't present counts as absent. A present block that
+    /// couldn't be read has to be asked for again.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read).
+    pub async fn finish(self) -> Result<Answer<Vec<bool>>, ReadError> {
+        self.end(Purpose::Read).await
+    }
+
+    /// As [`finish`](Self::finish), for a client that puts the blocks by name: present blocks count as put now.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read).
+    pub async fn finish_put(self) -> Result<Answer<Vec<bool>>, ReadError> {
+        self.end(Purpose::Put).await
+    }
+
+    async fn end(self, purpose: Purpose) -> Result<Answer<Vec<bool>>, ReadError> {
+        let Self { reader, names, consistency, mut course, any_gone } = self;
+        if any_gone.into_inner() {
+            course.lack();
+        }
+        let step = course.finish(reader.sight());
+        follow(&reader, &names, (&mut course, step)).await?;
+        let seen = AsOf { position: course.position(), value: course.rows().to_vec() };
+        let deadline = reader.deadline();
+        let seen = match purpose {
+            Purpose::Read => reader.protected(&names, consistency, seen, deadline).await?,
+            Purpose::Put => reader.put_again(&names, seen, deadline).await?,
+        };
+        Ok(reader.answer(seen.position, seen.value.iter().map(Option::is_some).collect()))
+    }
+}
+
+/// Why a client asks for the presence of blocks.
+#[derive(Clone, Copy, Debug)]
+enum Purpose {
+    Read,
+    Put,
+}
+
+/// Follows the steps of the course until its rows are final.
+async fn follow(
+    reader: &Reader,
+    names: &[Multihash],
+    (course, mut step): (&mut BatchCourse, Step),
+) -> Result<(), ReadError> {
+    let deadline = reader.deadline();
+    loop {
+        step = match step {
+            Step::ComeUp { at_least } => {
+                reader.apply_read_index(deadline).await?;
+                reader.apply_through(at_least, deadline).await?;
+                Step::Look
+            }
+            Step::Look => course.looked(reader.rows_of(names, deadline).await?),
+            Step::Stand => return Ok(()),
+        };
+    }
+}

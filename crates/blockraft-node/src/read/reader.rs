@@ -1,0 +1,585 @@
+//! Reads: presence from the catalog, bytes from the block store.
+//!
+//! The catalog is as up to date as the caller asked. A copy that is damaged or still on its way is repaired from a
+//! peer.
+
+use core::future::Future;
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
+use blockraft_blocks::{Block, BlockStore, Multihash, VouchedBlock};
+use blockraft_catalog::table::Table;
+use blockraft_catalog::{
+    AsOf, CatalogReader, Completeness, Label, Missing, PinId, PinMode, PinPage, Row, RowError, RowPage, Vertex,
+};
+use blockraft_exchange::Input;
+use blockraft_member::config::NodeLimits;
+use blockraft_member::consistency::Consistency;
+use blockraft_member::freshness::{Freshness, Moment};
+use blockraft_member::inline_pending::InlinePending;
+use blockraft_member::read_course::{Found, ReadCourse, Sight, Step, Want};
+use blockraft_member::write_course::Copy;
+use blockraft_types::{LogIndex, Position};
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, timeout, timeout_at};
+use tracing::warn;
+
+use crate::answer::{Answer, Count, ListPage};
+use crate::driver::NodeDriver;
+use crate::gc::collection_policy::Collection;
+use crate::peers::requests::{ReadIndexFailure, Requests};
+use crate::read::read_error::ReadError;
+use crate::read::uptime::Uptime;
+use crate::waiting::{Repair, Waiting};
+
+/// A caller waiting for the next read index.
+pub(crate) type ReadIndexAsker = oneshot::Sender<Result<LogIndex, ReadIndexFailure>>;
+
+/// Blocks to be renewed, and the caller that waits. The answer is the entry of the renewal, or `None` after a failure.
+#[derive(Debug)]
+pub(crate) struct Renewal {
+    pub(crate) names: Vec<Multihash>,
+    pub(crate) asker: oneshot::Sender<Option<LogIndex>>,
+}
+
+/// Answers reads of the node's clients.
+#[derive(Clone, Debug)]
+pub(crate) struct Reader {
+    pub(crate) limits: NodeLimits,
+    pub(crate) driver: NodeDriver,
+    pub(crate) rows: CatalogReader<Arc<dyn Table>>,
+    pub(crate) blocks: Arc<dyn BlockStore>,
+    pub(crate) inline: Arc<InlinePending>,
+    pub(crate) waiting: Arc<Waiting>,
+    pub(crate) rounds: mpsc::Sender<ReadIndexAsker>,
+    pub(crate) renewals: mpsc::Sender<Renewal>,
+    pub(crate) collection: Arc<Collection>,
+    pub(crate) freshness: Arc<Freshness>,
+    /// Where the moments of `freshness` are counted from.
+    pub(crate) uptime: Uptime,
+    /// Places on the blocking pool: see [`scan`](Self::scan).
+    pub(crate) scans: Arc<Semaphore>,
+    /// Places for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.
+    pub(crate) checks: Arc<Semaphore>,
+}
+
+impl Reader {
+    /// Reads a block. See [`Node::get`](crate::Node::get).
+    pub(crate) async fn get(
+        &self,
+        multihash: Multihash,
+        consistency: Consistency,
+    ) -> Result<Answer<Option<Block>>, ReadError> {
+        let course = ReadCourse::new(multihash, consistency, Want::Bytes);
+        let seen = self.follow(course).await?;
+        let AsOf { position, value } = self.protected_one(multihash, consistency, seen).await?;
+        Ok(self.answer(position, value.and_then(|found| found.block)))
+    }
+
+    /// The row of a block. See [`Node::stat`](crate::Node::stat).
+    pub(crate) async fn stat(
+        &self,
+        multihash: Multihash,
+        consistency: Consistency,
+    ) -> Result<Answer<Option<Row>>, ReadError> {
+        let course = ReadCourse::new(multihash, consistency, Want::Row);
+        let seen = self.follow(course).await?;
+        let AsOf { position, value } = self.protected_one(multihash, consistency, seen).await?;
+        Ok(self.answer(position, value.map(|found| found.row)))
+    }
+
+    /// Rows of many blocks as of one moment. See [`Node::stat_many`](crate::Node::stat_many).
+    pub(crate) async fn stat_many(
+        &self,
+        multihashes: &[Multihash],
+        consistency: Consistency,
+    ) -> Result<Answer<Vec<Option<Row>>>, ReadError> {
+        let deadline = self.deadline();
+        self.come_up_to(consistency, deadline).await?;
+        let seen = self.rows_of(multihashes, deadline).await?;
+        let seen = self.protected(multihashes, consistency, seen, deadline).await?;
+        Ok(self.answer(seen.position, seen.value))
+    }
+
+    /// The rows of several blocks, all as of one moment.
+    pub(crate) async fn rows_of(
+        &self,
+        multihashes: &[Multihash],
+        deadline: Instant,
+    ) -> Result<AsOf<Vec<Option<Row>>>, ReadError> {
+        if multihashes.len() <= LOOKED_UP_HERE_MAX {
+            return self.rows.visible_many(multihashes).map_err(storage);
+        }
+        let multihashes = multihashes.to_vec();
+        self.scan(deadline, move |rows| rows.visible_many(&multihashes)).await
+    }
+
+    /// Protects the found blocks for all open imports, before a client hears of their presence.
+    ///
+    /// Usually there is nothing to do, and the call reads no table. Otherwise the blocks are renewed through the log,
+    /// and looked up again. A `Local` read promises nothing.
+    pub(crate) async fn protected(
+        &self,
+        multihashes: &[Multihash],
+        consistency: Consistency,
+        seen: AsOf<Vec<Option<Row>>>,
+        deadline: Instant,
+    ) -> Result<AsOf<Vec<Option<Row>>>, ReadError> {
+        if consistency == Consistency::Local {
+            return Ok(seen);
+        }
+        self.renewed(multihashes, seen, deadline, |row| self.rows.predates_import(row)).await
+    }
+
+    /// As [`protected`](Self::protected), for a client that puts the blocks: their age begins anew.
+    pub(crate) async fn put_again(
+        &self,
+        multihashes: &[Multihash],
+        seen: AsOf<Vec<Option<Row>>>,
+        deadline: Instant,
+    ) -> Result<AsOf<Vec<Option<Row>>>, ReadError> {
+        // Before the first collection by age, no block has an age.
+        let old_through = self.rows.collects_since().map(|_| self.collection.old_through());
+        let is_old = |row: &Row| old_through.is_some_and(|old| row.created.index <= old);
+        self.renewed(multihashes, seen, deadline, |row| is_old(row) || self.rows.predates_import(row)).await
+    }
+
+    /// Renews the found blocks whose rows are `is_old`, unless a pin covers them, and looks them up again.
+    async fn renewed(
+        &self,
+        multihashes: &[Multihash],
+        seen: AsOf<Vec<Option<Row>>>,
+        deadline: Instant,
+        is_old: impl Fn(&Row) -> bool,
+    ) -> Result<AsOf<Vec<Option<Row>>>, ReadError> {
+        let found = multihashes.iter().zip(&seen.value);
+        let old = found.filter(|(_, row)| row.as_ref().is_some_and(&is_old));
+        let old: Vec<Multihash> = old.map(|(multihash, _)| *multihash).collect();
+        let names = if old.len() <= LOOKED_UP_HERE_MAX {
+            self.rows.unpinned(old).map_err(storage)?
+        } else {
+            self.scan(deadline, move |rows| rows.unpinned(old)).await?
+        };
+        if names.is_empty() {
+            return Ok(seen);
+        }
+        let (asker, renewed) = oneshot::channel();
+        self.renewals.send(Renewal { names, asker }).await.map_err(|_| ReadError::Stopping)?;
+        match timeout_at(deadline, renewed).await {
+            Ok(Ok(Some(index))) => self.apply_through(index, deadline).await?,
+            Ok(Err(_)) => return Err(ReadError::Stopping),
+            Ok(Ok(None)) | Err(_) => return Err(self.not_confirmed("a block couldn't be protected from collection")),
+        }
+        self.rows_of(multihashes, deadline).await
+    }
+
+    /// As [`protected`](Self::protected), for one block.
+    async fn protected_one(
+        &self,
+        multihash: Multihash,
+        consistency: Consistency,
+        seen: AsOf<Option<Found>>,
+    ) -> Result<AsOf<Option<Found>>, ReadError> {
+        let AsOf { position, value: Some(found) } = seen else { return Ok(seen) };
+        if !self.rows.predates_import(&found.row) {
+            return Ok(AsOf { position, value: Some(found) });
+        }
+        let row = AsOf { position, value: vec![Some(found.row)] };
+        let AsOf { position, value } = self.protected(&[multihash], consistency, row, self.deadline()).await?;
+        let row = value.first().copied().flatten();
+        Ok(AsOf { position, value: row.map(|row| Found { row, ..found }) })
+    }
+
+    /// A page of the listing. See [`Node::list`](crate::Node::list).
+    pub(crate) async fn list(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<ListPage>, ReadError> {
+        let deadline = self.deadline();
+        self.come_up_to(consistency, deadline).await?;
+        let page = self.scan(deadline, move |rows| rows.list(after, limit)).await?;
+        let entries = page.value.rows;
+        Ok(self.answer(page.position, ListPage { entries, next: page.value.next }))
+    }
+
+    /// Whether all blocks and links below a root are present. See [`Node::reach`](crate::Node::reach).
+    pub(crate) async fn reach(
+        &self,
+        root: Vertex,
+        missing_max: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<Completeness>, ReadError> {
+        let deadline = self.deadline();
+        self.come_up_to(consistency, deadline).await?;
+        loop {
+            let reached = self.scan(deadline, move |rows| rows.reach_blocks(root, missing_max)).await?;
+            let AsOf { position, value: (completeness, found) } = reached;
+            // An open import relies on all that isn't missing.
+            if found.is_empty() || !self.rows.protects_imports() || consistency == Consistency::Local {
+                return Ok(self.answer(position, completeness));
+            }
+            let seen = self.rows_of(&found, deadline).await?;
+            let seen = self.protected(&found, consistency, seen, deadline).await?;
+            if seen.value.iter().all(Option::is_some) {
+                return Ok(self.answer(position, completeness));
+            }
+        }
+    }
+
+    /// A page of blocks without a pin, as of now; the log decides whether they may be collected.
+    pub(crate) async fn collectable(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<AsOf<RowPage>, ReadError> {
+        let deadline = self.deadline();
+        self.come_up_to(consistency, deadline).await?;
+        self.scan(deadline, move |rows| rows.collectable(after, limit)).await
+    }
+
+    /// Reads the catalog on the blocking pool, as up to date as `consistency` says.
+    pub(crate) async fn look_up<V: Send + 'static>(
+        &self,
+        consistency: Consistency,
+        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<AsOf<V>, RowError> + Send + 'static,
+    ) -> Result<Answer<V>, ReadError> {
+        let deadline = self.deadline();
+        self.come_up_to(consistency, deadline).await?;
+        let AsOf { position, value } = self.scan(deadline, read).await?;
+        Ok(self.answer(position, value))
+    }
+
+    /// A page of what a gradual pin lacks, as of the entry `at_least` or later.
+    pub(crate) async fn lacking(
+        &self,
+        pin: PinId,
+        after: Option<Vertex>,
+        at_least: LogIndex,
+    ) -> Result<PinPage<Missing, Vertex>, ReadError> {
+        let deadline = self.deadline();
+        self.apply_through(at_least, deadline).await?;
+        let page = self.scan(deadline, move |rows| rows.lacking(&pin, after, LIST_LIMIT_MAX)).await?;
+        Ok(page.value)
+    }
+
+    /// What the next step of a gradual pin will lack, as of the entry `at_least` or later.
+    pub(crate) async fn lacking_next(&self, pin: PinId, at_least: LogIndex) -> Result<Vec<Missing>, ReadError> {
+        let deadline = self.deadline();
+        self.apply_through(at_least, deadline).await?;
+        Ok(self.scan(deadline, move |rows| rows.lacking_next(&pin)).await?.value)
+    }
+
+    /// The gradual pin without a name for this root, as of the entry `at_least` or later.
+    pub(crate) async fn nameless_pin(
+        &self,
+        root: Vertex,
+        mode: PinMode,
+        at_least: LogIndex,
+    ) -> Result<Option<PinId>, ReadError> {
+        self.apply_through(at_least, self.deadline()).await?;
+        self.rows.find_pin(&root, mode, &Label::default()).map(|pin| pin.value).map_err(storage)
+    }
+
+    /// How many blocks are visible. See [`Node::count`](crate::Node::count).
+    pub(crate) async fn count(&self, consistency: Consistency) -> Result<Answer<Count>, ReadError> {
+        let deadline = self.deadline();
+        self.come_up_to(consistency, deadline).await?;
+        let state = self.rows.state();
+        Ok(self.answer(state.position, Count { blocks: state.blocks, bytes: state.bytes }))
+    }
+
+    /// The position at which the block is visible, confirmed through the leader; `None` at once if this replica finds
+    /// no block.
+    pub(crate) async fn confirmed_present(&self, multihash: Multihash) -> Result<Option<Position>, ReadError> {
+        if self.look(multihash)?.value.is_none() {
+            return Ok(None);
+        }
+        let deadline = self.deadline();
+        self.apply_read_index(deadline).await?;
+        let AsOf { position, value } = self.look(multihash)?;
+        let seen = AsOf { position, value: vec![value] };
+        let seen = self.put_again(&[multihash], seen, deadline).await?;
+        Ok(seen.value.first().copied().flatten().map(|_| {
+            self.freshness.returned(seen.position);
+            seen.position
+        }))
+    }
+
+    /// Whether the block is visible to this replica; false if the table can't be read.
+    pub(crate) fn sees(&self, multihash: &Multihash) -> bool {
+        self.rows.seems_visible(multihash)
+    }
+
+    /// As [`sees`](Self::sees), for any of the blocks.
+    pub(crate) fn sees_any(&self, multihashes: &[Multihash]) -> bool {
+        if multihashes.len() < LOOKED_UP_TOGETHER_MIN {
+            return multihashes.iter().any(|multihash| self.sees(multihash));
+        }
+        self.rows.visible_many(multihashes).is_ok_and(|rows| rows.value.iter().any(Option::is_some))
+    }
+
+    /// Checks this node's copy of a visible block. If the copy isn't whole, the data plane is told to overwrite it.
+    pub(crate) async fn check_copy(&self, block: &Block) -> Copy {
+        let Self { inline, blocks, rows, driver, .. } = self;
+        let name = *block.multihash();
+        if inline.holds(&name) {
+            return Copy::Pending;
+        }
+        // The caller has the bytes and may want to heal the block, so the copy is read.
+        if timeout(COPY_READ_TIMEOUT, self.reads_copy(name)).await == Ok(true) {
+            return Copy::Whole;
+        }
+        match timeout(COPY_READ_TIMEOUT, blocks.get(name)).await {
+            Ok(Ok(Lookup::Present(_))) => Copy::Whole,
+            // Between the two looks the block may have gone from the log's memory into the store, or been deleted.
+            Ok(Ok(Lookup::Absent | Lookup::Damaged)) if inline.holds(&name) => Copy::Pending,
+            Ok(Ok(Lookup::Absent | Lookup::Damaged)) => {
+                if let Ok(AsOf { value: Some(Row { length, .. }), .. }) = rows.visible(&name) {
+                    // A stopped driver refuses the put as well.
+                    let _ = driver.gate(Input::Repair { name, length }.into());
+                }
+                Copy::Doubtful
+            }
+            Ok(Err(_)) | Err(_) => Copy::Doubtful,
+        }
+    }
+
+    /// Follows the steps of the course until the answer.
+    async fn follow(&self, mut course: ReadCourse) -> Result<AsOf<Option<Found>>, ReadError> {
+        let deadline = self.deadline();
+        let multihash = course.multihash();
+        let mut step = course.begin(self.sight()).map_err(storage)?;
+        loop {
+            step = match step {
+                Step::ComeUp { at_least } => {
+                    self.apply_read_index(deadline).await?;
+                    self.apply_through(at_least, deadline).await?;
+                    course.came_up(self.sight()).map_err(storage)?
+                }
+                Step::Copy => {
+                    let copy = self.copy(multihash, deadline).await?;
+                    if copy.is_none() && deadline <= Instant::now() {
+                        return Err(ReadError::NoCopy { multihash });
+                    }
+                    course.copied(copy, self.sight()).map_err(storage)?
+                }
+                Step::Repair { length } => {
+                    self.repair(multihash, length, deadline).await?;
+                    Step::Copy
+                }
+                Step::Answer(answer) => return Ok(answer),
+            };
+        }
+    }
+
+    /// The deadline of a call that begins now.
+    pub(crate) fn deadline(&self) -> Instant {
+        Instant::now() + self.limits.request_timeout
+    }
+
+    pub(crate) fn sight(&self) -> Sight<'_> {
+        Sight { rows: &self.rows, freshness: &self.freshness, now: self.now() }
+    }
+
+    /// Brings this replica up to `consistency`, for answers about many blocks at once, some of them absent.
+    pub(crate) async fn come_up_to(&self, consistency: Consistency, deadline: Instant) -> Result<(), ReadError> {
+        let Some(at_least) = consistency.must_apply() else { return Ok(()) };
+        self.apply_read_index(deadline).await?;
+        self.apply_through(at_least, deadline).await
+    }
+
+    /// Takes a read index after the start of this call, and waits until the index is applied here.
+    pub(crate) async fn apply_read_index(&self, deadline: Instant) -> Result<(), ReadError> {
+        loop {
+            let (asked, begun) = (self.now(), Instant::now());
+            let (asker, answer) = oneshot::channel();
+            self.rounds.send(asker).await.map_err(|_| ReadError::Stopping)?;
+            let failure = match timeout_at(deadline, answer).await {
+                Ok(Ok(Ok(index))) => {
+                    self.apply_through(index, deadline).await?;
+                    self.freshness.prove(asked);
+                    self.collection.note_read_index(begun, index);
+                    return Ok(());
+                }
+                Ok(Ok(Err(ReadIndexFailure::Stopped)) | Err(_)) => return Err(ReadError::Stopping),
+                Ok(Ok(Err(failure))) => failure,
+                Err(_) => return Err(self.not_confirmed("no quorum confirmed it")),
+            };
+            let next_try = Instant::now() + READ_INDEX_PAUSE;
+            if deadline <= next_try {
+                return Err(self.not_confirmed(match failure {
+                    ReadIndexFailure::NoLeader => "no leader is known",
+                    ReadIndexFailure::NotConfirmed | ReadIndexFailure::Stopped => "no quorum confirmed it",
+                }));
+            }
+            let mut roles = self.driver.roles();
+            // Another role, term or leader, or the pause is over: either way it is time to ask again.
+            drop(timeout_at(next_try, roles.changed()).await);
+        }
+    }
+
+    pub(crate) async fn apply_through(&self, index: LogIndex, deadline: Instant) -> Result<(), ReadError> {
+        match timeout_at(deadline, self.driver.wait_applied(index)).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(_)) => Err(ReadError::Stopping),
+            Err(_) => Err(self.not_confirmed("this node is too far behind")),
+        }
+    }
+
+    /// Reads many rows on the blocking pool, since heartbeats and other urgent tasks run on the workers of the runtime.
+    /// Beyond [`SCANS_MAX`] scans at once, calls wait for a place.
+    async fn scan<T: Send + 'static>(
+        &self,
+        deadline: Instant,
+        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<T, RowError> + Send + 'static,
+    ) -> Result<T, ReadError> {
+        let place = timeout_at(deadline, Arc::clone(&self.scans).acquire_owned()).await;
+        let place = place.map_err(|_| self.not_confirmed("this node reads too many lists"))?;
+        let place = place.map_err(|_| ReadError::Stopping)?;
+        let rows = self.rows.clone();
+        let scanned = spawn_blocking(move || {
+            // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
+            let _place = place;
+            let rows = rows;
+            read(&rows)
+        });
+        scanned.await.map_err(|_| ReadError::Stopping)?.map_err(storage)
+    }
+
+    /// Refuses further scans, and resolves when none is running.
+    pub(crate) async fn close(&self) {
+        if let Ok(all) = self.scans.acquire_many(SCANS_MAX as u32).await {
+            self.scans.close();
+            drop(all);
+        }
+    }
+
+    pub(crate) fn look(&self, multihash: Multihash) -> Result<AsOf<Option<Row>>, ReadError> {
+        self.rows.visible(&multihash).map_err(storage)
+    }
+
+    /// The good copy here, if any.
+    pub(crate) async fn copy(&self, multihash: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
+        if let Some(block) = self.inline.get(&multihash) {
+            return Ok(Some(block));
+        }
+        match timeout_at(deadline, self.blocks.get(multihash)).await {
+            Ok(Ok(Lookup::Present(block))) => Ok(Some(block)),
+            Ok(Ok(Lookup::Damaged)) => {
+                warn!(%multihash, "read_damaged_copy");
+                Ok(self.inline.get(&multihash))
+            }
+            // Between the two looks the block may have gone from the log's memory into the store.
+            Ok(Ok(Lookup::Absent)) => Ok(self.inline.get(&multihash)),
+            Ok(Err(error)) => Err(ReadError::Storage { what: error.to_string() }),
+            Err(_) => Err(ReadError::NoCopy { multihash }),
+        }
+    }
+
+    /// Whether the copy can be read and has the right checksum; never, if the store keeps no checksums.
+    pub(crate) async fn reads_copy(&self, multihash: Multihash) -> bool {
+        let Some(store) = self.blocks.vouched() else { return false };
+        matches!(store.is_intact(multihash).await, Ok(true))
+    }
+
+    /// See [`Node::has_intact_copies`](crate::Node::has_intact_copies).
+    pub(crate) async fn has_intact_copies(&self, multihashes: &[Multihash]) -> bool {
+        let Ok(_place) = self.checks.try_acquire() else { return false };
+        let deadline = self.deadline();
+        if !self.rows_of(multihashes, deadline).await.is_ok_and(|rows| rows.value.iter().all(Option::is_some)) {
+            return false;
+        }
+        for multihash in multihashes {
+            if timeout_at(deadline, self.reads_copy(*multihash)).await != Ok(true) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// The copy here, if the store keeps checksums and the copy's checksum is right. Otherwise [`copy`](Self::copy)
+    /// finds the cause.
+    pub(crate) async fn vouched_copy(&self, multihash: Multihash, deadline: Instant) -> Option<VouchedBlock> {
+        if let Some(block) = self.inline.get_vouched(&multihash) {
+            return Some(block);
+        }
+        timeout_at(deadline, self.blocks.vouched()?.get_vouched(multihash)).await.ok()?.ok()?
+    }
+
+    pub(crate) async fn repair(&self, multihash: Multihash, length: u32, deadline: Instant) -> Result<(), ReadError> {
+        let mut place = self.waiting.repairs.wait(multihash);
+        let question = Input::Repair { name: multihash, length };
+        self.driver.gate(question.into()).map_err(|_| ReadError::Stopping)?;
+        match timeout_at(deadline, place.answer()).await {
+            Ok(Some(Repair::Done)) => Ok(()),
+            Ok(Some(Repair::Failed)) | Err(_) => Err(ReadError::NoCopy { multihash }),
+            Ok(None) => Err(ReadError::Stopping),
+        }
+    }
+
+    pub(crate) fn now(&self) -> Moment {
+        self.uptime.now()
+    }
+
+    pub(crate) fn answer<T>(&self, position: Position, value: T) -> Answer<T> {
+        self.freshness.returned(position);
+        Answer { value, position }
+    }
+
+    fn not_confirmed(&self, reason: &'static str) -> ReadError {
+        let leader = self.driver.roles().borrow().leader;
+        ReadError::NotConfirmed { within: self.limits.request_timeout, reason, leader }
+    }
+}
+
+/// Serves requests for a read index: all waiting callers share the next round, which begins after the last of them
+/// asked.
+pub(crate) async fn confirm_rounds(mut askers: mpsc::Receiver<ReadIndexAsker>, requests: Requests) {
+    let mut round = Vec::new();
+    while askers.recv_many(&mut round, ROUND_ASKERS_MAX).await != 0 {
+        let confirmed = requests.read_index();
+        let gathered = core::mem::take(&mut round);
+        answer_round(gathered, confirmed).await;
+    }
+}
+
+async fn answer_round(
+    askers: Vec<ReadIndexAsker>,
+    confirmed: impl Future<Output = Result<LogIndex, ReadIndexFailure>>,
+) {
+    let confirmed = confirmed.await;
+    for asker in askers {
+        // The client may have gone away.
+        let _ = asker.send(confirmed);
+    }
+}
+
+fn storage(error: RowError) -> ReadError {
+    ReadError::Storage { what: error.to_string() }
+}
+
+/// Reads of many rows at once on the blocking pool.
+pub(crate) const SCANS_MAX: usize = 4;
+
+/// Calls of [`Reader::has_intact_copies`] at once.
+pub(crate) const CHECKS_MAX: usize = 4;
+
+/// Rows read on the caller's thread: fewer than a switch to another thread is worth.
+const LOOKED_UP_HERE_MAX: usize = 64;
+
+/// Callers that share a round, at most.
+const ROUND_ASKERS_MAX: usize = 1_024;
+
+/// Pause before the leader is asked again, unless role, term or leader changes.
+const READ_INDEX_PAUSE: Duration = Duration::from_millis(50);
+
+/// Fewer blocks are looked up one by one, which needs no view of the catalog.
+const LOOKED_UP_TOGETHER_MIN: usize = 8;
+
+/// How long a put waits for a look at the existing copy. A slower disk doesn't prove that the copy is whole.
+const COPY_READ_TIMEOUT: Duration = Duration::from_secs(1);

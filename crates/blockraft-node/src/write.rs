@@ -1,0 +1,11 @@
+//! Writes: from a client's call to the entry in the log.
+
+pub(crate) mod distance;
+pub(crate) mod inlining;
+pub(crate) mod late_puts;
+pub(crate) mod put_timer;
+pub(crate) mod rounds;
+pub mod session;
+pub(crate) mod timed_log;
+pub mod verifier;
+pub(crate) mod writer;

@@ -1,0 +1,184 @@
+//! Hashes received blocks in groups, apart from the tasks that must stay quick. Only a short hash is done in the
+//! caller's task: always if it is very short, and otherwise if no other block would share the group.
+//!
+//! Vector lanes hash a group faster than its blocks one by one. But no block waits for a full group: the next group
+//! gathers while the previous group is hashed, and so grows with the load.
+
+use std::collections::VecDeque;
+use std::num::NonZero;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use blockraft_blocks::block::VerifyError;
+use blockraft_blocks::{Block, Multihash};
+use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::oneshot;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use crate::write::put_timer::PutTimer;
+
+/// Bytes, with the multihash claimed by their sender.
+pub type Said = (Multihash, Bytes);
+
+/// Checks bytes against their multihashes.
+///
+/// Clones share the work.
+#[derive(Clone, Debug)]
+pub struct Verifier {
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    queue: Mutex<Queue>,
+    /// Threads that hash at once. With a thread for every core, groups would be single blocks.
+    threads_max: usize,
+    timer: Arc<PutTimer>,
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    waiting: VecDeque<Question>,
+    threads: usize,
+    /// When the last request came that wasn't quick.
+    asked_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Question {
+    said: Vec<Said>,
+    answer: oneshot::Sender<Vec<Result<Block, VerifyError>>>,
+}
+
+impl Default for Verifier {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Verifier {
+    /// A verifier independent of all others.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::timed_by(Arc::default())
+    }
+
+    /// A verifier that counts its times as the stage `hash`.
+    pub(crate) fn timed_by(timer: Arc<PutTimer>) -> Self {
+        let cores = thread::available_parallelism().map_or(1, NonZero::get);
+        Self { shared: Arc::new(Shared { queue: Mutex::default(), threads_max: (cores / 2).max(1), timer }) }
+    }
+
+    /// The blocks, or errors for bytes with another hash, in the order given; `None` if the runtime is shutting down.
+    ///
+    /// The queue has no limit of its own: callers hold the bytes anyway, and so bound its length. Cancellation leaves
+    /// nothing behind.
+    ///
+    /// # Panics
+    /// Outside of a tokio runtime.
+    pub async fn verify(&self, said: Vec<Said>) -> Option<Vec<Result<Block, VerifyError>>> {
+        let begun = Instant::now();
+        let verified = self.hash(said).await;
+        self.shared.timer.hash.end(begun);
+        verified
+    }
+
+    async fn hash(&self, said: Vec<Said>) -> Option<Vec<Result<Block, VerifyError>>> {
+        if is_quick(&said) || self.shared.queue().is_lone(&said, Instant::now()) {
+            return Some(Block::verify_many(said));
+        }
+        let (answer, verified) = oneshot::channel();
+        let is_thread_wanted = {
+            let mut queue = self.shared.queue();
+            queue.waiting.push_back(Question { said, answer });
+            let is_wanted = queue.threads < self.shared.threads_max;
+            queue.threads += usize::from(is_wanted);
+            is_wanted
+        };
+        if is_thread_wanted {
+            let shared = Arc::clone(&self.shared);
+            drop(spawn_blocking(move || shared.work()));
+        }
+        verified.await.ok()
+    }
+}
+
+impl Shared {
+    /// Hashes until the queue is empty.
+    fn work(&self) {
+        while let Some(group) = self.next_group() {
+            let lengths: Vec<usize> = group.iter().map(|question| question.said.len()).collect();
+            let (said, answers): (Vec<_>, Vec<_>) =
+                group.into_iter().map(|Question { said, answer }| (said, answer)).unzip();
+            let mut verified = Block::verify_many(said.into_iter().flatten().collect()).into_iter();
+            for (answer, length) in answers.into_iter().zip(lengths) {
+                // The caller may have given up.
+                let _ = answer.send(verified.by_ref().take(length).collect());
+            }
+        }
+    }
+
+    /// Takes waiting requests, up to as many blocks as are worth hashing together; `None` ends the thread.
+    fn next_group(&self) -> Option<Vec<Question>> {
+        let mut queue = self.queue();
+        let mut group = Vec::new();
+        let mut blocks = 0;
+        while blocks < GROUP_BLOCKS_MAX
+            && let Some(question) = queue.waiting.pop_front()
+        {
+            if !question.answer.is_closed() {
+                blocks += question.said.len();
+                group.push(question);
+            }
+        }
+        if group.is_empty() {
+            queue.threads -= 1;
+            return None;
+        }
+        Some(group)
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        // The parts of the queue change in statements that can't panic.
+        self.queue.lock()
+    }
+}
+
+impl Queue {
+    /// Notes a request, and tells whether it is short and would find no company in a group.
+    fn is_lone(&mut self, said: &[Said], now: Instant) -> bool {
+        let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| LONE_PAUSE <= now - asked_at);
+        is_quiet && self.threads == 0 && bytes_of(said) <= LONE_BYTES_MAX
+    }
+}
+
+fn bytes_of(said: &[Said]) -> usize {
+    said.iter().map(|(_, bytes)| bytes.len()).sum()
+}
+
+/// Whether hashing is too short to be worth a switch to another thread.
+fn is_quick(said: &[Said]) -> bool {
+    let bytes = bytes_of(said);
+    bytes < APART_BYTES_MIN
+        || bytes < APART_IN_HARDWARE_BYTES_MIN && said.iter().all(|(name, _)| name.hash_code().is_in_hardware())
+}
+
+/// From this length on, hashing in software takes about a tenth of a millisecond.
+const APART_BYTES_MIN: usize = 16 << 10;
+
+/// The same in hardware, with room for a chunk of 256 KiB and its envelope.
+const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
+
+/// After so long a pause, a request of at most this length is hashed in the caller's task. The two switches of threads
+/// would take about as long as the hash.
+const LONE_PAUSE: Duration = Duration::from_millis(1);
+const LONE_BYTES_MAX: usize = 32 << 10;
+
+/// Twice the lanes of the widest vectors.
+const GROUP_BLOCKS_MAX: usize = 32;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,471 @@
+//! Writes of the node's clients: follows their [courses](WriteCourse), and puts waiting commands into one entry.
+
+pub(crate) mod put_group;
+
+use core::num::NonZeroU64;
+use core::ops::Range;
+use core::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, BlockLimits, Multihash};
+use blockraft_catalog::batch::BatchLimits;
+use blockraft_catalog::{AnyCommand, AnyRequest, Command};
+use blockraft_exchange::Input;
+use blockraft_exchange::effect::PutFailure;
+use blockraft_exchange::ticket::PutId;
+use blockraft_member::config::NodeLimits;
+use blockraft_member::forwarding::BatchFate;
+use blockraft_member::freshness::Moment;
+use blockraft_member::write_batch::{self, Filled};
+use blockraft_member::write_course::{CommandFate, Confirmed, Copy, Done, Step, View, WriteCourse};
+use blockraft_member::write_error::WriteError;
+use blockraft_transport::{PeerStatus, Transport};
+use blockraft_types::{SessionId, Turn};
+use blockraft_wire::node::NotProposed;
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
+use tokio_util::sync::CancellationToken;
+
+use crate::answer::Written;
+use crate::driver::NodeDriver;
+use crate::peers::requests::{Repeat, Requests};
+use crate::plane::exchange_frame::GROUPS_SINCE;
+use crate::plane::group_gate::Inputs;
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
+use crate::waiting::{Place, Waiting};
+use crate::write::distance::Distance;
+use crate::write::inlining::Inlining;
+use crate::write::late_puts::LatePuts;
+use crate::write::put_timer::{Counts, PutTimer};
+use crate::write::rounds::{Pacer, Rounds, SMALL_BYTES_MAX, writes_of};
+
+/// A command waiting for the next batch.
+pub(crate) type Submission = write_batch::Submission<Asker>;
+
+/// The caller of a command.
+#[derive(Debug)]
+pub(crate) struct Asker {
+    fate: oneshot::Sender<CommandFate>,
+    /// The block that the command inlines, so that a leader needn't hash the bytes again.
+    inlined: Option<Block>,
+}
+
+/// A command for the queue, and the receiver of its fate. `block` is the block of a put.
+fn submission(request: AnyRequest, block: Option<&Block>) -> (Submission, oneshot::Receiver<CommandFate>) {
+    let (fate, receiver) = oneshot::channel();
+    let inlines = matches!(request.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. }));
+    (Submission { request, asker: Asker { fate, inlined: block.filter(|_| inlines).cloned() } }, receiver)
+}
+
+/// Carries out writes of the node's clients.
+#[derive(Clone, Debug)]
+pub(crate) struct Writer {
+    limits: NodeLimits,
+    driver: NodeDriver,
+    waiting: Arc<Waiting>,
+    commands: mpsc::Sender<Submission>,
+    next_put: Arc<AtomicU64>,
+    put_bytes: Arc<Semaphore>,
+    puts: Arc<Semaphore>,
+    /// Cancelled once writes are refused.
+    pub(crate) closing: CancellationToken,
+    /// Where moments are counted from.
+    started: Instant,
+    put_timer: Arc<PutTimer>,
+    pub(crate) inlining: Arc<Inlining>,
+    /// Lets small blocks share their transfers and syncs.
+    transfers: Rounds,
+    pub(crate) late_puts: Arc<LatePuts>,
+    transport: Arc<dyn Transport>,
+}
+
+/// A block to be put, with the reader to look it up.
+#[derive(Clone, Copy, Debug)]
+struct Put<'a> {
+    block: &'a Block,
+    reader: &'a Reader,
+}
+
+/// A place among the writes under way, and room for the bytes of the block.
+struct Room<'a> {
+    _place: SemaphorePermit<'a>,
+    _bytes: Option<SemaphorePermit<'a>>,
+}
+
+impl Writer {
+    /// A writer, with the queue that [`batch_commands`] must serve.
+    pub(crate) fn new(
+        limits: NodeLimits,
+        driver: NodeDriver,
+        waiting: Arc<Waiting>,
+        put_timer: Arc<PutTimer>,
+        transport: Arc<dyn Transport>,
+        distance: Distance,
+    ) -> (Self, mpsc::Receiver<Submission>) {
+        let (commands, queue) = mpsc::channel(limits.puts_max.max(1));
+        let writer = Self {
+            limits,
+            driver,
+            waiting,
+            commands,
+            next_put: Arc::new(AtomicU64::new(NonZeroU64::MIN.get())),
+            put_bytes: Arc::new(Semaphore::new(limits.put_bytes_max as usize)),
+            puts: Arc::new(Semaphore::new(limits.puts_max)),
+            closing: CancellationToken::new(),
+            started: Instant::now(),
+            put_timer,
+            inlining: Arc::default(),
+            transfers: Rounds::start(distance),
+            late_puts: Arc::default(),
+            transport,
+        };
+        (writer, queue)
+    }
+
+    /// The length limit for blocks.
+    pub(crate) const fn block_limits(&self) -> BlockLimits {
+        self.limits.blocks
+    }
+
+    /// Puts a block. See [`Node::put`](crate::Node::put) and [`Node::put_in`](crate::Node::put_in).
+    pub(crate) async fn put(&self, reader: &Reader, turn: Option<Turn>, block: Block) -> Result<Written, WriteError> {
+        let begun = Instant::now();
+        let (mut course, step) = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &self.limits);
+        course.divert_above(self.inline_bytes_max_beside(0, 0));
+        let done = self.follow((course, step), Some(Put { block: &block, reader })).await?;
+        self.put_timer.put.end(begun);
+        Ok(done.settled.into())
+    }
+
+    /// Deletes a block. See [`Node::delete`](crate::Node::delete) and [`Node::delete_in`](crate::Node::delete_in).
+    pub(crate) async fn delete(&self, turn: Option<Turn>, multihash: Multihash) -> Result<Written, WriteError> {
+        let course = WriteCourse::command(turn, Command::Delete { multihash }, &self.limits);
+        Ok(self.follow(course, None).await?.settled.into())
+    }
+
+    /// Opens a session. See [`Node::open_session`](crate::Node::open_session).
+    pub(crate) async fn open_session(&self) -> Result<(Written, SessionId), WriteError> {
+        let (written, number) = self.command(Command::OpenSession).await?;
+        Ok((written, SessionId { opened: written.position.index, number }))
+    }
+
+    /// Carries out a command without session or payload, and returns its number within the entry.
+    pub(crate) async fn command(&self, command: Command) -> Result<(Written, u32), WriteError> {
+        let Done { settled, number, .. } = self.run(command).await?;
+        Ok((settled.into(), number))
+    }
+
+    /// Carries out any command without session or payload.
+    pub(crate) async fn run(&self, command: impl Into<AnyCommand>) -> Result<Done, WriteError> {
+        self.follow(WriteCourse::command(None, command, &self.limits), None).await
+    }
+
+    /// Refuses further writes, and ends those that wait or certainly aren't proposed.
+    pub(crate) fn close(&self) {
+        self.puts.close();
+        self.put_bytes.close();
+        self.closing.cancel();
+    }
+
+    /// Waits until writes are refused.
+    pub(crate) async fn closed(&self) {
+        self.closing.cancelled().await;
+    }
+
+    /// Whether puts through this node wait, or soon will.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.puts.available_permits() <= self.limits.puts_max / 2
+            || self.put_bytes.available_permits() <= self.limits.put_bytes_max as usize / 2
+    }
+
+    /// The length limit for inlined blocks, once so many further puts and bytes are under way.
+    fn inline_bytes_max_beside(&self, puts: usize, bytes: usize) -> u32 {
+        let puts = puts + self.limits.puts_max.saturating_sub(self.puts.available_permits());
+        let take_groups = |peer: PeerStatus| GROUPS_SINCE <= self.transport.wire_version(peer.node);
+        let connected = || self.transport.peers().into_iter().filter(|peer| peer.connected.is_some());
+        let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
+        let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes, || connected().all(take_groups));
+        bytes_max.min(self.limits.inline_bytes_max)
+    }
+
+    /// Follows the steps of the course until the answer.
+    async fn follow(
+        &self,
+        (mut course, mut step): (WriteCourse, Step),
+        put: Option<Put<'_>>,
+    ) -> Result<Done, WriteError> {
+        // Held until the write is over.
+        let (mut _room, mut _round, mut _hold) = (None, None, None);
+        let timer = &self.put_timer;
+        loop {
+            let begun = Instant::now();
+            let ended = |stage: &Counts| {
+                if put.is_some() {
+                    stage.end(begun);
+                }
+            };
+            // The futures of rare steps are boxed, or they would enlarge the future of every put.
+            step = match step {
+                Step::Confirm => {
+                    let (confirmed, view) = Box::pin(self.confirm(put)).await;
+                    course.confirmed(confirmed, view)
+                }
+                Step::CheckCopy => course.checked(Box::pin(check_copy(put)).await),
+                Step::Admit => {
+                    _room = Some(self.admit(put).await?);
+                    ended(&timer.room);
+                    course.admitted(self.now())
+                }
+                Step::Spread(block) => {
+                    if block.bytes().len() <= SMALL_BYTES_MAX {
+                        _round = self.transfers.join(1).await;
+                    }
+                    let name = *block.multihash();
+                    let (hold, mut open) = self.open_puts(vec![block]);
+                    let mut open = open.pop().expect("each block gets a put");
+                    let (outcome, view) = self.spread(&mut open, &name, Instant::now()).await;
+                    _hold = Some(hold);
+                    ended(&timer.copies);
+                    course.spread(outcome, view)
+                }
+                Step::Submit(request) => {
+                    let (fate, view) = self.submit(request, put, self.instant(course.deadline())).await;
+                    ended(&timer.entry);
+                    course.submitted(fate, view)
+                }
+                Step::Pause { until } => {
+                    Box::pin(self.wait_for_news(self.instant(until))).await;
+                    course.resumed(self.view())
+                }
+                Step::Answer(answer) => return answer,
+            };
+        }
+    }
+
+    async fn confirm(&self, put: Option<Put<'_>>) -> (Confirmed, View) {
+        let Some(Put { block, reader }) = put else { return (Confirmed::Absent, self.view()) };
+        let present = tokio::select! {
+            biased;
+            present = reader.confirmed_present(*block.multihash()) => present,
+            () = self.closed() => Err(ReadError::Stopping),
+        };
+        match present {
+            Ok(Some(position)) => (Confirmed::Present(position), self.view()),
+            Err(ReadError::NotConfirmed { .. }) => (Confirmed::Nothing, self.view()),
+            Err(ReadError::Stopping) => (Confirmed::Nothing, self.stopping()),
+            Ok(None) | Err(ReadError::NoCopy { .. } | ReadError::Storage { .. }) => (Confirmed::Absent, self.view()),
+        }
+    }
+
+    /// Waits while too much is being put.
+    async fn admit(&self, put: Option<Put<'_>>) -> Result<Room<'_>, WriteError> {
+        let length = put.map(|put| put.block.bytes().len() as u32); // a block is at most 64 MiB
+        if let Some(length) = length {
+            self.limits.blocks.check(length.into())?;
+        }
+        let _place = self.puts.acquire().await.map_err(|_| WriteError::Stopping)?;
+        let _bytes = match length {
+            // A block longer than the whole budget takes all of it.
+            Some(length) => {
+                let charge = length.clamp(1, self.limits.put_bytes_max);
+                Some(self.put_bytes.acquire_many(charge).await.map_err(|_| WriteError::Stopping)?)
+            }
+            None => None,
+        };
+        Ok(Room { _place, _bytes })
+    }
+
+    /// Has the data plane begin to spread blocks. Returns a put for each block, in order.
+    fn open_puts(&self, blocks: Vec<Block>) -> (Hold<'_>, Vec<OpenPut<'_>>) {
+        let first = self.next_put.fetch_add(blocks.len() as u64, Ordering::Relaxed);
+        let ops = first..first + blocks.len() as u64;
+        let open = |op| OpenPut { op, place: Some(self.waiting.puts.wait(op)) };
+        let mut open: Vec<OpenPut<'_>> = ops.clone().map(PutId).map(open).collect();
+        let put = |(op, block): (u64, Block)| Input::Put { op: PutId(op), payload: block.into() };
+        if self.driver.gate(Inputs::each(ops.clone().zip(blocks), put)).is_err() {
+            open.iter_mut().for_each(|put| put.place = None);
+        }
+        (Hold { driver: &self.driver, ops }, open)
+    }
+
+    /// Waits until the payload is durable on a commit quorum that includes the leader.
+    ///
+    /// The data plane ends every put: the time of a request after `begun`, or later while bytes are on their way.
+    async fn spread(
+        &self,
+        open: &mut OpenPut<'_>,
+        name: &Multihash,
+        begun: Instant,
+    ) -> (Option<Result<(), PutFailure>>, View) {
+        let (op, usual_time) = (open.op, self.limits.request_timeout.saturating_sub(begun.elapsed()));
+        let answered = tokio::select! {
+            biased;
+            answered = open.outcome() => answered,
+            () = self.closed() => return (None, self.stopping()),
+            never = self.late_puts.list_after(usual_time, op, *name) => match never {},
+        };
+        match answered {
+            Some(outcome) => (Some(outcome), self.view()),
+            None => (None, self.stopping()),
+        }
+    }
+
+    /// Adds a command to the next batch, and waits for its fate.
+    async fn submit(&self, request: AnyRequest, put: Option<Put<'_>>, deadline: Instant) -> (CommandFate, View) {
+        let (submission, fate) = submission(request, put.map(|put| put.block));
+        match timeout_at(deadline, self.commands.send(submission)).await {
+            Ok(Ok(())) => {}
+            Ok(Err(_)) => return (not_proposed(NotProposed::Stopping), self.stopping()),
+            Err(_) => return (not_proposed(NotProposed::Overloaded), self.view()),
+        }
+        match timeout_at(deadline, fate).await {
+            Ok(Ok(fate)) => (fate, self.view()),
+            Ok(Err(_)) => (STOPPED, self.stopping()),
+            Err(_) => (LATE, self.view()),
+        }
+    }
+
+    /// Waits for another role, term or leader, or until the time of the next try.
+    async fn wait_for_news(&self, next_try: Instant) {
+        let mut roles = self.driver.roles();
+        // Either way it is time to try again.
+        drop(timeout_at(next_try, roles.changed()).await);
+    }
+
+    fn view(&self) -> View {
+        View { now: self.now(), leader: self.driver.roles().borrow().leader, is_stopping: self.closing.is_cancelled() }
+    }
+
+    /// The view after a channel has closed: only a stopping node closes its channels.
+    fn stopping(&self) -> View {
+        View { is_stopping: true, ..self.view() }
+    }
+
+    fn now(&self) -> Moment {
+        Moment(self.started.elapsed())
+    }
+
+    fn instant(&self, moment: Moment) -> Instant {
+        self.started + moment.0
+    }
+}
+
+const fn not_proposed(reason: NotProposed) -> CommandFate {
+    CommandFate::NotProposed { reason, leader: None }
+}
+
+/// Checks this node's copy of the block.
+async fn check_copy(put: Option<Put<'_>>) -> Copy {
+    match put {
+        Some(Put { block, reader }) => reader.check_copy(block).await,
+        None => Copy::Doubtful,
+    }
+}
+
+/// Puts whose payloads the data plane holds. Dropping the value, also by cancellation, closes the puts: a payload that
+/// no entry names is reclaimed after the grace period.
+#[derive(Debug)]
+struct Hold<'a> {
+    driver: &'a NodeDriver,
+    ops: Range<u64>,
+}
+
+/// A put that waits for the data plane's report.
+#[derive(Debug)]
+struct OpenPut<'a> {
+    op: PutId,
+    /// Where the data plane's report arrives; `None` after the report, and if the driver has stopped.
+    place: Option<Place<'a, PutId, Result<(), PutFailure>>>,
+}
+
+impl OpenPut<'_> {
+    /// Waits for the data plane's report; `None` if the node is stopping. Cancellation loses nothing.
+    async fn outcome(&mut self) -> Option<Result<(), PutFailure>> {
+        let outcome = self.place.as_mut()?.answer().await;
+        self.place = None;
+        outcome
+    }
+}
+
+impl Drop for Hold<'_> {
+    fn drop(&mut self) {
+        // A stopped driver holds no payload.
+        let _ = self.driver.gate(Inputs::each(self.ops.clone(), |op| Input::PutClosed { op: PutId(op) }));
+    }
+}
+
+/// Serves a writer's queue: all waiting commands go into one entry, and the next ones gather while the entry is under
+/// way. Once `closing` is cancelled, refuses the waiting commands and ends.
+pub(crate) async fn batch_commands(
+    mut queue: mpsc::Receiver<Submission>,
+    requests: Requests,
+    limits: BatchLimits,
+    distance: Distance,
+    closing: CancellationToken,
+) {
+    let mut gathered = Vec::new();
+    tokio::select! {
+        biased;
+        () = closing.cancelled() => {}
+        () = propose_batches(&mut queue, &mut gathered, requests, limits, Pacer::new(distance)) => {}
+    }
+    // Without an answer, the fate of these commands would be unknown, although no entry has them.
+    queue.close();
+    while let Some(submission) = queue.recv().await {
+        gathered.push(submission);
+    }
+    let askers = gathered.into_iter().map(|submission| submission.asker).collect();
+    tell(askers, &BatchFate::NotProposed { reason: NotProposed::Stopping, leader: None });
+}
+
+async fn propose_batches(
+    queue: &mut mpsc::Receiver<Submission>,
+    gathered: &mut Vec<Submission>,
+    requests: Requests,
+    limits: BatchLimits,
+    mut pacer: Pacer,
+) {
+    let batches = Arc::new(Semaphore::new(BATCHES_MAX));
+    let writes = |submission: &Submission| writes_of(&submission.request);
+    while let Ok(place) = Arc::clone(&batches).acquire_owned().await {
+        if gathered.is_empty() && pacer.gather(queue, gathered, writes).await.is_none() {
+            return;
+        }
+        // Commands whose callers have given up are not carried out.
+        gathered.retain(|submission| !submission.asker.fate.is_closed());
+        let before: usize = gathered.iter().map(writes).sum();
+        let have_turns = gathered.iter().all(|submission| submission.request.turn.is_some());
+        let repeat = if have_turns { Repeat::Safe } else { Repeat::Unsafe };
+        let Filled { body, mut askers, refused } = write_batch::fill(gathered, limits);
+        let never = BatchFate::NotProposed { reason: NotProposed::Invalid, leader: None };
+        tell(refused, &never);
+        if askers.is_empty() {
+            continue;
+        }
+        let (requests, round) = (requests.clone(), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
+        tokio::spawn(async move {
+            let inlined: Vec<Block> = askers.iter_mut().filter_map(|asker| asker.inlined.take()).collect();
+            let fate = requests.commit(body, &inlined, repeat, place).await;
+            drop(round);
+            tell(askers, &fate);
+        });
+    }
+}
+
+fn tell(askers: Vec<Asker>, fate: &BatchFate) {
+    for (number, asker) in (0..).zip(askers) {
+        // The client may have gone away.
+        let _ = asker.fate.send(fate.of_command(number));
+    }
+}
+
+/// The fate of a command whose batch ended with the node.
+const STOPPED: CommandFate = CommandFate::Unknown { reason: "the node stopped while it was under way" };
+
+/// The fate of a command at its deadline.
+const LATE: CommandFate = CommandFate::Unknown { reason: "it is still under way" };
+
+/// The node's entries under way at once. Beyond this limit, commands gather into larger batches. Entries sent to a
+/// deposed leader no longer count.
+const BATCHES_MAX: usize = 16;
