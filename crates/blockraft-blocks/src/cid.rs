@@ -24,7 +24,7 @@ pub struct Cid {
 }
 
 /// The version of a [`Cid`], which decides its binary and text form.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CidVersion {
     /// A bare sha2-256 multihash, in base58btc (`Qm…`); its codec is always dag-pb.
     V0,

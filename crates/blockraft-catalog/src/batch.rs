@@ -8,8 +8,8 @@
 //! ```
 //!
 //! In version 2, a command of a session has its turn in front, and sessions can be opened. Version 3 adds imports,
-//! links, pins and the collection of blocks. Version 4 adds gradual pins. A batch is written in the oldest version that
-//! has all of its commands.
+//! links, pins and the collection of blocks. Version 4 adds gradual pins, and version 5 request commands. A batch is
+//! written in the oldest version that has all of its commands.
 //!
 //! Two kinds of limits exist. [`BatchLimits`] apply to makers of batches and can be configured; the constants in this
 //! file belong to the format and apply to readers. A member with lower limits must still apply every batch that the
@@ -26,6 +26,7 @@ use crate::command::{Command, Request};
 use crate::graph_command::{AnyCommand, AnyRequest, GraphCommand};
 use crate::links::{Links, LinksError};
 use crate::pin::PinMode;
+use crate::request_command::RequestCommand;
 use crate::vertex::Vertex;
 
 /// The limits for a maker of batches.
@@ -314,7 +315,7 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
 /// # Errors
 /// As [`decode`].
 pub fn decode_any(body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBatchError> {
-    decode_until(GRADUAL_VERSION, body)
+    decode_until(REQUESTS_VERSION, body)
 }
 
 fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBatchError> {
@@ -438,6 +439,7 @@ impl WireCommand {
             | Self::Pin { .. }
             | Self::Unpin { .. }
             | Self::Collect { .. } => GRAPHS_VERSION,
+            Self::Graph(GraphCommand::Request(_)) => REQUESTS_VERSION,
             Self::Graph(_) => GRADUAL_VERSION,
         }
     }
@@ -449,7 +451,10 @@ impl WireCommand {
             Self::Pin { mode: PinMode::Recursive, .. }
                 | Self::Unpin { mode: PinMode::Recursive, .. }
                 | Self::Graph(
-                    GraphCommand::AdvancePin { .. } | GraphCommand::CollectOlder { .. } | GraphCommand::Renew { .. }
+                    GraphCommand::AdvancePin { .. }
+                        | GraphCommand::CollectOlder { .. }
+                        | GraphCommand::Renew { .. }
+                        | GraphCommand::Request(RequestCommand::RemovePins(_))
                 )
         )
     }
@@ -514,6 +519,8 @@ const SESSIONS_VERSION: u8 = 2;
 const GRAPHS_VERSION: u8 = 3;
 /// A batch with commands for gradual pins.
 const GRADUAL_VERSION: u8 = 4;
+/// A batch with [request commands](RequestCommand).
+const REQUESTS_VERSION: u8 = 5;
 
 /// A count of at most [`COMMANDS_MAX`] as a varint.
 const COUNT_BYTES_MAX: usize = 2;

@@ -207,7 +207,7 @@ impl<T: Table> Catalog<T> {
         let totals = view.get(&keys.totals()).map_err(|source| InstallError::Read { source })?;
         drop(view);
         let graphs = match totals {
-            Some(_) => Graphs::Gradual,
+            Some(record) => TotalsRecord::decode(&record).map_err(|source| InstallError::Clients { source })?.graphs(),
             None if bonds.is_empty() && imports.is_empty() => Graphs::Never,
             None => Graphs::Ever,
         };

@@ -11,7 +11,7 @@ use crate::moment::{RowError, bond_in};
 use crate::overlay::after_prefix;
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
-use crate::pin_reader::{record_in, scan};
+use crate::pin_reader::{pin_in, scan};
 use crate::reader::{AsOf, CatalogReader};
 
 /// A page of the pins that cover a block.
@@ -44,7 +44,7 @@ impl<T: Table> CatalogReader<T> {
         let ids = ids.collect::<Result<BTreeSet<PinId>, _>>().map_err(|source| RowError::Pin { source })?;
         let mut cover = Cover { next: ids.last().copied().filter(|_| pairs.len() == limit), ..Cover::default() };
         for id in &ids {
-            let pin: Option<GradualPin> = record_in(view.as_ref(), &keys.pin(id))?;
+            let pin = pin_in(view.as_ref(), keys, id)?;
             cover.gradual.extend(pin.filter(|pin| pin.phase != PinPhase::Releasing));
         }
         if after.is_none() {

@@ -182,6 +182,11 @@ impl<'a> DagRun<'a> {
         Ok(Outcome::Unpinned)
     }
 
+    /// Whether a root has an immediate pin.
+    pub(crate) fn has_pin(&self, root: Vertex, mode: PinMode) -> Result<bool, RowError> {
+        Ok(self.bond(&root.multihash)?.pins.contains(&(root.codec, mode)))
+    }
+
     /// Whether any pin covers a block.
     pub(crate) fn has_holder(&self, multihash: &Multihash) -> Result<bool, RowError> {
         Ok(self.bond(multihash)?.is_held())

@@ -6,19 +6,23 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Position};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::dag::DagRun;
 use crate::gradual_pin::{Frontier, GradualPin, Part, PinPhase};
 use crate::graph_outcome::GraphOutcome;
 use crate::keys::{Keys, Kind};
+use crate::label::Label;
 use crate::moment::RowError;
 use crate::overlay::{Overlay, after_prefix};
+use crate::pin::PinMode;
 use crate::pin_id::PinId;
+use crate::pin_reader::behind;
+use crate::pin_root::PinRoot;
 use crate::reach::Sight;
 use crate::record::{DecodeRecordError, LoadError, decode, encode};
 use crate::reference::{Reference, ReferenceChange};
+use crate::row::Graphs;
 use crate::totals::TotalsRecord;
 use crate::vertex::Vertex;
 use blockraft_table::table::{Change, KeyRange, View};
@@ -67,9 +71,74 @@ impl GradualRun {
         Ok(())
     }
 
-    /// Whether the entries brought a command for gradual pins or references.
-    pub(crate) const fn is_used(&self) -> bool {
-        self.totals.is_some()
+    /// Records that the log has a request command.
+    pub(crate) const fn enable_requests(&mut self) {
+        if let Some(totals) = &mut self.totals {
+            totals.has_requests = true;
+        }
+    }
+
+    /// The format that the table needs, if the entries brought a command for gradual pins or references.
+    pub(crate) fn graphs(&self) -> Option<Graphs> {
+        self.totals.as_ref().map(TotalsRecord::graphs)
+    }
+
+    pub(crate) fn pin(&self, dag: &DagRun<'_>, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+        let record = self.records.get(dag.view(), &self.keys.pin(id)).map_err(|source| RowError::Table { source })?;
+        record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+    }
+
+    /// Replaces the record of an existing pin.
+    pub(crate) fn set_pin(&mut self, id: &PinId, pin: &GradualPin) {
+        self.records.set(self.keys.pin(id), pin.encode());
+    }
+
+    /// The pins with this mode and name whose root matches, the pin without a recorded spelling first.
+    pub(crate) fn named(
+        &self,
+        dag: &DagRun<'_>,
+        root: PinRoot,
+        mode: PinMode,
+        name: &Label,
+    ) -> Result<Vec<(PinId, GradualPin)>, RowError> {
+        let mut pins = Vec::new();
+        for root in root.spellings() {
+            if let Some(id) = self.record(dag.view(), &self.keys.root(root, mode, name))? {
+                pins.extend(self.pin(dag, &id)?.map(|pin| (id, pin)));
+            }
+        }
+        Ok(pins)
+    }
+
+    /// The first `limit` pins with this mode whose root matches, and that pass a test.
+    pub(crate) fn search(
+        &self,
+        dag: &DagRun<'_>,
+        root: PinRoot,
+        mode: PinMode,
+        limit: usize,
+        passes: impl Fn(&GradualPin) -> bool,
+    ) -> Result<Vec<PinId>, RowError> {
+        let mut first = self.keys.root(PinRoot::any(root.vertex), mode, &Label::default());
+        let (end, mut found) = (after_prefix(first.clone()), Vec::new());
+        loop {
+            let pairs = self.records.scan(dag.view(), KeyRange { first: &first, end: &end }, SEARCH_PAGE);
+            let pairs = pairs.map_err(|source| RowError::Table { source })?;
+            let is_last = pairs.len() < SEARCH_PAGE;
+            for (key, id) in pairs {
+                let id = decode(&id).map_err(|source| RowError::Pin { source })?;
+                if self.pin(dag, &id)?.is_some_and(|pin| pin.spelled_root().matches(&root) && passes(&pin)) {
+                    found.push(id);
+                }
+                if found.len() == limit {
+                    return Ok(found);
+                }
+                first = behind(key);
+            }
+            if is_last {
+                return Ok(found);
+            }
+        }
     }
 
     /// The pins that the entries opened, filled or released.
@@ -86,14 +155,14 @@ impl GradualRun {
 
     /// Opens a pin unless the pin exists.
     pub(crate) fn open(&mut self, dag: &DagRun<'_>, id: PinId, mut pin: GradualPin) -> Result<GraphOutcome, RowError> {
-        let by_root = self.keys.root(&pin.root, pin.mode, &pin.name);
+        let by_root = self.keys.root(pin.spelled_root(), pin.mode, &pin.name);
         if let Some(pin) = self.record(dag.view(), &by_root)? {
             return Ok(GraphOutcome::PinExists { pin });
         }
-        self.add(Kind::Roots, by_root, &id);
+        self.add(Kind::Roots, by_root, encode(&id));
         let root = pin.root;
         self.want(&id, &mut pin, Part::Ahead, &root);
-        self.add(Kind::Pins, self.keys.pin(&id), &pin);
+        self.add(Kind::Pins, self.keys.pin(&id), pin.encode());
         self.changed.push(id);
         Ok(GraphOutcome::PinOpened { pin: id })
     }
@@ -101,19 +170,19 @@ impl GradualRun {
     /// Begins to give back the blocks of a pin.
     pub(crate) fn release(&mut self, dag: &DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
         let key = self.keys.pin(id);
-        let Some(mut pin) = self.record::<GradualPin>(dag.view(), &key)? else { return Ok(GraphOutcome::PinAbsent) };
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
         if pin.phase == PinPhase::Releasing {
             return Ok(GraphOutcome::PinReleasing);
         }
         self.changed.push(*id);
         pin.phase = PinPhase::Releasing;
-        self.take(Kind::Roots, self.keys.root(&pin.root, pin.mode, &pin.name));
+        self.take(Kind::Roots, self.keys.root(pin.spelled_root(), pin.mode, &pin.name));
         let root = pin.root;
         // Otherwise the root is on the frontier already.
         if self.holds(dag, id, &root)? {
             self.want(id, &mut pin, Part::Ahead, &root);
         }
-        self.records.set(key, encode(&pin));
+        self.records.set(key, pin.encode());
         Ok(GraphOutcome::PinReleasing)
     }
 
@@ -132,7 +201,7 @@ impl GradualRun {
         match (before, target) {
             (None, None) => {}
             (Some(_), None) => self.take(Kind::References, key),
-            (None, Some(target)) => self.add(Kind::References, key, &Reference::moved(None, target, position)),
+            (None, Some(target)) => self.add(Kind::References, key, encode(&Reference::moved(None, target, position))),
             (before, Some(target)) => self.records.set(key, encode(&Reference::moved(before, target, position))),
         }
         Ok(GraphOutcome::ReferenceMoved)
@@ -147,7 +216,7 @@ impl GradualRun {
         reference: Option<ReferenceChange>,
     ) -> Result<GraphOutcome, RowError> {
         if let Some(pin) = pin {
-            match self.record::<GradualPin>(dag.view(), &self.keys.pin(&pin))? {
+            match self.pin(dag, &pin)? {
                 None => return Ok(GraphOutcome::PinAbsent),
                 Some(pin) if pin.phase != PinPhase::Complete => return Ok(GraphOutcome::PinIncomplete),
                 Some(_) => {}
@@ -163,7 +232,7 @@ impl GradualRun {
     /// Does the next step of a pin.
     pub(crate) fn advance(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
         let key = self.keys.pin(id);
-        let Some(mut pin) = self.record::<GradualPin>(dag.view(), &key)? else { return Ok(GraphOutcome::PinAbsent) };
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
         if pin.phase == PinPhase::Complete {
             return Ok(GraphOutcome::PinComplete);
         }
@@ -200,7 +269,7 @@ impl GradualRun {
             }
             PinPhase::Filling | PinPhase::Complete | PinPhase::Releasing => GraphOutcome::PinGoesOn { wanted },
         };
-        self.records.set(key, encode(&pin));
+        self.records.set(key, pin.encode());
         Ok(outcome)
     }
 
@@ -232,7 +301,7 @@ impl GradualRun {
             pin.blocks += 1;
             pin.bytes = pin.bytes.saturating_add(length);
         }
-        self.add(Kind::Holds, self.keys.hold(vertex, id), &());
+        self.add(Kind::Holds, self.keys.hold(vertex, id), encode(&()));
         pin.vertices += 1;
         for link in links.as_slice() {
             let is_known = self.holds(dag, id, link)?
@@ -310,7 +379,7 @@ impl GradualRun {
     /// Puts a vertex on the frontier that isn't there yet.
     fn want(&mut self, id: &PinId, pin: &mut GradualPin, part: Part, vertex: &Vertex) {
         pin.frontier.add(part);
-        self.add(Kind::Frontiers, self.keys.frontier(id, part, vertex), &());
+        self.add(Kind::Frontiers, self.keys.frontier(id, part, vertex), encode(&()));
     }
 
     /// Takes a vertex from the frontier.
@@ -345,11 +414,11 @@ impl GradualRun {
     }
 
     /// Adds a record that doesn't exist yet.
-    fn add(&mut self, kind: Kind, key: Vec<u8>, record: &impl Serialize) {
+    fn add(&mut self, kind: Kind, key: Vec<u8>, record: Vec<u8>) {
         if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
             *total += 1;
         }
-        self.records.set(key, encode(record));
+        self.records.set(key, record);
     }
 
     /// Removes an existing record.
@@ -360,3 +429,6 @@ impl GradualRun {
         self.records.remove(key);
     }
 }
+
+/// Pins of a root that a search reads at a time.
+const SEARCH_PAGE: usize = 64;

@@ -1,11 +1,14 @@
 //! The record of a gradual pin.
 
+use blockraft_blocks::cid::CidVersion;
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
 use crate::label::Label;
 use crate::notes::Notes;
 use crate::pin::PinMode;
+use crate::pin_root::PinRoot;
+use crate::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 use crate::vertex::Vertex;
 
 /// A pin that takes hold of its blocks step by step.
@@ -32,6 +35,18 @@ pub struct GradualPin {
     pub bytes: u64,
     /// The vertices on the frontier.
     pub frontier: Frontier,
+    #[serde(skip)]
+    pub(crate) terms: Terms,
+}
+
+/// What a [request](crate::NewPin) adds to the record of a pin.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Terms {
+    pub(crate) version: Option<CidVersion>,
+    /// Whether the pin stays after a failed request.
+    pub(crate) waits: bool,
+    /// The root whose direct pin without a name goes when this pin is complete.
+    pub(crate) replaces_direct: Option<PinRoot>,
 }
 
 /// What a gradual pin does.
@@ -70,6 +85,31 @@ pub(crate) enum Part {
 }
 
 impl GradualPin {
+    /// A pin that holds no block yet.
+    pub(crate) fn new(root: PinRoot, mode: PinMode, name: Label, notes: Notes, opened: Position) -> Self {
+        let (phase, frontier) = (PinPhase::Filling, Frontier::default());
+        let (root, terms) = (root.vertex, Terms { version: root.version, ..Terms::default() });
+        Self { root, mode, name, notes, opened, phase, vertices: 0, blocks: 0, bytes: 0, frontier, terms }
+    }
+
+    /// The root with the spelling of its CID.
+    #[must_use]
+    pub const fn spelled_root(&self) -> PinRoot {
+        PinRoot { vertex: self.root, version: self.terms.version }
+    }
+
+    /// Encodes in the oldest version that can represent the record.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        if self.terms == Terms::default() { encode(self) } else { encode_as(TERMS_VERSION, &(self, self.terms)) }
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        if record.first() != Some(&TERMS_VERSION) {
+            return decode(record);
+        }
+        decode_as(TERMS_VERSION, record).map(|(pin, terms): (Self, Terms)| Self { terms, ..pin })
+    }
+
     /// The number of known vertices that the pin does not hold yet, or has yet to give back.
     #[must_use]
     pub const fn wanted(&self) -> u64 {
@@ -118,3 +158,6 @@ impl Frontier {
         self.lacking <= self.missed
     }
 }
+
+/// The record of a pin with [`Terms`].
+const TERMS_VERSION: u8 = 2;

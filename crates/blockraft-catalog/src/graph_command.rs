@@ -10,11 +10,13 @@ use crate::notes::Notes;
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
 use crate::reference::ReferenceChange;
+use crate::request_command::RequestCommand;
 use crate::vertex::Vertex;
 
 /// A change of gradual pins or references, or a collection.
 ///
-/// Applying one of these commands costs a bounded amount, whatever the size of the graph.
+/// Applying one of these commands costs a bounded amount, whatever the size of the graph. [`RequestCommand`] states its
+/// own cost.
 ///
 /// The order of the variants belongs to the format of a batch: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -71,6 +73,8 @@ pub enum GraphCommand {
         /// The blocks.
         names: Names,
     },
+    /// A command that needs release 0.2.0 on all members.
+    Request(RequestCommand),
 }
 
 /// Any command of a batch.
@@ -103,7 +107,8 @@ impl GraphCommand {
             Self::OpenPin { .. } | Self::AdvancePin { .. } | Self::ReleasePin { .. } => true,
             // A block that was put in between is younger than the command's limit.
             Self::CollectOlder { .. } | Self::Renew { .. } => true,
-            Self::MoveReference(_) | Self::Publish { .. } => false,
+            Self::Request(RequestCommand::Enable | RequestCommand::AbandonPin { .. }) => true,
+            Self::MoveReference(_) | Self::Publish { .. } | Self::Request(_) => false,
         }
     }
 }
@@ -128,6 +133,12 @@ impl From<Command> for AnyCommand {
 impl From<GraphCommand> for AnyCommand {
     fn from(command: GraphCommand) -> Self {
         Self::Graph(command)
+    }
+}
+
+impl From<RequestCommand> for AnyCommand {
+    fn from(command: RequestCommand) -> Self {
+        Self::Graph(GraphCommand::Request(command))
     }
 }
 

@@ -1,10 +1,11 @@
 //! The outcomes of commands for gradual pins, and the result of applying an entry with any commands.
 
-use blockraft_types::Position;
+use blockraft_types::{ImportId, Position};
 use serde::{Deserialize, Serialize};
 
 use crate::applied::{Applied, PayloadChange};
 use crate::outcome::{Outcome, Settled};
+use crate::pin::PinMode;
 use crate::pin_id::PinId;
 
 /// The effect of one [`GraphCommand`](crate::GraphCommand), or the reason for none.
@@ -74,6 +75,29 @@ pub enum GraphOutcome {
     CollectionHeld,
     /// The blocks that are visible stay until all open imports have ended.
     Renewed,
+    /// All [request commands](crate::RequestCommand) may be proposed.
+    Enabled,
+    /// An import is open.
+    ImportOpened {
+        /// The import.
+        import: ImportId,
+    },
+    /// No change: the maximum number of imports is open.
+    ImportsFull,
+    /// The root had a complete pin with this mode and name. If that pin has another spelling, `pin` needs steps.
+    AlreadyPinned {
+        /// The pin with the requested spelling.
+        pin: PinId,
+    },
+    /// No change: the pin exists with other notes.
+    OtherNotes,
+    /// No change: the request concerns direct pins, and the root has a recursive pin.
+    PinnedRecursively,
+    /// The selected pins are removed, or being released.
+    PinsRemoved {
+        /// The widest mode among the pins; `None` if there was no such pin.
+        widest: Option<PinMode>,
+    },
 }
 
 /// The outcome of any command.

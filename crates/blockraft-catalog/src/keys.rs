@@ -15,13 +15,14 @@
 //! | `u`, `U` | open imports | their names |
 //! | `t`, `T` | the number of records of each kind below | |
 //! | `p`, `P` | gradual pins | their ids |
-//! | `o`, `O` | ids of gradual pins by root | the root, the mode, and the name |
+//! | `o`, `O` | ids of gradual pins by root | the root, the mode, the name, and 0xff with the version of the CID, if recorded |
 //! | `w`, `W` | frontiers of gradual pins | the id, the part, and the vertex |
 //! | `f`, `F` | references | their names |
 //! | `h`, `H` | holds of gradual pins | the multihash, the id, and the codec |
 //!
 //! In each pair of letters, the lower case belongs to the first [`Slot`] and the upper case to the second.
 
+use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::key_list::KeyList;
 use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
@@ -30,6 +31,7 @@ use crate::gradual_pin::Part;
 use crate::label::Label;
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
+use crate::pin_root::PinRoot;
 use crate::record::DecodeRecordError;
 use crate::row::Slot;
 use crate::vertex::Vertex;
@@ -163,7 +165,7 @@ impl Keys {
         self.of_block(Kind::Roots, multihash)
     }
 
-    pub(crate) fn root(self, root: &Vertex, mode: PinMode, name: &Label) -> Vec<u8> {
+    pub(crate) fn root(self, PinRoot { vertex: root, version }: PinRoot, mode: PinMode, name: &Label) -> Vec<u8> {
         let mut key = self.roots_of(&root.multihash);
         key.extend_from_slice(&root.codec.0.to_be_bytes());
         key.push(match mode {
@@ -171,6 +173,12 @@ impl Keys {
             PinMode::Recursive => 1,
         });
         key.extend_from_slice(name.as_str().as_bytes());
+        // No name has the byte 0xff, since names are UTF-8.
+        key.extend_from_slice(match version {
+            None => &[],
+            Some(CidVersion::V0) => &[0xff, 0],
+            Some(CidVersion::V1) => &[0xff, 1],
+        });
         key
     }
 

@@ -27,6 +27,12 @@ impl Notes {
         if NOTES_MAX < notes.len() || NOTES_BYTES_MAX < bytes { Err(TooManyNotes) } else { Ok(Self(notes)) }
     }
 
+    /// Whether each note of `others` is among these notes.
+    #[must_use]
+    pub fn includes(&self, others: &Self) -> bool {
+        others.0.iter().all(|(key, value)| self.0.get(key) == Some(value))
+    }
+
     /// All notes.
     #[must_use]
     pub const fn as_map(&self) -> &BTreeMap<Label, Label> {

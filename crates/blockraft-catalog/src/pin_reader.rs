@@ -12,9 +12,11 @@ use crate::moment::{RowError, bonds_in, row_in, sight_in};
 use crate::overlay::after_prefix;
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
+use crate::pin_root::PinRoot;
 use crate::reach::{Lack, Missing, Sight};
 use crate::reader::{AsOf, CatalogReader};
 use crate::record::{DecodeRecordError, decode};
+use crate::totals::TotalsRecord;
 use crate::vertex::Vertex;
 use blockraft_table::table::{KeyRange, Pair, Table, View};
 
@@ -71,6 +73,19 @@ impl<T: Table> CatalogReader<T> {
         Ok(view.get(&keys.totals()).map_err(|source| RowError::Table { source })?.is_some())
     }
 
+    /// Whether the log ever had a [request command](crate::RequestCommand).
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn knows_requests(&self) -> Result<AsOf<bool>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let record = view.get(&keys.totals()).map_err(|source| RowError::Table { source })?;
+        let record = record.map(|record| TotalsRecord::decode(&record)).transpose();
+        let value = record.map_err(|source| RowError::Pin { source })?.is_some_and(|record| record.has_requests);
+        Ok(AsOf { position, value })
+    }
+
     /// The record of a gradual pin; `None` after the last step of its release.
     ///
     /// # Errors
@@ -78,17 +93,37 @@ impl<T: Table> CatalogReader<T> {
     pub fn gradual_pin(&self, id: &PinId) -> Result<AsOf<Option<GradualPin>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: record_in(view.as_ref(), &keys.pin(id))? })
+        Ok(AsOf { position, value: pin_in(view.as_ref(), keys, id)? })
     }
 
-    /// The gradual pin with this root, mode and name, unless it is being released.
+    /// A gradual pin with this root, mode and name in any spelling, unless it is being released.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
     pub fn find_pin(&self, root: &Vertex, mode: PinMode, name: &Label) -> Result<AsOf<Option<PinId>>, RowError> {
+        let AsOf { position, value } = self.find_pins(root, mode, name)?;
+        Ok(AsOf { position, value: value.first().map(|(id, _)| *id) })
+    }
+
+    /// The gradual pins with this root, mode and name: one per spelling, and one without a recorded spelling, at most.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn find_pins(
+        &self,
+        root: &Vertex,
+        mode: PinMode,
+        name: &Label,
+    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: record_in(view.as_ref(), &keys.root(root, mode, name))? })
+        let mut pins = Vec::new();
+        for root in PinRoot::any(*root).spellings() {
+            if let Some(id) = record_in(view.as_ref(), &keys.root(root, mode, name))? {
+                pins.extend(pin_in(view.as_ref(), keys, &id)?.map(|pin| (id, pin)));
+            }
+        }
+        Ok(AsOf { position, value: pins })
     }
 
     /// Lists all pins: gradual pins in the order of their ids, then immediate pins in the order of their roots.
@@ -115,7 +150,7 @@ impl<T: Table> CatalogReader<T> {
         let first = after.map_or_else(|| keys.first(Kind::Pins), |after| behind(keys.pin(&after)));
         let pairs = scan(view.as_ref(), &first, &keys.end(Kind::Pins), limit)?;
         let is_last = pairs.len() < limit;
-        let gradual = |(key, record): Pair| Ok((keys.pin_id(&key)?, decode(&record)?));
+        let gradual = |(key, record): Pair| Ok((keys.pin_id(&key)?, GradualPin::decode(&record)?));
         let pins = pairs.into_iter().map(gradual).collect::<Result<Vec<(PinId, GradualPin)>, DecodeRecordError>>();
         let pins = pins.map_err(|source| RowError::Pin { source })?;
         let last = pins.last().map(|(id, _)| PinCursor::Gradual(*id)).filter(|_| !is_last);
@@ -141,11 +176,12 @@ impl<T: Table> CatalogReader<T> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let all = keys.roots_of(root);
-        let first = after.map_or_else(|| all.clone(), |after| behind(keys.root(&after.root, after.mode, &after.name)));
+        let first =
+            after.map_or_else(|| all.clone(), |after| behind(keys.root(after.spelled_root(), after.mode, &after.name)));
         let pairs = scan(view.as_ref(), &first.max(all.clone()), &after_prefix(all), limit)?;
         let pin = |(_, id): Pair| {
             let id = decode(&id).map_err(|source| RowError::Pin { source })?;
-            let pin = record_in(view.as_ref(), &keys.pin(&id))?;
+            let pin = pin_in(view.as_ref(), keys, &id)?;
             Ok((id, pin.ok_or(RowError::Pin { source: DecodeRecordError::Pin })?))
         };
         Ok(AsOf { position, value: pairs.into_iter().map(pin).collect::<Result<_, _>>()? })
@@ -194,7 +230,7 @@ impl<T: Table> CatalogReader<T> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let Some(GradualPin { mode, .. }) = record_in(view.as_ref(), &keys.pin(id))? else {
+        let Some(GradualPin { mode, .. }) = pin_in(view.as_ref(), keys, id)? else {
             return Ok(AsOf { position, value: PinPage { items: Vec::new(), next: None } });
         };
         let all = keys.frontier_of(id, Part::Lacking);
@@ -216,7 +252,7 @@ impl<T: Table> CatalogReader<T> {
     pub fn lacking_next(&self, id: &PinId) -> Result<AsOf<Vec<Missing>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let pin: Option<GradualPin> = record_in(view.as_ref(), &keys.pin(id))?;
+        let pin = pin_in(view.as_ref(), keys, id)?;
         let is_next = |pin: &GradualPin| pin.phase == PinPhase::Filling && pin.frontier.next_part() == Part::Lacking;
         let Some(GradualPin { mode, frontier, .. }) = pin.filter(is_next) else {
             return Ok(AsOf { position, value: Vec::new() });
@@ -274,6 +310,11 @@ pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> R
 pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
     let record = view.get(key).map_err(|source| RowError::Table { source })?;
     record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+}
+
+pub(crate) fn pin_in(view: &dyn View, keys: Keys, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+    let record = view.get(&keys.pin(id)).map_err(|source| RowError::Table { source })?;
+    record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
 }
 
 /// The first key after `key`.

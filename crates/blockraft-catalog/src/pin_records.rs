@@ -84,7 +84,7 @@ impl ReceivedRecords {
                 Kind::Totals if rest.is_empty() => self.expected = Some(TotalsRecord::decode(value)?.totals),
                 Kind::Pins => {
                     keys.pin_id(&key)?;
-                    decode::<GradualPin>(value)?;
+                    GradualPin::decode(value)?;
                 }
                 Kind::References => {
                     keys.reference_name(&key)?;

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 
-use crate::gradual_pin::{GradualPin, PinPhase};
+use crate::gradual_pin::PinPhase;
 use crate::keys::{Keys, Kind};
 use crate::moment::{RowError, bonds_in};
 use crate::overlay::after_prefix;
 use crate::pin::PinMode;
-use crate::pin_reader::{behind, record_in, scan};
+use crate::pin_reader::{ListedPin, PinPage, behind, pin_in, scan};
 use crate::reader::{AsOf, CatalogReader};
 use crate::record::{DecodeRecordError, decode};
 use crate::vertex::Vertex;
@@ -35,29 +35,50 @@ impl<T: Table> CatalogReader<T> {
     /// # Errors
     /// As [`visible`](Self::visible).
     pub fn pinned_roots(&self, after: Option<Multihash>, limit: usize) -> Result<AsOf<RootPage>, RowError> {
+        let AsOf { position, value: PinPage { items, next } } = self.pins_by_root(after, limit)?;
+        let nameless = |listed| match listed {
+            ListedPin::Immediate { root, mode } => Some((root, mode)),
+            ListedPin::Gradual { pin, .. } => {
+                (pin.name.as_str().is_empty() && pin.phase == PinPhase::Complete).then_some((pin.root, pin.mode))
+            }
+        };
+        let pins: BTreeSet<(Vertex, PinMode)> = items.into_iter().filter_map(nameless).collect();
+        Ok(AsOf { position, value: RootPage { pins: pins.into_iter().collect(), next } })
+    }
+
+    /// Lists all pins of the roots on a page of [`pinned_roots`](Self::pinned_roots), without pins that are being
+    /// released. A page has all pins of its roots.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn pins_by_root(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<AsOf<PinPage<ListedPin, Multihash>>, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let bonds = bonds_in(view.as_ref(), keys, after, None, limit)?;
         let last = bonds.last().map(|(multihash, _)| *multihash).filter(|_| bonds.len() == limit);
-        let RootPage { pins: gradual, next: cut } = nameless_roots(view.as_ref(), keys, (after, last), limit)?;
+        let PinPage { items: gradual, next: cut } = gradual_pins(view.as_ref(), keys, (after, last), limit)?;
         let next = cut.or(last);
         let immediate = bonds.into_iter().flat_map(|(multihash, bond)| {
             bond.pins.into_iter().map(move |(codec, mode)| (Vertex { multihash, codec }, mode))
         });
         let immediate = immediate.filter(|(root, _)| next.is_none_or(|next| root.multihash <= next));
-        let pins: BTreeSet<(Vertex, PinMode)> = immediate.chain(gradual).collect();
-        Ok(AsOf { position, value: RootPage { pins: pins.into_iter().collect(), next } })
+        let items = immediate.map(|(root, mode)| ListedPin::Immediate { root, mode }).chain(gradual).collect();
+        Ok(AsOf { position, value: PinPage { items, next } })
     }
 }
 
-/// The complete gradual pins without a name whose roots are behind `after` and not behind `last`, among about `limit` pins.
-fn nameless_roots(
+/// The gradual pins whose roots are behind `after` and not behind `last`, among about `limit` pins.
+fn gradual_pins(
     view: &dyn View,
     keys: Keys,
     (after, last): (Option<Multihash>, Option<Multihash>),
     limit: usize,
-) -> Result<RootPage, RowError> {
+) -> Result<PinPage<ListedPin, Multihash>, RowError> {
     let behind_root = |root: Multihash| after_prefix(keys.roots_of(&root));
     let mut first = after.map_or_else(|| keys.first(Kind::Roots), behind_root);
     let end = last.map_or_else(|| keys.end(Kind::Roots), behind_root);
@@ -67,20 +88,18 @@ fn nameless_roots(
         let is_last = pairs.len() < limit;
         for (key, id) in pairs {
             let id = decode(&id).map_err(|source| RowError::Pin { source })?;
-            let pin: Option<GradualPin> = record_in(view, &keys.pin(&id))?;
+            let pin = pin_in(view, keys, &id)?;
             let pin = pin.ok_or(RowError::Pin { source: DecodeRecordError::Pin })?;
             // A page never ends between two pins of one root.
             if limit <= seen && root != Some(pin.root.multihash) {
-                return Ok(RootPage { pins, next: root });
+                return Ok(PinPage { items: pins, next: root });
             }
             (seen, root) = (seen + 1, Some(pin.root.multihash));
-            if pin.name.as_str().is_empty() && pin.phase == PinPhase::Complete {
-                pins.push((pin.root, pin.mode));
-            }
+            pins.push(ListedPin::Gradual { id, pin: Box::new(pin) });
             first = behind(key);
         }
         if is_last {
-            return Ok(RootPage { pins, next: None });
+            return Ok(PinPage { items: pins, next: None });
         }
     }
 }

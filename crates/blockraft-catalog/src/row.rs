@@ -48,6 +48,8 @@ pub(crate) enum Graphs {
     Ever,
     /// The catalog had a command for gradual pins. A release without support for gradual pins must not open the table.
     Gradual,
+    /// The catalog had a [request command](crate::RequestCommand). Releases before 0.2.0 must not open the table.
+    Requests,
 }
 
 /// One of two places for the rows. The other slot is empty, or holds a snapshot that is not yet or no longer in force.
@@ -85,12 +87,14 @@ impl StateRecord {
             (Graphs::Never, Slot::First) => encode(&(genesis, state)),
             (Graphs::Never, Slot::Second) => encode_as(SLOT_VERSION, &(genesis, state, slot)),
             (Graphs::Ever, _) => encode_as(GRAPHS_VERSION, &(genesis, state, slot)),
+            (Graphs::Requests, _) => encode_as(REQUESTS_VERSION, &(genesis, state, slot)),
             (Graphs::Gradual, _) => encode_as(GRADUAL_VERSION, &(genesis, state, slot)),
         }
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         let (version, graphs) = match record.first() {
+            Some(&REQUESTS_VERSION) => (REQUESTS_VERSION, Graphs::Requests),
             Some(&GRADUAL_VERSION) => (GRADUAL_VERSION, Graphs::Gradual),
             Some(&GRAPHS_VERSION) => (GRAPHS_VERSION, Graphs::Ever),
             Some(&SLOT_VERSION) => (SLOT_VERSION, Graphs::Never),
@@ -109,3 +113,5 @@ const SLOT_VERSION: u8 = 2;
 const GRAPHS_VERSION: u8 = 3;
 /// A state record of a table that has, or had, gradual pins.
 const GRADUAL_VERSION: u8 = 4;
+/// A state record of a table that had a request command.
+const REQUESTS_VERSION: u8 = 5;

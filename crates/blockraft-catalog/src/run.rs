@@ -8,7 +8,7 @@ use crate::batch;
 use crate::command::{Command, Request};
 use crate::dag::{DagRun, Removal};
 use crate::gradual::GradualRun;
-use crate::gradual_pin::{Frontier, GradualPin, PinPhase};
+use crate::gradual_pin::GradualPin;
 use crate::graph_command::{AnyCommand, AnyRequest, GraphCommand};
 use crate::graph_outcome::{AnyOutcome, AppliedAny, GraphOutcome};
 use crate::imports::{ChangedImports, ImportsRun};
@@ -17,6 +17,10 @@ use crate::moment::RowError;
 use crate::names::Names;
 use crate::outcome::{Outcome, Settled};
 use crate::pin_id::PinId;
+use crate::pin_root::PinRoot;
+use crate::pin_rules::PinRules;
+use crate::request_command::RequestCommand;
+use crate::request_run::RequestRun;
 use crate::row::{CatalogState, Graphs, Row, Slot, StateRecord};
 use crate::session::Known;
 use crate::sessions::{ChangedSessions, SessionsRun};
@@ -86,6 +90,9 @@ impl Run<'_> {
                         effects.extend(effect);
                         AnyOutcome::Basic(settled)
                     })
+                }
+                AnyCommand::Graph(GraphCommand::Request(command)) => {
+                    self.settle_request(position, number, turn, command).map(AnyOutcome::Graph)
                 }
                 AnyCommand::Graph(command) => {
                     self.settle_graph(position, number, (turn, command), &mut effects).map(AnyOutcome::Graph)
@@ -158,6 +165,17 @@ impl Run<'_> {
         Ok(outcome)
     }
 
+    fn settle_request(
+        &mut self,
+        position: Position,
+        number: u32,
+        turn: Option<Turn>,
+        command: RequestCommand,
+    ) -> Result<GraphOutcome, RowError> {
+        let Self { dag, gradual, imports, sessions, .. } = self;
+        RequestRun { pins: PinRules { dag, gradual }, imports, position, number, turn }.settle(sessions, command)
+    }
+
     fn obey_graph(
         &mut self,
         position: Position,
@@ -168,13 +186,11 @@ impl Run<'_> {
         let Self { gradual, dag, .. } = self;
         match command {
             GraphCommand::OpenPin { root, mode, name, notes } => {
-                let (phase, frontier) = (PinPhase::Filling, Frontier::default());
-                let (vertices, blocks, bytes) = (0, 0, 0);
-                let pin =
-                    GradualPin { root, mode, name, notes, opened: position, phase, vertices, blocks, bytes, frontier };
+                let pin = GradualPin::new(PinRoot::any(root), mode, name, notes, position);
                 gradual.open(dag, PinId { opened: position.index, number }, pin)
             }
-            GraphCommand::AdvancePin { pin } => gradual.advance(dag, &pin),
+            GraphCommand::AdvancePin { pin } => PinRules { dag, gradual }.advance(&pin),
+            GraphCommand::Request(command) => self.settle_request(position, number, None, command),
             GraphCommand::ReleasePin { pin } => gradual.release(dag, &pin),
             GraphCommand::MoveReference(change) => gradual.move_reference(dag, position, change),
             GraphCommand::Publish { import: _, pin, reference } => gradual.publish(dag, position, pin, reference),
@@ -275,9 +291,7 @@ impl Run<'_> {
         if dag.has_bonds() || !imports.is_empty() {
             graphs = graphs.max(Graphs::Ever);
         }
-        if gradual.is_used() {
-            graphs = Graphs::Gradual;
-        }
+        graphs = gradual.graphs().unwrap_or(graphs);
         let changed_pins = gradual.take_changed();
         let mut changes = dag.finish(sessions.changes(keys).len() + 1);
         changes.extend(gradual.finish(collects_since));

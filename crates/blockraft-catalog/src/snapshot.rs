@@ -169,7 +169,7 @@ impl<'a> Export<'a> {
         let carried = CarriedBond { bond, links };
         Ok(match self.graphs {
             Graphs::Never | Graphs::Ever => carried.encode(),
-            Graphs::Gradual => carried.encode_with_gradual_pins(),
+            Graphs::Gradual | Graphs::Requests => carried.encode_with_gradual_pins(),
         })
     }
 }

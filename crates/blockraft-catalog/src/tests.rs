@@ -19,6 +19,7 @@ mod model_dag;
 mod outcome_list;
 mod readers;
 mod references;
+mod requests;
 mod roots;
 mod sessions;
 mod snapshot;

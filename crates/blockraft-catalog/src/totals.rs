@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::keys::{Keys, Kind};
 use crate::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
+use crate::row::Graphs;
 
 /// The number of records of each kind. The record exists once the catalog had a command for gradual pins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,22 +24,33 @@ pub(crate) struct TotalsRecord {
     pub(crate) totals: Totals,
     /// The entry with the first [`CollectOlder`](crate::GraphCommand::CollectOlder).
     pub(crate) collects_since: Option<LogIndex>,
+    /// Whether the log had a [request command](crate::RequestCommand).
+    pub(crate) has_requests: bool,
 }
 
 impl TotalsRecord {
+    pub(crate) const fn graphs(&self) -> Graphs {
+        if self.has_requests { Graphs::Requests } else { Graphs::Gradual }
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         match self.collects_since {
+            since if self.has_requests => encode_as(REQUESTS_VERSION, &(self.totals, since)),
             None => encode(&self.totals),
             Some(since) => encode_as(COLLECTS_VERSION, &(self.totals, since)),
         }
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        if record.first() == Some(&REQUESTS_VERSION) {
+            let (totals, collects_since) = decode_as(REQUESTS_VERSION, record)?;
+            return Ok(Self { totals, collects_since, has_requests: true });
+        }
         if record.first() == Some(&COLLECTS_VERSION) {
             let (totals, since) = decode_as(COLLECTS_VERSION, record)?;
-            return Ok(Self { totals, collects_since: Some(since) });
+            return Ok(Self { totals, collects_since: Some(since), has_requests: false });
         }
-        Ok(Self { totals: decode(record)?, collects_since: None })
+        Ok(Self { totals: decode(record)?, collects_since: None, has_requests: false })
     }
 
     /// The record in `view`, if one exists.
@@ -70,3 +82,5 @@ impl Totals {
 
 /// A record of a catalog that had a [`CollectOlder`](crate::GraphCommand::CollectOlder).
 const COLLECTS_VERSION: u8 = 2;
+/// A record of a catalog that had a request command.
+const REQUESTS_VERSION: u8 = 3;

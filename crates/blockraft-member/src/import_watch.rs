@@ -43,6 +43,12 @@ impl ImportWatch {
         self.seen = seen;
         due
     }
+
+    /// The time since the first look that saw the last renewal of an import; `None` if no look has seen the import.
+    #[must_use]
+    pub fn idle_for(&self, import: ImportId, now: Duration) -> Option<Duration> {
+        self.seen.get(&import).map(|(_, since)| now.saturating_sub(*since))
+    }
 }
 
 #[cfg(test)]

@@ -70,6 +70,7 @@ pub mod batch_course;
 pub mod forwarding;
 pub mod freshness;
 pub mod import_watch;
+pub mod pin_course;
 pub mod read_course;
 pub mod write_batch;
 pub mod write_course;

@@ -6,7 +6,7 @@
 //! member runs an earlier release.
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits, PushError};
-use blockraft_catalog::{AnyCommand, AnyRequest, Command};
+use blockraft_catalog::{AnyCommand, AnyRequest, Command, GraphCommand, RequestCommand};
 use bytes::Bytes;
 
 use crate::config::NodeLimits;
@@ -36,15 +36,18 @@ pub struct Filled<T> {
 enum Kind {
     Put,
     Graph,
+    Enable,
     Other,
 }
 
 /// Moves as many commands of the first command's kind as fit from `gathered` into a batch.
 ///
-/// Puts are one kind, commands for gradual pins and references another, and all other commands the third.
+/// Puts are one kind, commands for gradual pins and references another, [`RequestCommand::Enable`] the third, and all
+/// other commands the fourth.
 pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
     let kind = |submission: &Submission<T>| match submission.request.command {
         AnyCommand::Basic(Command::Put { .. }) => Kind::Put,
+        AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)) => Kind::Enable,
         AnyCommand::Graph(_) => Kind::Graph,
         _ => Kind::Other,
     };

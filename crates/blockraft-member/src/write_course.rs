@@ -13,7 +13,8 @@ use core::time::Duration;
 use blockraft_blocks::Block;
 use blockraft_catalog::batch::INLINE_BYTES_MAX;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, AnyRequest, Command, ForeignOutcome, GraphOutcome, PutOutcome, Settled, TurnRefusal,
+    AnyCommand, AnyOutcome, AnyRequest, Command, ForeignOutcome, GraphOutcome, Outcome, PutOutcome, Settled,
+    TurnRefusal,
 };
 use blockraft_exchange::effect::PutFailure;
 use blockraft_types::{NodeId, Position, Turn};
@@ -86,7 +87,7 @@ pub enum Step {
 /// The result of a successful write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Done {
-    /// The outcome, and the position of the entry; [`Nothing`](blockraft_catalog::Outcome::Nothing) for a command with a
+    /// The outcome, and the position of the entry; [`Nothing`](Outcome::Nothing) for a command with a
     /// `graph` outcome.
     pub settled: Settled,
     /// The outcome of a command for gradual pins or references.
@@ -285,7 +286,7 @@ impl WriteCourse {
     /// Reports the fate of the submitted command.
     pub fn submitted(&mut self, fate: CommandFate, view: View) -> Step {
         let (obstacle, leader) = match fate {
-            CommandFate::Settled(done) => match done.settled.outcome.turn_refusal() {
+            CommandFate::Settled(done) => match session_answer(done).turn_refusal() {
                 None => return Step::Answer(self.done(done)),
                 Some(TurnRefusal::SessionExpired) => {
                     return Step::Answer(Err(self.undone(WriteError::SessionExpired)));
@@ -379,10 +380,10 @@ impl WriteCourse {
 
     /// The answer to the client for a command that was carried out.
     fn done(&self, done: Done) -> Result<Done, WriteError> {
-        let outcome = done.settled.outcome;
+        let outcome = session_answer(done);
         let is_own = match &self.command {
             AnyCommand::Basic(command) => done.graph.is_none() && command.may_come_to(outcome),
-            _ => done.graph.is_some(),
+            _ => done.graph.is_some_and(|outcome| !matches!(outcome, GraphOutcome::Refused { .. })),
         };
         if is_own {
             return Ok(done);
@@ -401,6 +402,14 @@ impl WriteCourse {
 
     fn not_proposed(&self, reason: Obstacle, leader: Option<NodeId>, view: View) -> WriteError {
         WriteError::NotProposed { within: self.within, reason, leader: leader.or(view.leader) }
+    }
+}
+
+/// The outcome as the command's session gave it.
+const fn session_answer(done: Done) -> Outcome {
+    match done.graph {
+        Some(GraphOutcome::Refused { outcome }) => outcome,
+        _ => done.settled.outcome,
     }
 }
 

@@ -44,7 +44,7 @@ pub enum WriteError {
     },
     /// The command is for gradual pins or references, and a member isn't known to run a release with them: the member is
     /// older, or not connected. The write did not happen.
-    #[error("member {node} isn't known to run a release with gradual pins and references; nothing was written")]
+    #[error("member {node} isn't known to run a release with this command: upgrade or start it; nothing was written")]
     MemberTooOld {
         /// The member.
         node: NodeId,

@@ -1,0 +1,44 @@
+//! Who keeps an import open, as its id records it.
+
+use blockraft_types::{ImportId, LogIndex, Turn};
+use serde::{Deserialize, Serialize};
+
+/// The process that keeps an import open. Nodes choose the lease by the holder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ImportHolder {
+    /// A client, or any holder of an import from [`Command::OpenImport`](crate::Command::OpenImport).
+    Client,
+    /// A node, for an upload that can't outlive the node's process.
+    Node,
+}
+
+impl ImportHolder {
+    /// The holder of an import.
+    #[must_use]
+    pub const fn of(import: ImportId) -> Self {
+        if FIRST_NUMBER <= import.number && import.number % 2 == 1 { Self::Node } else { Self::Client }
+    }
+
+    /// The id of the import that command `place` of the entry `opened` opens.
+    ///
+    /// A session records a command's entry, but not its place. So the number follows from the turn, if there is one.
+    #[must_use]
+    pub fn import(self, opened: LogIndex, place: u32, turn: Option<&Turn>) -> ImportId {
+        let serial = turn.map_or(u64::from(place), |Turn { session, sequence, .. }| {
+            let session = (session.opened.0 << 12) ^ u64::from(session.number);
+            (session.wrapping_mul(SCATTER) >> 32).wrapping_add(sequence.0)
+        });
+        let serial = (serial % SERIALS) as u32;
+        ImportId { opened, number: FIRST_NUMBER + 2 * serial + u32::from(self == Self::Node) }
+    }
+}
+
+/// Above all places in an entry, which are the numbers of other imports.
+const FIRST_NUMBER: u32 = 4_096;
+
+/// If two imports of one entry draw the same of so many serial numbers, the second is refused.
+const SERIALS: u64 = 1 << 30;
+
+/// 2^64 divided by the golden ratio: neighbouring sessions get distant serial numbers.
+const SCATTER: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -1,0 +1,153 @@
+//! The rules of requests about pins, decided while entries are applied.
+
+use blockraft_types::Position;
+
+use crate::dag::DagRun;
+use crate::gradual::GradualRun;
+use crate::gradual_pin::{GradualPin, PinPhase};
+use crate::graph_outcome::GraphOutcome;
+use crate::label::Label;
+use crate::moment::RowError;
+use crate::notes::Notes;
+use crate::pin::PinMode;
+use crate::pin_id::PinId;
+use crate::pin_root::PinRoot;
+use crate::request_command::{NewPin, PinNames, PinSelection};
+
+/// The pins of both kinds.
+pub(crate) struct PinRules<'run, 'view> {
+    pub(crate) dag: &'run mut DagRun<'view>,
+    pub(crate) gradual: &'run mut GradualRun,
+}
+
+impl PinRules<'_, '_> {
+    /// Joins the requested pin, or opens the pin as `new_id`.
+    pub(crate) fn add(
+        &mut self,
+        position: Position,
+        new_id: PinId,
+        request: &NewPin,
+    ) -> Result<GraphOutcome, RowError> {
+        let NewPin { root, mode, name, notes, is_exclusive, waits, .. } = request.clone();
+        if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(request.scope())? {
+            return Ok(GraphOutcome::PinnedRecursively);
+        }
+        let alike = self.gradual.named(self.dag, request.scope(), mode, &name)?;
+        if !waits && !alike.is_empty() && !alike.iter().any(|(_, pin)| pin.notes.includes(&notes)) {
+            return Ok(GraphOutcome::OtherNotes);
+        }
+        let is_plain = name == Label::default() && notes == Notes::default();
+        let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
+            || (is_plain && self.dag.has_pin(root.vertex, mode)?);
+        let joined = self.joined(request)?;
+        let (id, mut pin) = joined.unwrap_or_else(|| (new_id, GradualPin::new(root, mode, name, notes, position)));
+        pin.terms.waits |= waits;
+        if is_exclusive && mode == PinMode::Recursive {
+            pin.terms.replaces_direct = Some(request.scope());
+        }
+        let outcome = if id == new_id {
+            self.gradual.open(self.dag, id, pin)?
+        } else {
+            self.gradual.set_pin(&id, &pin);
+            GraphOutcome::PinExists { pin: id }
+        };
+        Ok(if was_pinned { GraphOutcome::AlreadyPinned { pin: id } } else { outcome })
+    }
+
+    /// The existing pin that serves a request.
+    pub(crate) fn joined(&self, request: &NewPin) -> Result<Option<(PinId, GradualPin)>, RowError> {
+        // A removal under either spelling takes a pin without a recorded spelling. So that pin can't stand in for the
+        // requested pin.
+        let serves =
+            |pin: &GradualPin| pin.spelled_root() == request.root || (request.waits && pin.terms.version.is_none());
+        let alike = self.gradual.named(self.dag, request.root, request.mode, &request.name)?;
+        Ok(alike.into_iter().find(|(_, pin)| serves(pin)))
+    }
+
+    /// Does the next step of a pin. A complete pin replaces the direct pin, if a request has asked for that.
+    pub(crate) fn advance(&mut self, id: &PinId) -> Result<GraphOutcome, RowError> {
+        let outcome = self.gradual.advance(self.dag, id)?;
+        if outcome == GraphOutcome::PinComplete
+            && let Some(mut pin) = self.gradual.pin(self.dag, id)?
+            && let Some(root) = pin.terms.replaces_direct.take()
+        {
+            self.gradual.set_pin(id, &pin);
+            // Direct pins with names belong to others, and have to outlast this pin.
+            for direct in self.selected(root, PinMode::Direct, &PinNames::Only(Label::default()))? {
+                self.remove_one(root, PinMode::Direct, direct)?;
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// Releases the pin of a failed request, unless another request may rely on the pin.
+    pub(crate) fn abandon(&mut self, id: &PinId, notes: &Notes) -> Result<GraphOutcome, RowError> {
+        let Some(pin) = self.gradual.pin(self.dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+        match pin.phase {
+            PinPhase::Complete => Ok(GraphOutcome::PinComplete),
+            PinPhase::Filling if pin.terms.waits || pin.notes != *notes => Ok(GraphOutcome::PinIncomplete),
+            PinPhase::Filling | PinPhase::Releasing => self.gradual.release(self.dag, id),
+        }
+    }
+
+    pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<GraphOutcome, RowError> {
+        let is_complete = self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.phase == PinPhase::Complete);
+        if is_complete && old != new { self.gradual.release(self.dag, old) } else { Ok(GraphOutcome::PinIncomplete) }
+    }
+
+    pub(crate) fn remove(&mut self, selection: &PinSelection) -> Result<GraphOutcome, RowError> {
+        let PinSelection { root, modes, names, successor } = selection;
+        if let Some(successor) = successor
+            && !self.is_pinned_recursively(*successor)?
+        {
+            return Ok(GraphOutcome::PinIncomplete);
+        }
+        let mut pins = Vec::new();
+        for mode in [PinMode::Direct, PinMode::Recursive] {
+            pins.extend(self.selected(*root, mode, names)?.into_iter().map(|pin| (mode, pin)));
+        }
+        let Some(modes) = modes.resolve(pins.last().map(|(mode, _)| *mode)) else {
+            return Ok(GraphOutcome::PinnedRecursively);
+        };
+        let mut widest = None;
+        for (mode, pin) in pins.into_iter().filter(|(mode, _)| modes.contains(mode)) {
+            self.remove_one(*root, mode, pin)?;
+            widest = Some(mode);
+        }
+        Ok(GraphOutcome::PinsRemoved { widest })
+    }
+
+    /// Whether a root has a complete recursive pin.
+    pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> Result<bool, RowError> {
+        let is_complete = |pin: &GradualPin| pin.phase == PinPhase::Complete;
+        Ok(self.dag.has_pin(root.vertex, PinMode::Recursive)?
+            || !self.gradual.search(self.dag, root, PinMode::Recursive, 1, is_complete)?.is_empty())
+    }
+
+    fn selected(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Result<Vec<Selected>, RowError> {
+        let gradual = match names {
+            PinNames::Only(name) => self.gradual.named(self.dag, root, mode, name)?.iter().map(|(id, _)| *id).collect(),
+            PinNames::All | PinNames::Named => {
+                self.gradual.search(self.dag, root, mode, usize::MAX, |pin| names.contains(&pin.name))?
+            }
+        };
+        let has_immediate = names.contains(&Label::default()) && self.dag.has_pin(root.vertex, mode)?;
+        Ok(gradual.into_iter().map(Selected::Gradual).chain(has_immediate.then_some(Selected::Immediate)).collect())
+    }
+
+    fn remove_one(&mut self, root: PinRoot, mode: PinMode, pin: Selected) -> Result<(), RowError> {
+        let Selected::Gradual(id) = pin else { return self.dag.unpin(root.vertex, mode).map(drop) };
+        self.gradual.release(self.dag, &id)?;
+        if mode == PinMode::Direct {
+            // One small step ends the release.
+            self.gradual.advance(self.dag, &id)?;
+        }
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Selected {
+    Immediate,
+    Gradual(PinId),
+}

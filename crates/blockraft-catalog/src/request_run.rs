@@ -1,0 +1,132 @@
+//! Applies request commands, and records their outcomes in sessions.
+
+use blockraft_types::{Position, Turn};
+
+use crate::graph_outcome::GraphOutcome;
+use crate::imports::ImportsRun;
+use crate::moment::RowError;
+use crate::outcome::{Outcome, Settled};
+use crate::pin::PinMode;
+use crate::pin_id::PinId;
+use crate::pin_root::PinRoot;
+use crate::pin_rules::PinRules;
+use crate::request_command::RequestCommand;
+use crate::session::Known;
+use crate::sessions::SessionsRun;
+use crate::vertex::Vertex;
+
+/// One request command at its place in the log.
+pub(crate) struct RequestRun<'run, 'view> {
+    pub(crate) pins: PinRules<'run, 'view>,
+    pub(crate) imports: &'run mut ImportsRun<'view>,
+    pub(crate) position: Position,
+    /// The place of the command in its entry.
+    pub(crate) number: u32,
+    pub(crate) turn: Option<Turn>,
+}
+
+impl RequestRun<'_, '_> {
+    /// Carries the command out, unless its session has already done so or refuses.
+    pub(crate) fn settle(
+        mut self,
+        sessions: &mut SessionsRun<'_>,
+        command: RequestCommand,
+    ) -> Result<GraphOutcome, RowError> {
+        self.pins.gradual.begin(self.pins.dag)?;
+        self.pins.gradual.enable_requests();
+        let Some(turn) = self.turn else { return self.obey(command) };
+        match sessions.meet(&turn, self.position.index) {
+            Known::Nothing => {
+                let outcome = self.obey(command)?;
+                sessions.settle(&turn, Settled { outcome: code_of(outcome), position: self.position });
+                Ok(outcome)
+            }
+            Known::Settled(first) => self.recall(&command, first),
+            Known::Refused(outcome) => Ok(GraphOutcome::Refused { outcome }),
+        }
+    }
+
+    fn obey(&mut self, command: RequestCommand) -> Result<GraphOutcome, RowError> {
+        let (pins, position) = (&mut self.pins, self.position);
+        match command {
+            RequestCommand::Enable => Ok(GraphOutcome::Enabled),
+            RequestCommand::OpenImport(holder) => {
+                let import = holder.import(position.index, self.number, self.turn.as_ref());
+                let is_opened = !self.imports.is_open(&import) && self.imports.open(import) == Outcome::ImportOpened;
+                Ok(if is_opened { GraphOutcome::ImportOpened { import } } else { GraphOutcome::ImportsFull })
+            }
+            RequestCommand::AddPin(request) => {
+                pins.add(position, PinId { opened: position.index, number: self.number }, &request)
+            }
+            RequestCommand::AbandonPin { pin, notes } => pins.abandon(&pin, &notes),
+            RequestCommand::RemovePins(selection) => pins.remove(&selection),
+            RequestCommand::ReplacePin { old, new } => pins.replace(&old, &new),
+            RequestCommand::ChangeReference(change) => pins.gradual.move_reference(pins.dag, position, change),
+            RequestCommand::Publish { import, change } => {
+                if !self.imports.is_open(&import) {
+                    return Ok(GraphOutcome::ImportExpired);
+                }
+                if let Some(root) = change.target.as_ref().and_then(|target| Vertex::of(&target.0))
+                    && !pins.is_pinned_recursively(PinRoot::any(root))?
+                {
+                    return Ok(GraphOutcome::PinIncomplete);
+                }
+                let outcome = pins.gradual.publish(pins.dag, position, None, Some(change))?;
+                if outcome == GraphOutcome::Published {
+                    self.imports.end(import);
+                }
+                Ok(outcome)
+            }
+        }
+    }
+
+    /// The outcome of a repetition. The pin of a repeated request may be gone, and isn't opened again.
+    fn recall(&self, command: &RequestCommand, first: Settled) -> Result<GraphOutcome, RowError> {
+        Ok(match (command, first.outcome) {
+            (RequestCommand::OpenImport(holder), Outcome::ImportOpened) => {
+                GraphOutcome::ImportOpened { import: holder.import(first.position.index, 0, self.turn.as_ref()) }
+            }
+            (RequestCommand::AddPin(request), Outcome::Pinned | Outcome::AlreadyPinned) => {
+                match self.pins.joined(request)? {
+                    None => GraphOutcome::PinAbsent,
+                    Some((pin, _)) if first.outcome == Outcome::AlreadyPinned => GraphOutcome::AlreadyPinned { pin },
+                    Some((pin, _)) => GraphOutcome::PinExists { pin },
+                }
+            }
+            (_, outcome) => {
+                let known = CODES.iter().find(|(_, code)| *code == outcome);
+                known.map_or(GraphOutcome::Refused { outcome }, |(known, _)| *known)
+            }
+        })
+    }
+}
+
+fn code_of(outcome: GraphOutcome) -> Outcome {
+    match outcome {
+        GraphOutcome::ImportOpened { .. } => Outcome::ImportOpened,
+        GraphOutcome::PinOpened { .. } | GraphOutcome::PinExists { .. } => Outcome::Pinned,
+        GraphOutcome::AlreadyPinned { .. } => Outcome::AlreadyPinned,
+        outcome => CODES.iter().find(|(known, _)| *known == outcome).map_or(Outcome::Nothing, |(_, code)| *code),
+    }
+}
+
+/// The codes under which a session stores outcomes without an id. The pairs belong to the format.
+///
+/// The released type [`Outcome`] can't get further variants, so some codes have a second meaning here.
+const CODES: [(GraphOutcome, Outcome); 15] = [
+    (GraphOutcome::Enabled, Outcome::Nothing),
+    (GraphOutcome::ImportsFull, Outcome::ImportsFull),
+    (GraphOutcome::ImportExpired, Outcome::ImportExpired),
+    (GraphOutcome::Published, Outcome::ImportEnded),
+    (GraphOutcome::ReferenceMoved, Outcome::Linked),
+    (GraphOutcome::ReferenceDiffers, Outcome::TooLarge),
+    (GraphOutcome::OtherNotes, Outcome::TooManyCodecs),
+    (GraphOutcome::PinnedRecursively, Outcome::HeldByPin),
+    (GraphOutcome::PinIncomplete, Outcome::Incomplete),
+    (GraphOutcome::PinComplete, Outcome::ImportKept),
+    (GraphOutcome::PinReleasing, Outcome::HeldByImport),
+    (GraphOutcome::PinAbsent, Outcome::Absent),
+    (GraphOutcome::PinsRemoved { widest: None }, Outcome::NotPinned),
+    (GraphOutcome::PinsRemoved { widest: Some(PinMode::Direct) }, Outcome::Collected),
+    (GraphOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }, Outcome::Unpinned),
+];

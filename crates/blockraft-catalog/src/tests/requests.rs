@@ -1,0 +1,204 @@
+//! The rules and the format of request commands.
+
+use blockraft_blocks::{Cid, Codec};
+use blockraft_table::memory::MemoryTable;
+use blockraft_types::{LogIndex, Sequence, SessionId, Turn};
+
+use super::golden::{hex, lines};
+use super::gradual::{basic, graph, leaf, link, node, pin_id, settle};
+use super::history::{Log, delete, image, name, open, pin_records, put};
+use super::snapshot::take_over;
+use crate::RequestCommand::{AbandonPin, AddPin, ChangeReference, Enable, OpenImport, Publish, RemovePins, ReplacePin};
+use crate::{
+    AnyRequest, Catalog, Command, GraphOutcome, ImportHolder, Label, NewPin, Notes, Outcome, PinId, PinMode, PinModes,
+    PinNames, PinRoot, PinSelection, ReferenceChange, RequestCommand, Target,
+};
+
+/// A catalog with a session, the root 1, and its absent leaf 2.
+struct Scene {
+    table: MemoryTable,
+    catalog: Catalog<MemoryTable>,
+    log: Log,
+}
+
+impl Scene {
+    fn new() -> Self {
+        let (table, mut log) = (MemoryTable::new(), Log::new());
+        let mut catalog = open(&table);
+        catalog.apply(&log.commands([Command::OpenSession, put(1), link(node(1), [leaf(2)])])).unwrap();
+        Self { table, catalog, log }
+    }
+
+    /// Applies a command twice in one turn. The repetition must change nothing, and tell the first outcome.
+    fn ask(&mut self, command: RequestCommand) -> GraphOutcome {
+        let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
+        let request = AnyRequest {
+            turn: Some(Turn { session, sequence, first_unanswered: Sequence(0) }),
+            command: command.into(),
+        };
+        let state = |catalog: &Catalog<MemoryTable>| (pin_records(catalog), catalog.reader().imports().unwrap().value);
+        let first = graph(&mut self.catalog, &mut self.log, request.clone());
+        let before = state(&self.catalog);
+        let expected =
+            if let GraphOutcome::PinOpened { pin } = first { GraphOutcome::PinExists { pin } } else { first };
+        assert_eq!(graph(&mut self.catalog, &mut self.log, request), expected);
+        assert_eq!(state(&self.catalog), before);
+        first
+    }
+
+    /// Adds a pin, and takes all possible steps.
+    fn add(&mut self, request: NewPin) -> PinId {
+        let (GraphOutcome::PinOpened { pin } | GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin }) =
+            self.ask(AddPin(request))
+        else {
+            panic!("refused");
+        };
+        settle(&mut self.catalog, &mut self.log, pin).unwrap();
+        pin
+    }
+
+    fn basic(&mut self, command: Command) -> Outcome {
+        basic(&mut self.catalog, &mut self.log, command)
+    }
+
+    fn remove(&mut self, root: PinRoot, modes: PinModes) -> GraphOutcome {
+        self.ask(RemovePins(PinSelection::new(root, modes, PinNames::All)))
+    }
+}
+
+fn v0() -> PinRoot {
+    PinRoot::of(&Cid::v0(name(1)).unwrap()).unwrap()
+}
+
+fn v1() -> PinRoot {
+    PinRoot::of(&Cid::v1(Codec::DAG_PB, name(1))).unwrap()
+}
+
+fn recursive(root: PinRoot) -> NewPin {
+    NewPin::new(root, PinMode::Recursive, Label::default(), Notes::default())
+}
+
+fn abandon(pin: PinId) -> RequestCommand {
+    AbandonPin { pin, notes: Notes::default() }
+}
+
+fn set_site() -> ReferenceChange {
+    ReferenceChange { name: Label::new("site").unwrap(), expected: None, target: Some(Target(v1().cid())) }
+}
+
+const fn removed(widest: Option<PinMode>) -> GraphOutcome {
+    GraphOutcome::PinsRemoved { widest }
+}
+
+#[test]
+fn a_failed_request_releases_only_a_pin_that_nobody_relies_on() {
+    let mut scene = Scene::new();
+    let alone = scene.add(recursive(v0()));
+    assert_eq!(scene.ask(abandon(alone)), GraphOutcome::PinReleasing);
+    let ordered = scene.add(recursive(v1()));
+    assert_eq!(scene.add(NewPin { waits: true, ..recursive(v1()) }), ordered);
+    assert_eq!(scene.ask(abandon(ordered)), GraphOutcome::PinIncomplete);
+    let shared = scene.add(recursive(v0()));
+    scene.basic(put(2));
+    assert_eq!(scene.add(recursive(v0())), shared);
+    assert_eq!(scene.ask(abandon(shared)), GraphOutcome::PinComplete);
+    assert_eq!(scene.basic(delete(2)), Outcome::HeldByPin);
+}
+
+#[test]
+fn two_spellings_are_two_pins_and_an_older_pin_answers_to_both() {
+    let mut scene = Scene::new();
+    scene.basic(put(2));
+    for root in [v0(), v1()] {
+        scene.basic(Command::Pin { root: node(1), mode: PinMode::Recursive });
+        scene.add(recursive(PinRoot::any(node(1))));
+        assert_eq!(scene.remove(root, PinModes::Both), removed(Some(PinMode::Recursive)));
+        assert_eq!(scene.remove(PinRoot::any(node(1)), PinModes::Both), removed(None));
+    }
+    assert_ne!(scene.add(recursive(v0())), scene.add(recursive(v1())));
+    for root in [v0(), v1()] {
+        assert_eq!(scene.remove(root, PinModes::Both), removed(Some(PinMode::Recursive)));
+        assert_eq!(scene.remove(root, PinModes::Both), removed(None));
+    }
+}
+
+#[test]
+fn an_exclusive_pin_replaces_the_direct_pin_only_when_it_is_complete() {
+    let mut scene = Scene::new();
+    let exclusive = |mode| NewPin { mode, is_exclusive: true, ..recursive(v0()) };
+    let direct = scene.add(exclusive(PinMode::Direct));
+    scene.add(exclusive(PinMode::Recursive));
+    assert_eq!(scene.ask(AddPin(exclusive(PinMode::Direct))), GraphOutcome::AlreadyPinned { pin: direct });
+    scene.basic(put(2));
+    scene.add(exclusive(PinMode::Recursive));
+    assert_eq!(scene.ask(AddPin(exclusive(PinMode::Direct))), GraphOutcome::PinnedRecursively);
+    assert_eq!(scene.remove(v0(), PinModes::DirectUnlessRecursive), GraphOutcome::PinnedRecursively);
+    assert_eq!(scene.remove(v0(), PinModes::Only(PinMode::Direct)), removed(None));
+}
+
+#[test]
+fn a_removal_takes_any_number_of_names_and_the_widest_mode_first() {
+    let mut scene = Scene::new();
+    scene.add(NewPin { mode: PinMode::Direct, ..recursive(v0()) });
+    for number in 0..70 {
+        scene.ask(AddPin(NewPin { name: Label::new(number.to_string()).unwrap(), ..recursive(v0()) }));
+    }
+    for widest in [Some(PinMode::Recursive), Some(PinMode::Direct), None] {
+        assert_eq!(scene.remove(v0(), PinModes::Widest), removed(widest));
+    }
+}
+
+#[test]
+fn two_pins_that_replace_each_other_never_both_go() {
+    let mut scene = Scene::new();
+    scene.basic(put(2));
+    let (one, other) = (scene.add(recursive(v0())), scene.add(recursive(v1())));
+    assert_eq!(scene.ask(ReplacePin { old: one, new: other }), GraphOutcome::PinReleasing);
+    assert_eq!(scene.ask(ReplacePin { old: other, new: one }), GraphOutcome::PinIncomplete);
+    let update = PinSelection { successor: Some(v0()), ..PinSelection::new(v1(), PinModes::Both, PinNames::All) };
+    assert_eq!(scene.ask(RemovePins(update)), GraphOutcome::PinIncomplete);
+    assert_eq!(scene.remove(v1(), PinModes::Both), removed(Some(PinMode::Recursive)));
+}
+
+#[test]
+fn a_publication_needs_its_import_and_a_complete_pin() {
+    let mut scene = Scene::new();
+    let GraphOutcome::ImportOpened { import } = scene.ask(OpenImport(ImportHolder::Node)) else { panic!("refused") };
+    assert_eq!(ImportHolder::of(import), ImportHolder::Node);
+    let publish = || Publish { import, change: set_site() };
+    scene.add(recursive(v0()));
+    assert_eq!(scene.ask(publish()), GraphOutcome::PinIncomplete);
+    scene.basic(put(2));
+    scene.add(recursive(v0()));
+    assert_eq!(scene.ask(publish()), GraphOutcome::Published);
+    assert_eq!(scene.ask(publish()), GraphOutcome::ImportExpired);
+    assert_eq!(scene.ask(ChangeReference(set_site())), GraphOutcome::ReferenceDiffers);
+}
+
+#[test]
+fn version_5_is_written_as_ever_and_survives_a_restart_and_a_snapshot() {
+    let mut scene = Scene::new();
+    let notes = Notes::new([(Label::new("key").unwrap(), Label::new("value").unwrap())].into()).unwrap();
+    let commands = [
+        Enable,
+        OpenImport(ImportHolder::Node),
+        AddPin(NewPin { is_exclusive: true, waits: true, ..recursive(v1()) }),
+        AddPin(NewPin { notes, ..recursive(v1()) }),
+        abandon(pin_id(300, 7)),
+        RemovePins(PinSelection::new(v0(), PinModes::Widest, PinNames::Named)),
+        ReplacePin { old: pin_id(2, 0), new: pin_id(3, 0) },
+        ChangeReference(set_site()),
+        Publish { import: ImportHolder::Client.import(LogIndex(9), 1, None), change: set_site() },
+    ];
+    let batch = Log::new().any(commands.clone().map(crate::GraphCommand::Request)).body;
+    assert_eq!(commands.map(|command| scene.ask(command))[3], GraphOutcome::OtherNotes);
+    let written = [hex(&batch), lines(&scene.table).join("\n")].join("\n");
+    assert_eq!(written, include_str!("golden/requests.v5.hex").trim_end());
+    assert_eq!(image(&open(&scene.table)), image(&scene.catalog));
+
+    let mut target = open(&MemoryTable::new());
+    assert!(!target.reader().knows_requests().unwrap().value);
+    take_over(&mut target, &scene.catalog);
+    assert!(target.reader().knows_requests().unwrap().value);
+    assert_eq!(pin_records(&target), pin_records(&scene.catalog));
+}
