@@ -5,6 +5,8 @@ mod deletes;
 mod leadership;
 mod members;
 mod partitions;
+mod pin_races;
+mod pin_set;
 mod pins;
 mod puts;
 mod reads;

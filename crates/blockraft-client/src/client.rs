@@ -15,7 +15,7 @@ use crate::config::{ClientConfig, ClientOptions, Member, Others};
 use crate::dial::{Dialer, QuicDialer};
 use crate::first_member::{self, NoFirstMember};
 use crate::leader_route::LeaderRoute;
-use crate::pool::Pool;
+use crate::pool::{END_PATIENCE, Pool};
 use crate::roster::Roster;
 use crate::unavailable::{Trouble, Unavailable};
 
@@ -121,8 +121,10 @@ impl Client {
 
     /// Closes all connections, in a bounded time.
     ///
-    /// Calls under way fail or dial again: close a client when no call is left.
+    /// Calls under way fail or dial again: close a client when no call is left. First waits up to five seconds until all
+    /// [scoped imports](crate::ScopedImport) have ended.
     pub async fn close(&self) {
+        let _expire = tokio::time::timeout(END_PATIENCE, self.pool.scoped_imports.closed()).await;
         let slots = self.pool.roster.slots();
         join_all(slots.iter().map(|slot| slot.close())).await;
     }

@@ -8,6 +8,7 @@ use blockraft_wire::client::{GraphAnswer, GraphOperation};
 
 use crate::client::Client;
 use crate::named_pins::NamedPin;
+use crate::pin_set::PinSet;
 use crate::pins::{GraphError, cid};
 use crate::pool::Answered;
 
@@ -40,9 +41,21 @@ impl Client {
     /// # Errors
     ///
     /// [`GraphError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().covering`")]
     pub async fn pinned_via(&self, block: &Cid, after: Option<PinId>) -> Result<CoverPage, GraphError> {
+        self.pin_set().covering(block, after).await
+    }
+}
+
+impl PinSet {
+    /// A page of the pins that cover a block, without a walk through any graph. An identity CID has no pins.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn covering(&self, block: &Cid, after: Option<PinId>) -> Result<CoverPage, GraphError> {
         let Some(&multihash) = block.multihash() else { return Ok(CoverPage::default()) };
-        match self.ask_graph(GraphOperation::Cover { multihash, after }).await? {
+        match self.client.ask_graph(GraphOperation::Cover { multihash, after }).await? {
             // A listing that doesn't advance would never end.
             Answered { answer: GraphAnswer::Cover { pins, untraced, next }, .. } if next.is_none() || after < next => {
                 Ok(CoverPage { pins: pins.into_iter().map(covering).collect(), untraced, next })

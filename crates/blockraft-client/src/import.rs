@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_types::ImportId;
-use blockraft_wire::client::{GraphAnswer, GraphOperation, ReferenceChange};
+use blockraft_wire::client::{GraphAnswer, GraphChange, GraphOperation, OpenImport, ReferenceChange};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
@@ -14,8 +14,8 @@ use crate::references::check;
 
 /// An open import, kept open as long as the value lives.
 ///
-/// Open an import before the first put of a graph, [pin](Client::pin) the root, and end the import. A dropped import
-/// expires in time.
+/// Open an import before the first put of a graph, [pin](Client::pin_set) the root, and end the import. A dropped import
+/// expires in time. [`blockraft_files::keep`] takes these steps, and also ends the import after a failure.
 #[derive(Debug)]
 pub struct Import {
     client: Client,
@@ -30,7 +30,7 @@ impl Client {
     ///
     /// [`GraphError`].
     pub async fn open_import(&self) -> Result<Import, GraphError> {
-        match self.ask_graph(GraphOperation::OpenImport).await? {
+        match self.change_or(GraphChange::OpenImport, GraphOperation::OpenImport).await? {
             Answered { answer: GraphAnswer::ImportOpened { import: id }, .. } => {
                 let keeper = tokio::spawn(keep(self.clone(), id)).abort_handle();
                 Ok(Import { client: self.clone(), id, keeper })
@@ -39,9 +39,40 @@ impl Client {
             Answered { node, .. } => Err(GraphError::Unexpected { node }),
         }
     }
+
+    /// The open imports of the cluster, the oldest first. Only the client `admin` may list them.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn imports(&self) -> Result<Vec<OpenImport>, GraphError> {
+        match self.ask_graph(GraphOperation::Imports).await? {
+            Answered { answer: GraphAnswer::Imports(imports), .. } => Ok(imports),
+            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        }
+    }
+
+    /// Ends an import, whoever holds it. If its upload is still under way, a collection can make the upload's pin fail.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`]; [`ImportExpired`](GraphError::ImportExpired) if the import isn't open.
+    pub async fn end_import(&self, import: ImportId) -> Result<(), GraphError> {
+        match self.change_or(GraphChange::EndImport(import), GraphOperation::EndImport { import }).await? {
+            Answered { answer: GraphAnswer::ImportFound, .. } => Ok(()),
+            Answered { answer: GraphAnswer::ImportExpired, .. } => Err(GraphError::ImportExpired),
+            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        }
+    }
 }
 
 impl Import {
+    /// The import's id.
+    #[must_use]
+    pub const fn id(&self) -> ImportId {
+        self.id
+    }
+
     /// Ends the import. From here on, only pins protect its blocks.
     ///
     /// # Errors
@@ -49,11 +80,7 @@ impl Import {
     /// [`GraphError`]; after [`ImportExpired`](GraphError::ImportExpired), blocks without a pin may be gone.
     pub async fn end(self) -> Result<(), GraphError> {
         self.keeper.abort();
-        match self.client.ask_graph(GraphOperation::EndImport { import: self.id }).await? {
-            Answered { answer: GraphAnswer::ImportFound, .. } => Ok(()),
-            Answered { answer: GraphAnswer::ImportExpired, .. } => Err(GraphError::ImportExpired),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
-        }
+        self.client.end_import(self.id).await
     }
 
     /// Ends the import and changes a reference: both or neither. After an error, the import is still open.
@@ -69,9 +96,10 @@ impl Import {
             blockraft_files::check_inline_root(target)
                 .map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
         }
-        let operation = GraphOperation::Publish { import: self.id, change };
+        let operation = GraphOperation::Publish { import: self.id, change: change.clone() };
         let answered = loop {
-            let answered = self.client.ask_graph(operation.clone()).await?;
+            let answered =
+                self.client.change_or(GraphChange::Publish(self.id, change.clone()), operation.clone()).await?;
             if answered.answer != GraphAnswer::PinGoesOn {
                 break answered;
             }

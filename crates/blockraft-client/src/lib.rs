@@ -100,6 +100,7 @@ mod leader_route;
 pub mod list;
 pub mod members;
 pub mod named_pins;
+mod pin_set;
 pub mod pins;
 mod pool;
 mod present;
@@ -108,6 +109,7 @@ pub mod put;
 mod question;
 pub mod references;
 mod roster;
+mod scoped_import;
 mod session;
 mod slot;
 pub mod stat;
@@ -117,10 +119,11 @@ pub mod unavailable;
 mod write;
 
 pub use access::ClientAccess;
-pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey};
+pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
 pub use blockraft_wire::client::{
-    ChangeMembersOutcome, Consistency, Cursor, Histogram, ListedBlock, ListedReference, NodeStatus, PutOutcome,
-    PutTimes, Reference, ReferenceChange, Setting, StageTimes,
+    ChangeMembersOutcome, Consistency, Cursor, Histogram, ListedBlock, ListedReference, NodeStatus, OpenImport,
+    PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes, UnpinExtents, UnpinNames,
+    UnpinOptions,
 };
 pub use client::{Client, ConnectError};
 pub use config::{ClientConfig, ClientOptions, Member, Others};
@@ -132,9 +135,11 @@ pub use import::Import;
 pub use list::{ListError, ListPage};
 pub use members::ChangeMembersError;
 pub use named_pins::{NamedPin, NamedPins};
+pub use pin_set::{PinList, PinSet};
 pub use pins::{Collected, GraphError, PinOutcome, Pins};
 pub use put::{OnUnknown, PutError};
 pub use references::ReferencePage;
+pub use scoped_import::ScopedImport;
 pub use stat::StatError;
 pub use status::StatusError;
 pub use target::Target;

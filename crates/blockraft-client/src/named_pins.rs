@@ -3,15 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use blockraft_blocks::Cid;
-use blockraft_wire::client::graph::{self, NOTES_MAX, Note, PinExtent, PinId};
-use blockraft_wire::client::{GraphAnswer, GraphOperation};
+use blockraft_wire::client::graph::{self, PinExtent, PinId};
+use blockraft_wire::client::{GraphAnswer, GraphOperation, PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
 
 use crate::client::Client;
-use crate::pins::{GraphError, PinOutcome, cid, vertex};
+use crate::pins::{GraphError, PinOutcome, cid};
 use crate::pool::Answered;
-use crate::references::check;
 
-/// A pin with a name, or a pin that lacks blocks.
+/// A pin in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedPin {
     /// The root.
@@ -46,9 +45,9 @@ impl Client {
     /// # Errors
     ///
     /// [`GraphError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
     pub async fn pin_named(&self, root: &Cid, extent: PinExtent, name: &str) -> Result<PinOutcome, GraphError> {
-        check(name)?;
-        self.pin_by(root, extent, |root| GraphOperation::PinNamed { root, extent, name: name.to_owned() }).await
+        self.pin_set().add(root, &PinOptions::new(extent).named(name)).await
     }
 
     /// Pins like [`pin_named`](Self::pin_named), with metadata, which [`pinned_via`](Self::pinned_via) tells.
@@ -58,6 +57,7 @@ impl Client {
     /// # Errors
     ///
     /// [`GraphError`]; [`Impossible`](GraphError::Impossible) if the pin exists with other metadata.
+    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
     pub async fn pin_with_meta(
         &self,
         root: &Cid,
@@ -65,18 +65,10 @@ impl Client {
         name: &str,
         meta: &BTreeMap<String, String>,
     ) -> Result<PinOutcome, GraphError> {
-        check(name)?;
-        if NOTES_MAX < meta.len() {
-            return Err(GraphError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
-        }
-        let mut notes = Vec::new();
-        for (key, value) in meta {
-            check(key)?;
-            check(value)?;
-            notes.push(Note { key: key.clone(), value: value.clone() });
-        }
-        let operation = |root| GraphOperation::PinNoted { root, extent, name: name.to_owned(), notes: notes.clone() };
-        self.pin_by(root, extent, operation).await
+        let options = PinOptions::new(extent).named(name);
+        self.pin_set()
+            .add(root, &meta.iter().fold(options, |options, (key, value)| options.with_meta(key, value)))
+            .await
     }
 
     /// Removes the pin of `root` with this name, or the pins with any name; the answer tells whether there was one.
@@ -86,17 +78,16 @@ impl Client {
     /// # Errors
     ///
     /// [`GraphError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().remove`")]
     pub async fn unpin_named(&self, root: &Cid, extent: PinExtent, name: Option<&str>) -> Result<bool, GraphError> {
-        check(name.unwrap_or_default())?;
-        let Some(root) = vertex(root) else { return Ok(false) };
-        match self.ask_graph(GraphOperation::UnpinNamed { root, extent, name: name.map(str::to_owned) }).await? {
-            Answered { answer: GraphAnswer::Unpinned { existed }, .. } => Ok(existed),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
-        }
+        let mut options = UnpinOptions::new(UnpinExtents::Only(extent));
+        options.names = name.map_or(UnpinNames::Named, |name| UnpinNames::Only(name.to_owned()));
+        Ok(name != Some("") && self.pin_set().remove(root, &options).await?.is_some())
     }
 
     /// All pins that have a name or lack blocks, the oldest first. [`pins`](Self::pins) lists the others.
     #[must_use]
+    #[deprecated(since = "0.2.0", note = "use `pin_set().list`")]
     pub fn named_pins(&self) -> NamedPins {
         NamedPins { client: self.clone(), found: VecDeque::new(), next: Next::Page { after: None } }
     }

@@ -3,25 +3,18 @@
 use std::collections::VecDeque;
 
 use blockraft_blocks::{Cid, CidTarget, Multihash};
-use blockraft_files::check_inline_root;
 use blockraft_types::NodeId;
-use blockraft_wire::client::graph::{CollectPurpose, Pin, PinExtent, Survey, Vertex};
+pub use blockraft_wire::client::PinOutcome;
+use blockraft_wire::client::graph::{CollectPurpose, Pin, PinExtent, Survey, Sweep, Vertex};
 use blockraft_wire::client::reference::NAME_BYTES_MAX;
-use blockraft_wire::client::{GiveUpReason, GraphAnswer, GraphOperation};
+use blockraft_wire::client::{
+    GiveUpReason, GraphAnswer, GraphChange, GraphOperation, PinOptions, UnpinExtents, UnpinOptions,
+};
 use thiserror::Error;
 
 use crate::client::Client;
 use crate::pool::{Answered, AskError, RequestKind};
 use crate::unavailable::Unavailable;
-
-/// The effect of a pin.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum PinOutcome {
-    /// The pin is new.
-    Pinned,
-    /// The pin existed before.
-    AlreadyPinned,
-}
 
 /// A page of unpinned blocks that were collected, or counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,7 +32,7 @@ pub struct Collected {
 #[non_exhaustive]
 pub enum GraphError {
     /// No member could answer, and nothing was done. Try again later.
-    #[error("no node could do it")]
+    #[error("no node could carry out the request")]
     Unavailable(#[source] Unavailable),
     /// No attempt was answered. The request may have been carried out, or may be yet.
     #[error("whether it was done is unknown: node {node} took the request, and no outcome came back")]
@@ -116,36 +109,9 @@ impl Client {
     /// # Errors
     ///
     /// [`GraphError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
     pub async fn pin(&self, root: &Cid, extent: PinExtent) -> Result<PinOutcome, GraphError> {
-        self.pin_by(root, extent, |root| GraphOperation::Pin { root, extent }).await
-    }
-
-    /// Repeats a request for a pin until the pin is set.
-    pub(crate) async fn pin_by(
-        &self,
-        root: &Cid,
-        extent: PinExtent,
-        operation: impl Fn(Vertex) -> GraphOperation,
-    ) -> Result<PinOutcome, GraphError> {
-        let Some(vertex) = vertex(root) else {
-            if extent == PinExtent::Recursive {
-                check_inline_root(root).map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
-            }
-            return Ok(PinOutcome::AlreadyPinned);
-        };
-        loop {
-            let Answered { node, answer } = self.ask_graph(operation(vertex)).await?;
-            return match answer {
-                GraphAnswer::Pinned { already: false } => Ok(PinOutcome::Pinned),
-                GraphAnswer::Pinned { already: true } => Ok(PinOutcome::AlreadyPinned),
-                GraphAnswer::PinGoesOn => continue,
-                GraphAnswer::PinIncomplete { missing } => {
-                    Err(GraphError::Incomplete { root: root.clone(), missing: missing.iter().map(cid).collect() })
-                }
-                GraphAnswer::PinRefused { reason } => Err(GraphError::Impossible { reason }),
-                _ => Err(GraphError::Unexpected { node }),
-            };
-        }
+        self.pin_set().add(root, &PinOptions::new(extent)).await
     }
 
     /// Removes the pin without a name; the answer tells whether the pin existed.
@@ -153,17 +119,15 @@ impl Client {
     /// # Errors
     ///
     /// [`GraphError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().remove`")]
     pub async fn unpin(&self, root: &Cid, extent: PinExtent) -> Result<bool, GraphError> {
-        let Some(root) = vertex(root) else { return Ok(false) };
-        match self.ask_graph(GraphOperation::Unpin { root, extent }).await? {
-            Answered { answer: GraphAnswer::Unpinned { existed }, .. } => Ok(existed),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
-        }
+        Ok(self.pin_set().remove(root, &UnpinOptions::new(UnpinExtents::Only(extent)).named("")).await?.is_some())
     }
 
     /// All complete pins without a name, in the order of their roots' multihashes. [`named_pins`](Self::named_pins) lists
     /// the others.
     #[must_use]
+    #[deprecated(since = "0.2.0", note = "use `pin_set().list`")]
     pub fn pins(&self) -> Pins {
         Pins { client: self.clone(), found: VecDeque::new(), next: Next::Page { after: None } }
     }
@@ -186,6 +150,30 @@ impl Client {
             }
             Answered { answer: GraphAnswer::HeldByImport, .. } => Err(GraphError::HeldByImport),
             Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        }
+    }
+
+    /// Removes a page of blocks like [`collect`](Self::collect), and also counts the unpinned blocks that stay.
+    ///
+    /// A node of an earlier release counts none as spared.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn sweep(&self, after: Option<Multihash>) -> Result<Sweep, GraphError> {
+        match self.ask_graph(GraphOperation::Sweep { after }).await {
+            // A listing that doesn't advance would never end.
+            Ok(Answered { answer: GraphAnswer::Swept(sweep), .. }) if sweep.next.is_none() || after < sweep.next => {
+                Ok(sweep)
+            }
+            Ok(Answered { answer: GraphAnswer::HeldByImport, .. }) => Err(GraphError::HeldByImport),
+            Ok(Answered { node, .. }) => Err(GraphError::Unexpected { node }),
+            Err(GraphError::TooOld { .. }) => {
+                let (page, mut sweep) = (self.collect(after, CollectPurpose::Remove).await?, Sweep::default());
+                (sweep.blocks, sweep.bytes, sweep.next) = (page.blocks, page.bytes, page.next);
+                Ok(sweep)
+            }
+            Err(error) => Err(error),
         }
     }
 
@@ -214,15 +202,37 @@ impl Client {
             | GraphOperation::EndImport { .. }
             | GraphOperation::ChangeReference(_)
             | GraphOperation::Publish { .. }
+            | GraphOperation::Sweep { .. }
             | GraphOperation::UnpinNamed { .. }
             | GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } => RequestKind::Write,
             _ => RequestKind::Repeatable,
         };
-        match self.pool.ask(&operation, effect, &mut self.pool.attempts()).await {
-            Ok(Answered { answer: GraphAnswer::MemberTooOld { node }, .. }) => Err(GraphError::MemberTooOld { node }),
-            Ok(answered) => Ok(answered),
-            Err(error) => Err(failure(error)),
+        answer(self.pool.ask(&operation, effect, &mut self.pool.attempts()).await)
+    }
+
+    /// Has a change carried out once, through whichever node answers.
+    pub(crate) async fn change(&self, change: GraphChange) -> Result<Answered<GraphAnswer>, GraphError> {
+        let operation = |turn| GraphOperation::InSession { turn, change: Box::new(change.clone()) };
+        answer(Box::pin(self.pool.write(&[], operation, &mut self.pool.attempts())).await)
+    }
+
+    /// Like [`change`](Self::change). A cluster with a member of an earlier release gets the request `earlier`.
+    pub(crate) async fn change_or(
+        &self,
+        change: GraphChange,
+        earlier: GraphOperation,
+    ) -> Result<Answered<GraphAnswer>, GraphError> {
+        match self.change(change).await {
+            Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => Box::pin(self.ask_graph(earlier)).await,
+            answered => answered,
         }
+    }
+}
+
+fn answer(asked: Result<Answered<GraphAnswer>, AskError>) -> Result<Answered<GraphAnswer>, GraphError> {
+    match asked.map_err(failure)? {
+        Answered { answer: GraphAnswer::MemberTooOld { node }, .. } => Err(GraphError::MemberTooOld { node }),
+        answered => Ok(answered),
     }
 }
 

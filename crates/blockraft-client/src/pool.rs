@@ -10,7 +10,7 @@ use blockraft_types::{NodeId, Position};
 use blockraft_wire::EncodeError;
 use blockraft_wire::client::{Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal};
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::attempts::Attempts;
@@ -38,6 +38,8 @@ pub(crate) struct Pool {
     seen: Mutex<Seen>,
     turns: Semaphore,
     pub(crate) session: CurrentSession,
+    /// Has a receiver for each scoped import that isn't ended yet.
+    pub(crate) scoped_imports: watch::Sender<()>,
     pub(crate) duplicates: Duplicates,
     pub(crate) small_puts: Gathering<Block, Result<PutOutcome, PutError>>,
     pub(crate) deletes: Gathering<Multihash, Result<DeleteOutcome, DeleteError>>,
@@ -112,6 +114,7 @@ impl Pool {
             seen: Mutex::default(),
             turns: Semaphore::new(options.requests_max.max(1)),
             session: CurrentSession::default(),
+            scoped_imports: watch::Sender::new(()),
             duplicates: Duplicates::default(),
             small_puts: Gathering::default(),
             deletes: Gathering::default(),
@@ -388,3 +391,6 @@ const LEADER_CHECKED_EVERY: Duration = Duration::from_millis(100);
 
 /// How often one member is asked in a row. A briefly slow write must not make the client connect to all members.
 const CHECKS_PER_MEMBER: usize = 5;
+
+/// How long a caller waits for the end of an import. The cluster may be out of reach.
+pub(crate) const END_PATIENCE: Duration = Duration::from_secs(5);

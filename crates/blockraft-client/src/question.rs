@@ -121,7 +121,8 @@ impl Question for GraphOperation {
     }
 
     fn is_recent(&self) -> bool {
-        true
+        // These requests have an earlier form. The search for a newer node would last while any member is down.
+        !matches!(self, Self::InSession { .. } | Self::Sweep { .. })
     }
 }
 

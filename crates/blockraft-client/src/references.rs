@@ -1,7 +1,7 @@
 //! Named references to CIDs.
 
 use blockraft_wire::client::reference::{ListedReference, NAME_BYTES_MAX, Reference, ReferenceChange};
-use blockraft_wire::client::{Consistency, GraphAnswer, GraphOperation};
+use blockraft_wire::client::{Consistency, GraphAnswer, GraphChange, GraphOperation};
 
 use crate::client::Client;
 use crate::pins::GraphError;
@@ -61,7 +61,7 @@ impl Client {
 
     /// Sets, moves or deletes a reference, provided that the reference is as expected.
     ///
-    /// A reference holds no block: [pin](Self::pin) the graph as well.
+    /// A reference holds no block: [pin](Self::pin_set) the graph as well.
     ///
     /// # Errors
     ///
@@ -70,7 +70,10 @@ impl Client {
     /// attempt.
     pub async fn change_reference(&self, change: ReferenceChange) -> Result<(), GraphError> {
         check(&change.name)?;
-        match self.ask_graph(GraphOperation::ChangeReference(change)).await? {
+        match self
+            .change_or(GraphChange::ChangeReference(change.clone()), GraphOperation::ChangeReference(change))
+            .await?
+        {
             Answered { answer: GraphAnswer::ReferenceChanged, .. } => Ok(()),
             Answered { answer: GraphAnswer::ReferenceDiffers, .. } => Err(GraphError::ReferenceDiffers),
             Answered { node, .. } => Err(GraphError::Unexpected { node }),

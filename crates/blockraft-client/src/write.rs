@@ -9,18 +9,19 @@ use tokio::time::timeout_at;
 
 use crate::attempts::Attempts;
 use crate::pool::{Answered, AskError, Pool, RequestKind};
+use crate::question::Question;
 use crate::session::Session;
 
 impl Pool {
-    /// Has one command per block carried out, once. `operation` builds the request from the turn of the first command.
+    /// Has one command per block, or one command without blocks, carried out, once. `operation` builds the request from the turn of the first command.
     ///
     /// If the session expired before any command was carried out, the write is repeated in a new session.
-    pub(crate) async fn write(
+    pub(crate) async fn write<Q: Question>(
         self: &Arc<Self>,
         names: &[Multihash],
-        operation: impl Fn(Turn) -> Operation,
+        operation: impl Fn(Turn) -> Q,
         attempts: &mut Attempts,
-    ) -> Result<Answered, AskError> {
+    ) -> Result<Answered<Q::Answer>, AskError> {
         loop {
             let session = self.session(attempts).await?;
             let begun = timeout_at(attempts.deadline(), session.begin(names.to_vec())).await;

@@ -17,7 +17,7 @@ pub struct NodeAccess {
 #[async_trait]
 impl BlockAccess for NodeAccess {
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
-        outcomes(self.node.put_many(blocks).await)
+        outcomes(self.node.put_many_once(blocks).await)
     }
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {

@@ -1,6 +1,6 @@
 //! The IPFS Pinning Service API 1.0: `/pins` and `/pins/{requestid}`.
 //!
-//! A request for a pin is a gradual pin of the catalog, with the pin's id as its `requestid`. So all nodes tell the same,
+//! A request for a pin is an order in the pin set of the cluster, with the pin's id as its `requestid`. So all nodes tell the same,
 //! also after a restart. The status is derived from what the catalog says about the pin at that moment.
 //!
 //! The cluster fetches blocks from no network. A pin without all its blocks is therefore `failed`, and names the missing
@@ -128,7 +128,7 @@ async fn answer(served: &Served, id: PinId, code: StatusCode) -> Result<Response
             entry.status = Status::Unfit { reason: format!("{error}{source}") };
         }
     }
-    replacement::finish(&served.node, id, &entry.pin).await;
+    replacement::finish(&served.node, &entry.pin).await;
     Ok(json(code, &entry.to_json()))
 }
 

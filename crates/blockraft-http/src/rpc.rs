@@ -42,7 +42,7 @@ mod output;
 mod pace;
 mod paid_access;
 mod pin;
-pub(crate) mod pins;
+mod pins;
 mod query;
 mod refs;
 mod repo;

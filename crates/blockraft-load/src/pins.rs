@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 use blockraft_blocks::Codec;
-use blockraft_client::{Client, ClientConfig, OnUnknown, PinExtent};
+use blockraft_client::{Client, ClientConfig, OnUnknown};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::http_client::HttpClient;
@@ -45,7 +45,8 @@ pub async fn run(config: ClientConfig, options: PinOptions) -> Result<()> {
         for outcome in client.put_many(blocks, OnUnknown::Resolve).await {
             outcome?;
         }
-        let pins: Vec<_> = cids.iter().map(|cid| client.pin(cid, PinExtent::Recursive)).collect();
+        let (set, options) = (client.pin_set(), blockraft_client::PinOptions::default());
+        let pins: Vec<_> = cids.iter().map(|cid| set.add(cid, &options)).collect();
         stream::iter(pins).buffer_unordered(PINS_AT_ONCE).try_collect::<Vec<_>>().await?;
     }
     client.close().await;

@@ -7,3 +7,5 @@ pub mod import;
 pub mod import_watch;
 pub(crate) mod paused_imports;
 pub(crate) mod renewals;
+pub(crate) mod scoped_import;
+pub(crate) mod sweep;

@@ -8,7 +8,7 @@
 //!
 //! ```text
 //!             your program, blockraft-service, blockraft (the binary)
-//!                                   │ Node: put get has stat delete list
+//!                                   │ Node: put get has stat delete list pin_set
 //!   ┌───────────────────────────────▼──────────────────────────────────┐
 //!   │ writer ─► commands in batches ─► here if this node leads, else    │
 //!   │           forwarded once, naming the leader's term                │
@@ -132,9 +132,12 @@ pub use blockraft_member::{
     payload, read_course, replay, rollback_check, snapshot, start_error, write_error,
 };
 pub use blockraft_transport::CertificateEnds;
+pub use blockraft_wire::client::graph::{PinExtent, Sweep};
+pub use blockraft_wire::client::{OpenImport, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
 pub use gc::collection::Survey;
 pub use gc::collection_policy::{CollectionMode, CollectionPolicy};
 pub use gc::import::{Import, ImportError};
+pub use gc::scoped_import::ScopedImport;
 pub use gc::{collection, collection_policy, import, import_watch};
 pub use members::{MembersError, MembersObstacle, MembersOutcome, NewMember};
 pub use node::Node;
@@ -144,10 +147,15 @@ pub use peers::heard_starts::HeardStarts;
 pub use pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
 pub use pins::graph::{CollectError, Collected, LinkError, PinError};
 pub use pins::linking::Pinning;
+pub use pins::listing::Covering;
 pub use pins::named_pins::{PinSummaries, PinSummary};
+pub use pins::options::ORDER_NOTE;
+pub use pins::orders::PinState;
+pub use pins::pin_info::PinInfo;
+pub use pins::pin_set::PinSet;
 pub use pins::references::{Publication, PublishError, ReferenceError};
 pub use pins::{gradual_pins, graph, linking, named_pins, references};
-pub use plane::effects::exchange_frame::WIRE_VERSIONS;
+pub use plane::exchange_frame::WIRE_VERSIONS;
 pub use read::batch::ReadBatch;
 pub use read::read_error;
 pub use read::read_error::ReadError;

@@ -27,6 +27,7 @@ use tokio::task::JoinHandle;
 use crate::answer::{Answer, Count, ListPage, Written};
 use crate::driver::NodeDriver;
 use crate::gc::collection_policy::Collection;
+use crate::gc::import_watch::Leases;
 use crate::gc::paused_imports::PausedImports;
 use crate::peers::heard_starts::HeardStarts;
 use crate::peers::releases::Releases;
@@ -39,6 +40,7 @@ use crate::read::reader::Reader;
 use crate::status::Status;
 use crate::work_tracker::WorkTracker;
 use crate::write::put_timer::PutTimer;
+use crate::write::register::OwnSession;
 use crate::write::verifier::Verifier;
 use crate::write::writer::Writer;
 use crate::write::writer::put_group::SIDE_BY_SIDE_MAX;
@@ -58,7 +60,6 @@ pub(crate) struct Shared {
     pub(crate) requests: Requests,
     pub(crate) releases: Arc<Releases>,
     pub(crate) request_timeout: Duration,
-    pub(crate) import_lease: Duration,
     pub(crate) writer: Writer,
     pub(crate) reader: Reader,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
@@ -75,6 +76,10 @@ pub(crate) struct Shared {
     /// Places for blocks that are held in memory to read their links.
     pub(crate) link_reads: Semaphore,
     pub(crate) paused_imports: PausedImports,
+    pub(crate) leases: Arc<Leases>,
+    pub(crate) put_session: OwnSession,
+    /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
+    pub(crate) command_session: OwnSession,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) work_tracker: WorkTracker,
     /// Set once a stop has closed the parts, which a later node may open again.

@@ -1,10 +1,17 @@
 //! Pins and references. Only this folder tells immediate pins from gradual pins.
 
 pub(crate) mod abandoned_pins;
+pub(crate) mod attempt;
+pub(crate) mod beside_old;
 pub(crate) mod cover;
 pub mod gradual_pins;
 pub mod graph;
 pub mod linking;
+pub(crate) mod listing;
 pub mod named_pins;
+pub(crate) mod options;
+pub(crate) mod orders;
+pub(crate) mod pin_info;
+pub(crate) mod pin_set;
 pub(crate) mod pin_watch;
 pub mod references;

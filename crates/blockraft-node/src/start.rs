@@ -31,7 +31,7 @@ use tokio::time::sleep;
 use crate::driver::NodeDriver;
 use crate::gc::collection::Collector;
 use crate::gc::collection_policy::Collection;
-use crate::gc::import_watch::watch_imports;
+use crate::gc::import_watch::{Leases, watch_imports};
 use crate::gc::paused_imports::PausedImports;
 use crate::gc::renewals::{RENEWALS_MAX, renew_blocks};
 use crate::node::{Node, Shared};
@@ -58,6 +58,7 @@ use crate::waiting::Waiting;
 use crate::work_tracker::{WorkToken, WorkTracker};
 use crate::write::distance::Distance;
 use crate::write::put_timer::{PutTimer, trace_times};
+use crate::write::register::OwnSession;
 use crate::write::timed_log::TimedLog;
 use crate::write::verifier::Verifier;
 use crate::write::writer::{Writer, batch_commands};
@@ -312,7 +313,8 @@ impl Wiring {
         let inbox = self.inbox(&driver, config, requests.clone());
         tasks.extend((0..BULK_TASKS).map(|_| tokio::spawn(inbox.clone().run_bulk())));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
-        let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), limits.import_lease);
+        let leases = Arc::new(Leases::new(limits.import_lease));
+        let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), Arc::clone(&leases));
         let collector = Collector {
             collection: Arc::clone(&collection),
             driver: driver.clone(),
@@ -343,7 +345,9 @@ impl Wiring {
             requests,
             releases,
             request_timeout: limits.request_timeout,
-            import_lease: limits.import_lease,
+            leases,
+            put_session: OwnSession::default(),
+            command_session: OwnSession::default(),
             writer,
             reader,
             rows,

@@ -3,7 +3,9 @@
 pub(crate) mod distance;
 pub(crate) mod inlining;
 pub(crate) mod late_puts;
+pub(crate) mod once;
 pub(crate) mod put_timer;
+pub(crate) mod register;
 pub(crate) mod rounds;
 pub mod session;
 pub(crate) mod timed_log;

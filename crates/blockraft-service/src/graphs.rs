@@ -1,56 +1,58 @@
 //! Requests about graphs: imports, pins, collection and references.
 
-use blockraft_blocks::Multihash;
-use blockraft_catalog::{self as catalog, UnpinOutcome};
-use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError, WriteError};
+use blockraft_blocks::{Cid, Multihash};
+use blockraft_catalog::PinRoot;
+use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError, UnpinNames};
 use blockraft_transport_quic::ClientName;
-use blockraft_types::Position;
-use blockraft_wire::client::graph::{
-    CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, PINS_MAX, Pin, PinExtent, Survey, Vertex,
-};
-use blockraft_wire::client::{GiveUpReason, GraphRequest, GraphResponse, Refusal};
+use blockraft_types::{ImportId, Position, Turn};
+use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, Survey};
+use blockraft_wire::client::{GiveUpReason, GraphChange, GraphRequest, GraphResponse, Refusal};
 
-use crate::named_pins;
 use crate::operations::{ADMINISTRATOR, unread, unwritten};
-use crate::pinning::{PIN_TIME_MAX, extent_of, mode_of, pinned, told, vertex};
+use crate::pin_lists;
+use crate::pinning::{self, Done, pin, undone, unpin};
 use crate::references;
 use crate::served::Served;
-
-type Done = Result<(Position, GraphAnswer), Refusal>;
 
 /// Performs a request.
 pub(crate) async fn perform(served: &Served, client: &ClientName, request: GraphRequest) -> GraphResponse {
     let GraphRequest { position, operation } = request;
     let done = match operation {
-        GraphOperation::OpenImport => open_import(served).await,
-        GraphOperation::KeepImport { import } => import_found(served, served.node.keep_import(import).await),
-        GraphOperation::EndImport { import } => import_found(served, served.node.end_import(import).await),
-        GraphOperation::Pin { root, extent } => pin(served, root, extent).await,
-        GraphOperation::Unpin { root, extent } => unpin(served, root, extent).await,
-        GraphOperation::Pins { after, .. } => pins(served, after, position).await,
-        GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } if client.as_str() != ADMINISTRATOR => {
+        _ if needs_administrator(&operation) && client.as_str() != ADMINISTRATOR => {
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
         }
+        GraphOperation::InSession { turn, change } => in_session(served, turn, *change).await,
+        GraphOperation::Imports => imports(served).await,
+        GraphOperation::Sweep { after } => match served.node.sweep(after, SWEEP_PAGE).await {
+            Ok(swept) => Ok((swept.position, GraphAnswer::Swept(swept.value.0))),
+            Err(error) => uncollected(served, &error),
+        },
+        // The client keeps the import open from now on.
+        GraphOperation::OpenImport => import_opened(served, served.node.open_import().await.map(|import| import.id())),
+        GraphOperation::KeepImport { import } => import_found(served, served.node.keep_import(import).await),
+        GraphOperation::EndImport { import } => import_found(served, served.node.end_import(import).await),
+        GraphOperation::Pin { root, extent } => pin(served, root, extent, String::new(), Vec::new()).await,
+        GraphOperation::Unpin { root, extent } => unpin(served, root, extent, UnpinNames::Only(String::new())).await,
+        GraphOperation::Pins { after, .. } => pin_lists::plain(served, after, position).await,
         GraphOperation::Collect { after, limit, purpose } => collect(served, after, limit, purpose).await,
         GraphOperation::Reference { name, consistency } => references::read(served, name, consistency, position).await,
         GraphOperation::References { prefix, after, limit, consistency } => {
             references::list(served, prefix, after, limit, consistency, position).await
         }
-        GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. }
-            if change.name.starts_with(references::OWN_NAMES) && client.as_str() != ADMINISTRATOR =>
-        {
-            Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
+        GraphOperation::ChangeReference(change) => references::change(served, None, change).await,
+        GraphOperation::Publish { import, change } => references::publish(served, None, import, change).await,
+        GraphOperation::PinNamed { root, extent, name } => pin(served, root, extent, name, Vec::new()).await,
+        // This request never takes the pin without a name.
+        GraphOperation::UnpinNamed { name: Some(name), .. } if name.is_empty() => {
+            Ok((position, GraphAnswer::Unpinned { existed: false }))
         }
-        GraphOperation::ChangeReference(change) => references::change(served, change).await,
-        GraphOperation::Publish { import, change } => references::publish(served, import, change).await,
-        GraphOperation::PinNamed { root, extent, name } => named_pins::pin(served, root, extent, name).await,
-        GraphOperation::UnpinNamed { root, extent, name } => named_pins::unpin(served, root, extent, name).await,
-        GraphOperation::NamedPins { after } => named_pins::list(served, after, position).await,
+        GraphOperation::UnpinNamed { root, extent, name } => {
+            unpin(served, root, extent, name.map_or(UnpinNames::Named, UnpinNames::Only)).await
+        }
+        GraphOperation::NamedPins { after } => pin_lists::named(served, after, position).await,
         GraphOperation::Survey { after, limit } => survey(served, after, limit).await,
-        GraphOperation::Cover { multihash, after } => named_pins::cover(served, multihash, after).await,
-        GraphOperation::PinNoted { root, extent, name, notes } => {
-            named_pins::pin_noted(served, root, extent, name, notes).await
-        }
+        GraphOperation::Cover { multihash, after } => pin_lists::cover(served, multihash, after).await,
+        GraphOperation::PinNoted { root, extent, name, notes } => pin(served, root, extent, name, notes).await,
         // Operations of later releases.
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     };
@@ -58,6 +60,40 @@ pub(crate) async fn perform(served: &Served, client: &ClientName, request: Graph
         Ok((position, answer)) => GraphResponse::Answered { position, answer },
         Err(refusal) => GraphResponse::Refused(refusal),
     }
+}
+
+fn needs_administrator(operation: &GraphOperation) -> bool {
+    let reference = match operation {
+        GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } | GraphOperation::Sweep { .. } => return true,
+        GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => change,
+        GraphOperation::InSession { change, .. } => match &**change {
+            GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => change,
+            _ => return false,
+        },
+        // Whoever knows the id of an import can end the import.
+        other => return *other == GraphOperation::Imports,
+    };
+    reference.name.starts_with(references::OWN_NAMES)
+}
+
+async fn in_session(served: &Served, turn: Turn, change: GraphChange) -> Done {
+    let malformed = Refusal::GiveUp { reason: GiveUpReason::Malformed };
+    // Identity CIDs never leave the client.
+    let root = |cid: &Cid| PinRoot::of(cid).ok_or(malformed);
+    match change {
+        GraphChange::OpenImport => import_opened(served, served.node.open_import_in(turn).await),
+        GraphChange::EndImport(import) => import_found(served, served.node.end_import_in(turn, import).await),
+        GraphChange::AddPin(cid, options) => pinning::add(served, Some(turn), root(&cid)?, &options).await,
+        GraphChange::RemovePins(cid, options) => pinning::remove(served, turn, root(&cid)?, &options).await,
+        GraphChange::ChangeReference(change) => references::change(served, Some(turn), change).await,
+        GraphChange::Publish(import, change) => references::publish(served, Some(turn), import, change).await,
+        _ => Err(malformed),
+    }
+}
+
+async fn imports(served: &Served) -> Done {
+    let imports = served.node.imports().await.map_err(|error| unread(served, &error))?;
+    Ok((imports.position, GraphAnswer::Imports(imports.value)))
 }
 
 async fn collect(served: &Served, after: Option<Multihash>, limit: u32, purpose: CollectPurpose) -> Done {
@@ -71,11 +107,19 @@ async fn collect(served: &Served, after: Option<Multihash>, limit: u32, purpose:
     let at = now.map_err(|error| unread(served, &error))?.position;
     match collected {
         Ok(page) => Ok((at, GraphAnswer::Collected { blocks: page.blocks, bytes: page.bytes, next: page.next })),
+        Err(error) => uncollected(served, &error),
+    }
+}
+
+fn uncollected(served: &Served, error: &CollectError) -> Done {
+    match error {
         // Earlier clients know no answer for pins.
-        Err(CollectError::Held | CollectError::Pinning) => Ok((at, GraphAnswer::HeldByImport)),
-        Err(CollectError::Write(error)) => Err(unwritten(served, &error)),
-        Err(CollectError::Read(error)) => Err(unread(served, &error)),
-        Err(_) => Err(Refusal::OutcomeUnknown),
+        CollectError::Held | CollectError::Pinning => {
+            Ok((served.node.status().last_applied(), GraphAnswer::HeldByImport))
+        }
+        CollectError::Write(error) => Err(unwritten(served, error)),
+        CollectError::Read(error) => Err(unread(served, error)),
+        _ => Err(Refusal::OutcomeUnknown),
     }
 }
 
@@ -100,11 +144,10 @@ async fn survey(served: &Served, after: Option<Multihash>, limit: u32) -> Done {
     Ok((node.status().last_applied(), GraphAnswer::Surveyed(survey)))
 }
 
-async fn open_import(served: &Served) -> Done {
-    match served.node.open_import().await {
-        // The client keeps the import open from now on.
+fn import_opened(served: &Served, opened: Result<ImportId, ImportError>) -> Done {
+    match opened {
         Ok(import) => {
-            let (at, import) = (served.node.status().last_applied(), import.id());
+            let at = served.node.status().last_applied();
             // The replica here may not have applied the command yet.
             let at = Position { index: at.index.max(import.opened), ..at };
             Ok((at, GraphAnswer::ImportOpened { import }))
@@ -125,53 +168,10 @@ fn import_refused(served: &Served, error: &ImportError) -> Done {
     match error {
         ImportError::TooMany => Ok((at, GraphAnswer::ImportsFull)),
         ImportError::Expired => Ok((at, GraphAnswer::ImportExpired)),
-        ImportError::Write(error) => Err(unwritten(served, error)),
+        ImportError::Write(error) => undone(served, error),
         _ => Err(Refusal::OutcomeUnknown),
     }
 }
 
-async fn pin(served: &Served, root: Vertex, extent: PinExtent) -> Done {
-    pinned(served, served.node.pin_traceably(vertex(root), mode_of(extent), PIN_TIME_MAX).await)
-}
-
-async fn unpin(served: &Served, root: Vertex, extent: PinExtent) -> Done {
-    let written = served.node.unpin(vertex(root), mode_of(extent)).await.map_err(|error| unwritten(served, &error))?;
-    let outcome =
-        UnpinOutcome::try_from(written.outcome).map_err(|error| unwritten(served, &WriteError::from(error)))?;
-    let existed = match outcome {
-        UnpinOutcome::Unpinned => true,
-        UnpinOutcome::NotPinned => false,
-    };
-    Ok((written.position, GraphAnswer::Unpinned { existed }))
-}
-
-/// A page of pins. Most blocks with recorded links have no pin, so the search looks at many blocks.
-async fn pins(served: &Served, mut after: Option<Multihash>, seen: Position) -> Done {
-    let consistency = NodeConsistency::Confirmed { at_least: seen };
-    let mut pins: Vec<Pin> = Vec::new();
-    let mut position = seen;
-    for _ in 0..PIN_SCANS_MAX {
-        let page = served.node.pins(after, PIN_SCAN, consistency).await.map_err(|error| unread(served, &error))?;
-        position = page.position;
-        for (root, mode) in page.value.pins {
-            // A page ends between two blocks, never between two pins of one block.
-            let last = pins.last().map(|pin| pin.root.multihash);
-            if PINS_MAX - PINS_PER_BLOCK < pins.len() && last != Some(root.multihash) {
-                return Ok((position, GraphAnswer::Pins { pins, next: last }));
-            }
-            pins.push(Pin { root: told(root), extent: extent_of(mode) });
-        }
-        after = page.value.next;
-        if after.is_none() {
-            break;
-        }
-    }
-    Ok((position, GraphAnswer::Pins { pins, next: after }))
-}
-
-/// Blocks with links or pins that one look reads, and the most looks of one request.
-const PIN_SCAN: usize = 1_000;
-const PIN_SCANS_MAX: usize = 50;
-
-/// A block has a direct and a recursive pin under each codec at most.
-const PINS_PER_BLOCK: usize = 2 * catalog::bond::CODECS_MAX;
+/// Rows that one request of a collection looks at.
+const SWEEP_PAGE: usize = 1_000;

@@ -21,9 +21,9 @@
 
 mod answer_room;
 mod graphs;
-mod named_pins;
 mod names;
 mod operations;
+mod pin_lists;
 mod pinning;
 mod references;
 pub mod served;

@@ -1,108 +1,92 @@
-//! Requests about pins with names and metadata.
+//! Listings of pins. The protocol tells roots without their spelling.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{self as catalog, ListedPin, Notes, PinCursor, PinPhase};
-use blockraft_node::Consistency;
+use blockraft_catalog as catalog;
+use blockraft_node::{Consistency, Covering, PinInfo};
 use blockraft_types::Position;
-use blockraft_wire::client::graph::{
-    CoveringPin, NAMED_PINS_MAX, NamedPin, Note, PinExtent, PinId, PinProgress, Vertex,
-};
-use blockraft_wire::client::{GraphAnswer, Refusal};
+use blockraft_wire::client::GraphAnswer;
+use blockraft_wire::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, Note, PINS_MAX, Pin, PinId};
 
 use crate::operations::unread;
-use crate::pinning::{PIN_TIME_MAX, extent_of, mode_of, pinned, told, undone, vertex};
-use crate::references::label;
+use crate::pinning::{Done, told};
 use crate::served::Served;
 
-type Done = Result<(Position, GraphAnswer), Refusal>;
-
-pub(crate) async fn pin(served: &Served, root: Vertex, extent: PinExtent, name: String) -> Done {
-    pinned(served, served.node.pin_named(vertex(root), mode_of(extent), label(name)?, PIN_TIME_MAX).await)
-}
-
-pub(crate) async fn unpin(served: &Served, root: Vertex, extent: PinExtent, name: Option<String>) -> Done {
-    let name = name.map(label).transpose()?;
-    match served.node.unpin_named(vertex(root), mode_of(extent), name.as_ref()).await {
-        Ok((existed, position)) => Ok((position, GraphAnswer::Unpinned { existed })),
-        Err(error) => undone(served, &error),
-    }
-}
-
-pub(crate) async fn list(served: &Served, after: Option<PinId>, seen: Position) -> Done {
-    let after = after.map(|PinId { opened, number }| PinCursor::Gradual(catalog::PinId { opened, number }));
-    let page = served.node.all_pins(after, NAMED_PINS_MAX, Consistency::Confirmed { at_least: seen }).await;
-    let page = page.map_err(|error| unread(served, &error))?;
-    let named = |listed| {
-        let ListedPin::Gradual { pin, .. } = listed else { return None };
-        let is_complete = match pin.phase {
-            PinPhase::Releasing => return None,
-            // The other complete pins have a listing of their own.
-            PinPhase::Complete if pin.name.as_str().is_empty() => return None,
-            PinPhase::Complete => true,
-            PinPhase::Filling => false,
-        };
-        Some(NamedPin { root: told(pin.root), extent: extent_of(pin.mode), name: pin.name.into(), is_complete })
-    };
-    let next = match page.value.next {
-        Some(PinCursor::Gradual(catalog::PinId { opened, number })) => Some(PinId { opened, number }),
-        Some(PinCursor::Immediate(_)) | None => None,
-    };
-    let pins = page.value.items.into_iter().filter_map(named).collect();
-    Ok((page.position, GraphAnswer::NamedPins { pins, next }))
-}
-
-pub(crate) async fn pin_noted(
-    served: &Served,
-    root: Vertex,
-    extent: PinExtent,
-    name: String,
-    notes: Vec<Note>,
-) -> Done {
-    let refused = |reason: String| (served.node.status().last_applied(), GraphAnswer::PinRefused { reason });
-    let mut labels = BTreeMap::new();
-    for Note { key, value } in notes {
-        if key == ORDER_NOTE {
-            return Ok(refused(format!("the key {ORDER_NOTE} is taken; use another")));
-        }
-        labels.insert(label(key)?, label(value)?);
-    }
-    let notes = match Notes::new(labels) {
-        Ok(notes) => notes,
-        Err(error) => return Ok(refused(error.to_string())),
-    };
-    pinned(served, served.node.pin_noted(vertex(root), mode_of(extent), label(name)?, notes, PIN_TIME_MAX).await)
+/// A page of the pins that have a name or lack blocks.
+pub(crate) async fn named(served: &Served, after: Option<PinId>, seen: Position) -> Done {
+    let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
+    let page = set.list_by_id(after.map(stored_id), NAMED_PINS_MAX, Consistency::Confirmed { at_least: seen }).await;
+    let mut page = page.map_err(unread)?;
+    page.value.items.retain(|pin| !is_plain(pin));
+    let pins = set.merge_spellings(page.value.items).await.map_err(unread)?.iter().map(named_pin).collect();
+    Ok((page.position, GraphAnswer::NamedPins { pins, next: page.value.next.map(told_id) }))
 }
 
 pub(crate) async fn cover(served: &Served, multihash: Multihash, after: Option<PinId>) -> Done {
-    let after = after.map(|PinId { opened, number }| catalog::PinId { opened, number });
-    let page = served.node.cover(multihash, after, COVER_PAGE, Consistency::Linearizable).await;
-    let page = page.map_err(|error| unread(served, &error))?;
-    let catalog::Cover { immediate, gradual, untraced, next } = page.value;
-    let mut pins = Vec::new();
-    for (codec, mode) in immediate {
-        let root = Vertex { multihash, codec };
-        let pin = NamedPin { root, extent: extent_of(mode), name: String::new(), is_complete: true };
-        pins.push(CoveringPin { pin, notes: Vec::new(), progress: None });
-    }
-    pins.extend(gradual.iter().map(covering));
-    let next = next.map(|catalog::PinId { opened, number }| PinId { opened, number });
-    Ok((page.position, GraphAnswer::Cover { pins, untraced, next }))
+    let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
+    let page = set.covering(multihash, after.map(stored_id), COVER_PAGE).await.map_err(unread)?;
+    let Covering { pins, untraced, next, .. } = page.value;
+    let covering = |pin: &PinInfo| CoveringPin {
+        pin: named_pin(pin),
+        notes: pin.meta().map(|(key, value)| Note { key: key.to_owned(), value: value.to_owned() }).collect(),
+        progress: pin.progress,
+    };
+    let pins = set.merge_spellings(pins).await.map_err(unread)?.iter().map(covering).collect();
+    Ok((page.position, GraphAnswer::Cover { pins, untraced, next: next.map(told_id) }))
 }
 
-fn covering(pin: &catalog::GradualPin) -> CoveringPin {
-    let notes = pin.notes.as_map().iter().filter(|(key, _)| key.as_str() != ORDER_NOTE);
-    let is_complete = pin.phase == PinPhase::Complete;
-    CoveringPin {
-        pin: NamedPin { root: told(pin.root), extent: extent_of(pin.mode), name: pin.name.to_string(), is_complete },
-        notes: notes.map(|(key, value)| Note { key: key.to_string(), value: value.to_string() }).collect(),
-        progress: Some(PinProgress { blocks: pin.blocks, bytes: pin.bytes, wanted: pin.wanted() }),
+/// A page of the other pins. Most blocks with recorded links have no pin, so the search looks at many blocks.
+pub(crate) async fn plain(served: &Served, mut after: Option<Multihash>, seen: Position) -> Done {
+    let consistency = Consistency::Confirmed { at_least: seen };
+    let mut pins: Vec<Pin> = Vec::new();
+    let mut position = seen;
+    for _ in 0..PIN_SCANS_MAX {
+        let page = served.node.pin_set().list(after, consistency).await.map_err(|error| unread(served, &error))?;
+        position = page.position;
+        let plain = page.value.items.iter().filter(|pin| is_plain(pin)).map(|pin| (pin.root.vertex(), pin.extent));
+        for (root, extent) in plain.collect::<BTreeSet<_>>() {
+            // A page ends between two blocks, never between two pins of one block.
+            let last = pins.last().map(|pin| pin.root.multihash);
+            if PINS_MAX - PINS_PER_BLOCK < pins.len() && last != Some(root.multihash) {
+                return Ok((position, GraphAnswer::Pins { pins, next: last }));
+            }
+            pins.push(Pin { root: told(root), extent });
+        }
+        after = page.value.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    Ok((position, GraphAnswer::Pins { pins, next: after }))
+}
+
+fn is_plain(pin: &PinInfo) -> bool {
+    pin.is_complete && pin.name.as_str().is_empty()
+}
+
+fn named_pin(pin: &PinInfo) -> NamedPin {
+    NamedPin {
+        root: told(pin.root.vertex()),
+        extent: pin.extent,
+        name: pin.name.to_string(),
+        is_complete: pin.is_complete,
     }
 }
 
-/// The note in which the Pinning Service API keeps the time and the CID of an order. All other notes are metadata.
-const ORDER_NOTE: &str = "blockraft.order";
+const fn stored_id(PinId { opened, number }: PinId) -> catalog::PinId {
+    catalog::PinId { opened, number }
+}
 
-/// Gradual pins in an answer about one block: with their metadata, less than 30 KiB.
+const fn told_id(catalog::PinId { opened, number }: catalog::PinId) -> PinId {
+    PinId { opened, number }
+}
+
+/// Pins in an answer about one block: with their metadata, less than 30 KiB.
 const COVER_PAGE: usize = 20;
+
+/// The most pages of the catalog that one request reads.
+const PIN_SCANS_MAX: usize = 50;
+
+/// A block has a direct and a recursive pin under each codec at most.
+const PINS_PER_BLOCK: usize = 2 * catalog::bond::CODECS_MAX;

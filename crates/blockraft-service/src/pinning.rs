@@ -1,40 +1,63 @@
-//! Outcomes of pins, and the words of the protocol for those of the catalog.
+//! Requests that set and remove pins.
 
 use core::error::Error;
-use core::time::Duration;
 
-use blockraft_catalog::{self as catalog, Lack, PinMode};
-use blockraft_node::{Outcome, PinError, Pinning, WriteError};
-use blockraft_types::Position;
-use blockraft_wire::client::graph::{MISSING_MAX, PinExtent, REASON_BYTES_MAX, Vertex};
+use blockraft_catalog::{self as catalog, PinRoot};
+use blockraft_node::{Outcome, PinError, PinOptions, Pinning, UnpinExtents, UnpinNames, UnpinOptions, WriteError};
+use blockraft_types::{Position, Turn};
+use blockraft_wire::client::graph::{MISSING_MAX, Note, PinExtent, REASON_BYTES_MAX, Vertex};
 use blockraft_wire::client::{GraphAnswer, Refusal};
 
 use crate::operations::{unread, unwritten};
 use crate::served::Served;
 
-/// The answer to a request for a pin.
-pub(crate) fn pinned(served: &Served, done: Result<Pinning, PinError>) -> Result<(Position, GraphAnswer), Refusal> {
-    let at = || served.node.status().last_applied();
-    let error = match done {
+pub(crate) type Done = Result<(Position, GraphAnswer), Refusal>;
+
+pub(crate) async fn add(served: &Served, turn: Option<Turn>, root: PinRoot, options: &PinOptions) -> Done {
+    match served.node.pin_set().add_in(turn, root, options).await {
         Ok(Pinning::Done(written)) => {
-            let already = written.outcome == Outcome::AlreadyPinned;
-            return Ok((written.position, GraphAnswer::Pinned { already }));
+            Ok((written.position, GraphAnswer::Pinned { already: written.outcome == Outcome::AlreadyPinned }))
         }
-        Ok(Pinning::GoesOn { position }) => return Ok((position, GraphAnswer::PinGoesOn)),
-        Err(error) => error,
-    };
+        Ok(Pinning::GoesOn { position }) => Ok((position, GraphAnswer::PinGoesOn)),
+        // The pin may be open, and the leader then completes it.
+        Err(PinError::Read(_)) => Err(Refusal::OutcomeUnknown),
+        Err(error) => refused(served, error),
+    }
+}
+
+pub(crate) async fn remove(served: &Served, turn: Turn, root: PinRoot, options: &UnpinOptions) -> Done {
+    match served.node.pin_set().remove_in(Some(turn), root, options).await {
+        Ok(removed) => Ok((removed.position, GraphAnswer::PinsRemoved { widest: removed.value })),
+        Err(error) => refused(served, error),
+    }
+}
+
+/// A request of an earlier release, without a turn and a spelling.
+pub(crate) async fn pin(served: &Served, root: Vertex, extent: PinExtent, name: String, meta: Vec<Note>) -> Done {
+    let mut options = PinOptions::new(extent).named(name);
+    options.meta = meta;
+    add(served, None, any_spelling(root), &options).await
+}
+
+/// A request of an earlier release, likewise.
+pub(crate) async fn unpin(served: &Served, root: Vertex, extent: PinExtent, names: UnpinNames) -> Done {
+    let mut options = UnpinOptions::new(UnpinExtents::Only(extent));
+    options.names = names;
+    match served.node.pin_set().remove_in(None, any_spelling(root), &options).await {
+        Ok(removed) => Ok((removed.position, GraphAnswer::Unpinned { existed: removed.value.is_some() })),
+        Err(error) => refused(served, error),
+    }
+}
+
+fn refused(served: &Served, error: PinError) -> Done {
     match error {
         PinError::Incomplete { missing, position } => {
-            let absent = missing.into_iter().filter(|missing| missing.lack == Lack::Block);
-            let missing: Vec<Vertex> = absent.map(|missing| told(missing.vertex)).take(MISSING_MAX).collect();
-            // Everything came in the meantime.
-            let answer =
-                if missing.is_empty() { GraphAnswer::PinGoesOn } else { GraphAnswer::PinIncomplete { missing } };
-            Ok((position, answer))
+            let missing = missing.iter().map(|missing| told(missing.vertex)).take(MISSING_MAX).collect();
+            Ok((position, GraphAnswer::PinIncomplete { missing }))
         }
         PinError::Write(error) => undone(served, &error),
         PinError::Read(error) => Err(unread(served, &error)),
-        error => Ok((at(), GraphAnswer::PinRefused { reason: sentence(&error) })),
+        error => Ok((served.node.status().last_applied(), GraphAnswer::PinRefused { reason: sentence(&error) })),
     }
 }
 
@@ -61,30 +84,13 @@ fn sentence(error: &dyn Error) -> String {
     text
 }
 
-pub(crate) const fn vertex(root: Vertex) -> catalog::Vertex {
-    catalog::Vertex { multihash: root.multihash, codec: root.codec }
+const fn any_spelling(Vertex { multihash, codec }: Vertex) -> PinRoot {
+    PinRoot::any(catalog::Vertex { multihash, codec })
 }
 
 pub(crate) const fn told(vertex: catalog::Vertex) -> Vertex {
     Vertex { multihash: vertex.multihash, codec: vertex.codec }
 }
-
-pub(crate) const fn mode_of(extent: PinExtent) -> PinMode {
-    match extent {
-        PinExtent::Direct => PinMode::Direct,
-        PinExtent::Recursive => PinMode::Recursive,
-    }
-}
-
-pub(crate) const fn extent_of(mode: PinMode) -> PinExtent {
-    match mode {
-        PinMode::Direct => PinExtent::Direct,
-        PinMode::Recursive => PinExtent::Recursive,
-    }
-}
-
-/// How long a request reads links; the client asks again.
-pub(crate) const PIN_TIME_MAX: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {

@@ -1,17 +1,15 @@
 //! Requests about named references.
 
 use blockraft_catalog as catalog;
-use blockraft_catalog::{Label, PinId, PinMode, PinPhase, Target, Vertex};
-use blockraft_node::{Pinning, Publication, PublishError, ReferenceError};
-use blockraft_types::{ImportId, Position};
+use blockraft_catalog::{Label, Target};
+use blockraft_node::{PublishError, ReferenceError};
+use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::reference::{ListedReference, REFERENCES_MAX, Reference, ReferenceChange, Setting};
 use blockraft_wire::client::{Consistency, GiveUpReason, GraphAnswer, Refusal};
 
 use crate::operations::{at, unread};
-use crate::pinning::{PIN_TIME_MAX, pinned, undone};
+use crate::pinning::{Done, undone};
 use crate::served::Served;
-
-type Done = Result<(Position, GraphAnswer), Refusal>;
 
 pub(crate) async fn read(served: &Served, name: String, consistency: Consistency, seen: Position) -> Done {
     let found = served.node.reference(label(name)?, at(consistency, seen)).await;
@@ -43,8 +41,12 @@ pub(crate) async fn list(
     Ok((page.position, GraphAnswer::References { references, next: page.value.next.map(String::from) }))
 }
 
-pub(crate) async fn change(served: &Served, change: ReferenceChange) -> Done {
-    match served.node.change_reference(change_of(change)?).await {
+pub(crate) async fn change(served: &Served, turn: Option<Turn>, change: ReferenceChange) -> Done {
+    let changed = match turn {
+        Some(turn) => served.node.change_reference_in(turn, change_of(change)?).await,
+        None => served.node.change_reference(change_of(change)?).await,
+    };
+    match changed {
         Ok(position) => Ok((position, GraphAnswer::ReferenceChanged)),
         Err(ReferenceError::Differs { position }) => Ok((position, GraphAnswer::ReferenceDiffers)),
         Err(ReferenceError::Write(error)) => undone(served, &error),
@@ -52,27 +54,9 @@ pub(crate) async fn change(served: &Served, change: ReferenceChange) -> Done {
     }
 }
 
-pub(crate) async fn publish(served: &Served, import: ImportId, change: ReferenceChange) -> Done {
-    let root = change.target.as_ref().and_then(Vertex::of);
-    let reference = Some(change_of(change)?);
+pub(crate) async fn publish(served: &Served, turn: Option<Turn>, import: ImportId, change: ReferenceChange) -> Done {
     let at = || served.node.status().last_applied();
-    let mut pin = None;
-    if let Some(root) = root {
-        let (node, mode) = (&served.node, PinMode::Recursive);
-        pin = complete_pin(served, root).await?;
-        if pin.is_none() && node.has_immediate_pin(root, mode).await.map_err(|error| unread(served, &error))? {
-            // The command can depend on a gradual pin alone. Both pins have no name, and are listed and removed as one.
-            let done = node.pin_named(root, mode, Label::default(), PIN_TIME_MAX).await;
-            if !matches!(done, Ok(Pinning::Done(_))) {
-                return pinned(served, done);
-            }
-            pin = complete_pin(served, root).await?;
-        }
-        if pin.is_none() {
-            return Ok((at(), not_pinned()));
-        }
-    }
-    match served.node.publish(Publication { import: Some(import), pin, reference }).await {
+    match served.node.pin_set().publish_in(turn, import, change_of(change)?).await {
         Ok(position) => Ok((position, GraphAnswer::ReferenceChanged)),
         Err(PublishError::ReferenceDiffers) => Ok((at(), GraphAnswer::ReferenceDiffers)),
         Err(PublishError::ImportExpired) => Ok((at(), GraphAnswer::ImportExpired)),
@@ -80,13 +64,6 @@ pub(crate) async fn publish(served: &Served, import: ImportId, change: Reference
         Err(PublishError::Write(error)) => undone(served, &error),
         Err(_) => Err(Refusal::OutcomeUnknown),
     }
-}
-
-/// A gradual pin that holds all blocks below `root`.
-async fn complete_pin(served: &Served, root: Vertex) -> Result<Option<PinId>, Refusal> {
-    let pins = served.node.gradual_pins_of(root).await.map_err(|error| unread(served, &error))?;
-    let found = pins.iter().find(|(_, pin)| pin.mode == PinMode::Recursive && pin.phase == PinPhase::Complete);
-    Ok(found.map(|(id, _)| *id))
 }
 
 fn not_pinned() -> GraphAnswer {

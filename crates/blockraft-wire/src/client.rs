@@ -9,8 +9,11 @@
 mod cid_bytes;
 mod consistency;
 pub mod graph;
+mod graph_change;
 mod graph_frame;
 mod limits;
+mod open_import;
+mod pin_options;
 mod put_progress;
 mod put_times;
 mod put_times_frame;
@@ -22,8 +25,11 @@ mod status;
 
 pub use consistency::Consistency;
 pub use graph::{GraphAnswer, GraphOperation};
+pub use graph_change::GraphChange;
 pub use graph_frame::{GraphRequest, GraphResponse};
 pub use limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
+pub use open_import::OpenImport;
+pub use pin_options::{PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
 pub use put_progress::{PutProgress, PutProgressRequest};
 pub use put_times::{Histogram, PutTimes, STAGE_BYTES_MAX, STAGES_MAX, StageTimes};
 pub use put_times_frame::PutTimesRequest;

@@ -19,6 +19,7 @@ use crate::commands::gc::GcArguments;
 use crate::commands::get::GetArguments;
 use crate::commands::has::HasArguments;
 use crate::commands::import::ImportArguments;
+use crate::commands::imports::ImportsCommand;
 use crate::commands::init::InitArguments;
 use crate::commands::join::JoinArguments;
 use crate::commands::lost_key::LostKeyCommand;
@@ -75,6 +76,9 @@ pub(crate) enum Command {
     Ref(RefCommand),
     /// Count the blocks that no pin covers, or remove them
     Gc(GcArguments),
+    /// List or end the open imports, which keep the blocks of uploads from `gc`
+    #[command(subcommand)]
+    Imports(ImportsCommand),
     /// Add files and folders, with the CIDs of `ipfs add`
     Add(AddArguments),
     /// Write a file, or a part of it, to standard output

@@ -12,6 +12,7 @@ pub(crate) mod gc;
 pub(crate) mod get;
 pub(crate) mod has;
 pub(crate) mod import;
+pub(crate) mod imports;
 pub(crate) mod init;
 pub(crate) mod join;
 mod listen_setting;

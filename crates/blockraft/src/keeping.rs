@@ -1,18 +1,14 @@
-//! Keeps added graphs: an import protects the blocks at first, and pins of the roots afterwards.
-
-use std::time::Duration;
+//! Reports on the import, the pins and the reference of added graphs.
 
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, GraphError, Import, PinExtent};
+use blockraft_client::{Client, GraphError, Import, PinOptions, PinSet};
 use futures::StreamExt;
-use tokio::time::timeout;
 
-use crate::commands::pin::{exit_of, failure};
+use crate::commands::pin::{exit_of, failure, open_import};
 use crate::commands::reference;
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
-use crate::reach::Reach;
 use crate::tally::Tally;
 
 /// Blocks that are being put and will be pinned.
@@ -20,7 +16,7 @@ use crate::tally::Tally;
 pub(crate) struct Keeping {
     client: Client,
     /// `None` if the cluster's release has no pins for clients.
-    import: Option<Import>,
+    import: Option<blockraft_files::Keeping<PinSet>>,
     /// The reference that gets the root, once the root is pinned.
     reference: Option<String>,
 }
@@ -28,7 +24,7 @@ pub(crate) struct Keeping {
 impl Keeping {
     /// Opens an import before the first put.
     pub(crate) async fn begin(client: &Client, reference: Option<String>, output: &Output) -> Result<Self, Failure> {
-        let import = match client.open_import().await {
+        let import = match open_import(client).await {
             Ok(import) => Some(import),
             Err(GraphError::TooOld { .. }) => {
                 output.complain("the nodes run a release without pins for clients, so nothing is pinned");
@@ -49,7 +45,7 @@ impl Keeping {
     /// Ends the import without pins. An open import would keep all later blocks from collection until its expiry.
     pub(crate) async fn abandon(self) {
         if let Some(import) = self.import {
-            let _expires = timeout(ABANDON_TIME_MAX, import.end()).await;
+            import.end().await;
         }
     }
 
@@ -61,23 +57,24 @@ impl Keeping {
             return Exit::Failed;
         };
         let mut exit = Exit::Done;
-        let reach = Reach::default();
-        let mut pinning = core::pin::pin!(reach.while_there(roots));
-        while let Some(root) = pinning.next().await {
-            let pin = self.client.pin(root, PinExtent::Recursive);
-            if let Err(error) = Tally::new(output.format()).of_pin(&self.client, root, pin).await {
+        let options = PinOptions::default();
+        let mut pins = import.pin(roots.to_vec(), &options);
+        for (place, root) in roots.iter().enumerate() {
+            if let Some(Err(error)) = Tally::new(output.format()).of_pin(&self.client, root, pins.next()).await {
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
                 exit = exit.max(exit_of(&error));
-                reach.heard(exit_of(&error));
+                let left = roots.len() - place - 1;
+                if exit_of(&error) == Exit::Unreachable && 0 < left {
+                    output.complain(format_args!("no member can be reached: the last {left} roots may have no pin"));
+                    break;
+                }
             }
         }
-        reach.report(roots.len(), output);
+        drop(pins);
         if let Some(name) = &self.reference {
-            exit = exit.max(publish(&self.client, &import, name, roots, exit, output).await);
+            exit = exit.max(publish(&self.client, import.import(), name, roots, exit, output).await);
         }
-        // The import has ended already if the reference was moved. An import that can't be ended expires, and pinned
-        // blocks don't need it.
-        let _expires = import.end().await;
+        import.end().await;
         exit
     }
 }
@@ -101,6 +98,3 @@ async fn publish(client: &Client, import: &Import, name: &str, roots: &[Cid], pi
     output.complain(&failure.message);
     failure.exit
 }
-
-/// How long a failed command tries to end its import. The cluster may be out of reach.
-const ABANDON_TIME_MAX: Duration = Duration::from_secs(5);

@@ -6,6 +6,7 @@ mod connection;
 mod escaped;
 mod exit;
 mod file_failure;
+mod interrupt;
 mod keeping;
 mod manual;
 mod migration;
@@ -31,6 +32,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Asked, Cli, Command};
 use crate::exit::Failure;
+use crate::interrupt::interruptible;
 use crate::output::{Format, Output};
 
 /// Unlike glibc's allocator, mimalloc asks for huge pages. Buffers for blocks then cause fewer page faults.
@@ -81,12 +83,13 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
             Command::Rm(arguments) => commands::rm::run(arguments, output).await,
             Command::Ls(arguments) => commands::ls::run(arguments, output).await,
             Command::Pin(command) => commands::pin::run(command, output).await,
-            Command::Ref(command) => commands::reference::run(command, output).await,
+            Command::Ref(command) => interruptible(commands::reference::run(command, output)).await,
             Command::Gc(arguments) => commands::gc::run(arguments, output).await,
-            Command::Add(arguments) => commands::add::run(arguments, output).await,
+            Command::Imports(command) => commands::imports::run(command, output).await,
+            Command::Add(arguments) => interruptible(commands::add::run(arguments, output)).await,
             Command::Cat(arguments) => commands::cat::run(arguments, output).await,
             Command::Files(arguments) => commands::files::run(arguments, output).await,
-            Command::Import(arguments) => commands::import::run(arguments, output).await,
+            Command::Import(arguments) => interruptible(commands::import::run(arguments, output)).await,
             Command::Export(arguments) => commands::export::run(arguments, output).await,
             Command::Dag(command) => commands::dag::run(command, output).await,
             Command::Status(arguments) => commands::status::run(arguments, output).await,

@@ -51,7 +51,7 @@ impl Tally {
 
     async fn look(&self, client: &Client, root: &Cid) {
         // The request for the pin reports failures.
-        let pins = client.pinned_via(root, None).await.unwrap_or_default().pins;
+        let pins = client.pin_set().covering(root, None).await.unwrap_or_default().pins;
         let own = pins.iter().find(|found| !found.pin.is_complete && found.pin.root.multihash() == root.multihash());
         match own.and_then(|found| found.progress) {
             Some(PinProgress { blocks, bytes, wanted }) => {

@@ -1,8 +1,8 @@
 //! A pin as the API tells it.
 
 use axum::http::StatusCode;
-use blockraft_catalog::{GradualPin, PinId, PinMode, PinPhase};
-use blockraft_node::{Consistency, Node, ReadError};
+use blockraft_catalog::PinId;
+use blockraft_node::{Consistency, Node, PinExtent, PinInfo, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
@@ -10,22 +10,20 @@ use crate::pinning::order::{Noted, name_of};
 use crate::pinning::refusal::Refusal;
 use crate::pinning::status::{MISSING_MAX, Status};
 use crate::pinning::when::When;
-use crate::rpc::cid_text::cid_of;
 
 /// A pin with its status.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub(crate) id: PinId,
-    pub(crate) pin: GradualPin,
+    pub(crate) pin: PinInfo,
     pub(crate) noted: Noted,
     pub(crate) status: Status,
 }
 
-/// The API knows recursive pins alone. A pin that is being released is gone for clients.
-pub(crate) fn is_told(pin: &GradualPin) -> bool {
-    // `blockraft pin` makes some pins without a name in steps, and others at once. The API knows none of them.
+/// The `requestid` of a pin that the API knows: a recursive pin that was ordered or has a name.
+pub(crate) fn request_id(pin: &PinInfo) -> Option<PinId> {
     let has_face = !pin.name.as_str().is_empty() || Noted::of(pin).milliseconds.is_some();
-    has_face && pin.mode == PinMode::Recursive && pin.phase != PinPhase::Releasing
+    pin.id.filter(|_| has_face && pin.extent == PinExtent::Recursive)
 }
 
 /// Reads a `requestid`, such as `123.0`.
@@ -42,13 +40,13 @@ fn absent(id: &str) -> Refusal {
 impl Entry {
     /// Reads a pin as of now, through whichever node the pin was ordered.
     pub(crate) async fn read(node: &Node, id: PinId) -> Result<Self, Refusal> {
-        let pin = node.gradual_pin(id, Consistency::Linearizable).await?.value;
-        let pin = pin.filter(is_told).ok_or_else(|| absent(&id.to_string()))?;
+        let pin = node.pin_set().get(id, Consistency::Linearizable).await?;
+        let pin = pin.filter(|pin| request_id(pin).is_some()).ok_or_else(|| absent(&id.to_string()))?;
         let noted = Noted::of(&pin);
         Ok(Self::with_status(node, id, pin, noted).await?)
     }
 
-    pub(crate) async fn with_status(node: &Node, id: PinId, pin: GradualPin, noted: Noted) -> Result<Self, ReadError> {
+    pub(crate) async fn with_status(node: &Node, id: PinId, pin: PinInfo, noted: Noted) -> Result<Self, ReadError> {
         let status = Status::of(node, id, &pin).await?;
         Ok(Self { id, pin, noted, status })
     }
@@ -58,7 +56,7 @@ impl Entry {
     }
 
     pub(crate) fn to_json(&self) -> Value {
-        let cid = self.noted.cid.clone().unwrap_or_else(|| cid_of(&self.pin.root).to_string());
+        let cid = self.noted.cid.clone().unwrap_or_else(|| self.pin.root.cid().to_string());
         let mut pin = json!({ "cid": cid, "meta": self.noted.meta });
         if !name_of(&self.pin).is_empty() {
             pin["name"] = json!(name_of(&self.pin));
@@ -76,7 +74,8 @@ impl Entry {
 
     /// Details for people, and for clients of this release.
     fn info(&self) -> Value {
-        let held = json!({ "blocks": self.pin.blocks.to_string(), "bytes": self.pin.bytes.to_string() });
+        let (blocks, bytes) = self.pin.progress.map_or((0, 0), |held| (held.blocks, held.bytes));
+        let held = json!({ "blocks": blocks.to_string(), "bytes": bytes.to_string() });
         let missing = match &self.status {
             Status::Queued | Status::Pinning | Status::Pinned => return held,
             Status::Unfit { reason } => return json!({ "status_details": reason }),

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{GradualPin, Vertex};
+use blockraft_blocks::Cid;
+use blockraft_node::PinInfo;
 
 use crate::pinning::order::{Noted, name_of, parse_cid};
 use crate::pinning::refusal::Refusal;
@@ -13,7 +14,7 @@ use crate::pinning::when::When;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Filter {
     /// The roots; `None` for all.
-    pub(crate) roots: Option<Vec<Vertex>>,
+    pub(crate) roots: Option<Vec<Cid>>,
     name: Option<String>,
     matching: Matching,
     /// Names of states.
@@ -54,9 +55,7 @@ impl Filter {
                         if CIDS_MAX < cids {
                             return Err(Refusal::bad_request(format!("a listing takes at most {CIDS_MAX} CIDs")));
                         }
-                        // An identity CID has no pin.
-                        let root = Vertex::of(&parse_cid(text)?);
-                        roots.extend(root.filter(|root| !roots.contains(root)));
+                        roots.push(parse_cid(text)?);
                     }
                 }
                 "name" => filter.name = Some(value.into_owned()),
@@ -93,7 +92,7 @@ impl Filter {
     }
 
     /// Whether a pin passes all filters but those of root and status.
-    pub(crate) fn takes(&self, pin: &GradualPin, noted: &Noted, created: When) -> bool {
+    pub(crate) fn takes(&self, pin: &PinInfo, noted: &Noted, created: When) -> bool {
         self.name.as_ref().is_none_or(|name| self.matching.is_match(name, name_of(pin)))
             && self.before.is_none_or(|before| created < before)
             && self.after.is_none_or(|after| after < created)

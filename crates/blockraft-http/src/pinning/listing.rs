@@ -3,13 +3,12 @@
 //! With the filter `cid`, a listing reads the pins of these roots alone. Any other listing reads all pins with names: the
 //! API wants the number of all matches, and the catalog has no index by name, time or metadata. Memory holds one page.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::{GradualPin, ListedPin, PinCursor, PinId, PinPhase};
-use blockraft_node::{Consistency, Node};
+use blockraft_node::{Consistency, Node, PinInfo};
 use serde_json::{Value, json};
 
-use crate::pinning::entry::{Entry, is_told};
+use crate::pinning::entry::{Entry, request_id};
 use crate::pinning::filter::Filter;
 use crate::pinning::order::Noted;
 use crate::pinning::refusal::Refusal;
@@ -34,23 +33,24 @@ struct Newest<'a> {
 pub(crate) async fn list(node: &Node, filter: &Filter) -> Result<Listing, Refusal> {
     let mut newest = Newest { node, filter, count: 0, entries: BTreeMap::new() };
     if let Some(roots) = &filter.roots {
+        // An older pin answers to both spellings of its root.
+        let mut met = BTreeSet::new();
         for root in roots {
-            for (id, pin) in node.gradual_pins_of(*root).await? {
-                newest.look_at(id, pin).await?;
+            for pin in node.pin_set().of(root).await? {
+                if met.insert(pin.id) {
+                    newest.look_at(pin).await?;
+                }
             }
         }
     } else {
         let (mut after, mut consistency) = (None, Consistency::Linearizable);
         loop {
-            let page = node.all_pins(after, PAGE, consistency).await?.value;
-            for listed in page.items {
-                if let ListedPin::Gradual { id, pin } = listed {
-                    newest.look_at(id, *pin).await?;
-                }
+            let page = node.pin_set().list_by_id(after, PAGE, consistency).await?.value;
+            for pin in page.items {
+                newest.look_at(pin).await?;
             }
-            // Pins without a record come last.
             after = page.next;
-            if !matches!(after, Some(PinCursor::Gradual(_))) {
+            if after.is_none() {
                 break;
             }
             consistency = Consistency::default();
@@ -61,14 +61,15 @@ pub(crate) async fn list(node: &Node, filter: &Filter) -> Result<Listing, Refusa
 }
 
 impl Newest<'_> {
-    async fn look_at(&mut self, id: PinId, pin: GradualPin) -> Result<(), Refusal> {
+    async fn look_at(&mut self, pin: PinInfo) -> Result<(), Refusal> {
+        let Some(id) = request_id(&pin) else { return Ok(()) };
         let noted = Noted::of(&pin);
         let created = When::of(id, noted.milliseconds);
-        if !is_told(&pin) || !self.filter.takes(&pin, &noted, created) {
+        if !self.filter.takes(&pin, &noted, created) {
             return Ok(());
         }
         let wants = |status: &str| self.filter.statuses.iter().any(|wanted| wanted == status);
-        if pin.phase == PinPhase::Filling && !["queued", "pinning", "failed"].into_iter().any(wants) {
+        if !pin.is_complete && !["queued", "pinning", "failed"].into_iter().any(wants) {
             return Ok(());
         }
         let entry = Entry::with_status(self.node, id, pin, noted).await?;

@@ -6,8 +6,8 @@ use axum::http::StatusCode;
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
-use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, PinCursor, PinId, PinMode, PinPhase, Vertex};
-use blockraft_node::{Consistency, Node};
+use blockraft_catalog::{Label, Notes, PinId, PinRoot};
+use blockraft_node::{Consistency, Node, ORDER_NOTE, PinInfo};
 use serde::Deserialize;
 
 use crate::pinning::refusal::Refusal;
@@ -17,7 +17,7 @@ use crate::pinning::when;
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
     cid: Cid,
-    pub(crate) root: Vertex,
+    pub(crate) root: PinRoot,
     pub(crate) name: Label,
     meta: BTreeMap<Label, Label>,
 }
@@ -25,7 +25,7 @@ pub(crate) struct Order {
 /// What a pin's notes say: the metadata of the client, and a note of this API.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Noted {
-    /// The CID as the client wrote it: the catalog has no CID versions.
+    /// The CID as the client wrote it.
     pub(crate) cid: Option<String>,
     /// When the pin was ordered, in milliseconds since 1970.
     pub(crate) milliseconds: Option<u64>,
@@ -47,7 +47,7 @@ impl Order {
         let body: Body = serde_json::from_slice(bytes)
             .map_err(|error| Refusal::bad_request(format!("this is no pin such as {{\"cid\":\"…\"}}: {error}")))?;
         let cid = parse_cid(&body.cid)?;
-        let root = Vertex::of(&cid).ok_or_else(|| {
+        let root = PinRoot::of(&cid).ok_or_else(|| {
             let advice = "if it has links, store its bytes as a block, and pin that block";
             Refusal::bad_request(format!("{cid} holds its bytes itself, so there is nothing to pin; {advice}"))
         })?;
@@ -61,8 +61,8 @@ impl Order {
         }
         let mut meta = BTreeMap::new();
         for (key, value) in body.meta.unwrap_or_default() {
-            if key == OWN_NOTE {
-                return Err(Refusal::bad_request(format!("the key {OWN_NOTE} of `meta` is taken; use another")));
+            if key == ORDER_NOTE {
+                return Err(Refusal::bad_request(format!("the key {ORDER_NOTE} of `meta` is taken; use another")));
             }
             meta.insert(label("a key of `meta`", key)?, label("a value of `meta`", value)?);
         }
@@ -75,9 +75,9 @@ impl Order {
     /// Opens the pin. The same order once more finds the same pin.
     pub(crate) async fn open(&self, node: &Node, replaces: Option<String>) -> Result<PinId, Refusal> {
         let name = self.stored_name(node).await?;
-        let opened = node.open_pin(self.root, PinMode::Recursive, name, self.notes(replaces.clone())?).await?;
+        let opened = node.pin_set().order(self.root, name, self.notes(replaces.clone())?).await?;
         if opened.existed {
-            let known = node.gradual_pin(opened.pin, Consistency::Linearizable).await?.value;
+            let known = node.pin_set().get(opened.pin, Consistency::Linearizable).await?;
             if known.is_some_and(|pin| Noted::of(&pin).meta != self.meta_texts()) {
                 return Err(Refusal::bad_request(format!(
                     "{} is pinned under this name with other `meta`: post to /pins/{} to replace that pin, or choose another name",
@@ -98,10 +98,8 @@ impl Order {
         if !self.name.as_str().is_empty() {
             return Ok(self.name.clone());
         }
-        let pins = node.gradual_pins_of(self.root).await?;
-        let is_ordered = pins.iter().any(|(_, pin)| {
-            pin.name.as_str().is_empty() && pin.phase != PinPhase::Releasing && Noted::of(pin).milliseconds.is_some()
-        });
+        let pins = node.pin_set().of(&self.cid).await?;
+        let is_ordered = pins.iter().any(|pin| pin.name.as_str().is_empty() && Noted::of(pin).milliseconds.is_some());
         Ok(Label::new(if is_ordered { "" } else { NAMELESS })?)
     }
 
@@ -122,16 +120,16 @@ impl Order {
         let label = |text: String| Label::new(text).map_err(|_| too_many());
         let mut notes = self.meta.clone();
         let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
-        notes.insert(label(OWN_NOTE.to_owned())?, label(format!("{} {}{replaces}", when::now(), self.cid))?);
+        notes.insert(label(ORDER_NOTE.to_owned())?, label(format!("{} {}{replaces}", when::now(), self.cid))?);
         Notes::new(notes).map_err(|_| too_many())
     }
 }
 
 impl Noted {
-    pub(crate) fn of(pin: &GradualPin) -> Self {
+    pub(crate) fn of(pin: &PinInfo) -> Self {
         let mut noted = Self::default();
         for (key, value) in pin.notes.as_map() {
-            if key.as_str() == OWN_NOTE {
+            if key.as_str() == ORDER_NOTE {
                 let mut words = value.as_str().split(' ');
                 noted.milliseconds = words.next().and_then(|word| word.parse().ok());
                 noted.cid = words.next().map(str::to_owned);
@@ -146,19 +144,13 @@ impl Noted {
 
 /// The `requestid` of a pin that will replace `pin`, apart from `leaving` and the pins that go with `leaving`.
 ///
-/// Reads all gradual pins, since only the new pin records a replacement.
+/// Reads all pins with ids, since only the new pin records a replacement.
 async fn successor_of(node: &Node, pin: PinId, mut leaving: Option<String>) -> Result<Option<String>, Refusal> {
     let (mut replaced, mut after) = (BTreeMap::new(), None);
     loop {
-        let page = node.all_pins(after, PAGE, Consistency::Local).await?.value;
-        for listed in page.items {
-            if let ListedPin::Gradual { id, pin } = listed
-                && pin.phase != PinPhase::Releasing
-            {
-                replaced.extend(Noted::of(&pin).replaces.map(|old| (id.to_string(), old)));
-            }
-        }
-        after = page.next.filter(|next| matches!(next, PinCursor::Gradual(_)));
+        let page = node.pin_set().list_by_id(after, PAGE, Consistency::Local).await?.value;
+        replaced.extend(page.items.iter().filter_map(|pin| Some((pin.id?.to_string(), Noted::of(pin).replaces?))));
+        after = page.next;
         if after.is_none() {
             break;
         }
@@ -171,7 +163,7 @@ async fn successor_of(node: &Node, pin: PinId, mut leaving: Option<String>) -> R
 }
 
 /// The name of a pin as the client gave it; empty without a name.
-pub(crate) fn name_of(pin: &GradualPin) -> &str {
+pub(crate) fn name_of(pin: &PinInfo) -> &str {
     if pin.name.as_str() == NAMELESS { "" } else { pin.name.as_str() }
 }
 
@@ -188,8 +180,5 @@ const PAGE: usize = 1_000;
 /// The longest `requestid`.
 const ID_BYTES_MAX: usize = 41;
 
-/// The note with the time and the CID of the order, and the id of a replaced pin.
-const OWN_NOTE: &str = "blockraft.order";
-
-/// The most bytes of that note: nearly all CIDs are much shorter.
-const OWN_BYTES_MAX: usize = OWN_NOTE.len() + LABEL_BYTES_MAX;
+/// The most bytes of the note with the time and the CID of the order, and the id of a replaced pin.
+const OWN_BYTES_MAX: usize = ORDER_NOTE.len() + LABEL_BYTES_MAX;

@@ -4,17 +4,17 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use blockraft_catalog::{GradualPin, Label, ListedPin, PinCursor, PinId, PinMode, PinPhase};
-use blockraft_node::{Consistency, Node, PinError};
+use blockraft_catalog::{Label, PinId};
+use blockraft_files::keep;
+use blockraft_node::{Consistency, Node, PinError, PinInfo, PinOptions};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-use crate::pinning::entry::{Entry, is_told, parse_id};
+use crate::pinning::entry::{Entry, parse_id, request_id};
 use crate::pinning::filling::fill;
 use crate::pinning::order::{Noted, Order, name_of};
 use crate::pinning::refusal::Refusal;
 use crate::rpc::failure::Failure;
-use crate::rpc::pins::held;
 
 /// Opens the new pin, and takes the old one away once the new pin is complete.
 ///
@@ -25,12 +25,12 @@ pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<Pin
     tokio::spawn(async move {
         let work = async {
             // The catalog knows a pin by root and name, so another pin holds the blocks while the old one goes.
-            let is_same = old.pin.root == order.root && name_of(&old.pin) == order.name.as_str();
+            let is_same = old.pin.root.matches(&order.root) && name_of(&old.pin) == order.name.as_str();
             let (mut replaces, mut interim) = (Some(old.id.to_string()), None);
             if is_same && !order.has_meta(&old.noted) {
-                finish(&node, old.id, &old.pin).await;
+                finish(&node, &old.pin).await;
                 let pin = set_aside(&node, &old).await?;
-                let is_complete = old.pin.phase == PinPhase::Complete;
+                let is_complete = old.pin.is_complete;
                 replaces = if is_complete { Some(pin.to_string()) } else { old.noted.replaces.clone() };
                 interim = Some(pin);
             }
@@ -46,9 +46,9 @@ pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<Pin
                     release_replaced(&node, old.id, new).await?;
                 }
             }
-            Ok::<_, Failure>(())
+            Ok::<_, Failure>(((), Vec::new()))
         };
-        if let Err(failure) = held(&node, work).await {
+        if let Err(failure) = keep(node.pin_set(), &PinOptions::default(), work).await {
             tracing::warn!(pin = %old.id, reason = failure.message(), "pin_not_replaced");
         }
     });
@@ -59,7 +59,7 @@ pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<Pin
 /// Moves the blocks of a pin to a pin with another name.
 async fn set_aside(node: &Node, old: &Entry) -> Result<PinId, Failure> {
     let name = Label::new(format!("replacing {}", old.id))?;
-    let interim = node.open_pin(old.pin.root, PinMode::Recursive, name, old.pin.notes.clone()).await?.pin;
+    let interim = node.pin_set().order(old.pin.root, name, old.pin.notes.clone()).await?.pin;
     if let Err(failure) = hold_present(node, interim).await {
         node.release_pin(interim, Duration::ZERO).await?;
         return Err(failure);
@@ -80,8 +80,9 @@ async fn hold_present(node: &Node, pin: PinId) -> Result<bool, Failure> {
 }
 
 /// Takes away the pins that a pin replaces, if the pin is complete. After a failure, [`sweep`] tries again.
-pub(crate) async fn finish(node: &Node, id: PinId, pin: &GradualPin) {
-    if pin.phase == PinPhase::Complete
+pub(crate) async fn finish(node: &Node, pin: &PinInfo) {
+    if pin.is_complete
+        && let Some(id) = pin.id
         && let Some(old) = replaced_by(pin)
         && let Ok(Err(failure)) = timeout(FINISH_PATIENCE, release_replaced(node, old, id)).await
     {
@@ -93,32 +94,31 @@ pub(crate) async fn finish(node: &Node, id: PinId, pin: &GradualPin) {
 async fn release_replaced(node: &Node, old: PinId, new: PinId) -> Result<(), Failure> {
     let (mut chain, mut next) = (Vec::new(), Some(old));
     while let Some(id) = next.filter(|id| *id != new && chain.len() < CHAIN_MAX) {
-        let Some(pin) = node.gradual_pin(id, Consistency::Local).await?.value.filter(is_told) else { break };
+        let pin = node.pin_set().get(id, Consistency::Local).await?;
+        let Some(pin) = pin.filter(|pin| request_id(pin).is_some()) else { break };
         chain.push(id);
         next = replaced_by(&pin);
     }
     // The oldest first, so that the rest is found after a failure.
     while let Some(id) = chain.pop() {
-        node.release_pin(id, Duration::ZERO).await?;
+        node.pin_set().replace(id, new).await?;
     }
     Ok(())
 }
 
-fn replaced_by(pin: &GradualPin) -> Option<PinId> {
+fn replaced_by(pin: &PinInfo) -> Option<PinId> {
     parse_id(&Noted::of(pin).replaces?).ok()
 }
 
 /// Finishes the replacements that no client asks about: the leader completes a pin when its blocks have come.
 pub(crate) async fn sweep(node: &Node) -> Infallible {
-    let mut after: Option<PinCursor> = None;
+    let mut after = None;
     loop {
         sleep(if after.is_some() { PAGE_PAUSE } else { SWEEP_PAUSE }).await;
-        let Ok(page) = node.all_pins(after, PAGE, Consistency::Local).await else { continue };
-        after = page.value.next.filter(|next| matches!(next, PinCursor::Gradual(_)));
-        for listed in page.value.items {
-            if let ListedPin::Gradual { id, pin } = listed {
-                finish(node, id, &pin).await;
-            }
+        let Ok(page) = node.pin_set().list_by_id(after, PAGE, Consistency::Local).await else { continue };
+        after = page.value.next;
+        for pin in page.value.items {
+            finish(node, &pin).await;
         }
     }
 }

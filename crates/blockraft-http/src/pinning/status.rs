@@ -1,7 +1,7 @@
 //! The status of a pin, derived from what the catalog says.
 
-use blockraft_catalog::{GradualPin, Lack, PinId, PinPhase};
-use blockraft_node::{Consistency, Node, ReadError};
+use blockraft_catalog::PinId;
+use blockraft_node::{Node, PinInfo, PinState, ReadError};
 
 use crate::rpc::cid_text::cid_of;
 
@@ -27,23 +27,19 @@ pub(crate) enum Status {
 }
 
 impl Status {
-    /// Reads the status of a pin that isn't being released. A complete pin costs nothing, and others a look at what is
-    /// missing.
-    pub(crate) async fn of(node: &Node, id: PinId, pin: &GradualPin) -> Result<Self, ReadError> {
-        if pin.phase != PinPhase::Filling {
+    /// Reads the status of a pin. A complete pin costs nothing, and others a look at what is missing.
+    pub(crate) async fn of(node: &Node, id: PinId, pin: &PinInfo) -> Result<Self, ReadError> {
+        if pin.is_complete {
             return Ok(Self::Pinned);
         }
-        if 0 < pin.frontier.ahead {
-            return Ok(if pin.vertices == 0 { Self::Queued } else { Self::Pinning });
-        }
-        let missing = node.missing_for_pin(id, None, MISSING_MAX, Consistency::Local).await?.value.items;
-        // Blocks that have come aren't listed, and the pin can take hold of them. Links are read from present blocks, and
-        // may lead to more blocks.
-        let has_news = (missing.len() as u64) < pin.frontier.lacking.min(MISSING_MAX as u64);
-        if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == Lack::Links) {
-            return Ok(Self::Pinning);
-        }
-        Ok(Self::Failed { missing: missing.iter().map(|missing| cid_of(&missing.vertex).to_string()).collect() })
+        Ok(match node.pin_set().state(id).await? {
+            PinState::Queued => Self::Queued,
+            PinState::Lacks(missing) => {
+                Self::Failed { missing: missing.iter().map(|vertex| cid_of(vertex).to_string()).collect() }
+            }
+            // The answer describes `pin`, which was read before any later change.
+            _ => Self::Pinning,
+        })
     }
 
     pub(crate) const fn name(&self) -> &'static str {

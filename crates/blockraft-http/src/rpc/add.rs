@@ -2,15 +2,11 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::Response;
-use blockraft_blocks::{Block, Multihash, PutOutcome};
-use blockraft_catalog::{Label, PinMode};
-use blockraft_files::{AccessError, BlockAccess, BlockSink, add_file, write};
+use blockraft_files::{BlockAccess, BlockSink, HashOnly, add_file, keep, write};
 use blockraft_graph::directory::symlink;
 use blockraft_graph::profile::{Leaves, Profile};
-use blockraft_node::Node;
-use futures::{StreamExt, TryStreamExt, stream};
+use blockraft_node::{Node, PinExtent, PinOptions};
 use serde_json::json;
 
 use crate::rpc::add_tree::{Added, Tree, names_of};
@@ -32,18 +28,12 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
         only_hash: call.query.flag("only-hash", false)?,
         progress: call.query.flag("progress", false)?,
         wrap: call.query.flag("wrap-with-directory", false)?,
-        pin_name: pins::label(call.query.text("pin-name"))?,
+        pin: pins::options(PinExtent::Recursive, call.query.text("pin-name"))?,
     };
     let access = call.paid_access();
     call.receive(|mut upload, output| async move {
-        match (adding.only_hash, adding.keep) {
-            (true, _) => adding.run(&Nowhere, &mut upload, output).await,
-            (false, false) => adding.run(&access, &mut upload, output).await,
-            (false, true) => {
-                let node = adding.node.clone();
-                pins::held(&node, adding.run(&access, &mut upload, output)).await
-            }
-        }
+        let access: &dyn BlockAccess = if adding.only_hash { &HashOnly } else { &access };
+        adding.run(access, &mut upload, output).await
     })
     .await
 }
@@ -90,7 +80,7 @@ struct Adding {
     only_hash: bool,
     progress: bool,
     wrap: bool,
-    pin_name: Label,
+    pin: PinOptions,
 }
 
 /// What came of an upload.
@@ -110,14 +100,15 @@ impl Adding {
             let output = Arc::clone(&output);
             async move { self.read(&sink, upload, output).await }
         };
-        let (uploaded, _) = write(access, &|_| {}, produce).await?;
-        let Uploaded { added, roots } = uploaded?;
-        if self.keep && !self.only_hash {
-            let pin = |root: Added| async move {
-                pins::pin_as(&self.node, &root.cid, PinMode::Recursive, &self.pin_name, |_| {}).await
-            };
-            stream::iter(roots).map(pin).buffer_unordered(PINS_AT_ONCE).try_collect::<()>().await?;
-        }
+        let store = async {
+            let Uploaded { added, roots } = write(access, &|_| {}, produce).await?.0?;
+            Ok::<_, Failure>((added, roots.into_iter().map(|root| root.cid).collect()))
+        };
+        let added = if self.keep && !self.only_hash {
+            keep(self.node.pin_set(), &self.pin, store).await?
+        } else {
+            store.await?.0
+        };
         for Added { path, cid, total_size } in added {
             output.line(&json!({ "Name": path, "Hash": self.text.text(&cid), "Size": total_size.to_string() })).await?;
         }
@@ -199,24 +190,6 @@ impl Adding {
     }
 }
 
-/// A store without content, for CIDs alone.
-struct Nowhere;
-
-#[async_trait]
-impl BlockAccess for Nowhere {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
-        Ok(vec![PutOutcome::AlreadyPresent; blocks.len()])
-    }
-
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        Ok(vec![None; names.len()])
-    }
-
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
-        Ok(vec![false; names.len()])
-    }
-}
-
 /// Bytes of a leaf beside the bytes of the file.
 const NODE_BYTES_MAX: usize = 64;
 
@@ -228,8 +201,6 @@ const PARTS_MAX: usize = 1 << 20;
 
 /// The most bytes of all names of an upload.
 const NAME_BYTES_MAX: usize = 64 << 20;
-
-const PINS_AT_ONCE: usize = 16;
 
 /// Bytes between two lines about progress.
 const PROGRESS_BYTES: usize = 256 << 10;

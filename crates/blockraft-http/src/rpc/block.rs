@@ -2,16 +2,17 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::PinMode;
-use blockraft_node::{DeleteOutcome, Node};
+use blockraft_node::{DeleteOutcome, Node, PinExtent};
 use serde_json::json;
 
 use crate::rpc::call::{Call, bytes_of, json};
+use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
 use crate::rpc::output::Form;
 use crate::rpc::paid_access::PaidAccess;
-use crate::rpc::pins::{self, Kept};
+use crate::rpc::pin::name_of;
+use crate::rpc::pins;
 use crate::rpc::query::Query;
 use crate::rpc::upload::Part;
 
@@ -47,12 +48,8 @@ pub(crate) async fn store(access: &PaidAccess, block: Block, cid: &Cid, keep: bo
     if !keep {
         return access.put(block).await;
     }
-    let node = &access.access.node;
-    let put_and_pin = async {
-        access.put(block).await?;
-        pins::pin(node, cid, PinMode::Recursive).await
-    };
-    pins::held(node, put_and_pin).await
+    let put = async { access.put(block).await.map(|()| ((), vec![cid.clone()])) };
+    blockraft_files::keep(access.access.node.pin_set(), &pins::options(PinExtent::Recursive, None)?, put).await
 }
 
 /// The choices behind the CID of a block.
@@ -141,19 +138,14 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
         for cid in cids {
             let hash = text.text(&cid);
             match remove(&access.node, &cid).await? {
-                Removed::Yes if quiet => {}
-                Removed::Absent if force => {}
-                Removed::Yes => output.line(&json!({ "Hash": hash })).await?,
-                Removed::Absent => {
+                DeleteOutcome::Deleted if quiet => {}
+                DeleteOutcome::Absent if force => {}
+                DeleteOutcome::Deleted => output.line(&json!({ "Hash": hash })).await?,
+                DeleteOutcome::Absent => {
                     output.line(&json!({ "Hash": hash, "Error": Failure::absent(&cid).message() })).await?;
                 }
-                Removed::Kept(kept) => {
-                    let error = match kept {
-                        Some(Kept::Pinned(PinMode::Recursive)) => "pinned: recursive".to_owned(),
-                        Some(Kept::Pinned(PinMode::Direct)) => "pinned: direct".to_owned(),
-                        Some(Kept::Through(root)) => format!("pinned via {}", text.of_vertex(&root)),
-                        None => "pinned: an unfinished pin holds the block".to_owned(),
-                    };
+                DeleteOutcome::HeldByPin => {
+                    let error = why_held(&access.node, &cid, text).await?;
                     output.line(&json!({ "Hash": hash, "Error": error })).await?;
                 }
             }
@@ -163,19 +155,18 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-enum Removed {
-    Yes,
-    Absent,
-    Kept(Option<Kept>),
+async fn remove(node: &Node, cid: &Cid) -> Result<DeleteOutcome, Failure> {
+    let Some(multihash) = cid.multihash() else { return Ok(DeleteOutcome::Absent) };
+    Ok(DeleteOutcome::try_from(node.delete_once(*multihash).await?.outcome)?)
 }
 
-async fn remove(node: &Node, cid: &Cid) -> Result<Removed, Failure> {
-    let (Some(multihash), Some(vertex)) = (cid.multihash(), blockraft_catalog::Vertex::of(cid)) else {
-        return Ok(Removed::Absent);
-    };
-    Ok(match DeleteOutcome::try_from(node.delete(*multihash).await?.outcome)? {
-        DeleteOutcome::Deleted => Removed::Yes,
-        DeleteOutcome::Absent => Removed::Absent,
-        DeleteOutcome::HeldByPin => Removed::Kept(pins::kept(node, &vertex).await?),
+async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failure> {
+    if let Some(extent) = node.pin_set().of(cid).await?.iter().filter(|pin| pin.is_complete).map(|pin| pin.extent).max()
+    {
+        return Ok(format!("pinned: {}", name_of(extent)));
+    }
+    Ok(match pins::root_above(node, cid, |_, _| true).await? {
+        Some(root) => format!("pinned via {}", text.text(&root)),
+        None => "pinned: an unfinished pin holds the block".to_owned(),
     })
 }

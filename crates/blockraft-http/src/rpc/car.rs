@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use axum::response::Response;
-use blockraft_catalog::PinMode;
-use blockraft_files::{export as write_car, import as read_car};
+use blockraft_files::{Keeping, export as write_car, import as read_car};
 use blockraft_graph::car::CarOptions;
+use blockraft_node::PinExtent;
 use bytes::BytesMut;
 use futures::future::try_join;
 use serde_json::json;
@@ -39,11 +39,13 @@ pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
         stats: call.query.flag("stats", false)?,
     };
     call.receive(|mut upload, output| async move {
-        if importing.pin_roots {
-            pins::held(&importing.access.access.node, importing.run(&mut upload, &output)).await
-        } else {
-            importing.run(&mut upload, &output).await
+        let keeping =
+            if pin_roots { Some(Keeping::begin(importing.access.access.node.pin_set()).await?) } else { None };
+        let imported = importing.run(&mut upload, &output).await;
+        if let Some(keeping) = keeping {
+            keeping.end().await;
         }
+        imported
     })
     .await
 }
@@ -80,9 +82,10 @@ impl Importing {
                 return Err(Failure::new(format!("more than {ROOTS_MAX} roots in one upload")));
             }
         }
+        let (set, options) = (self.access.access.node.pin_set(), pins::options(PinExtent::Recursive, None)?);
         for root in roots.iter().filter(|_| self.pin_roots) {
             let pinned = if self.may_pin_any || own.contains(&root.to_bytes()) || uploaded.contains(root) {
-                pins::pin(&self.access.access.node, root, PinMode::Recursive).await
+                set.add(root, &options).await.map_err(|error| pins::failure(root, error))
             } else {
                 Err(Failure::new("pinning a root without its block in the upload needs a token with the scope pin"))
             };

@@ -1,8 +1,8 @@
 //! CIDs in the base that a client asks for.
 
+use blockraft_blocks::Cid;
 use blockraft_blocks::cid::CidVersion;
-use blockraft_blocks::{Cid, Codec, HashCode};
-use blockraft_catalog::Vertex;
+use blockraft_catalog::{PinRoot, Vertex};
 use multibase::Base;
 
 use crate::rpc::failure::Failure;
@@ -30,19 +30,11 @@ impl CidText {
             None => cid.to_string(),
         }
     }
-
-    /// The text of a pinned root. The catalog has no CID versions: dag-pb under sha2-256 is written as CIDv0, as Kubo
-    /// does by default.
-    pub(crate) fn of_vertex(self, vertex: &Vertex) -> String {
-        self.text(&cid_of(vertex))
-    }
 }
 
 /// The usual CID of a vertex.
 pub(crate) fn cid_of(vertex: &Vertex) -> Cid {
-    let is_v0 = vertex.codec == Codec::DAG_PB && vertex.multihash.hash_code() == HashCode::Sha2_256;
-    let v0 = if is_v0 { Cid::v0(vertex.multihash).ok() } else { None };
-    v0.unwrap_or_else(|| Cid::v1(vertex.codec, vertex.multihash))
+    PinRoot::any(*vertex).cid()
 }
 
 fn version_1(cid: &Cid) -> Cid {

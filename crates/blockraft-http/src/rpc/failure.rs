@@ -6,7 +6,9 @@ use std::error::Error;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use blockraft_blocks::Cid;
+use blockraft_catalog::PinRoot;
 use blockraft_files::{AccessError, CatError, ExportError, FetchError, ListError, OpenError, ResolvePathError};
+use blockraft_node::PinError;
 use serde_json::{Value, json};
 
 use crate::rpc::account::ChargeError;
@@ -70,6 +72,11 @@ impl<E: Error + Send + Sync + 'static> From<E> for Failure {
     fn from(error: E) -> Self {
         if let Some(cid) = absent_block(&error) {
             return Self::absent(cid);
+        }
+        if let Some(PinError::Incomplete { missing, .. }) = (&error as &dyn Any).downcast_ref()
+            && let Some(first) = missing.first()
+        {
+            return Self::absent(&PinRoot::any(first.vertex).cid());
         }
         let mut fault = fault_of(&error).unwrap_or(Fault::Answer);
         let mut message = error.to_string();

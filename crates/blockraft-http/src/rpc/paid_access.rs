@@ -28,7 +28,7 @@ impl PaidAccess {
     }
 
     async fn put_each(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
-        let Some(account) = &self.account else { return Ok(self.access.node.put_many(blocks).await) };
+        let Some(account) = &self.account else { return Ok(self.access.node.put_many_once(blocks).await) };
         // A call may end while blocks are under way, and the account has to learn their fate all the same.
         let putting = tokio::spawn(put_paid(self.access.node.clone(), Arc::clone(account), blocks));
         putting.await.map_err(|_| ChargeError::Stopping)?
@@ -42,7 +42,7 @@ async fn put_paid(
 ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
     let lengths: Vec<u64> = blocks.iter().map(|block| block.bytes().len() as u64).collect();
     account.charge(lengths.iter().sum()).await?;
-    let written = node.put_many(blocks).await;
+    let written = node.put_many_once(blocks).await;
     let not_stored = lengths.iter().zip(&written).filter(|(_, written)| match written {
         Ok(written) => written.outcome != Outcome::Created,
         Err(error) => !matches!(error, WriteError::Unknown { .. }),

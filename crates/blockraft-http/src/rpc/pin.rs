@@ -3,40 +3,48 @@
 //! A pin may have several names here, and Kubo's clients expect one: listings give the newest.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Completeness, PinMode, Vertex};
-use blockraft_node::{Consistency, Node};
+use blockraft_catalog::{Completeness, PinRoot, Vertex};
+use blockraft_node::{Consistency, Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
 use crate::rpc::call::{Call, json};
 use crate::rpc::cid_text::{CidText, cid_of};
 use crate::rpc::descent::{Descent, Repeats};
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
-use crate::rpc::kept_pins::{KeptPin, KeptPins, recursive_roots};
+use crate::rpc::kept_pins::{KeptPins, newest_names, recursive_roots};
 use crate::rpc::output::{Form, Output};
-use crate::rpc::pins::{self, Kept};
+use crate::rpc::pins;
 use crate::rpc::query::Query;
 
 pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
-    let (text, access) = (call.cid_text()?, call.access());
-    let mode = if call.query.flag("recursive", true)? { PinMode::Recursive } else { PinMode::Direct };
-    let name = pins::label(call.query.text("name"))?;
+    let (text, access, set) = (call.cid_text()?, call.access(), call.node().pin_set());
+    let extent = if call.query.flag("recursive", true)? { PinExtent::Recursive } else { PinExtent::Direct };
+    let options = pins::options(extent, call.query.text("name"))?;
     let (paths, progress) = (call.query.some_arguments()?, call.query.flag("progress", false)?);
     call.stream(Form::Lines, |output| async move {
         let (mut pinned, mut blocks) = (Vec::new(), 0_u64);
         for path in paths {
             let cid = block_at(&access, &path).await?;
-            let watch = |held: u64| {
-                if progress {
+            let watch = async {
+                loop {
+                    sleep(PROGRESS_PERIOD).await;
+                    let held = held_blocks(&set, &cid, &options).await;
                     output.line_if_room(&json!({ "Progress": blocks + held }));
                 }
             };
-            pins::pin_as(&access.node, &cid, mode, &name, watch).await?;
+            let added = tokio::select! {
+                added = set.add(&cid, &options) => added,
+                never = watch, if progress => never,
+            };
+            added.map_err(|error| pins::failure(&cid, error))?;
             if progress {
-                blocks += pins::kept_blocks(&access.node, &cid, mode, &name).await.unwrap_or(0);
+                blocks += held_blocks(&set, &cid, &options).await;
             }
             pinned.push(text.text(&cid));
         }
@@ -48,48 +56,54 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     .await
 }
 
+/// The number of blocks that a pin holds so far; 0 if unknown.
+async fn held_blocks(set: &PinSet, cid: &Cid, options: &PinOptions) -> u64 {
+    let pins = set.of(cid).await.unwrap_or_default();
+    let own = pins.iter().rfind(|pin| pin.extent == options.extent && pin.name.as_str() == options.name);
+    own.and_then(|pin| pin.progress).map_or(0, |progress| progress.blocks)
+}
+
 pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
-    let (text, access) = (call.cid_text()?, call.access());
-    let recursive = call.query.flag("recursive", true)?;
+    let (text, access, set) = (call.cid_text()?, call.access(), call.node().pin_set());
+    let extents =
+        if call.query.flag("recursive", true)? { UnpinExtents::Both } else { UnpinExtents::DirectUnlessRecursive };
     let mut removed = Vec::new();
     for path in call.query.some_arguments()? {
         let cid = block_at(&access, &path).await?;
-        let not_pinned = || Failure::new(format!("{cid}: not pinned or pinned indirectly"));
-        let vertex = Vertex::of(&cid).ok_or_else(not_pinned)?;
-        let modes = pins::modes(&access.node, &vertex, pins::SET).await?;
-        if !recursive && modes.contains(&PinMode::Recursive) {
-            return Err(Failure::new(format!("{cid} is pinned recursively")));
+        match set.remove(&cid, &UnpinOptions::new(extents).exact_cid()).await.map(|answer| answer.value) {
+            Ok(Some(_)) => removed.push(text.text(&cid)),
+            Ok(None) => return Err(Failure::new(format!("{cid}: not pinned or pinned indirectly"))),
+            Err(PinError::PinnedRecursively) => return Err(Failure::new(format!("{cid} is pinned recursively"))),
+            Err(error) => return Err(error.into()),
         }
-        let mut was_pinned = false;
-        for mode in modes {
-            was_pinned |= pins::unpin(&access.node, vertex, mode).await?;
-        }
-        if !was_pinned {
-            return Err(not_pinned());
-        }
-        removed.push(text.text(&cid));
     }
     Ok(json(&json!({ "Pins": removed })))
 }
 
 pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
-    let (text, access) = (call.cid_text()?, call.access());
-    let paths = call.query.some_arguments()?;
+    let (text, access, set) = (call.cid_text()?, call.access(), call.node().pin_set());
+    let (paths, unpins) = (call.query.some_arguments()?, call.query.flag("unpin", true)?);
     let [old, new] = paths.as_slice() else { return Err(Failure::bad_request("an old and a new root are required")) };
     let (old, new) = (block_at(&access, old).await?, block_at(&access, new).await?);
-    let vertex = Vertex::of(&old);
-    let modes = match &vertex {
-        Some(vertex) => pins::modes(&access.node, vertex, pins::KEPT).await?,
-        None => Vec::new(),
-    };
-    let Some(vertex) = vertex.filter(|_| modes.contains(&PinMode::Recursive)) else {
+    let before = set.of(&old).await?;
+    if !before.iter().any(PinInfo::keeps_graph) {
         return Err(Failure::new("'from' cid was not recursively pinned already"));
-    };
-    for name in pins::recursive_names(&access.node, &vertex).await? {
-        pins::pin_as(&access.node, &new, PinMode::Recursive, &name, |_| {}).await?;
     }
-    if call.query.flag("unpin", true)? && Vertex::of(&new) != Some(vertex) {
-        pins::unpin(&access.node, vertex, PinMode::Recursive).await?;
+    let names: Vec<&str> =
+        before.iter().filter(|pin| pin.extent == PinExtent::Recursive).map(|pin| pin.name.as_str()).collect();
+    for name in &names {
+        let options = pins::options(PinExtent::Recursive, Some(name))?;
+        set.add(&new, &options).await.map_err(|error| pins::failure(&new, error))?;
+    }
+    // Beside a member of an earlier release, the two spellings of a root are one pin.
+    let is_apart = Vertex::of(&old) != Vertex::of(&new)
+        || (old != new && set.of(&new).await?.iter().any(|pin| Some(pin.root) == PinRoot::of(&new)));
+    if unpins && is_apart {
+        // A pin that somebody has set meanwhile under another name wasn't moved, and stays.
+        for name in names {
+            let moved = UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(name).exact_cid();
+            set.remove(&old, &moved.if_pinned(new.clone())).await?;
+        }
     }
     Ok(json(&json!({ "Pins": [text.text(&old), text.text(&new)] })))
 }
@@ -100,7 +114,8 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
     let (verbose, quiet) = (call.query.flag("verbose", false)?, call.query.flag("quiet", false)?);
     call.stream(Form::Lines, |output| async move {
         for root in recursive_roots(&node).await? {
-            let missing = match node.reach(root, Consistency::default()).await?.value {
+            let Some(vertex) = Vertex::of(&root) else { continue };
+            let missing = match node.reach(vertex, Consistency::default()).await?.value {
                 Completeness::Complete { .. } | Completeness::TooLarge => Vec::new(),
                 Completeness::Incomplete { missing } => missing,
             };
@@ -112,7 +127,7 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
                 json!({ "Cid": text.text(&cid), "Err": Failure::absent(&cid).message() })
             });
             let bad: Vec<Value> = if quiet { Vec::new() } else { bad.collect() };
-            output.line(&json!({ "Cid": text.of_vertex(&root), "Ok": missing.is_empty(), "BadNodes": bad })).await?;
+            output.line(&json!({ "Cid": text.text(&root), "Ok": missing.is_empty(), "BadNodes": bad })).await?;
         }
         Ok(())
     })
@@ -202,10 +217,10 @@ impl Wanted {
         }
     }
 
-    fn takes(self, mode: PinMode) -> bool {
-        match mode {
-            PinMode::Direct => matches!(self, Self::All | Self::Direct),
-            PinMode::Recursive => matches!(self, Self::All | Self::Recursive),
+    fn takes(self, extent: PinExtent) -> bool {
+        match extent {
+            PinExtent::Direct => matches!(self, Self::All | Self::Direct),
+            PinExtent::Recursive => matches!(self, Self::All | Self::Recursive),
         }
     }
 }
@@ -215,19 +230,19 @@ impl Listing {
         let (mut roots, mut told) = (Vec::new(), BTreeSet::new());
         // Blocks below a root have no names.
         let finds_indirect = matches!(self.wanted, Wanted::All | Wanted::Indirect) && self.names.take("");
-        let mut pins = KeptPins::new(self.node.clone());
+        let mut pins = KeptPins::new(&self.node);
         while let Some(page) = pins.next_page().await? {
-            for KeptPin { root, mode, name, is_outranked } in page {
+            for ((root, extent), name) in &page {
                 if finds_indirect {
                     // A CID has one type in a listing of all types.
-                    if is_outranked {
+                    if *extent == PinExtent::Direct && page.contains_key(&(root.clone(), PinExtent::Recursive)) {
                         continue;
                     }
-                    told.insert(root);
-                    roots.extend((mode == PinMode::Recursive).then(|| cid_of(&root)));
+                    told.extend(Vertex::of(root));
+                    roots.extend((*extent == PinExtent::Recursive).then(|| root.clone()));
                 }
-                if self.wanted.takes(mode) && self.names.take(&name) {
-                    lines.pin(&self.text.of_vertex(&root), name_of(mode), &self.names.told(name)).await?;
+                if self.wanted.takes(*extent) && self.names.take(name) {
+                    lines.pin(&self.text.text(root), name_of(*extent), &self.names.told(name.clone())).await?;
                 }
             }
             if PINS_MAX < told.len() {
@@ -246,28 +261,16 @@ impl Listing {
     /// How a block is pinned, and the name of the pin.
     async fn kind(&self, cid: &Cid) -> Result<(String, String), Failure> {
         let not_pinned = || Failure::new(format!("path '/ipfs/{cid}' is not pinned"));
-        let vertex = Vertex::of(cid).ok_or_else(not_pinned)?;
-        if matches!(self.wanted, Wanted::Direct | Wanted::Recursive) {
-            let modes = pins::modes(&self.node, &vertex, pins::KEPT).await?;
-            let mode = modes.into_iter().find(|mode| self.wanted.takes(*mode)).ok_or_else(not_pinned)?;
-            return Ok((name_of(mode).to_owned(), self.name(&vertex, mode).await?));
+        let own = newest_names(self.node.pin_set().of(cid).await?, |pin| pin.extent);
+        if !own.is_empty() || matches!(self.wanted, Wanted::Direct | Wanted::Recursive) {
+            let (extent, name) =
+                own.into_iter().rfind(|(extent, _)| self.wanted.takes(*extent)).ok_or_else(not_pinned)?;
+            return Ok((name_of(extent).to_owned(), self.names.told(name)));
         }
-        match pins::kept(&self.node, &vertex).await? {
-            Some(Kept::Pinned(mode)) if self.wanted == Wanted::All => {
-                Ok((name_of(mode).to_owned(), self.name(&vertex, mode).await?))
-            }
-            Some(Kept::Through(root)) => {
-                Ok((format!("indirect through {}", self.text.of_vertex(&root)), String::new()))
-            }
-            Some(Kept::Pinned(_)) | None => Err(not_pinned()),
-        }
-    }
-
-    async fn name(&self, vertex: &Vertex, mode: PinMode) -> Result<String, Failure> {
-        match self.names {
-            Names::Hidden => Ok(String::new()),
-            Names::Containing(_) => pins::name(&self.node, vertex, mode).await,
-        }
+        // As in Kubo, a pin of the other spelling doesn't count.
+        let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && Vertex::of(root) != Vertex::of(cid);
+        let root = pins::root_above(&self.node, cid, is_above).await?.ok_or_else(not_pinned)?;
+        Ok((format!("indirect through {}", self.text.text(&root)), String::new()))
     }
 }
 
@@ -296,12 +299,15 @@ impl Lines {
     }
 }
 
-const fn name_of(mode: PinMode) -> &'static str {
-    match mode {
-        PinMode::Direct => "direct",
-        PinMode::Recursive => "recursive",
+pub(crate) const fn name_of(extent: PinExtent) -> &'static str {
+    match extent {
+        PinExtent::Direct => "direct",
+        PinExtent::Recursive => "recursive",
     }
 }
 
 /// The most pins that a listing of indirect ones remembers.
 const PINS_MAX: usize = 1 << 20;
+
+/// The time between two lines about the progress of a pin.
+const PROGRESS_PERIOD: Duration = Duration::from_millis(500);

@@ -27,20 +27,18 @@ pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
     let (text, node) = (call.cid_text()?, call.node().clone());
     let quiet = call.query.flag("silent", false)?;
     call.stream(Form::Lines, |output| async move {
-        let mut after = None;
+        let (mut after, mut spared) = (None, 0);
         loop {
-            let listed = node.list(after, PAGE, Consistency::Linearizable).await?.value.entries;
-            let collected = node.collect(after, PAGE).await?;
-            if !quiet && collected.blocks != 0 {
-                let listed: Vec<Multihash> = listed.into_iter().map(|(multihash, _)| multihash).collect();
-                let stays = node.has_many(&listed, Consistency::Linearizable).await?.value;
-                for (multihash, _) in listed.into_iter().zip(stays).filter(|(_, stays)| !stays) {
-                    let cid = text.text(&Cid::v1(Codec::RAW, multihash));
-                    output.line(&json!({ "Key": { "/": cid } })).await?;
-                }
+            let (sweep, removed) = node.sweep(after, PAGE).await?.value;
+            for multihash in removed.into_iter().filter(|_| !quiet) {
+                output.line(&json!({ "Key": { "/": text.text(&Cid::v1(Codec::RAW, multihash)) } })).await?;
             }
-            after = collected.next;
+            (after, spared) = (sweep.next, spared + sweep.spared_blocks);
             if after.is_none() {
+                if 0 < spared {
+                    // Kubo's clients take any further line for a removed block or for an error.
+                    tracing::info!(blocks = spared, "collection_spared_uploads");
+                }
                 return Ok(());
             }
         }

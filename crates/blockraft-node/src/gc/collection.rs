@@ -16,9 +16,9 @@ use tracing::{debug, info, warn};
 
 use crate::driver::NodeDriver;
 use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
+use crate::gc::sweep::Collected;
 use crate::node::Node;
 use crate::peers::releases::Releases;
-use crate::pins::graph::Collected;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
 use crate::write::writer::Writer;

@@ -2,16 +2,23 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{Command, EndImportOutcome, KeepImportOutcome, OpenImportOutcome};
+use blockraft_catalog::{
+    CatalogReader, Command, EndImportOutcome, GraphOutcome, ImportHolder, KeepImportOutcome, OpenImportOutcome,
+    RequestCommand,
+};
+use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_types::ImportId;
+use blockraft_types::{ImportId, Turn};
+use blockraft_wire::client::OpenImport;
 use thiserror::Error;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::answer::Written;
+use crate::answer::{Answer, Written};
 use crate::node::Node;
+use crate::read::read_error::ReadError;
+use crate::write::once::foreign_outcome;
 use crate::write::writer::Writer;
 
 /// An open import.
@@ -19,32 +26,8 @@ use crate::write::writer::Writer;
 /// As long as the value lives, this node keeps the import open. Once the import is [ended](Self::end), or was dropped
 /// and [`NodeLimits::import_lease`](crate::NodeLimits::import_lease) has gone by, its blocks may be collected again.
 ///
-/// Open an import before the first check for existing blocks, put the missing ones, record their [links](Node::link),
-/// [pin](Node::pin) the root, and end the import.
-///
-/// # Examples
-/// ```
-/// use blockraft_blocks::Block;
-/// use blockraft_catalog::{Links, PinMode, Vertex};
-/// use blockraft_node::Node;
-///
-/// /// Takes in a block with those that it links to, and keeps them until the pin is taken away.
-/// async fn take_in(
-///     node: &Node,
-///     root: Vertex,
-///     blocks: Vec<Block>,
-///     links: Links,
-/// ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-///     let import = node.open_import().await?;
-///     for block in blocks {
-///         node.put(block).await?;
-///     }
-///     node.link(root, links).await?;
-///     node.pin(root, PinMode::Recursive).await?;
-///     import.end().await?;
-///     Ok(())
-/// }
-/// ```
+/// Open an import before the first check for existing blocks, put the missing ones, [pin](Node::pin_set) the root, and
+/// end the import. [`blockraft_files::keep`] takes these steps, and also ends the import after a failure.
 #[derive(Debug)]
 pub struct Import {
     node: Node,
@@ -75,13 +58,46 @@ impl Node {
     /// # Errors
     /// See [`ImportError`].
     pub async fn open_import(&self) -> Result<Import, ImportError> {
+        Ok(self.kept(self.open_import_for(ImportHolder::Client, None).await?))
+    }
+
+    /// Opens an import as the command `turn` of a session. The caller [keeps](Self::keep_import) the import open.
+    ///
+    /// # Errors
+    /// See [`ImportError`]; [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    pub async fn open_import_in(&self, turn: Turn) -> Result<ImportId, ImportError> {
+        self.open_import_for(ImportHolder::Client, Some(turn)).await
+    }
+
+    pub(crate) async fn open_import_for(
+        &self,
+        holder: ImportHolder,
+        turn: Option<Turn>,
+    ) -> Result<ImportId, ImportError> {
+        match self.request(turn, RequestCommand::OpenImport(holder)).await {
+            Ok((GraphOutcome::ImportOpened { import }, _)) => return Ok(import),
+            Ok((GraphOutcome::ImportsFull, _)) => return Err(ImportError::TooMany),
+            Ok(_) => return Err(foreign_outcome().into()),
+            Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {}
+            Err(error) => return Err(error.into()),
+        }
+        // A repetition of this command opens a second import, which has to expire.
         let (written, number) = self.command(Command::OpenImport).await?;
         match OpenImportOutcome::try_from(written.outcome).map_err(WriteError::from)? {
             OpenImportOutcome::Opened => {}
             OpenImportOutcome::TooMany => return Err(ImportError::TooMany),
         }
-        let id = ImportId { opened: written.position.index, number };
-        Ok(self.kept(id))
+        Ok(ImportId { opened: written.position.index, number })
+    }
+
+    /// The open imports of the cluster, the oldest first.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn imports(&self) -> Result<Answer<Vec<OpenImport>>, ReadError> {
+        let Answer { value, position } =
+            self.shared.reader.look_up(Consistency::Linearizable, CatalogReader::imports).await?;
+        Ok(Answer { value: value.iter().map(|(id, _)| self.shared.leases.describe(id)).collect(), position })
     }
 
     /// Keeps an import open for another lease, whichever node opened the import.
@@ -103,7 +119,19 @@ impl Node {
     /// # Errors
     /// See [`ImportError`].
     pub async fn end_import(&self, import: ImportId) -> Result<Written, ImportError> {
-        let (written, _) = self.command(Command::EndImport { import }).await?;
+        self.end_import_once(None, import).await
+    }
+
+    /// Ends an import as the command `turn` of a session.
+    ///
+    /// # Errors
+    /// See [`ImportError`].
+    pub async fn end_import_in(&self, turn: Turn, import: ImportId) -> Result<Written, ImportError> {
+        self.end_import_once(Some(turn), import).await
+    }
+
+    async fn end_import_once(&self, turn: Option<Turn>, import: ImportId) -> Result<Written, ImportError> {
+        let written = self.command_once(turn, Command::EndImport { import }).await?;
         match EndImportOutcome::try_from(written.outcome).map_err(WriteError::from)? {
             EndImportOutcome::Ended => Ok(written),
             EndImportOutcome::Expired => Err(ImportError::Expired),
@@ -112,7 +140,8 @@ impl Node {
 
     /// Keeps an open import from now on.
     pub(crate) fn kept(&self, id: ImportId) -> Import {
-        let keeper = tokio::spawn(keep(self.shared.writer.clone(), self.shared.import_lease, id)).abort_handle();
+        let lease = self.shared.leases.of(ImportHolder::of(id));
+        let keeper = tokio::spawn(keep(self.shared.writer.clone(), lease, id)).abort_handle();
         Import { node: self.clone(), id, keeper }
     }
 }

@@ -4,9 +4,11 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, Command};
+use blockraft_catalog::{CatalogReader, Command, ImportHolder, Imports};
 use blockraft_member::write_error::WriteError;
-use blockraft_types::Role;
+use blockraft_types::{ImportId, LogIndex, Role};
+use blockraft_wire::client::OpenImport;
+use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::{info, warn};
 
@@ -15,18 +17,58 @@ use crate::write::writer::Writer;
 
 pub use blockraft_member::import_watch::ImportWatch;
 
+/// The time that each open import has gone without a renewal.
+#[derive(Debug)]
+pub(crate) struct Leases {
+    begun: Instant,
+    client_lease: Duration,
+    clients: Mutex<ImportWatch>,
+    nodes: Mutex<ImportWatch>,
+}
+
+impl Leases {
+    pub(crate) fn new(client_lease: Duration) -> Self {
+        Self { begun: Instant::now(), client_lease, clients: Mutex::default(), nodes: Mutex::default() }
+    }
+
+    pub(crate) fn of(&self, holder: ImportHolder) -> Duration {
+        if holder == ImportHolder::Node { self.client_lease.min(NODE_LEASE) } else { self.client_lease }
+    }
+
+    pub(crate) fn describe(&self, id: ImportId) -> OpenImport {
+        let holder = ImportHolder::of(id);
+        let mut import = OpenImport::new(id, self.of(holder).as_secs());
+        import.is_held_by_node = holder == ImportHolder::Node;
+        import.idle_seconds =
+            self.watch(holder).lock().idle_for(id, self.begun.elapsed()).unwrap_or_default().as_secs();
+        import
+    }
+
+    /// The imports whose lease is over, with the last entry that kept each.
+    fn look(&self, open: &Imports) -> Vec<(ImportId, LogIndex)> {
+        let due = |holder| {
+            let held = open.iter().filter(|(id, _)| ImportHolder::of(*id) == holder);
+            self.watch(holder).lock().look(self.begun.elapsed(), self.of(holder), held)
+        };
+        [ImportHolder::Client, ImportHolder::Node].into_iter().flat_map(due).collect()
+    }
+
+    fn watch(&self, holder: ImportHolder) -> &Mutex<ImportWatch> {
+        if holder == ImportHolder::Node { &self.nodes } else { &self.clients }
+    }
+}
+
 /// Runs until the node has stopped. Every node watches, so that a new leader knows the ages; only the leader expires
 /// imports.
 pub(crate) async fn watch_imports(
     driver: NodeDriver,
     writer: Writer,
     rows: CatalogReader<Arc<dyn Table>>,
-    lease: Duration,
+    leases: Arc<Leases>,
 ) {
-    let begun = Instant::now();
+    let lease = leases.of(ImportHolder::Node);
     let mut looks = interval((lease / LOOKS_PER_LEASE).max(Duration::from_millis(1)));
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut watch = ImportWatch::default();
     loop {
         tokio::select! {
             _ = looks.tick() => {}
@@ -39,7 +81,11 @@ pub(crate) async fn watch_imports(
                 continue;
             }
         };
-        let due = watch.look(begun.elapsed(), lease, open.iter());
+        if driver.roles().borrow().leader.is_none() {
+            // No node can renew its imports now, and an outage may well outlast their lease.
+            *leases.nodes.lock() = ImportWatch::default();
+        }
+        let due = leases.look(&open);
         if driver.roles().borrow().role != Role::Leader {
             continue;
         }
@@ -55,3 +101,6 @@ pub(crate) async fn watch_imports(
 
 /// Looks per lease: an abandoned import stays open for a lease and one interval between looks, at most.
 const LOOKS_PER_LEASE: u32 = 8;
+
+/// The lease of an import that a node holds. An upload dies with its node, so a short lease ends the import soon.
+const NODE_LEASE: Duration = Duration::from_secs(30);

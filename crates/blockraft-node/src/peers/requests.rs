@@ -382,7 +382,7 @@ impl Shared {
     /// body, so that the consensus loop finds the commands in the cache.
     async fn propose(&self, term: Term, decoded: &Decoded, body: Bytes) -> BatchFate {
         if decoded.has_graph_commands()
-            && self.releases.upgrade().is_none_or(|releases| releases.without_gradual_pins().is_some())
+            && self.releases.upgrade().is_none_or(|releases| !releases.allow(decoded.requests().unwrap_or_default()))
         {
             debug!("refused_commands_for_old_member");
             return BatchFate::NotProposed { reason: NotProposed::Invalid, leader: Some(self.identity.node) };

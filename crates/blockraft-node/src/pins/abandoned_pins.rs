@@ -4,8 +4,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 
-use blockraft_catalog::{Lack, PinId, PinPhase};
-use blockraft_member::consistency::Consistency;
+use blockraft_catalog::PinId;
 use blockraft_types::Role;
 use futures::StreamExt;
 use futures::stream;
@@ -15,6 +14,7 @@ use tracing::{debug, info};
 use crate::node::{Node, Shared};
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::PinError;
+use crate::pins::orders::PinState;
 
 /// Runs until the node has stopped or has no handle any more. Only the leader acts.
 pub(crate) async fn finish_pins(shared: Weak<Shared>) {
@@ -84,17 +84,8 @@ enum Filled {
 
 /// Lets a pin take hold of blocks for a moment, unless only absent blocks are left.
 async fn fill(node: &Node, pin: PinId) -> Result<Filled, PinError> {
-    let Some(found) = node.gradual_pin(pin, Consistency::Local).await?.value else { return Ok(Filled::NotNow) };
-    if found.phase != PinPhase::Filling {
+    if !matches!(node.pin_set().state(pin).await?, PinState::Queued | PinState::Pinning) {
         return Ok(Filled::NotNow);
-    }
-    if found.frontier.ahead == 0 {
-        let lacking = node.missing_for_pin(pin, None, LACKING_MAX, Consistency::Local).await?.value.items;
-        // Blocks that have come aren't listed, and the pin can take hold of them. Links are read from present blocks.
-        let has_news = (lacking.len() as u64) < found.frontier.lacking.min(LACKING_MAX as u64);
-        if !lacking.is_empty() && !has_news && lacking.iter().all(|missing| missing.lack == Lack::Block) {
-            return Ok(Filled::NotNow);
-        }
     }
     match node.advance_pin(pin, STRETCH).await? {
         PinProgress::Complete { .. } => Ok(Filled::Complete),
@@ -116,9 +107,6 @@ const UNDER_WAY_MAX: usize = 32;
 
 /// Pins that take steps at once.
 const SIDE_BY_SIDE_MAX: usize = 32;
-
-/// Lacking vertices that are looked at to see whether a pin can go on.
-const LACKING_MAX: usize = 100;
 
 /// How long a pin rests after a block couldn't be read. A collection waits longer for the pin.
 const REST: Duration = Duration::from_secs(60);

@@ -1,5 +1,7 @@
 //! Which pins cover a block, and pins that can be traced from each of their blocks.
 
+#![expect(deprecated, reason = "the earlier ways to pin build on each other")]
+
 use core::time::Duration;
 
 use blockraft_blocks::Multihash;
@@ -17,6 +19,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().covering`")]
     pub async fn cover(
         &self,
         multihash: Multihash,
@@ -31,6 +34,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().of`")]
     pub async fn has_immediate_pin(&self, root: Vertex, mode: PinMode) -> Result<bool, ReadError> {
         let bond =
             self.shared.reader.look_up(Consistency::Linearizable, move |rows| rows.bond(&root.multihash)).await?;
@@ -42,6 +46,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`PinError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
     pub async fn pin_traceably(&self, root: Vertex, mode: PinMode, time_max: Duration) -> Result<Pinning, PinError> {
         let is_graph = mode == PinMode::Recursive && !root.is_raw();
         let is_allowed = self.shared.rows.knows_gradual_pins().unwrap_or_default();

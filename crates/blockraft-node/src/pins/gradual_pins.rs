@@ -19,8 +19,9 @@ use tokio::time::Instant;
 
 use crate::answer::Answer;
 use crate::node::Node;
-use crate::pins::graph::{MISSING_MAX, PinError, foreign_outcome};
+use crate::pins::graph::{MISSING_MAX, PinError};
 use crate::read::read_error::ReadError;
+use crate::write::once::foreign_outcome;
 
 /// An open gradual pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +96,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`WriteError`]. [`MemberTooOld`](WriteError::MemberTooOld) names a member that must be upgraded before.
+    #[deprecated(since = "0.2.0", note = "use `pin_set().order`")]
     pub async fn open_pin(
         &self,
         root: Vertex,

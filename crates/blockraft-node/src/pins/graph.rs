@@ -1,21 +1,21 @@
-//! Graphs of blocks: their links, pins and collection.
+//! Graphs of blocks: their links and immediate pins.
 
 use core::time::Duration;
 
-use blockraft_blocks::Multihash;
+use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::{
-    AsOf, CollectOutcome, Command, Completeness, GraphCommand, GraphOutcome, LinkOutcome, Links, Missing, Names,
-    Outcome, PinId, PinMode, PinOutcome, RootPage, RowPage, Vertex,
+    Command, Completeness, LinkOutcome, Links, Missing, Outcome, PinId, PinMode, PinOutcome, RootPage, Vertex,
 };
+use blockraft_files::InlineRootError;
 use blockraft_graph::links::LinksError;
 use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_member::write_error::WriteError;
 use blockraft_types::{NodeId, Position};
-use futures::StreamExt;
-use futures::stream;
 use thiserror::Error;
 
 use crate::answer::{Answer, Written};
+use crate::gc::import::ImportError;
+pub use crate::gc::sweep::{CollectError, Collected};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 
@@ -54,7 +54,7 @@ pub enum PinError {
     #[error("the block is known under too many other codecs")]
     TooManyCodecs,
     /// The links of a block can't be read.
-    #[error("reading the links of block {}", vertex.multihash)]
+    #[error("reading the links of block {}", Cid::v1(vertex.codec, vertex.multihash))]
     Links {
         /// The block, and the codec of the link that leads there.
         vertex: Vertex,
@@ -81,40 +81,27 @@ pub enum PinError {
     /// The write isn't known to have happened.
     #[error(transparent)]
     Write(#[from] WriteError),
-    /// The graph is incomplete, and the missing parts couldn't be determined.
-    #[error("the graph is incomplete; finding what is missing")]
+    /// The pins, or the missing parts of the graph, couldn't be read.
+    #[error("reading the pins or the graph")]
     Read(#[from] ReadError),
-}
-
-/// The result of collecting one page of unpinned blocks.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Collected {
-    /// Blocks made invisible.
-    pub blocks: u64,
-    /// Their total length in bytes.
-    pub bytes: u64,
-    /// Start of the next page; `None` after the last page.
-    pub next: Option<Multihash>,
-}
-
-/// Why a page wasn't collected, or only in part.
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum CollectError {
-    /// An import is open that may need any block. Try again later.
-    #[error("an import is open that may need any block: nothing is collected until it has ended")]
-    Held,
-    /// A pin takes hold of its blocks, which nothing else may protect. Try again later.
-    #[error(
-        "a graph is being pinned: nothing is collected until the pin is complete, or hasn't got on for two minutes"
-    )]
-    Pinning,
-    /// The outcome for a block is unknown.
+    /// The request concerns direct pins, and its options forbid that beside a recursive pin.
+    #[error("the root is pinned recursively")]
+    PinnedRecursively,
+    /// No pin was removed, since the successor has no complete recursive pin.
+    #[error("the successor isn't pinned, so no pin was removed")]
+    NoSuccessor,
+    /// The name or the metadata is too long, or uses a reserved key.
+    #[error("{reason}")]
+    Options {
+        /// The broken limit.
+        reason: String,
+    },
+    /// The root is an identity CID that leads to stored blocks.
     #[error(transparent)]
-    Write(#[from] WriteError),
-    /// The blocks couldn't be listed.
+    InlineRoot(#[from] InlineRootError),
+    /// The import around an upload wasn't opened.
     #[error(transparent)]
-    Read(#[from] ReadError),
+    Import(#[from] ImportError),
 }
 
 impl Node {
@@ -141,8 +128,9 @@ impl Node {
     ///
     /// # Errors
     /// See [`PinError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
     pub async fn pin(&self, root: Vertex, mode: PinMode) -> Result<Written, PinError> {
-        let (written, _) = self.command(Command::Pin { root, mode }).await?;
+        let written = self.command_once(None, Command::Pin { root, mode }).await?;
         match PinOutcome::try_from(written.outcome).map_err(WriteError::from)? {
             PinOutcome::Pinned | PinOutcome::AlreadyPinned => Ok(written),
             PinOutcome::Incomplete => {
@@ -167,10 +155,11 @@ impl Node {
     ///
     /// # Errors
     /// See [`WriteError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().remove`")]
     pub async fn unpin(&self, root: Vertex, mode: PinMode) -> Result<Written, WriteError> {
-        let (written, _) = self.command(Command::Unpin { root, mode }).await?;
+        let written = self.command_once(None, Command::Unpin { root, mode }).await?;
         // A follower must apply the entry first: even the cluster's first gradual pin may be among the entries before.
-        let gradual = self.shared.reader.nameless_pin(root, mode, written.position.index).await;
+        let gradual = self.shared.reader.nameless_pins(root, mode, written.position.index).await;
         let has_gradual_pins = || self.shared.rows.knows_gradual_pins().unwrap_or(true);
         if gradual.is_err() && written.outcome == Outcome::Unpinned && !has_gradual_pins() {
             // As in the first release, a node that is far behind can unpin.
@@ -178,9 +167,12 @@ impl Node {
         }
         // The immediate pin may be gone, and the fate of the other isn't known.
         let gradual = gradual.map_err(|_| WriteError::Unknown { reason: "looking for a gradual pin failed" })?;
-        let Some(pin) = gradual else { return Ok(written) };
-        let position = self.release_pin(pin, RELEASE_TIME_MAX).await?.position();
-        Ok(Written { outcome: Outcome::Unpinned, position })
+        let mut written = written;
+        for pin in gradual {
+            let position = self.release_pin(pin, RELEASE_TIME_MAX).await?.position();
+            written = Written { outcome: Outcome::Unpinned, position };
+        }
+        Ok(written)
     }
 
     /// Lists pins by the multihash of their root, on a page of at most `limit` blocks with links or pins behind `after`.
@@ -199,76 +191,6 @@ impl Node {
         self.shared.reader.look_up(consistency, move |rows| rows.pinned_roots(after, limit)).await
     }
 
-    /// Counts the blocks that [`collect`](Self::collect) would take on the same page.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub async fn collectable(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, ReadError> {
-        let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
-        let bytes = page.rows.iter().map(|(_, row)| u64::from(row.length)).sum();
-        Ok(Collected { blocks: page.rows.len() as u64, bytes, next: page.next })
-    }
-
-    /// Makes unpinned blocks invisible, on a page of at most `limit` rows of the listing behind `after`.
-    ///
-    /// Writes go on meanwhile. **Every block that isn't pinned goes**, also a block put a moment ago. Blocks stay that
-    /// were put or found while a still open [import](Self::open_import) was open. While a member of an earlier release
-    /// takes part, or an import from before the first collection is open, or a pin takes hold of its blocks, nothing goes.
-    ///
-    /// # Errors
-    /// See [`CollectError`].
-    pub async fn collect(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, CollectError> {
-        let AsOf { position, value: page } =
-            self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?;
-        let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
-        if names.is_empty() && after.is_some() {
-            return Ok(Collected { next: page.next, ..Collected::default() });
-        }
-        let is_pinning = self.shared.collection.is_pinning(&self.shared.rows);
-        if is_pinning.map_err(|error| ReadError::Storage { what: error.to_string() })? {
-            return Err(CollectError::Pinning);
-        }
-        // A page has no more rows than a command has names. The first page makes a command in any case: imports that
-        // are opened later then protect only what they find.
-        let names = Names::new(names).unwrap_or_default();
-        // A block that is put again after this look stays.
-        let command = GraphCommand::CollectOlder { names, before: position.index.next() };
-        match self.graph_command(command).await {
-            Ok((GraphOutcome::Collected { blocks, bytes }, _)) => {
-                Ok(Collected { blocks: blocks.into(), bytes, next: page.next })
-            }
-            Ok((GraphOutcome::CollectionHeld, _)) => Err(CollectError::Held),
-            Ok(_) => Err(foreign_outcome().into()),
-            Err(WriteError::MemberTooOld { .. } | WriteError::NotProposed { reason: Obstacle::Invalid, .. }) => {
-                self.collect_singly(page).await
-            }
-            Err(error) => Err(error.into()),
-        }
-    }
-
-    /// Collects a page by commands that all releases know.
-    async fn collect_singly(&self, page: RowPage) -> Result<Collected, CollectError> {
-        let mut collected = Collected { next: page.next, ..Collected::default() };
-        let mut under_way = stream::iter(page.rows)
-            .map(|(multihash, row)| async move {
-                let (written, _) = self.command(Command::Collect { multihash }).await?;
-                Ok::<_, WriteError>((CollectOutcome::try_from(written.outcome)?, row))
-            })
-            .buffer_unordered(SIDE_BY_SIDE_MAX);
-        while let Some(done) = under_way.next().await {
-            match done? {
-                (CollectOutcome::Collected, row) => {
-                    collected.blocks += 1;
-                    collected.bytes += u64::from(row.length);
-                }
-                (CollectOutcome::HeldByImport, _) => return Err(CollectError::Held),
-                // The block was pinned or deleted after the page was read.
-                (CollectOutcome::HeldByPin | CollectOutcome::Absent, _) => {}
-            }
-        }
-        Ok(collected)
-    }
-
     /// Whether a recursive pin of `root` would succeed now, and otherwise the missing blocks and links.
     ///
     /// # Errors
@@ -278,18 +200,11 @@ impl Node {
     }
 }
 
-pub(crate) const fn foreign_outcome() -> WriteError {
-    WriteError::Unknown { reason: "the answer is the outcome of another command" }
-}
-
 /// Limit for the list of missing blocks and links.
 pub const MISSING_MAX: usize = 1_000;
 
 /// How long a request gives the blocks of a gradual pin back. The leader does the rest.
-const RELEASE_TIME_MAX: Duration = Duration::from_secs(2);
-
-/// How many blocks of a page are collected at once: as many commands ride in few entries.
-const SIDE_BY_SIDE_MAX: usize = 64;
+pub(crate) const RELEASE_TIME_MAX: Duration = Duration::from_secs(2);
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -1,10 +1,12 @@
 //! Pinning a graph whose links are not recorded yet: the node reads the links from its blocks.
 
+#![expect(deprecated, reason = "the earlier ways to pin build on each other")]
+
 use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_catalog::{
-    Completeness, Label, Lack, Links, Missing, Notes, Outcome, PinLimits, PinMode, PinPhase, Vertex,
+    Completeness, Label, Lack, Links, Missing, NewPin, Notes, PinLimits, PinMode, PinRoot, Vertex,
 };
 use blockraft_graph::links::{LinksLimits, links, stored};
 use blockraft_member::consistency::Consistency;
@@ -19,7 +21,6 @@ use tracing::info;
 use crate::answer::{Answer, Written};
 use crate::gc::import::{Import, ImportError};
 use crate::node::Node;
-use crate::pins::gradual_pins::{OpenedPin, PinProgress};
 use crate::pins::graph::{LinkError, PinError};
 use crate::read::read_error::ReadError;
 
@@ -46,6 +47,7 @@ impl Node {
     /// # Errors
     /// See [`PinError`]. Links recorded until then stay recorded. A gradual pin that can't be completed is released,
     /// unless somebody else opened the pin with [notes](Notes).
+    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
     pub async fn pin_with_links(&self, root: Vertex, mode: PinMode, time_max: Duration) -> Result<Pinning, PinError> {
         let deadline = Instant::now() + time_max;
         let paused = &self.shared.paused_imports;
@@ -87,10 +89,12 @@ impl Node {
         import: &mut Option<Import>,
     ) -> Result<Pinning, PinError> {
         let mut at_least = Position::ZERO;
-        if mode == PinMode::Recursive && self.shared.reader.nameless_pin(root, mode, at_least.index).await?.is_some() {
+        if mode == PinMode::Recursive && !self.shared.reader.nameless_pins(root, mode, at_least.index).await?.is_empty()
+        {
             return self.pin_large(root, deadline).await;
         }
         loop {
+            let begun = Instant::now();
             // A command whose graph is incomplete would walk through the graph on every replica, in vain.
             let missing = match mode {
                 PinMode::Direct => Vec::new(),
@@ -104,6 +108,9 @@ impl Node {
                     }
                 }
             };
+            // Each call walks through all recorded links again. A long walk must not use up the time for further links.
+            let walk = begun.elapsed();
+            let deadline = if walk < SHORT_WALK { deadline } else { deadline.max(begun + WALKS_PER_CALL * walk) };
             let unread = |missing: &Missing| (missing.lack == Lack::Links).then_some(missing.vertex);
             let unread: Vec<Vertex> = missing.iter().filter_map(unread).collect();
             if unread.is_empty() {
@@ -181,33 +188,12 @@ impl Node {
         notes: Notes,
         deadline: Instant,
     ) -> Result<Pinning, PinError> {
-        let OpenedPin { pin, existed, position } = self.open_pin(root, mode, name, notes.clone()).await?;
-        let mut is_ordered = false;
-        if existed {
-            let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?;
-            if let Some(found) = &found.value
-                && notes.as_map().iter().any(|(key, value)| found.notes.as_map().get(key) != Some(value))
-            {
-                return Err(PinError::OtherNotes);
+        let request = NewPin::new(PinRoot::any(root), mode, name, notes);
+        match self.attempt_pin(None, request.clone(), deadline).await {
+            Err(PinError::Write(WriteError::MemberTooOld { .. })) => {
+                self.pin_in_steps_beside_old(request, deadline).await
             }
-            if found.value.as_ref().is_some_and(|found| found.phase == PinPhase::Complete) {
-                return Ok(Pinning::Done(Written { outcome: Outcome::AlreadyPinned, position: found.position }));
-            }
-            // A pin with the notes of somebody else may wait for its blocks.
-            is_ordered = found.value.is_some_and(|found| found.notes != notes);
-        }
-        match self.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
-            Ok(PinProgress::Complete { position }) => Ok(Pinning::Done(Written { outcome: Outcome::Pinned, position })),
-            Ok(PinProgress::GoesOn { position, .. }) => Ok(Pinning::GoesOn { position }),
-            Err(error @ (PinError::Write(_) | PinError::Read(_))) => Err(error),
-            Err(error) if is_ordered => Err(error),
-            Err(error) => {
-                // As after one command, no block is pinned. Without an answer, the listing shows the pin still.
-                if let Err(error) = self.release_pin(pin, Duration::ZERO).await {
-                    info!(%pin, error = &error as &dyn std::error::Error, "pin_not_released");
-                }
-                Err(error)
-            }
+            attempted => attempted,
         }
     }
 
@@ -241,6 +227,10 @@ enum Progress {
     Done,
     TimeIsOver,
 }
+
+/// A call takes at least so many times as long as its walk, unless the walk is short.
+const WALKS_PER_CALL: u32 = 8;
+const SHORT_WALK: Duration = Duration::from_millis(50);
 
 /// How many blocks a request reads or records at once: as many commands ride in few entries.
 const SIDE_BY_SIDE_MAX: usize = 64;

@@ -1,5 +1,7 @@
 //! Gradual pins with names: several users may pin the same graph, each under a name.
 
+#![expect(deprecated, reason = "the earlier ways to pin build on each other")]
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +15,7 @@ use blockraft_types::Position;
 use tokio::time::Instant;
 
 use crate::node::Node;
-use crate::pins::graph::PinError;
+use crate::pins::graph::{PinError, RELEASE_TIME_MAX};
 use crate::pins::linking::Pinning;
 use crate::read::read_error::ReadError;
 
@@ -34,6 +36,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`PinError`]. A pin that can't be completed is released, unless the pin has notes.
+    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
     pub async fn pin_named(
         &self,
         root: Vertex,
@@ -48,6 +51,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`PinError`]. A pin that can't be completed is released, unless the pin has further notes.
+    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
     pub async fn pin_noted(
         &self,
         root: Vertex,
@@ -63,6 +67,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`WriteError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().remove`")]
     pub async fn unpin_named(
         &self,
         root: Vertex,
@@ -85,6 +90,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().of`")]
     pub async fn named_pins_of(&self, root: Vertex) -> Result<Vec<(PinId, GradualPin)>, ReadError> {
         let mut pins = self.gradual_pins_of(root).await?;
         pins.retain(|(_, pin)| !pin.name.as_str().is_empty());
@@ -95,6 +101,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().list`")]
     pub async fn pin_summaries(
         &self,
         roots: BTreeSet<Vertex>,
@@ -107,6 +114,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
+    #[deprecated(since = "0.2.0", note = "use `pin_set().of`")]
     pub async fn gradual_pins_of(&self, root: Vertex) -> Result<Vec<(PinId, GradualPin)>, ReadError> {
         let (mut found, mut after) = (Vec::new(), None::<GradualPin>);
         loop {
@@ -147,6 +155,3 @@ fn summaries<T: Table>(rows: &CatalogReader<T>, roots: BTreeSet<Vertex>) -> Resu
     }
     Ok(AsOf { position: rows.state().position, value: found })
 }
-
-/// How long a request gives the blocks of one pin back. The leader does the rest.
-const RELEASE_TIME_MAX: Duration = Duration::from_secs(2);

@@ -1,15 +1,17 @@
 //! Named references to CIDs, and publishing a finished import.
 
-use blockraft_catalog::{GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage};
+use blockraft_catalog::{
+    GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage, RequestCommand,
+};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_types::{ImportId, Position};
+use blockraft_types::{ImportId, Position, Turn};
 use thiserror::Error;
 
 use crate::answer::Answer;
 use crate::node::Node;
-use crate::pins::graph::foreign_outcome;
 use crate::read::read_error::ReadError;
+use crate::write::once::foreign_outcome;
 
 /// Why a reference was not changed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -87,12 +89,33 @@ impl Node {
 
     /// Sets, moves or deletes a reference, provided that it is as expected. Returns the position of the change.
     ///
-    /// A reference holds no block: [pin](Self::pin) the graph as well.
+    /// A reference holds no block: [pin](Self::pin_set) the graph as well.
     ///
     /// # Errors
     /// See [`ReferenceError`]. After [`Unknown`](WriteError::Unknown), read the reference before you repeat the call.
     pub async fn change_reference(&self, change: ReferenceChange) -> Result<Position, ReferenceError> {
-        let (outcome, position) = self.graph_command(GraphCommand::MoveReference(change)).await?;
+        self.change_reference_once(None, change).await
+    }
+
+    /// Changes a reference as the command `turn` of a session.
+    ///
+    /// # Errors
+    /// See [`ReferenceError`]; [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    pub async fn change_reference_in(&self, turn: Turn, change: ReferenceChange) -> Result<Position, ReferenceError> {
+        self.change_reference_once(Some(turn), change).await
+    }
+
+    async fn change_reference_once(
+        &self,
+        turn: Option<Turn>,
+        change: ReferenceChange,
+    ) -> Result<Position, ReferenceError> {
+        let (outcome, position) = match self.request(turn, RequestCommand::ChangeReference(change.clone())).await {
+            Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {
+                self.graph_command(GraphCommand::MoveReference(change)).await?
+            }
+            done => done?,
+        };
         match outcome {
             GraphOutcome::ReferenceMoved => Ok(position),
             GraphOutcome::ReferenceDiffers => Err(ReferenceError::Differs { position }),
@@ -106,14 +129,17 @@ impl Node {
     /// See [`PublishError`].
     pub async fn publish(&self, publication: Publication) -> Result<Position, PublishError> {
         let Publication { import, pin, reference } = publication;
-        let (outcome, position) = self.graph_command(GraphCommand::Publish { import, pin, reference }).await?;
-        match outcome {
-            GraphOutcome::Published => Ok(position),
-            GraphOutcome::ImportExpired => Err(PublishError::ImportExpired),
-            GraphOutcome::PinAbsent => Err(PublishError::PinAbsent),
-            GraphOutcome::PinIncomplete => Err(PublishError::PinIncomplete),
-            GraphOutcome::ReferenceDiffers => Err(PublishError::ReferenceDiffers),
-            _ => Err(foreign_outcome().into()),
-        }
+        published(self.graph_command(GraphCommand::Publish { import, pin, reference }).await?)
+    }
+}
+
+pub(crate) fn published((outcome, position): (GraphOutcome, Position)) -> Result<Position, PublishError> {
+    match outcome {
+        GraphOutcome::Published => Ok(position),
+        GraphOutcome::ImportExpired => Err(PublishError::ImportExpired),
+        GraphOutcome::PinAbsent => Err(PublishError::PinAbsent),
+        GraphOutcome::PinIncomplete => Err(PublishError::PinIncomplete),
+        GraphOutcome::ReferenceDiffers => Err(PublishError::ReferenceDiffers),
+        _ => Err(foreign_outcome().into()),
     }
 }

@@ -126,7 +126,7 @@ fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, DecodeError> {
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=ASKER_STATE_SINCE;
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=REQUESTS_SINCE;
 
 /// Since this version, a block's header may carry a checksum.
 pub(crate) const CHECKSUMS_SINCE: u16 = 2;
@@ -142,6 +142,9 @@ pub(crate) const ASKER_STATE_SINCE: u16 = 5;
 
 /// Since this version, a leader takes the digest of an entry before it verifies the inlined blocks.
 pub(crate) const VOUCHED_ENTRIES_SINCE: u16 = 5;
+
+/// Since this version, a member can apply request commands.
+pub(crate) const REQUESTS_SINCE: u16 = 6;
 
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;

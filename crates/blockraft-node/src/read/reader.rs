@@ -274,15 +274,16 @@ impl Reader {
         Ok(self.scan(deadline, move |rows| rows.lacking_next(&pin)).await?.value)
     }
 
-    /// The gradual pin without a name for this root, as of the entry `at_least` or later.
-    pub(crate) async fn nameless_pin(
+    /// The gradual pins without a name for this root, as of the entry `at_least` or later.
+    pub(crate) async fn nameless_pins(
         &self,
         root: Vertex,
         mode: PinMode,
         at_least: LogIndex,
-    ) -> Result<Option<PinId>, ReadError> {
+    ) -> Result<Vec<PinId>, ReadError> {
         self.apply_through(at_least, self.deadline()).await?;
-        self.rows.find_pin(&root, mode, &Label::default()).map(|pin| pin.value).map_err(storage)
+        let pins = self.rows.find_pins(&root, mode, &Label::default()).map_err(storage)?.value;
+        Ok(pins.into_iter().map(|(id, _)| id).collect())
     }
 
     /// How many blocks are visible. See [`Node::count`](crate::Node::count).

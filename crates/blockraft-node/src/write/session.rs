@@ -1,19 +1,17 @@
 //! A client session: numbers the writes, and repeats a write until its outcome is known.
 
 use core::future::Future;
-use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_member::write_error::WriteError;
-use blockraft_types::{Sequence, SessionId, Turn, Turns};
-use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::Notify;
+use blockraft_types::{SessionId, Turn};
 use tokio::time::sleep;
 
 use crate::answer::Written;
 use crate::node::Node;
+use crate::write::register::Register;
 
 /// A session whose writes are carried out once, even if answers are lost.
 ///
@@ -40,20 +38,6 @@ pub struct Session {
     register: Arc<Register>,
 }
 
-/// The writes under way.
-#[derive(Debug)]
-struct Register {
-    turns: Mutex<Turns>,
-    ended: Notify,
-}
-
-/// A write under way; dropping the value gives up the write.
-#[derive(Debug)]
-struct Begun<'a> {
-    register: &'a Register,
-    sequence: Sequence,
-}
-
 impl Session {
     /// Opens a session through `node`.
     ///
@@ -62,14 +46,13 @@ impl Session {
     /// # Errors
     /// As [`Node::open_session`].
     pub async fn open(node: &Node) -> Result<Self, WriteError> {
-        let turns = Mutex::new(Turns::new(node.open_session().await?));
-        Ok(Self { node: node.clone(), register: Arc::new(Register { turns, ended: Notify::new() }) })
+        Ok(Self { node: node.clone(), register: Arc::new(Register::new(node.open_session().await?)) })
     }
 
     /// The session's id.
     #[must_use]
     pub fn id(&self) -> SessionId {
-        self.register.turns().session()
+        self.register.session()
     }
 
     /// Puts a block, as [`Node::put_in`] does, and waits until the outcome is known.
@@ -98,7 +81,7 @@ impl Session {
     where
         F: Future<Output = Result<Written, WriteError>>,
     {
-        let begun = self.register.begin().await;
+        let begun = self.register.begin(1).await;
         let mut left_open = None;
         loop {
             match ask(begun.turn()).await {
@@ -110,40 +93,6 @@ impl Session {
             }
             sleep(PAUSE).await;
         }
-    }
-}
-
-impl Register {
-    /// Begins a write; waits while too many are under way.
-    async fn begin(&self) -> Begun<'_> {
-        loop {
-            let mut ended = pin!(self.ended.notified());
-            // Registered before the check, so that no write ends unnoticed in between.
-            ended.as_mut().enable();
-            let sequence = self.turns().begin(1);
-            if let Some(sequence) = sequence {
-                return Begun { register: self, sequence };
-            }
-            ended.await;
-        }
-    }
-
-    fn turns(&self) -> MutexGuard<'_, Turns> {
-        // Every change of the turns is a single statement.
-        self.turns.lock()
-    }
-}
-
-impl Begun<'_> {
-    fn turn(&self) -> Turn {
-        self.register.turns().turn(self.sequence)
-    }
-}
-
-impl Drop for Begun<'_> {
-    fn drop(&mut self) {
-        self.register.turns().end(self.sequence);
-        self.register.ended.notify_waiters();
     }
 }
 

@@ -158,7 +158,12 @@ impl Writer {
 
     /// Carries out any command without session or payload.
     pub(crate) async fn run(&self, command: impl Into<AnyCommand>) -> Result<Done, WriteError> {
-        self.follow(WriteCourse::command(None, command, &self.limits), None).await
+        self.run_in(None, command.into()).await
+    }
+
+    /// Carries out any command without payload.
+    pub(crate) async fn run_in(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
+        self.follow(WriteCourse::command(turn, command, &self.limits), None).await
     }
 
     /// Refuses further writes, and ends those that wait or certainly aren't proposed.

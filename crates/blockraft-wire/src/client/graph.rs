@@ -1,11 +1,14 @@
 //! Requests about graphs of blocks: imports, pins and collection.
 
 use blockraft_blocks::{Codec, Multihash};
-use blockraft_types::{ImportId, LogIndex, NodeId};
+use blockraft_types::{ImportId, LogIndex, NodeId, Turn};
 use serde::{Deserialize, Serialize};
 
 use crate::bounded;
 use crate::client::consistency::Consistency;
+use crate::client::graph_change::GraphChange;
+use crate::client::open_import::{IMPORTS_MAX, OpenImport};
+pub use crate::client::pin_options::{NOTES_MAX, Note, PinExtent};
 use crate::client::reference::{ListedReference, NAME_BYTES_MAX, REFERENCES_MAX, Reference, ReferenceChange};
 
 /// A request about a graph of blocks, or about references to such graphs.
@@ -142,6 +145,20 @@ pub enum GraphOperation {
         #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
         notes: Vec<Note>,
     },
+    /// Carry out a change once. The answer is [`GraphAnswer::MemberTooOld`] until all members run release 0.2.0.
+    InSession {
+        /// The turn.
+        turn: Turn,
+        /// The change.
+        change: Box<GraphChange>,
+    },
+    /// List the open imports.
+    Imports,
+    /// Collect a page of unpinned blocks, and count the spared ones.
+    Sweep {
+        /// The `next` of the page before; `None` for the first page.
+        after: Option<Multihash>,
+    },
 }
 
 /// A block, read under one codec, as a CID names it.
@@ -151,15 +168,6 @@ pub struct Vertex {
     pub multihash: Multihash,
     /// The codec.
     pub codec: Codec,
-}
-
-/// How much a pin covers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum PinExtent {
-    /// The root's block alone.
-    Direct,
-    /// The root's block and every block below it.
-    Recursive,
 }
 
 /// What becomes of unpinned blocks.
@@ -303,6 +311,31 @@ pub enum GraphAnswer {
         /// The `after` for the next page; `None` at the end.
         next: Option<PinId>,
     },
+    /// The selected pins don't exist any more.
+    PinsRemoved {
+        /// The widest extent among the pins; `None` if there was no such pin.
+        widest: Option<PinExtent>,
+    },
+    /// The open imports, the oldest first.
+    Imports(#[serde(deserialize_with = "bounded::vec::<_, _, IMPORTS_MAX>")] Vec<OpenImport>),
+    /// A page of unpinned blocks was collected.
+    Swept(Sweep),
+}
+
+/// The result of a collection of one page.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Sweep {
+    /// The number of removed blocks.
+    pub blocks: u64,
+    /// The length of the removed blocks in bytes.
+    pub bytes: u64,
+    /// The number of blocks that had no pin and stay: an open import may need them, or they were just put or pinned.
+    pub spared_blocks: u64,
+    /// The length of the spared blocks in bytes.
+    pub spared_bytes: u64,
+    /// The `after` for the next page; `None` at the end.
+    pub next: Option<Multihash>,
 }
 
 /// A pin.
@@ -351,17 +384,6 @@ pub struct PinProgress {
     pub wanted: u64,
 }
 
-/// A part of the metadata of a pin.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Note {
-    /// The key, at most [`NAME_BYTES_MAX`] bytes.
-    #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
-    pub key: String,
-    /// The value, at most [`NAME_BYTES_MAX`] bytes.
-    #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
-    pub value: String,
-}
-
 /// A place in the listing of pins with names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PinId {
@@ -376,9 +398,6 @@ pub const NAMED_PINS_MAX: usize = 100;
 
 /// The most pins in an answer about one block.
 pub const COVER_MAX: usize = 64;
-
-/// The most notes of a pin.
-pub const NOTES_MAX: usize = 8;
 
 /// The most absent blocks that an answer names.
 pub const MISSING_MAX: usize = 500;

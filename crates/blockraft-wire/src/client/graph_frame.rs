@@ -9,6 +9,9 @@ use bytes::Bytes;
 use crate::client::graph::{
     COVER_MAX, GraphAnswer, GraphOperation, MISSING_MAX, NAMED_PINS_MAX, NOTES_MAX, Note, PINS_MAX, REASON_BYTES_MAX,
 };
+use crate::client::graph_change::GraphChange;
+use crate::client::open_import::IMPORTS_MAX;
+use crate::client::pin_options::{UnpinNames, UnpinOptions};
 use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::refusal::Refusal;
 use crate::client::request::{WireOperation, WireRequest};
@@ -54,6 +57,15 @@ impl GraphRequest {
                 check_notes(notes)?;
                 name.len()
             }
+            GraphOperation::InSession { change, .. } => match &**change {
+                GraphChange::AddPin(_, options) => {
+                    check_notes(&options.meta)?;
+                    options.name.len()
+                }
+                GraphChange::RemovePins(_, UnpinOptions { names: UnpinNames::Only(name), .. }) => name.len(),
+                GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => change.name.len(),
+                GraphChange::OpenImport | GraphChange::EndImport(_) | GraphChange::RemovePins(..) => 0,
+            },
             _ => 0,
         };
         frame::at_most("bytes of a name", name_bytes, NAME_BYTES_MAX)?;
@@ -108,6 +120,7 @@ impl GraphResponse {
                             check_notes(&covering.notes)?;
                         }
                     }
+                    GraphAnswer::Imports(imports) => frame::at_most("imports", imports.len(), IMPORTS_MAX)?,
                     _ => {}
                 }
                 WireResponse::Answered { position: *position, answer: WireAnswer::Graph(answer.clone()) }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_client::{Client, CollectPurpose, Collected, CollectionMode, GraphError, Survey};
+use blockraft_client::{Client, CollectionMode, GraphError, Survey, Sweep};
 use clap::Args;
 use serde_json::json;
 use tokio::time::sleep;
@@ -35,52 +35,61 @@ pub(crate) struct GcArguments {
 pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
     if arguments.remove {
-        let Collected { blocks, bytes, .. } = collect(&client, CollectPurpose::Remove, arguments.wait, output).await?;
-        client.close().await;
-        let object = || json!({ "blocks": blocks, "bytes": bytes, "removed": true });
+        let Sweep { blocks, bytes, spared_blocks, spared_bytes, .. } = sweep(&client, arguments.wait, output).await?;
+        let object = || {
+            json!({
+                "blocks": blocks, "bytes": bytes, "removed": true,
+                "spared_blocks": spared_blocks, "spared_bytes": spared_bytes,
+            })
+        };
         output.line(format!("removed: {blocks}  {}", size::human(bytes)), object)?;
+        output.flush()?;
+        if 0 < spared_blocks {
+            let (length, reason) = (size::human(spared_bytes), why_spared(&client).await);
+            output.remark(format_args!("spared: {spared_blocks}  {length}. {reason}"));
+        }
+        client.close().await;
         return Ok(Exit::Done);
     }
-    let (Collected { blocks, bytes, .. }, survey) = match survey(&client, Tally::new(output.format())).await {
-        Ok(survey) => (Collected { blocks: survey.blocks, bytes: survey.bytes, next: None }, Some(survey)),
-        // Such a node never collects by itself.
-        Err(GraphError::TooOld { .. }) => (collect(&client, CollectPurpose::Preview, 0, output).await?, None),
-        Err(error) => return Err(failure(&error)),
-    };
+    let survey = survey(&client, Tally::new(output.format())).await.map_err(|error| failure(&error))?;
+    let Survey { blocks, bytes, .. } = survey;
     client.close().await;
     output.line(format!("without a pin: {blocks}  {}", size::human(bytes)), || {
         json!({
             "blocks": blocks, "bytes": bytes, "removed": false,
-            "old_blocks": survey.map(|survey| survey.old_blocks), "old_bytes": survey.map(|survey| survey.old_bytes),
-            "continuous": survey.is_some_and(|survey| survey.mode == CollectionMode::Continuous),
-            "collect_after_seconds": survey.map(|survey| survey.grace_seconds),
+            "old_blocks": survey.old_blocks, "old_bytes": survey.old_bytes,
+            "continuous": survey.mode == CollectionMode::Continuous,
+            "collect_after_seconds": survey.grace_seconds,
         })
     })?;
     if 0 < blocks {
         output.remark("Nothing was removed; `blockraft gc --remove` removes them.");
     }
-    if let Some(survey) = survey {
-        output.remark(about_continuous(&survey));
-    }
+    output.remark(about_continuous(&survey));
     Ok(Exit::Done)
 }
 
-async fn collect(
-    client: &Client,
-    purpose: CollectPurpose,
-    wait_seconds: u64,
-    output: &Output,
-) -> Result<Collected, Failure> {
-    let mut all = Collected::default();
+async fn why_spared(client: &Client) -> String {
+    match client.imports().await.as_deref() {
+        Ok(all @ [oldest, ..]) => format!(
+            "Open imports: {}. Blocks stay that were put, found or unpinned since import {} began. {ABOUT_IMPORTS}",
+            all.len(),
+            oldest.id
+        ),
+        Ok([]) | Err(_) => "These blocks were being uploaded or pinned meanwhile; repeat the command.".to_owned(),
+    }
+}
+
+async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Sweep, Failure> {
+    let mut all = Sweep::default();
     let (tally, mut waited_seconds) = (Tally::new(output.format()), 0);
-    let what = if purpose == CollectPurpose::Remove { "removed" } else { "without a pin" };
     loop {
-        tally.show(what, all.blocks, all.bytes);
-        let page = client.collect(all.next, purpose).await;
+        tally.show("removed", all.blocks, all.bytes);
+        let page = client.sweep(all.next).await;
         if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds < wait_seconds {
             if waited_seconds == 0 {
                 let remark = format!("Blocks are being imported or pinned: waiting up to {wait_seconds} s.");
-                tally.suspend(|| output.remark(remark));
+                tally.suspend(|| output.remark(format_args!("{remark} {ABOUT_IMPORTS}")));
             }
             sleep(Duration::from_secs(1)).await;
             waited_seconds += 1;
@@ -89,11 +98,18 @@ async fn collect(
         waited_seconds = 0;
         let page = page.map_err(|error| {
             let mut failure = failure(&error);
-            let removed = purpose == CollectPurpose::Remove && 0 < all.blocks;
-            failure.hint = removed.then(|| format!("{} blocks were removed before, and perhaps some more", all.blocks));
+            if 0 < all.blocks {
+                failure.hint = Some(format!("{} blocks were removed before, and perhaps some more", all.blocks));
+            } else if matches!(error, GraphError::HeldByImport) {
+                failure.hint = Some(ABOUT_IMPORTS.to_owned());
+            }
             failure
         })?;
-        all = Collected { blocks: all.blocks + page.blocks, bytes: all.bytes + page.bytes, next: page.next };
+        all.blocks += page.blocks;
+        all.bytes += page.bytes;
+        all.spared_blocks += page.spared_blocks;
+        all.spared_bytes += page.spared_bytes;
+        all.next = page.next;
         if all.next.is_none() {
             return Ok(all);
         }
@@ -132,10 +148,13 @@ fn about_continuous(survey: &Survey) -> String {
     format!("Continuous collection is {state}. It {verb} blocks after {grace_seconds} s: {old} now, {length}.{unknown}")
 }
 
+const ABOUT_IMPORTS: &str = "`blockraft imports ls` lists the imports, and `blockraft imports end ID` ends one.";
+
 const AFTER_HELP: &str = "\
 Examples:
   blockraft gc
   blockraft gc --remove
 
 Prints how many blocks, and their size. JSON: {\"blocks\", \"bytes\", \"removed\"}; without --remove also \"old_blocks\",
-\"old_bytes\", \"continuous\" and \"collect_after_seconds\": what a continuous collection would take, and whether it is on.";
+\"old_bytes\", \"continuous\" and \"collect_after_seconds\": what a continuous collection would take, and whether it is on.
+With --remove also \"spared_blocks\" and \"spared_bytes\": blocks without a pin that stay, mostly for an open import.";

@@ -1,10 +1,10 @@
 //! `blockraft pin`.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, CoveringPin, GraphError, NamedPin, PinExtent, PinOutcome};
-use blockraft_files::resolve;
+use blockraft_client::{
+    Client, CoveringPin, GraphError, NamedPin, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents, UnpinOptions,
+};
+use blockraft_files::{Keeping, resolve};
 use blockraft_graph::path::ContentPath;
 use clap::{Args, Subcommand};
 use futures::StreamExt;
@@ -14,6 +14,7 @@ use crate::connection::{ConnectionArguments, parse_path};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::file_failure::file_failure;
+use crate::interrupt::await_imports_of;
 use crate::output::{Format, Output};
 use crate::reach::Reach;
 use crate::tally::Tally;
@@ -72,51 +73,55 @@ pub(crate) struct PinLsArguments {
 pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit, Failure> {
     match command {
         PinCommand::Add(PinAddArguments { meta, pins }) => {
-            change(pins, Change::Add(&meta.into_iter().collect()), output).await
+            let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
+            let options = meta.into_iter().fold(options, |options, (key, value)| options.with_meta(key, value));
+            change(pins, Change::Add(options), output).await
         }
-        PinCommand::Rm(arguments) => change(arguments, Change::Remove, output).await,
+        PinCommand::Rm(pins) => {
+            let extents = if pins.direct { UnpinExtents::Only(PinExtent::Direct) } else { UnpinExtents::Widest };
+            let options = pins.name.iter().fold(UnpinOptions::new(extents), UnpinOptions::named);
+            change(pins, Change::Remove(options), output).await
+        }
         PinCommand::Ls(arguments) if arguments.cids.is_empty() => list(arguments, output).await,
         PinCommand::Ls(arguments) => list_covers(arguments, output).await,
     }
 }
 
-#[derive(Clone, Copy, Debug)]
-enum Change<'a> {
-    /// With this metadata.
-    Add(&'a BTreeMap<String, String>),
-    Remove,
+impl PinArguments {
+    const fn extent(&self) -> PinExtent {
+        if self.direct { PinExtent::Direct } else { PinExtent::Recursive }
+    }
 }
 
-async fn change(arguments: PinArguments, change: Change<'_>, output: &mut Output) -> Result<Exit, Failure> {
+#[derive(Debug)]
+enum Change {
+    Add(PinOptions),
+    Remove(UnpinOptions),
+}
+
+async fn change(arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
     let mut roots = Vec::new();
     for path in &arguments.cids {
         roots.push(resolved(&client, path.clone()).await?);
     }
     let mut exit = Exit::Done;
-    let reach = Reach::default();
+    let (pins, reach) = (client.pin_set(), Reach::default());
     let mut cids = core::pin::pin!(reach.while_there(&roots));
     while let Some(cid) = cids.next().await {
-        let mut extent = if arguments.direct { PinExtent::Direct } else { PinExtent::Recursive };
-        let changed = match change {
-            Change::Add(meta) => {
-                let pin = add(&client, cid, extent, arguments.name.as_deref(), meta);
-                let pinned = Tally::new(output.format()).of_pin(&client, cid, pin).await;
+        let mut extent = arguments.extent();
+        let changed = match &change {
+            Change::Add(options) => {
+                let pinned = Tally::new(output.format()).of_pin(&client, cid, pins.add(cid, options)).await;
                 pinned.map(|outcome| match outcome {
                     PinOutcome::Pinned => "pinned",
                     PinOutcome::AlreadyPinned => "already pinned",
                 })
             }
-            Change::Remove => {
-                let mut removed = remove(&client, cid, extent, arguments.name.as_deref()).await;
-                if extent == PinExtent::Recursive && matches!(removed, Ok(false)) {
-                    removed = remove(&client, cid, PinExtent::Direct, arguments.name.as_deref()).await;
-                    if matches!(removed, Ok(true)) {
-                        extent = PinExtent::Direct;
-                    }
-                }
-                removed.map(|existed| if existed { "unpinned" } else { "not pinned" })
-            }
+            Change::Remove(options) => pins.remove(cid, options).await.map(|widest| {
+                extent = widest.unwrap_or(extent);
+                if widest.is_some() { "unpinned" } else { "not pinned" }
+            }),
         };
         let (word, error) = match changed {
             Ok(word) => (word, None),
@@ -151,53 +156,12 @@ pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, 
     resolve(client, path).await.map_err(|error| file_failure(&attempt, &error))
 }
 
-async fn add(
-    client: &Client,
-    cid: &Cid,
-    extent: PinExtent,
-    name: Option<&str>,
-    meta: &BTreeMap<String, String>,
-) -> Result<PinOutcome, GraphError> {
-    match name {
-        _ if !meta.is_empty() => client.pin_with_meta(cid, extent, name.unwrap_or_default(), meta).await,
-        Some(name) => client.pin_named(cid, extent, name).await,
-        None => client.pin(cid, extent).await,
-    }
-}
-
-/// Removes the pin with this name, or all pins of the root; whether there was one.
-async fn remove(client: &Client, cid: &Cid, extent: PinExtent, name: Option<&str>) -> Result<bool, GraphError> {
-    if name.is_some() {
-        return client.unpin_named(cid, extent, name).await;
-    }
-    let existed = client.unpin(cid, extent).await?;
-    match client.unpin_named(cid, extent, None).await {
-        Ok(also) => Ok(existed || also),
-        // An older release has no pins with names.
-        Err(GraphError::TooOld { .. }) => Ok(existed),
-        Err(error) => Err(error),
-    }
-}
-
 async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
-    if arguments.name.is_none() {
-        let mut pins = client.pins();
-        while let Some((cid, extent)) = pins.next().await.map_err(|error| failure(&error))? {
-            let pin = NamedPin { root: cid, extent, name: String::new(), is_complete: true };
-            print(&pin, arguments.quiet, output)?;
-        }
-    }
-    let mut pins = client.named_pins();
-    loop {
-        let pin = match pins.next().await {
-            Ok(Some(pin)) => pin,
-            // An older release has no pins with names.
-            Err(GraphError::TooOld { .. }) if arguments.name.is_none() => break,
-            Ok(None) => break,
-            Err(error) => return Err(failure(&error)),
-        };
-        if arguments.name.as_ref().is_none_or(|part| pin.name.contains(part.as_str())) {
+    let mut pins = client.pin_set().list();
+    while let Some(pin) = pins.next().await.map_err(|error| failure(&error))? {
+        let is_named = !pin.name.is_empty() || !pin.is_complete;
+        if arguments.name.as_ref().is_none_or(|part| is_named && pin.name.contains(part.as_str())) {
             print(&pin, arguments.quiet, output)?;
         }
     }
@@ -242,15 +206,11 @@ async fn list_cover(
     arguments: &PinLsArguments,
     output: &mut Output,
 ) -> Result<bool, Failure> {
-    let (mut after, mut is_found, mut nameless) = (None, false, BTreeSet::new());
+    let (mut after, mut is_found) = (None, false);
     loop {
-        let page = client.pinned_via(cid, after).await.map_err(|error| failure(&error))?;
+        let page = client.pin_set().covering(cid, after).await.map_err(|error| failure(&error))?;
         for found in &page.pins {
-            let NamedPin { root, extent, name, .. } = &found.pin;
-            // A root may have two records for its pin without a name.
-            let is_plain = name.is_empty() && found.meta.is_empty() && root.multihash() == cid.multihash();
-            let is_repeated = is_plain && !nameless.insert((root.codec(), *extent));
-            if is_repeated || arguments.name.as_ref().is_some_and(|part| !name.contains(part.as_str())) {
+            if arguments.name.as_ref().is_some_and(|part| !found.pin.name.contains(part.as_str())) {
                 continue;
             }
             print_cover(cid, Some(found), arguments.quiet, output)?;
@@ -329,6 +289,12 @@ pub(crate) fn exit_of(error: &GraphError) -> Exit {
         GraphError::Incomplete { .. } => Exit::Absent,
         _ => Exit::Failed,
     }
+}
+
+/// Opens an import, which also ends at a signal.
+pub(crate) async fn open_import(client: &Client) -> Result<Keeping<PinSet>, GraphError> {
+    await_imports_of(client);
+    Keeping::begin(client.pin_set()).await
 }
 
 /// A failed request about pins that ends the command.

@@ -1,12 +1,12 @@
 //! `blockraft ref`.
 
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, Consistency, GraphError, Import, PinExtent, Reference, ReferenceChange, Setting};
+use blockraft_client::{Client, Consistency, GraphError, Import, PinOptions, Reference, ReferenceChange, Setting};
 use blockraft_graph::path::ContentPath;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::commands::pin::{NAME_BYTES_MAX, exit_of, failure, resolved};
+use crate::commands::pin::{NAME_BYTES_MAX, exit_of, failure, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
@@ -151,7 +151,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
         return Err(differs(&client, &name).await?);
     }
     if !no_pin {
-        let pin = client.pin(&cid, PinExtent::Recursive);
+        let pin = async { client.pin_set().add(&cid, &PinOptions::default()).await };
         Tally::new(output.format()).of_pin(&client, &cid, pin).await.map_err(|error| Failure {
             message: format!("{} wasn't set: pinning {cid}: {}", escaped(&name), causes(&error)),
             hint: (exit_of(&error) == Exit::Absent)
@@ -160,11 +160,10 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
         })?;
     }
     // A change that ends an import depends on the pin, which somebody may have removed meanwhile.
-    let import = if no_pin { None } else { Some(client.open_import().await.map_err(|error| failed(&name, &error))?) };
-    let before = change(&client, import.as_ref(), &name, expected, Some(&cid)).await;
+    let import = if no_pin { None } else { Some(open_import(&client).await.map_err(|error| failed(&name, &error))?) };
+    let before = change(&client, import.as_ref().map(|keeping| &**keeping.import()), &name, expected, Some(&cid)).await;
     if let Some(import) = import {
-        // The import has ended already if the reference was moved.
-        let _expires = import.end().await;
+        import.end().await;
     }
     let before = before?;
     client.close().await;

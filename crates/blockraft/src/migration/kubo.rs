@@ -4,12 +4,12 @@
 //! interrupted import continues, and shared blocks are fetched once.
 
 use blockraft_blocks::{Block, Cid, CidTarget};
-use blockraft_client::{Client, GraphError, PinExtent, PinOutcome};
+use blockraft_client::{Client, GraphError, PinExtent, PinOptions, PinOutcome};
 use blockraft_graph::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use serde_json::json;
 
-use crate::commands::pin::{exit_of, extent_name, failure};
+use crate::commands::pin::{exit_of, extent_name, failure, open_import};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{BATCH, Carrier};
@@ -37,12 +37,11 @@ pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mu
     let address = rpc.address.clone();
     let mut pins = PinList::read(&rpc).await.map_err(|error| unlisted(&address, &error))?;
     // Collections wait until all pins are set.
-    let import = client.open_import().await.map_err(|error| failure(&error))?;
+    let import = open_import(client).await.map_err(|error| failure(&error))?;
     let mut moving = Move { client, rpc, block_max, carrier: Carrier::new(client, output) };
     let moved = moving.all(&mut pins, output).await;
     moving.carrier.progress.finish();
-    // An import that can't be ended expires.
-    let _expires = import.end().await;
+    import.end().await;
     let (counts, exit) = moved.map_err(|failure| match failure.hint {
         None => failure.hint("repeat the command: it goes on where it stopped"),
         Some(_) => failure,
@@ -146,10 +145,7 @@ impl Move<'_> {
     }
 
     async fn pin(&self, root: &Cid, KuboPin { extent, name, .. }: &KuboPin) -> Result<PinOutcome, GraphError> {
-        match name.as_str() {
-            "" => self.client.pin(root, *extent).await,
-            name => self.client.pin_named(root, *extent, name).await,
-        }
+        self.client.pin_set().add(root, &PinOptions::new(*extent).named(name)).await
     }
 
     /// Fetches blocks, and for a recursive pin all blocks below that the cluster lacks. Few blocks are in memory at a time.

@@ -1,0 +1,196 @@
+//! The pins of a cluster: one way to set, remove and list them.
+
+use async_trait::async_trait;
+use blockraft_blocks::Cid;
+use blockraft_files::{Keeper, check_inline_root};
+use blockraft_wire::client::graph::{NOTES_MAX, PinExtent, Vertex};
+use blockraft_wire::client::{
+    GraphAnswer, GraphChange, GraphOperation, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions,
+};
+
+use crate::client::Client;
+use crate::named_pins::{NamedPin, NamedPins};
+use crate::pins::{GraphError, Pins, cid, vertex};
+use crate::pool::Answered;
+use crate::references::check;
+use crate::scoped_import::ScopedImport;
+
+/// The pins of the cluster. Pinned blocks can be neither deleted nor collected.
+///
+/// Each change takes effect once, also if a node dies meanwhile. That, and the options beyond extent, name and metadata,
+/// need release 0.2.0 on all members. The set is a [`Keeper`] for [`blockraft_files::keep`].
+///
+/// # Examples
+/// ```
+/// use blockraft_blocks::Cid;
+/// use blockraft_client::{Client, GraphError, PinOptions, UnpinOptions};
+///
+/// async fn rename(client: &Client, root: &Cid) -> Result<(), GraphError> {
+///     let pins = client.pin_set();
+///     pins.add(root, &PinOptions::default().named("released")).await?;
+///     pins.remove(root, &UnpinOptions::default().named("candidate")).await?;
+///     Ok(())
+/// }
+/// ```
+#[derive(Clone, Debug)]
+pub struct PinSet {
+    pub(crate) client: Client,
+}
+
+/// A listing of all pins: first the complete pins without a name, then the others by age.
+#[derive(Debug)]
+pub struct PinList {
+    plain: Pins,
+    named: NamedPins,
+}
+
+impl Client {
+    /// The pins of the cluster.
+    #[must_use]
+    pub fn pin_set(&self) -> PinSet {
+        PinSet { client: self.clone() }
+    }
+}
+
+impl PinSet {
+    /// Pins `root`, and waits until the pin is complete. All blocks have to be present.
+    ///
+    /// A pin that somebody removes during the call is set again. Bytes inside an identity CID need no pin. A recursive
+    /// pin of an identity CID that leads to stored blocks is [impossible](GraphError::Impossible).
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<PinOutcome, GraphError> {
+        check(&options.name)?;
+        if NOTES_MAX < options.meta.len() {
+            return Err(GraphError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
+        }
+        options.meta.iter().try_for_each(|note| check(&note.key).and(check(&note.value)))?;
+        let Some(vertex) = vertex(root) else {
+            if options.extent == PinExtent::Recursive {
+                check_inline_root(root).map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
+            }
+            return Ok(PinOutcome::AlreadyPinned);
+        };
+        loop {
+            let change = GraphChange::AddPin(root.clone(), options.clone());
+            let Answered { node, answer } = match earlier_request(vertex, options.clone()) {
+                Some(earlier) => self.client.change_or(change, earlier).await?,
+                None => self.client.change(change).await?,
+            };
+            return match answer {
+                GraphAnswer::Pinned { already: false } => Ok(PinOutcome::Pinned),
+                GraphAnswer::Pinned { already: true } => Ok(PinOutcome::AlreadyPinned),
+                GraphAnswer::PinGoesOn => continue,
+                GraphAnswer::PinIncomplete { missing } => {
+                    Err(GraphError::Incomplete { root: root.clone(), missing: missing.iter().map(cid).collect() })
+                }
+                GraphAnswer::PinRefused { reason } => Err(GraphError::Impossible { reason }),
+                _ => Err(GraphError::Unexpected { node }),
+            };
+        }
+    }
+
+    /// Removes pins of `root`, also incomplete ones. Tells the widest extent among the pins; `None` if there was none.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<Option<PinExtent>, GraphError> {
+        if let UnpinNames::Only(name) = &options.names {
+            check(name)?;
+        }
+        let Some(vertex) = vertex(root) else { return Ok(None) };
+        let too_old = match self.client.change(GraphChange::RemovePins(root.clone(), options.clone())).await {
+            Ok(Answered { answer: GraphAnswer::PinsRemoved { widest }, .. }) => return Ok(widest),
+            Ok(Answered { answer: GraphAnswer::PinRefused { reason }, .. }) => {
+                return Err(GraphError::Impossible { reason });
+            }
+            Ok(Answered { node, .. }) => return Err(GraphError::Unexpected { node }),
+            Err(error @ (GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) => error,
+            Err(error) => return Err(error),
+        };
+        let extents = match options.extents {
+            _ if options.is_exact || options.successor.is_some() => return Err(too_old),
+            UnpinExtents::Widest => vec![PinExtent::Recursive, PinExtent::Direct],
+            UnpinExtents::Only(extent) => vec![extent],
+            _ => return Err(too_old),
+        };
+        for extent in extents {
+            if Box::pin(self.remove_beside_old(vertex, extent, &options.names)).await? {
+                return Ok(Some(extent));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Lists all pins. Roots have version 1, and pins that differ only in the spelling of their root appear once.
+    #[must_use]
+    #[expect(deprecated, reason = "the two earlier listings are the halves of this one")]
+    pub fn list(&self) -> PinList {
+        PinList { plain: self.client.pins(), named: self.client.named_pins() }
+    }
+
+    /// Removes pins by the requests of earlier releases; whether there was a pin.
+    async fn remove_beside_old(&self, root: Vertex, extent: PinExtent, names: &UnpinNames) -> Result<bool, GraphError> {
+        let nameless = GraphOperation::Unpin { root, extent };
+        let named = |name| GraphOperation::UnpinNamed { root, extent, name };
+        match names {
+            UnpinNames::Only(name) if name.is_empty() => self.unpin(nameless).await,
+            UnpinNames::Only(name) => self.unpin(named(Some(name.clone()))).await,
+            UnpinNames::Named => self.unpin(named(None)).await,
+            _ => Ok(self.unpin(nameless).await? | self.unpin(named(None)).await?),
+        }
+    }
+
+    async fn unpin(&self, operation: GraphOperation) -> Result<bool, GraphError> {
+        match self.client.ask_graph(operation).await? {
+            Answered { answer: GraphAnswer::Unpinned { existed }, .. } => Ok(existed),
+            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        }
+    }
+}
+
+/// The request that earlier releases know, if they can honour the options.
+fn earlier_request(root: Vertex, options: PinOptions) -> Option<GraphOperation> {
+    let PinOptions { extent, name, meta: notes, is_exact, is_exclusive, .. } = options;
+    match (name.is_empty(), notes.is_empty()) {
+        _ if is_exact || is_exclusive => None,
+        (true, true) => Some(GraphOperation::Pin { root, extent }),
+        _ => Some(GraphOperation::PinNoted { root, extent, name, notes }),
+    }
+}
+
+impl PinList {
+    /// The next pin; `None` at the end.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`]; a further call goes on where the error occurred.
+    pub async fn next(&mut self) -> Result<Option<NamedPin>, GraphError> {
+        match self.plain.next().await? {
+            Some((root, extent)) => Ok(Some(NamedPin { root, extent, name: String::new(), is_complete: true })),
+            None => self.named.next().await,
+        }
+    }
+}
+
+#[async_trait]
+impl Keeper for PinSet {
+    type Import = ScopedImport;
+    type Options = PinOptions;
+    type Error = GraphError;
+
+    async fn open_import(&self) -> Result<ScopedImport, GraphError> {
+        ScopedImport::open(self.client.clone()).await
+    }
+
+    async fn pin_root(&self, root: &Cid, options: &PinOptions) -> Result<(), GraphError> {
+        self.add(root, options).await.map(drop)
+    }
+
+    async fn end_import(&self, import: ScopedImport) {
+        import.end().await;
+    }
+}

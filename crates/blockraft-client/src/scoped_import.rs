@@ -1,0 +1,55 @@
+//! An import that ends with its upload.
+
+use std::ops::Deref;
+
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use crate::client::Client;
+use crate::import::Import;
+use crate::pins::GraphError;
+use crate::pool::END_PATIENCE;
+
+/// An import that the client ends when the value is dropped. [`Client::close`] waits for that end.
+#[derive(Debug)]
+pub struct ScopedImport {
+    import: Import,
+    in_use: oneshot::Sender<()>,
+    task: JoinHandle<()>,
+}
+
+impl ScopedImport {
+    /// A task opens the import, so that the import also ends if the caller leaves before the import is open.
+    pub(crate) async fn open(client: Client) -> Result<Self, GraphError> {
+        let ((tell, opened), (in_use, unused)) = (oneshot::channel(), oneshot::channel());
+        let (node, counted) = (client.pool.current(), client.pool.scoped_imports.subscribe());
+        let task = tokio::spawn(async move {
+            let _counted = counted;
+            let opened = client.open_import().await;
+            let id = opened.as_ref().ok().map(Import::id);
+            let _caller_has_left = tell.send(opened);
+            let Some(import) = id else { return };
+            let _dropped = unused.await;
+            match client.end_import(import).await {
+                // A publication ends the import, too.
+                Ok(()) | Err(GraphError::ImportExpired) => {}
+                Err(error) => tracing::info!(%import, error = &error as &dyn std::error::Error, "import_not_ended"),
+            }
+        });
+        Ok(Self { import: opened.await.map_err(|_| GraphError::Unknown { node })??, in_use, task })
+    }
+
+    pub(crate) async fn end(self) {
+        drop((self.import, self.in_use));
+        let _goes_on = timeout(END_PATIENCE, self.task).await;
+    }
+}
+
+impl Deref for ScopedImport {
+    type Target = Import;
+
+    fn deref(&self) -> &Import {
+        &self.import
+    }
+}

@@ -1,0 +1,100 @@
+//! Import, write, pin: the order that keeps new and found blocks from collection.
+
+use async_trait::async_trait;
+use blockraft_blocks::Cid;
+use futures::{Stream, StreamExt, TryStreamExt, stream};
+
+/// The imports and pins of a cluster. The pin sets of a node and of a client implement the trait.
+#[async_trait]
+pub trait Keeper: Send + Sync {
+    /// An open import. Dropping the value ends the import in the background.
+    type Import: Send + Sync;
+    /// How to pin.
+    type Options: Send + Sync;
+    /// Why an import wasn't opened, or a root wasn't pinned.
+    type Error: Send;
+
+    /// Opens an import. Blocks that are put or found from now on stay until the import ends.
+    ///
+    /// # Errors
+    ///
+    /// The cluster can't be reached, or has too many imports.
+    async fn open_import(&self) -> Result<Self::Import, Self::Error>;
+
+    /// Pins a root, and waits until the pin is complete.
+    ///
+    /// # Errors
+    ///
+    /// The cluster can't be reached, or lacks blocks.
+    async fn pin_root(&self, root: &Cid, options: &Self::Options) -> Result<(), Self::Error>;
+
+    /// Ends an import, within a few seconds. An import that can't be ended expires.
+    async fn end_import(&self, import: Self::Import);
+}
+
+/// Runs `write` inside an import, and pins the roots that `write` returns.
+///
+/// The import ends in any case, also if the future is dropped.
+///
+/// # Errors
+///
+/// The error of `write`, or the first error of the keeper. Pins that were set until then stay.
+pub async fn keep<K, T, E>(
+    keeper: K,
+    options: &K::Options,
+    write: impl Future<Output = Result<(T, Vec<Cid>), E>>,
+) -> Result<T, E>
+where
+    K: Keeper,
+    E: From<K::Error>,
+{
+    let keeping = Keeping::begin(keeper).await?;
+    let kept = async {
+        let (written, roots) = write.await?;
+        keeping.pin(roots, options).try_collect::<()>().await?;
+        Ok(written)
+    };
+    let kept = kept.await;
+    keeping.end().await;
+    kept
+}
+
+/// The steps of [`keep()`], for callers that report each pin. Dropping the value ends the import in the background.
+#[derive(Debug)]
+pub struct Keeping<K: Keeper> {
+    keeper: K,
+    import: K::Import,
+}
+
+impl<K: Keeper> Keeping<K> {
+    /// Opens the import. Call this function before the first put, and before asking which blocks are present.
+    ///
+    /// # Errors
+    ///
+    /// As [`Keeper::open_import`].
+    pub async fn begin(keeper: K) -> Result<Self, K::Error> {
+        Ok(Self { import: keeper.open_import().await?, keeper })
+    }
+
+    /// The open import.
+    pub const fn import(&self) -> &K::Import {
+        &self.import
+    }
+
+    /// Pins several roots at a time. The results come in the order of the roots.
+    pub fn pin<'a>(
+        &'a self,
+        roots: Vec<Cid>,
+        options: &'a K::Options,
+    ) -> impl Stream<Item = Result<(), K::Error>> + Send + Unpin + 'a {
+        let pin = move |root: Cid| async move { self.keeper.pin_root(&root, options).await };
+        stream::iter(roots).map(pin).buffered(PINS_AT_ONCE)
+    }
+
+    /// Ends the import. From here on, only pins protect the blocks.
+    pub async fn end(self) {
+        self.keeper.end_import(self.import).await;
+    }
+}
+
+const PINS_AT_ONCE: usize = 16;

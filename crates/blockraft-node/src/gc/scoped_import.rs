@@ -1,0 +1,46 @@
+//! An import that ends with its upload.
+
+use core::time::Duration;
+
+use blockraft_catalog::ImportHolder;
+use blockraft_member::write_error::WriteError;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+use tracing::info;
+
+use crate::gc::import::ImportError;
+use crate::node::Node;
+
+/// An import that this node ends when the value is dropped. If the node dies, the import expires after 30 seconds.
+#[derive(Debug)]
+pub struct ScopedImport {
+    in_use: oneshot::Sender<()>,
+    task: JoinHandle<()>,
+}
+
+impl ScopedImport {
+    /// A task owns the import, so that the import also ends if the caller leaves before the import is open.
+    pub(crate) async fn open(node: Node) -> Result<Self, ImportError> {
+        let ((tell, opened), (in_use, unused)) = (oneshot::channel(), oneshot::channel());
+        let task = tokio::spawn(async move {
+            let opened = node.open_import_for(ImportHolder::Node, None).await;
+            let _caller_has_left = tell.send(opened.clone());
+            let Ok(import) = opened.map(|id| node.kept(id)) else { return };
+            let _dropped = unused.await;
+            if let Err(ImportError::Write(error)) = import.end().await {
+                info!(error = &error as &dyn core::error::Error, "import_not_ended");
+            }
+        });
+        opened.await.map_err(|_| WriteError::Stopping)??;
+        Ok(Self { in_use, task })
+    }
+
+    pub(crate) async fn end(self) {
+        drop(self.in_use);
+        let _goes_on = timeout(END_PATIENCE, self.task).await;
+    }
+}
+
+/// How long an upload's answer waits for the end of the import.
+const END_PATIENCE: Duration = Duration::from_secs(5);

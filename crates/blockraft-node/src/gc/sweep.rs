@@ -1,0 +1,155 @@
+//! Collection on request, page by page.
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::{AsOf, CatalogReader, CollectOutcome, Command, GraphCommand, GraphOutcome, Names, RowPage};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_wire::client::graph::Sweep;
+use futures::{StreamExt, stream};
+use thiserror::Error;
+
+use crate::answer::Answer;
+use crate::node::Node;
+use crate::read::read_error::ReadError;
+use crate::write::once::foreign_outcome;
+
+/// The result of collecting one page of unpinned blocks.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Collected {
+    /// Blocks made invisible.
+    pub blocks: u64,
+    /// Their total length in bytes.
+    pub bytes: u64,
+    /// Start of the next page; `None` after the last page.
+    pub next: Option<Multihash>,
+}
+
+/// Why a page wasn't collected, or only in part.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum CollectError {
+    /// An import is open that may need any block. Try again later.
+    #[error("an import is open that may need any block: nothing is collected until it has ended")]
+    Held,
+    /// A pin takes hold of its blocks, which nothing else may protect. Try again later.
+    #[error(
+        "a graph is being pinned: nothing is collected until the pin is complete, or hasn't got on for two minutes"
+    )]
+    Pinning,
+    /// The outcome for a block is unknown.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    /// The blocks couldn't be listed.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+}
+
+impl Node {
+    /// Counts the blocks that [`collect`](Self::collect) would take on the same page.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn collectable(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, ReadError> {
+        let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
+        let bytes = page.rows.iter().map(|(_, row)| u64::from(row.length)).sum();
+        Ok(Collected { blocks: page.rows.len() as u64, bytes, next: page.next })
+    }
+
+    /// Makes unpinned blocks invisible, on a page of at most `limit` rows of the listing behind `after`.
+    ///
+    /// Writes go on meanwhile. **Every block that isn't pinned goes**, also a block put a moment ago. Blocks stay that
+    /// were put or found while a still open [import](Self::open_import) was open. While a member of an earlier release
+    /// takes part, or an import from before the first collection is open, or a pin takes hold of its blocks, nothing goes.
+    ///
+    /// # Errors
+    /// See [`CollectError`].
+    pub async fn collect(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, CollectError> {
+        self.collect_page(after, self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?).await
+    }
+
+    /// Collects a page like [`collect`](Self::collect). Also counts the spared blocks, and names the removed ones.
+    ///
+    /// # Errors
+    /// See [`CollectError`].
+    pub async fn sweep(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
+        let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?;
+        let (unpinned, mut sweep, mut removed) = (page.value.rows.clone(), Sweep::default(), Vec::new());
+        sweep.next = self.collect_page(after, page).await?.next;
+        // The command's own count is lost if a change of leader repeats the command.
+        let names: Vec<Multihash> = unpinned.iter().map(|(name, _)| *name).collect();
+        let look = move |rows: &CatalogReader<_>| rows.visible_many(&names);
+        let Answer { value: left, position } = self.shared.reader.look_up(Consistency::Linearizable, look).await?;
+        for ((name, row), left) in unpinned.into_iter().zip(left) {
+            if left.is_some() {
+                sweep.spared_blocks += 1;
+                sweep.spared_bytes += u64::from(row.length);
+            } else {
+                sweep.blocks += 1;
+                sweep.bytes += u64::from(row.length);
+                removed.push(name);
+            }
+        }
+        Ok(Answer { value: (sweep, removed), position })
+    }
+
+    async fn collect_page(
+        &self,
+        after: Option<Multihash>,
+        AsOf { position, value: page }: AsOf<RowPage>,
+    ) -> Result<Collected, CollectError> {
+        let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
+        if names.is_empty() && after.is_some() {
+            return Ok(Collected { next: page.next, ..Collected::default() });
+        }
+        let is_pinning = self.shared.collection.is_pinning(&self.shared.rows);
+        if is_pinning.map_err(|error| ReadError::Storage { what: error.to_string() })? {
+            return Err(CollectError::Pinning);
+        }
+        // A page has no more rows than a command has names. The first page makes a command in any case: imports that
+        // are opened later then protect only what they find.
+        let names = Names::new(names).unwrap_or_default();
+        // A block that is put again after this look stays.
+        let command = GraphCommand::CollectOlder { names, before: position.index.next() };
+        match self.graph_command(command).await {
+            Ok((GraphOutcome::Collected { blocks, bytes }, _)) => {
+                Ok(Collected { blocks: blocks.into(), bytes, next: page.next })
+            }
+            Ok((GraphOutcome::CollectionHeld, _)) => Err(CollectError::Held),
+            Ok(_) => Err(foreign_outcome().into()),
+            Err(WriteError::MemberTooOld { .. } | WriteError::NotProposed { reason: Obstacle::Invalid, .. }) => {
+                self.collect_singly(page).await
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Collects a page by commands that all releases know.
+    async fn collect_singly(&self, page: RowPage) -> Result<Collected, CollectError> {
+        let mut collected = Collected { next: page.next, ..Collected::default() };
+        let mut under_way = stream::iter(page.rows)
+            .map(|(multihash, row)| async move {
+                let (written, _) = self.command(Command::Collect { multihash }).await?;
+                Ok::<_, WriteError>((CollectOutcome::try_from(written.outcome)?, row))
+            })
+            .buffer_unordered(SIDE_BY_SIDE_MAX);
+        while let Some(done) = under_way.next().await {
+            match done? {
+                (CollectOutcome::Collected, row) => {
+                    collected.blocks += 1;
+                    collected.bytes += u64::from(row.length);
+                }
+                (CollectOutcome::HeldByImport, _) => return Err(CollectError::Held),
+                // The block was pinned or deleted after the page was read.
+                (CollectOutcome::HeldByPin | CollectOutcome::Absent, _) => {}
+            }
+        }
+        Ok(collected)
+    }
+}
+
+/// How many blocks of a page are collected at once: as many commands ride in few entries.
+const SIDE_BY_SIDE_MAX: usize = 64;

@@ -1,0 +1,103 @@
+//! Performs the steps of a request for a pin, and of a removal.
+
+use blockraft_catalog::{
+    GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinPhase, PinSelection, RequestCommand,
+};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::pin_course::{Filled, PinAnswer, PinCourse, Step};
+use blockraft_types::{Position, Turn};
+use tokio::time::{Instant, timeout};
+
+use crate::answer::{Answer, Written};
+use crate::node::Node;
+use crate::pins::gradual_pins::PinProgress;
+use crate::pins::graph::{PinError, RELEASE_TIME_MAX};
+use crate::pins::linking::Pinning;
+use crate::write::once::foreign_outcome;
+
+impl Node {
+    /// Follows a [`PinCourse`] until its answer.
+    pub(crate) async fn attempt_pin(
+        &self,
+        turn: Option<Turn>,
+        request: NewPin,
+        deadline: Instant,
+    ) -> Result<Pinning, PinError> {
+        let (mut course, mut step) = PinCourse::begin(request);
+        let (mut position, mut failure) = (Position::ZERO, foreign_outcome().into());
+        loop {
+            (step, position) = match step {
+                Step::Add(command) => {
+                    let (outcome, position) = self.request(turn, command).await?;
+                    (course.added(outcome), position)
+                }
+                Step::Fill(pin) => {
+                    match self.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
+                        Ok(PinProgress::Complete { position }) => (course.filled(pin, Filled::Complete), position),
+                        Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, Filled::InPart), position),
+                        Err(PinError::Gone { .. }) => (course.filled(pin, Filled::Gone), position),
+                        Err(error @ (PinError::Write(_) | PinError::Read(_))) => return Err(error),
+                        Err(error) => {
+                            failure = error;
+                            (course.filled(pin, Filled::Failed), position)
+                        }
+                    }
+                }
+                Step::Abandon(pin, command) => {
+                    let (outcome, position) = self.graph_command(command).await?;
+                    self.give_back(vec![pin], position).await;
+                    (course.abandoned(outcome), position)
+                }
+                Step::Answer(PinAnswer::Pinned { already }) => {
+                    let outcome = if already { Outcome::AlreadyPinned } else { Outcome::Pinned };
+                    return Ok(Pinning::Done(Written { outcome, position }));
+                }
+                Step::Answer(PinAnswer::Again) => return Ok(Pinning::GoesOn { position }),
+                Step::Answer(PinAnswer::Failed) => return Err(failure),
+                Step::Answer(PinAnswer::Refused(outcome)) => return Err(refusal(outcome)),
+            };
+        }
+    }
+
+    /// Removes pins by one command. `known` are the selected pins before, whose blocks are given back at once.
+    pub(crate) async fn remove_pins(
+        &self,
+        turn: Option<Turn>,
+        selection: PinSelection,
+        known: Vec<PinId>,
+    ) -> Result<Answer<Option<PinMode>>, PinError> {
+        match self.request(turn, RequestCommand::RemovePins(selection)).await? {
+            (GraphOutcome::PinsRemoved { widest }, position) => {
+                Ok(Answer { value: widest, position: self.give_back(known, position).await })
+            }
+            (outcome, _) => Err(refusal(outcome)),
+        }
+    }
+
+    /// Takes the steps of those pins that are being released as of `position`, for a moment. The leader does the rest,
+    /// also after a failure. Returns the position of the last step.
+    pub(crate) async fn give_back(&self, pins: Vec<PinId>, mut position: Position) -> Position {
+        let steps = async {
+            for pin in pins {
+                let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?.value;
+                let mut goes_on = found.is_some_and(|found| found.phase == PinPhase::Releasing);
+                while goes_on {
+                    let (outcome, step) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
+                    (goes_on, position) = (matches!(outcome, GraphOutcome::PinGoesOn { .. }), step);
+                }
+            }
+            Ok::<(), PinError>(())
+        };
+        let _left_to_the_leader = timeout(RELEASE_TIME_MAX, Box::pin(steps)).await;
+        position
+    }
+}
+
+pub(crate) fn refusal(outcome: GraphOutcome) -> PinError {
+    match outcome {
+        GraphOutcome::OtherNotes => PinError::OtherNotes,
+        GraphOutcome::PinnedRecursively => PinError::PinnedRecursively,
+        GraphOutcome::PinIncomplete => PinError::NoSuccessor,
+        _ => foreign_outcome().into(),
+    }
+}

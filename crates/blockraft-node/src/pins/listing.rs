@@ -1,0 +1,153 @@
+//! Listings of pins: by root, by age, and by a block that they cover.
+
+use core::cmp::Reverse;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{Cid, Multihash};
+use blockraft_catalog::{AsOf, CatalogReader, GradualPin, PinCursor, PinId, PinPage, PinRoot, RowError, Table, Vertex};
+use blockraft_member::consistency::Consistency;
+
+use crate::answer::Answer;
+use crate::node::Node;
+use crate::pins::options::mode_of;
+use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_set::PinSet;
+use crate::read::read_error::ReadError;
+
+/// A page of the pins that cover a block.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Covering {
+    /// The pins of the block itself, and of roots above the block.
+    pub pins: Vec<PinInfo>,
+    /// The number of further pins from earlier releases, whose roots only a walk can name. Counted only if one page has
+    /// all pins.
+    pub untraced: u64,
+    /// The `after` for the next page; `None` at the end.
+    pub next: Option<PinId>,
+}
+
+impl PinSet {
+    /// The pins that answer to this spelling of a root, the oldest first, as of now.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn of(&self, root: &Cid) -> Result<Vec<PinInfo>, ReadError> {
+        let Some(root) = PinRoot::of(root) else { return Ok(Vec::new()) };
+        Ok(self.node.pins_of(root).await?.value)
+    }
+
+    /// A page of all pins, in the order of their roots. The pins of one block share a page, the oldest first.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn list(
+        &self,
+        after: Option<Multihash>,
+        consistency: Consistency,
+    ) -> Result<Answer<PinPage<PinInfo, Multihash>>, ReadError> {
+        let look = move |rows: &CatalogReader<_>| {
+            let AsOf { position, value: PinPage { items, next } } = rows.pins_by_root(after, LIST_LIMIT_MAX)?;
+            let mut items: Vec<PinInfo> = items.into_iter().filter_map(PinInfo::listed).collect();
+            items.sort_by_key(|pin| (pin.root.vertex(), pin.id));
+            Ok(AsOf { position, value: PinPage { items, next } })
+        };
+        self.node.shared.reader.look_up(consistency, look).await
+    }
+
+    /// A page of at most `limit` (1 to 1,000) pins with an [id](PinInfo::id), the oldest first.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn list_by_id(
+        &self,
+        after: Option<PinId>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<PinPage<PinInfo, PinId>>, ReadError> {
+        let Answer { value: page, position } =
+            self.node.all_pins(after.map(PinCursor::Gradual), limit, consistency).await?;
+        let next = if let Some(PinCursor::Gradual(id)) = page.next { Some(id) } else { None };
+        Ok(Answer {
+            value: PinPage { items: page.items.into_iter().filter_map(PinInfo::listed).collect(), next },
+            position,
+        })
+    }
+
+    /// A page of about `limit` (1 to 1,000) pins that cover a block, as of now, without a walk through any graph.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn covering(
+        &self,
+        multihash: Multihash,
+        after: Option<PinId>,
+        limit: usize,
+    ) -> Result<Answer<Covering>, ReadError> {
+        let look = move |rows: &CatalogReader<_>| {
+            let AsOf { position, value: cover } = rows.cover(&multihash, after, limit)?;
+            let immediate = |(codec, mode)| PinInfo::immediate(Vertex { multihash, codec }, mode);
+            let mut pins: Vec<PinInfo> = cover.immediate.into_iter().map(immediate).collect();
+            for pin in cover.gradual {
+                let alike = rows.find_pins(&pin.root, pin.mode, &pin.name)?.value;
+                let found = alike.into_iter().find(|(_, found)| found.spelled_root() == pin.spelled_root());
+                pins.extend(found.and_then(PinInfo::gradual));
+            }
+            Ok(AsOf { position, value: Covering { pins, untraced: cover.untraced, next: cover.next } })
+        };
+        self.node.shared.reader.look_up(Consistency::Linearizable, look).await
+    }
+
+    /// Leaves out each pin of a page that only repeats another pin under a second spelling, also a pin of another page.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn merge_spellings(&self, pins: Vec<PinInfo>) -> Result<Vec<PinInfo>, ReadError> {
+        let look = move |rows: &CatalogReader<_>| {
+            let without_id: Vec<PinInfo> = pins.iter().filter(|pin| pin.id.is_none()).cloned().collect();
+            let mut merged = Vec::new();
+            for pin in pins {
+                let alike = rows.find_pins(&pin.root.vertex(), mode_of(pin.extent), &pin.name)?.value;
+                let mut others = alike.into_iter().filter_map(PinInfo::gradual).chain(without_id.iter().cloned());
+                if !others.any(|other| repeats(&pin, &other)) {
+                    merged.push(pin);
+                }
+            }
+            Ok(AsOf { position: rows.state().position, value: merged })
+        };
+        // This node has applied all that the page reflects.
+        Ok(self.node.shared.reader.look_up(Consistency::Local, look).await?.value)
+    }
+}
+
+impl Node {
+    /// The pins whose root matches, the oldest first, as of now.
+    pub(crate) async fn pins_of(&self, root: PinRoot) -> Result<Answer<Vec<PinInfo>>, ReadError> {
+        self.shared.reader.look_up(Consistency::Linearizable, move |rows| pins_of(rows, root)).await
+    }
+}
+
+fn pins_of<T: Table>(rows: &CatalogReader<T>, root: PinRoot) -> Result<AsOf<Vec<PinInfo>>, RowError> {
+    let multihash = root.vertex().multihash;
+    let AsOf { position, value: bond } = rows.bond(&multihash)?;
+    let immediate = |(codec, mode)| PinInfo::immediate(Vertex { multihash, codec }, mode);
+    let mut pins: Vec<PinInfo> = bond.unwrap_or_default().pins.into_iter().map(immediate).collect();
+    let mut after = None::<GradualPin>;
+    loop {
+        let page = rows.pins_of_root(&multihash, after.as_ref(), LIST_LIMIT_MAX)?.value;
+        after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map(|(_, pin)| pin.clone());
+        pins.extend(page.into_iter().filter_map(PinInfo::gradual));
+        if after.is_none() {
+            pins.retain(|pin| pin.root.matches(&root));
+            pins.sort_by_key(|pin| pin.id);
+            return Ok(AsOf { position, value: pins });
+        }
+    }
+}
+
+/// Whether `other` tells all that `pin` tells, and ranks higher: a complete pin first, then the older pin.
+fn repeats(pin: &PinInfo, other: &PinInfo) -> bool {
+    (pin.root.vertex(), pin.extent, &pin.name) == (other.root.vertex(), other.extent, &other.name)
+        && (pin.is_complete, Reverse(pin.id)) < (other.is_complete, Reverse(other.id))
+        && pin.meta().all(|note| other.meta().any(|other| other == note))
+}

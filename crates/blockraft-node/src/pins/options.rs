@@ -1,0 +1,70 @@
+//! Turns the options of callers into the requests of the catalog.
+
+use core::fmt::Display;
+use std::collections::BTreeMap;
+
+use blockraft_catalog::{Label, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection};
+use blockraft_wire::client::graph::{Note, PinExtent};
+use blockraft_wire::client::{PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
+
+use crate::pins::graph::PinError;
+
+pub(crate) fn new_pin(root: PinRoot, options: &PinOptions) -> Result<NewPin, PinError> {
+    let mut notes = BTreeMap::new();
+    for Note { key, value } in &options.meta {
+        if key == ORDER_NOTE {
+            return Err(invalid(format_args!("the key {ORDER_NOTE} is taken; use another")));
+        }
+        notes.insert(label(key)?, label(value)?);
+    }
+    let notes = Notes::new(notes).map_err(invalid)?;
+    let mut request = NewPin::new(root, mode_of(options.extent), label(&options.name)?, notes);
+    (request.is_exact, request.is_exclusive) = (options.is_exact, options.is_exclusive);
+    Ok(request)
+}
+
+pub(crate) fn selection(root: PinRoot, options: &UnpinOptions) -> Result<PinSelection, PinError> {
+    let modes = match options.extents {
+        UnpinExtents::Widest => PinModes::Widest,
+        UnpinExtents::Only(extent) => PinModes::Only(mode_of(extent)),
+        UnpinExtents::Both => PinModes::Both,
+        UnpinExtents::DirectUnlessRecursive => PinModes::DirectUnlessRecursive,
+        other => return Err(invalid(format_args!("this release doesn't know the extents {other:?}"))),
+    };
+    let names = match &options.names {
+        UnpinNames::All => PinNames::All,
+        UnpinNames::Named => PinNames::Named,
+        UnpinNames::Only(name) => PinNames::Only(label(name)?),
+        other => return Err(invalid(format_args!("this release doesn't know the names {other:?}"))),
+    };
+    let scope = |root: PinRoot| if options.is_exact { root } else { PinRoot::any(root.vertex()) };
+    let mut selection = PinSelection::new(scope(root), modes, names);
+    // The bytes inside an identity CID need no pin.
+    selection.successor = options.successor.as_ref().and_then(PinRoot::of).map(scope);
+    Ok(selection)
+}
+
+pub(crate) const fn mode_of(extent: PinExtent) -> PinMode {
+    match extent {
+        PinExtent::Direct => PinMode::Direct,
+        PinExtent::Recursive => PinMode::Recursive,
+    }
+}
+
+pub(crate) const fn extent_of(mode: PinMode) -> PinExtent {
+    match mode {
+        PinMode::Direct => PinExtent::Direct,
+        PinMode::Recursive => PinExtent::Recursive,
+    }
+}
+
+fn label(text: &str) -> Result<Label, PinError> {
+    Label::new(text).map_err(invalid)
+}
+
+fn invalid(reason: impl Display) -> PinError {
+    PinError::Options { reason: reason.to_string() }
+}
+
+/// The key of the note that a pinning service keeps about an [order](crate::PinSet::order). Metadata can't use the key.
+pub const ORDER_NOTE: &str = "blockraft.order";

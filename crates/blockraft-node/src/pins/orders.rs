@@ -1,0 +1,112 @@
+//! Orders: pins that wait for their blocks, and that clients know by an id.
+
+use core::time::Duration;
+
+use blockraft_catalog::{
+    GraphCommand, GraphOutcome, Label, Lack, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
+};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+
+use crate::pins::gradual_pins::OpenedPin;
+use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_set::PinSet;
+use crate::read::read_error::ReadError;
+use crate::write::once::foreign_outcome;
+
+/// How far a pin has come.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PinState {
+    /// No step has looked at the pin yet.
+    Queued,
+    /// Further steps can cover more blocks.
+    Pinning,
+    /// The pin waits for these blocks, and for further ones if the list has 100.
+    Lacks(Vec<Vertex>),
+    /// The pin covers all its blocks.
+    Complete,
+    /// The pin was removed.
+    Gone,
+}
+
+impl PinSet {
+    /// Opens a recursive pin that stays while blocks are missing, or finds the pin with this root, spelling and name.
+    ///
+    /// The leader completes the pin a few seconds after its blocks have come, and
+    /// [`Node::advance_pin`](crate::Node::advance_pin) at once. [`Node::release_pin`](crate::Node::release_pin) removes
+    /// the pin.
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn order(&self, root: PinRoot, name: Label, notes: Notes) -> Result<OpenedPin, WriteError> {
+        let mode = PinMode::Recursive;
+        let mut request = NewPin::new(root, mode, name.clone(), notes.clone());
+        (request.is_exact, request.waits) = (true, true);
+        let earlier = GraphCommand::OpenPin { root: root.vertex(), mode, name, notes };
+        loop {
+            let (outcome, position) = match self.node.request(None, RequestCommand::AddPin(request.clone())).await {
+                Err(WriteError::MemberTooOld { .. }) => self.node.graph_command(earlier.clone()).await?,
+                done => done?,
+            };
+            match outcome {
+                GraphOutcome::PinOpened { pin } => return Ok(OpenedPin { pin, existed: false, position }),
+                GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
+                    return Ok(OpenedPin { pin, existed: true, position });
+                }
+                // The pin was removed before its id was known here.
+                GraphOutcome::PinAbsent => {}
+                _ => return Err(foreign_outcome()),
+            }
+        }
+    }
+
+    /// Removes the pin `old` if the pin `new` is complete at that moment.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. The call may be repeated after any error.
+    pub async fn replace(&self, old: PinId, new: PinId) -> Result<(), WriteError> {
+        match self.node.request(None, RequestCommand::ReplacePin { old, new }).await {
+            Err(WriteError::MemberTooOld { .. }) => {}
+            done => return done.map(drop),
+        }
+        let found = self.get(new, Consistency::Linearizable).await.map_err(|error| self.node.unread(&error))?;
+        if old != new && found.is_some_and(|found| found.is_complete) {
+            self.node.release_pin(old, Duration::ZERO).await?;
+        }
+        Ok(())
+    }
+
+    /// The pin with this id, unless it was removed.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn get(&self, id: PinId, consistency: Consistency) -> Result<Option<PinInfo>, ReadError> {
+        Ok(self.node.gradual_pin(id, consistency).await?.value.and_then(|pin| PinInfo::gradual((id, pin))))
+    }
+
+    /// The state of a pin in this node's replica.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn state(&self, id: PinId) -> Result<PinState, ReadError> {
+        let Some(pin) = self.node.gradual_pin(id, Consistency::Local).await?.value else { return Ok(PinState::Gone) };
+        match pin.phase {
+            PinPhase::Complete => return Ok(PinState::Complete),
+            PinPhase::Releasing => return Ok(PinState::Gone),
+            PinPhase::Filling if pin.frontier.ahead == 0 => {}
+            PinPhase::Filling => return Ok(if pin.vertices == 0 { PinState::Queued } else { PinState::Pinning }),
+        }
+        let missing = self.node.missing_for_pin(id, None, LACKING_MAX, Consistency::Local).await?.value.items;
+        // Blocks that have come aren't listed, and the pin can take hold of them. Links are read from present blocks, and
+        // may lead to more blocks.
+        let has_news = (missing.len() as u64) < pin.frontier.lacking.min(LACKING_MAX as u64);
+        if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == Lack::Links) {
+            return Ok(PinState::Pinning);
+        }
+        Ok(PinState::Lacks(missing.into_iter().map(|missing| missing.vertex).collect()))
+    }
+}
+
+/// Lacking vertices that are looked at to see whether a pin can go on.
+const LACKING_MAX: usize = 100;

@@ -1,0 +1,66 @@
+//! A pin as callers see it, whatever its kind.
+
+use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, PinId, PinMode, PinPhase, PinRoot, Vertex};
+use blockraft_wire::client::graph::{PinExtent, PinProgress};
+
+use crate::pins::options::{ORDER_NOTE, extent_of};
+
+/// A pin that nobody has removed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PinInfo {
+    /// The root, with the spelling of its CID.
+    pub root: PinRoot,
+    /// How much the pin covers.
+    pub extent: PinExtent,
+    /// The name; empty without a name.
+    pub name: Label,
+    /// The [metadata](Self::meta), and the note about an order.
+    pub notes: Notes,
+    /// Whether the pin covers all its blocks.
+    pub is_complete: bool,
+    /// The id; newer pins have higher ids. Some pins without a name from earlier releases have none.
+    pub id: Option<PinId>,
+    /// How far the pin has come, if the pin has an id.
+    pub progress: Option<PinProgress>,
+}
+
+impl PinInfo {
+    /// The keys and values that the user gave.
+    pub fn meta(&self) -> impl Iterator<Item = (&str, &str)> {
+        let notes = self.notes.as_map().iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        notes.filter(|(key, _)| *key != ORDER_NOTE)
+    }
+
+    /// Whether the pin is recursive and complete.
+    #[must_use]
+    pub fn keeps_graph(&self) -> bool {
+        self.is_complete && self.extent == PinExtent::Recursive
+    }
+
+    /// `None` for a pin that is being released.
+    pub(crate) fn listed(listed: ListedPin) -> Option<Self> {
+        match listed {
+            ListedPin::Gradual { id, pin } => Self::gradual((id, *pin)),
+            ListedPin::Immediate { root, mode } => Some(Self::immediate(root, mode)),
+        }
+    }
+
+    /// `None` for a pin that is being released.
+    pub(crate) fn gradual((id, pin): (PinId, GradualPin)) -> Option<Self> {
+        (pin.phase != PinPhase::Releasing).then(|| Self {
+            root: pin.spelled_root(),
+            extent: extent_of(pin.mode),
+            is_complete: pin.phase == PinPhase::Complete,
+            id: Some(id),
+            progress: Some(PinProgress { blocks: pin.blocks, bytes: pin.bytes, wanted: pin.wanted() }),
+            name: pin.name,
+            notes: pin.notes,
+        })
+    }
+
+    pub(crate) fn immediate(root: Vertex, mode: PinMode) -> Self {
+        let (root, extent, name, notes) = (PinRoot::any(root), extent_of(mode), Label::default(), Notes::default());
+        Self { root, extent, name, notes, is_complete: true, id: None, progress: None }
+    }
+}

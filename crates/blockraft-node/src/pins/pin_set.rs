@@ -1,0 +1,176 @@
+//! The pins of a cluster: one way to set and remove them, for every front end.
+
+use core::time::Duration;
+
+use async_trait::async_trait;
+use blockraft_blocks::Cid;
+use blockraft_catalog::{Lack, Outcome, PinRoot, ReferenceChange, RequestCommand};
+use blockraft_files::{Keeper, check_inline_root};
+use blockraft_member::write_error::WriteError;
+use blockraft_types::{ImportId, Position, Turn};
+use blockraft_wire::client::graph::PinExtent;
+use blockraft_wire::client::{PinOptions, PinOutcome, UnpinOptions};
+use tokio::time::Instant;
+
+use crate::answer::Answer;
+use crate::gc::scoped_import::ScopedImport;
+use crate::node::Node;
+use crate::pins::graph::PinError;
+use crate::pins::linking::Pinning;
+use crate::pins::options::{extent_of, new_pin, selection};
+use crate::pins::references::{PublishError, published};
+
+/// The pins of the cluster, through one node. Pinned blocks can be neither deleted nor collected.
+///
+/// Each change takes effect once across a change of leader. The set is a [`Keeper`] for [`blockraft_files::keep`].
+///
+/// # Examples
+/// ```
+/// use blockraft_blocks::Cid;
+/// use blockraft_node::{Node, PinError, PinOptions, UnpinOptions};
+///
+/// /// Moves the pin "latest" to a new root.
+/// async fn update(node: &Node, old: &Cid, new: &Cid) -> Result<(), PinError> {
+///     let pins = node.pin_set();
+///     pins.add(new, &PinOptions::default().named("latest")).await?;
+///     pins.remove(old, &UnpinOptions::default().named("latest").if_pinned(new.clone())).await?;
+///     Ok(())
+/// }
+/// ```
+#[derive(Clone, Debug)]
+pub struct PinSet {
+    pub(crate) node: Node,
+}
+
+impl Node {
+    /// The pins of the cluster.
+    #[must_use]
+    pub fn pin_set(&self) -> PinSet {
+        PinSet { node: self.clone() }
+    }
+}
+
+impl PinSet {
+    /// Pins `root`, and waits until the pin is complete. All blocks have to be present.
+    ///
+    /// A pin that somebody removes during the call is set again. If the future is dropped, the leader may complete the
+    /// pin. Bytes inside an identity CID need no pin.
+    ///
+    /// # Errors
+    /// See [`PinError`].
+    pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<Answer<PinOutcome>, PinError> {
+        let Some(root) = PinRoot::of(root) else {
+            if options.extent == PinExtent::Recursive {
+                check_inline_root(root)?;
+            }
+            return Ok(self.unchanged(PinOutcome::AlreadyPinned));
+        };
+        loop {
+            if let Pinning::Done(written) = self.add_in(None, root, options).await? {
+                let value =
+                    if written.outcome == Outcome::Pinned { PinOutcome::Pinned } else { PinOutcome::AlreadyPinned };
+                return Ok(Answer { value, position: written.position });
+            }
+        }
+    }
+
+    /// Works on a pin for about five seconds, for a server whose client asks again. Each call needs a new turn, if any.
+    ///
+    /// # Errors
+    /// See [`PinError`]. With a turn, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    pub async fn add_in(&self, turn: Option<Turn>, root: PinRoot, options: &PinOptions) -> Result<Pinning, PinError> {
+        let request = new_pin(root, options)?;
+        let attempted = match Box::pin(self.node.attempt_pin(turn, request.clone(), Instant::now() + STRETCH)).await {
+            Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() => {
+                Box::pin(self.node.pin_beside_old(request, STRETCH)).await
+            }
+            attempted => attempted,
+        };
+        let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
+        missing.retain(|missing| missing.lack == Lack::Block);
+        // Without an absent block, the last blocks have come meanwhile.
+        if missing.is_empty() {
+            Ok(Pinning::GoesOn { position })
+        } else {
+            Err(PinError::Incomplete { missing, position })
+        }
+    }
+
+    /// Removes pins of `root`, also incomplete ones. Tells the widest extent among the pins; `None` if there was none.
+    ///
+    /// The blocks of a large graph become collectable a while after the answer.
+    ///
+    /// # Errors
+    /// See [`PinError`].
+    pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<Answer<Option<PinExtent>>, PinError> {
+        let Some(root) = PinRoot::of(root) else { return Ok(self.unchanged(None)) };
+        self.remove_in(None, root, options).await
+    }
+
+    /// Removes pins like [`remove`](Self::remove), in the turn of a client's session if there is one.
+    ///
+    /// # Errors
+    /// As [`add_in`](Self::add_in).
+    pub async fn remove_in(
+        &self,
+        turn: Option<Turn>,
+        root: PinRoot,
+        options: &UnpinOptions,
+    ) -> Result<Answer<Option<PinExtent>>, PinError> {
+        let selection = selection(root, options)?;
+        let mut pins = self.node.pins_of(selection.root).await?;
+        pins.value.retain(|pin| selection.names.contains(&pin.name));
+        let known = pins.value.iter().filter_map(|pin| pin.id).collect();
+        let Answer { value, position } = match self.node.remove_pins(turn, selection.clone(), known).await {
+            Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() => {
+                Box::pin(self.node.unpin_beside_old(selection, pins)).await?
+            }
+            removed => removed?,
+        };
+        Ok(Answer { value: value.map(extent_of), position })
+    }
+
+    /// Ends an import and changes a reference if the new target has a complete recursive pin: both or neither.
+    ///
+    /// # Errors
+    /// See [`PublishError`]. With a turn, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    pub async fn publish_in(
+        &self,
+        turn: Option<Turn>,
+        import: ImportId,
+        change: ReferenceChange,
+    ) -> Result<Position, PublishError> {
+        match self.node.request(turn, RequestCommand::Publish { import, change: change.clone() }).await {
+            Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {
+                Box::pin(self.node.publish_beside_old(import, change)).await
+            }
+            done => published(done?),
+        }
+    }
+
+    fn unchanged<T>(&self, value: T) -> Answer<T> {
+        Answer { value, position: self.node.shared.rows.state().position }
+    }
+}
+
+#[async_trait]
+impl Keeper for PinSet {
+    type Import = ScopedImport;
+    type Options = PinOptions;
+    type Error = PinError;
+
+    async fn open_import(&self) -> Result<ScopedImport, PinError> {
+        Ok(ScopedImport::open(self.node.clone()).await?)
+    }
+
+    async fn pin_root(&self, root: &Cid, options: &PinOptions) -> Result<(), PinError> {
+        self.add(root, options).await.map(drop)
+    }
+
+    async fn end_import(&self, import: ScopedImport) {
+        import.end().await;
+    }
+}
+
+/// How long one attempt works on a pin: well within the time that a client waits for an answer.
+const STRETCH: Duration = Duration::from_secs(5);

@@ -1,0 +1,67 @@
+//! The turns of a session's writes.
+
+use core::pin::pin;
+use std::sync::Arc;
+
+use blockraft_types::{Sequence, SessionId, Turn, Turns};
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Notify;
+
+/// A session that the node opens at its first use, and again after its expiry.
+pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<Register>>>;
+
+/// The writes under way.
+#[derive(Debug)]
+pub(crate) struct Register {
+    turns: Mutex<Turns>,
+    ended: Notify,
+}
+
+/// A write under way; dropping the value gives up the write.
+#[derive(Debug)]
+pub(crate) struct Begun<'a> {
+    register: &'a Register,
+    sequence: Sequence,
+}
+
+impl Register {
+    pub(crate) fn new(session: SessionId) -> Self {
+        Self { turns: Mutex::new(Turns::new(session)), ended: Notify::new() }
+    }
+
+    pub(crate) fn session(&self) -> SessionId {
+        self.turns().session()
+    }
+
+    /// Begins writes with consecutive turns; waits while too many are under way.
+    pub(crate) async fn begin(&self, writes: usize) -> Begun<'_> {
+        loop {
+            let mut ended = pin!(self.ended.notified());
+            // Registered before the check, so that no write ends unnoticed in between.
+            ended.as_mut().enable();
+            let sequence = self.turns().begin(writes as u64);
+            if let Some(sequence) = sequence {
+                return Begun { register: self, sequence };
+            }
+            ended.await;
+        }
+    }
+
+    fn turns(&self) -> MutexGuard<'_, Turns> {
+        // Every change of the turns is a single statement.
+        self.turns.lock()
+    }
+}
+
+impl Begun<'_> {
+    pub(crate) fn turn(&self) -> Turn {
+        self.register.turns().turn(self.sequence)
+    }
+}
+
+impl Drop for Begun<'_> {
+    fn drop(&mut self) {
+        self.register.turns().end(self.sequence);
+        self.register.ended.notify_waiters();
+    }
+}

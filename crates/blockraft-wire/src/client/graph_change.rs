@@ -1,0 +1,29 @@
+//! Changes of pins, imports and references that a session carries out once.
+
+use blockraft_blocks::Cid;
+use blockraft_types::ImportId;
+use serde::{Deserialize, Serialize};
+
+use crate::client::cid_bytes;
+use crate::client::pin_options::{PinOptions, UnpinOptions};
+use crate::client::reference::ReferenceChange;
+
+/// A change that may be repeated with the same turn, at any node.
+///
+/// The order of the variants belongs to the protocol: new variants come last.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum GraphChange {
+    /// Open an import.
+    OpenImport,
+    /// End an import.
+    EndImport(ImportId),
+    /// Set a pin. After the answer `PinGoesOn`, ask again in a new turn.
+    AddPin(#[serde(with = "cid_bytes")] Cid, PinOptions),
+    /// Remove pins.
+    RemovePins(#[serde(with = "cid_bytes")] Cid, UnpinOptions),
+    /// Set, move or delete a reference.
+    ChangeReference(ReferenceChange),
+    /// End an import and change a reference, if the new target has a recursive pin.
+    Publish(ImportId, ReferenceChange),
+}

@@ -1,0 +1,103 @@
+//! `blockraft imports`.
+
+use blockraft_client::{Client, GraphError, OpenImport};
+use blockraft_types::{ImportId, LogIndex};
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::commands::pin::failure;
+use crate::connection::ConnectionArguments;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+
+/// Each upload of files opens an import. `gc` spares all blocks that were put, found or unpinned since then.
+#[derive(Debug, Subcommand)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) enum ImportsCommand {
+    /// List the open imports, the oldest first
+    Ls(ImportsLsArguments),
+    /// End imports; an upload that is still under way fails if `gc` then takes one of its blocks
+    End(ImportsEndArguments),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ImportsLsArguments {
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ImportsEndArguments {
+    /// The imports, as `imports ls` prints them
+    #[arg(value_name = "ID", required_unless_present = "all", value_parser = parse_id)]
+    ids: Vec<ImportId>,
+    /// End all open imports
+    #[arg(long, conflicts_with = "ids")]
+    all: bool,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(command: ImportsCommand, output: &mut Output) -> Result<Exit, Failure> {
+    match command {
+        ImportsCommand::Ls(arguments) => list(arguments, output).await,
+        ImportsCommand::End(arguments) => end(arguments, output).await,
+    }
+}
+
+async fn list(arguments: ImportsLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let client = arguments.connection.connect().await?;
+    for OpenImport { id, is_held_by_node, idle_seconds, lease_seconds, .. } in open(&client).await? {
+        let holder = if is_held_by_node { "node" } else { "client" };
+        let object = || {
+            json!({
+                "id": id.to_string(), "holder": holder, "idle_seconds": idle_seconds, "lease_seconds": lease_seconds,
+            })
+        };
+        output.line(format_args!("{id}  {holder}  idle for {idle_seconds} s of {lease_seconds} s"), object)?;
+    }
+    client.close().await;
+    Ok(Exit::Done)
+}
+
+async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let ImportsEndArguments { ids, all, connection } = arguments;
+    let client = connection.connect().await?;
+    let ids = if all { open(&client).await?.iter().map(|import| import.id).collect() } else { ids };
+    let mut exit = Exit::Done;
+    for id in ids {
+        let word = match client.end_import(id).await {
+            Ok(()) => "ended",
+            Err(GraphError::ImportExpired) if all => continue,
+            Err(GraphError::ImportExpired) => {
+                exit = Exit::Absent;
+                "not open"
+            }
+            Err(error) => return Err(failure(&error)),
+        };
+        output.line(format_args!("{id}  {word}"), || json!({ "id": id.to_string(), "outcome": word }))?;
+    }
+    client.close().await;
+    Ok(exit)
+}
+
+async fn open(client: &Client) -> Result<Vec<OpenImport>, Failure> {
+    client.imports().await.map_err(|error| failure(&error))
+}
+
+fn parse_id(text: &str) -> Result<ImportId, &'static str> {
+    let id = |(opened, number): (&str, &str)| {
+        Some(ImportId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
+    };
+    text.trim().split_once('.').and_then(id).ok_or("an id looks like 12.3456; `blockraft imports ls` prints the ids")
+}
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft imports ls
+  blockraft imports end 12.3456
+
+Prints `ID  client|node  idle for N s of LEASE s`. A node holds the import of an upload over HTTP. An import expires when
+its idle time reaches the lease. A running client renews its import every 60 s. Only the client `admin` may list imports.
+JSON: {\"id\", \"holder\", \"idle_seconds\", \"lease_seconds\"}; end: {\"id\", \"outcome\": \"ended\" | \"not open\"}
+Exit code 3: a named import isn't open.";
