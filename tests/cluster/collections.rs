@@ -1,5 +1,7 @@
 //! Collections beside imports, through several nodes and with members of an earlier release.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{PinMode, Vertex};
 use blockraft_node::{CollectError, CollectionMode, CollectionPolicy, Consistency, Node, Outcome};

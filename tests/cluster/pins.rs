@@ -1,5 +1,7 @@
 //! Gradual pins and references: they survive leaders, come by snapshots, and wait for the last member's upgrade.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};

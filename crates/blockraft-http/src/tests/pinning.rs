@@ -1,5 +1,7 @@
 //! The Pinning Service API over real sockets.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 

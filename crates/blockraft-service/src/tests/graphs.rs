@@ -1,5 +1,7 @@
 //! Imports, pins and collection through the protocol.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{Label, Notes, PinMode};
 use blockraft_log::MemoryDisk;
@@ -10,8 +12,11 @@ use blockraft_wire::client::{GiveUpReason, GraphAnswer, GraphOperation, GraphReq
 
 use super::{client, config, put, service, service_of, start};
 use crate::Service;
-use crate::pinning::vertex;
 use crate::service::Answering;
+
+const fn vertex(Vertex { multihash, codec }: Vertex) -> blockraft_catalog::Vertex {
+    blockraft_catalog::Vertex { multihash, codec }
+}
 
 pub(super) async fn ask(service: &Service, name: &str, operation: GraphOperation) -> GraphResponse {
     let (head, tail) = GraphRequest { position: Position::ZERO, operation }.encode().unwrap().into_parts();
@@ -133,7 +138,7 @@ async fn pages_of_pins_have_all_of_them() {
 }
 
 #[tokio::test]
-async fn a_deep_chain_is_pinned_to_its_end_by_either_kind_of_pin() {
+async fn a_deep_chain_is_pinned_to_its_end_with_and_without_a_name() {
     let service = service(1 << 20).await;
     let mut chain = vec![Block::hash(HashCode::Sha2_256, b"[]".to_vec())];
     for below in 0..300 {
@@ -147,6 +152,6 @@ async fn a_deep_chain_is_pinned_to_its_end_by_either_kind_of_pin() {
     }
     let cover = GraphOperation::Cover { multihash: *chain[0].multihash(), after: None };
     let GraphAnswer::Cover { pins, untraced, next } = answered(&service, cover).await else { panic!() };
-    assert_eq!((pins.len(), untraced, next), (1, 1, None));
+    assert_eq!((pins.len(), untraced, next), (2, 0, None));
     assert_eq!((pins[0].pin.root, pins[0].progress.unwrap().blocks), (root, 301));
 }

@@ -1,5 +1,7 @@
 //! The outcomes of puts, deletes and turns as told to a client: never "created" where no put was carried out.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{PinMode, Vertex};
 use blockraft_node::Node;

@@ -1,5 +1,7 @@
 //! Pins.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use std::time::Duration;
 
 use blockraft_blocks::Cid;

@@ -1,5 +1,7 @@
 //! Collections beside open imports, on demand and continuous.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use core::time::Duration;
 use std::sync::Arc;
 

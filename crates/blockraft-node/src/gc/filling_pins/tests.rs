@@ -1,5 +1,7 @@
 //! Which pins stop a collection.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use blockraft_catalog::{GraphCommand, GraphOutcome, Label, Links, Notes, PinMode};
 use futures::future::join_all;
 use tokio::time::Instant;

@@ -1,5 +1,7 @@
 //! Pins, imports and collection on a running node.
 
+#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+
 use core::time::Duration;
 use std::sync::Arc;
 

@@ -1,15 +1,17 @@
 use blockraft_blocks::cid::INLINE_BYTES_MAX;
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_types::{ImportId, LogIndex, Position, Term};
+use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Term, Turns};
 
 use super::{GraphRequest, GraphResponse};
 use crate::client::graph::{
     CollectPurpose, GraphAnswer, GraphOperation, MISSING_MAX, NAMED_PINS_MAX, NamedPin, PINS_MAX, Pin, PinExtent,
     PinId, REASON_BYTES_MAX, Vertex,
 };
+use crate::client::open_import::IMPORTS_MAX;
 use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::{
-    Consistency, GiveUpReason, ListedReference, Reference, ReferenceChange, Refusal, Request, Response, Setting,
+    Consistency, GiveUpReason, GraphChange, ListedReference, OpenImport, PinOptions, Reference, ReferenceChange,
+    Refusal, Request, Response, Setting, UnpinExtents, UnpinOptions,
 };
 
 fn vertex(seed: u16) -> Vertex {
@@ -68,11 +70,39 @@ fn requests_are_read_by_their_own_type_alone() {
 }
 
 #[test]
+fn changes_in_a_session_are_written_as_ever() {
+    let (import, root) = (ImportId { opened: LogIndex(7), number: 2 }, Cid::from_bytes(&[1, 0x55, 0, 0]).unwrap());
+    let deletion = ReferenceChange { target: None, ..change("r") };
+    let pin = PinOptions::default().named("n").with_meta("k", "v").exclusive();
+    let unpin = UnpinOptions::new(UnpinExtents::Both).named("n").exact_cid().if_pinned(root.clone());
+    let golden: [(GraphChange, &[u8]); 6] = [
+        (GraphChange::OpenImport, &[0]),
+        (GraphChange::EndImport(import), &[1, 7, 2]),
+        (GraphChange::AddPin(root.clone(), pin), &[2, 4, 1, 0x55, 0, 0, 1, 1, b'n', 1, 1, b'k', 1, b'v', 0, 1]),
+        (GraphChange::RemovePins(root, unpin), &[3, 4, 1, 0x55, 0, 0, 2, 2, 1, b'n', 1, 1, 4, 1, 0x55, 0, 0]),
+        (GraphChange::ChangeReference(deletion.clone()), &[4, 1, b'r', 0, 0]),
+        (GraphChange::Publish(import, deletion), &[5, 7, 2, 1, b'r', 0, 0]),
+    ];
+    let turn = Turns::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
+    for (change, bytes) in golden {
+        let operation = GraphOperation::InSession { turn, change: Box::new(change) };
+        assert_eq!(postcard::to_allocvec(&operation).unwrap(), [&[17, 3, 0, 9, 1], bytes].concat());
+        let request = GraphRequest { position: AT, operation };
+        let (head, tail) = request.encode().unwrap().into_parts();
+        assert_eq!(GraphRequest::decode_parts(head, tail).unwrap(), request);
+    }
+}
+
+#[test]
 fn the_longest_answers_fit_the_header_of_a_lane() {
     let missing: Vec<Vertex> = (0..MISSING_MAX as u16).map(vertex).collect();
     let pins = (0..PINS_MAX as u16).map(|seed| Pin { root: vertex(seed), extent: PinExtent::Direct }).collect();
     let answers = [
         GraphAnswer::PinIncomplete { missing },
+        GraphAnswer::Imports(vec![
+            OpenImport::new(ImportId { opened: LogIndex(u64::MAX), number: u32::MAX }, u64::MAX);
+            IMPORTS_MAX
+        ]),
         GraphAnswer::Pins { pins, next: Some(vertex(9).multihash) },
         GraphAnswer::PinRefused { reason: "r".repeat(REASON_BYTES_MAX) },
         GraphAnswer::NamedPins {
