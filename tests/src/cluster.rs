@@ -7,7 +7,7 @@ use blockraft_blocks::memory::MemoryStore;
 use blockraft_catalog::memory::{Fault, MemoryTable};
 use blockraft_log::memory::MemoryDisk;
 use blockraft_log::{FaultyLog, LogFaults};
-use blockraft_node::{Identity, NewMember, Node, NodeConfig, Origin, Parts, StartError, start};
+use blockraft_node::{Identity, NewMember, Node, NodeConfig, Origin, Parts, StartError};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId, Term};
 
@@ -303,6 +303,15 @@ impl Member {
         let (disk, table) = (MemoryDisk::new(), Arc::new(MemoryTable::new()));
         let (incarnation, log_faults) = (incarnation(id), LogFaults::none());
         Self { id, incarnation, origin, boots: 0, disk, log_faults, blocks, store, table, node: None }
+    }
+}
+
+/// Starts a node. The consensus loop is a task for even ids and a thread for odd ids, so that a cluster has both forms.
+async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
+    if config.identity.node.0.is_multiple_of(2) {
+        blockraft_node::start_with_loop_task(config, parts).await
+    } else {
+        blockraft_node::start(config, parts).await
     }
 }
 

@@ -17,10 +17,10 @@ mod reach;
 mod size;
 mod stage_times;
 mod tally;
+mod threads;
 mod unfinished;
 mod validity;
 
-use std::num::NonZero;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::mpsc;
@@ -123,14 +123,9 @@ fn close_stores(runtime: Runtime) {
     let _closed_or_late = until_closed.recv_timeout(STORES_CLOSE_TIME_MAX);
 }
 
-/// Builds the runtime: on up to two cores, a node runs its tasks in one thread.
-///
-/// Catalog, log and stores have separate threads, so no core is free for a second worker, and waking a worker for
-/// each datagram costs more than the worker contributes.
 fn runtime(command: &Command) -> io::Result<Runtime> {
-    let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let mut builder = match command {
-        Command::Serve(_) if cores <= 2 => Builder::new_current_thread(),
+        Command::Serve(arguments) => arguments.threads.builder(),
         _ => Builder::new_multi_thread(),
     };
     builder.enable_all().build()

@@ -410,11 +410,7 @@ async fn assemble(
 
     let shown = Arc::downgrade(&transport);
     let parts = Parts { log: Box::new(log), transport, blocks: Arc::new(blocks), table };
-    let node = match Handle::current().runtime_flavor() {
-        RuntimeFlavor::CurrentThread => blockraft_node::start_with_loop_task(config, parts).await,
-        _ => blockraft_node::start(config, parts).await,
-    };
-    let node = match node {
+    let node = match start_node(config, parts).await {
         Err(StartError::Removed { node, index }) => bail!(Removed::ByEntry { node, index }),
         started => started.context("starting the node")?,
     };
@@ -423,6 +419,19 @@ async fn assemble(
     let desk = Service::new(node.clone(), about);
     let service = desk.clone().run(clients);
     Ok(Assembled { node, service, desk, address, policy, transport: shown, refused_keys })
+}
+
+/// Starts the node, with the form of the consensus loop that suits the runtime.
+async fn start_node(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
+    let runtime = Handle::current();
+    let threads = runtime.metrics().num_workers();
+    if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread {
+        info!(threads, consensus = "task", "chose_threads");
+        blockraft_node::start_with_loop_task(config, parts).await
+    } else {
+        info!(threads, consensus = "thread", "chose_threads");
+        blockraft_node::start(config, parts).await
+    }
 }
 
 /// Reports damage in the block store.

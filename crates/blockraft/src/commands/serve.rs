@@ -13,6 +13,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::panics;
 use crate::size;
+use crate::threads::Threads;
 
 /// Run one node until told to stop.
 ///
@@ -37,6 +38,10 @@ pub(crate) struct ServeArguments {
     /// The longest block accepted from clients, such as 4MiB; at most 64MiB
     #[arg(long = "block-max", value_name = "SIZE", value_parser = size::parse)]
     block_bytes_max: Option<u64>,
+    /// The threads for requests and the network; log and stores have their own. With 1, consensus shares the thread.
+    /// `auto` is 1 on up to two cores, otherwise one for each core
+    #[arg(long, value_name = "N", env = "BLOCKRAFT_THREADS", default_value = "auto", value_parser = Threads::parse)]
+    pub(crate) threads: Threads,
 }
 
 pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Result<Exit, Failure> {

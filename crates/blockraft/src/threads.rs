@@ -1,0 +1,46 @@
+//! The threads that run the tasks of a node.
+
+use std::num::NonZero;
+use std::thread;
+
+use tokio::runtime::Builder;
+
+/// The value of `serve --threads`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Threads {
+    /// One thread on up to two cores, otherwise a worker for each core.
+    Auto,
+    /// All tasks share the main thread, also the consensus loop.
+    One,
+    /// At least two workers, and a separate thread for the consensus loop.
+    Workers(usize),
+}
+
+impl Threads {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        match text.trim().parse() {
+            Ok(1) => Ok(Self::One),
+            Ok(workers @ 2..=WORKERS_MAX) => Ok(Self::Workers(workers)),
+            _ if text.trim() == "auto" => Ok(Self::Auto),
+            _ => Err(format!("expected `auto`, or a number from 1 to {WORKERS_MAX}")),
+        }
+    }
+
+    /// The builder of a runtime with these threads.
+    pub(crate) fn builder(self) -> Builder {
+        match self {
+            Self::Auto if 2 < thread::available_parallelism().map_or(1, NonZero::get) => Builder::new_multi_thread(),
+            // Catalog, log and stores have separate threads. So two cores leave no room for a second worker, and waking
+            // a worker for each datagram costs more than the worker contributes.
+            Self::Auto | Self::One => Builder::new_current_thread(),
+            Self::Workers(workers) => {
+                let mut builder = Builder::new_multi_thread();
+                builder.worker_threads(workers);
+                builder
+            }
+        }
+    }
+}
+
+/// The runtime starts all workers at once, so a mistyped number could use up the threads of the system.
+const WORKERS_MAX: usize = 1_024;
