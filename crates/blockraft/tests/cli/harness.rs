@@ -1,11 +1,15 @@
 //! Starts a lone node in a temporary folder, and runs the program against the node.
 
+use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
+
+use crate::http_client::{HTTP_API, HttpClient};
 
 /// A lone node that is killed when the value is dropped.
 pub(crate) struct LoneNode {
@@ -31,6 +35,17 @@ impl LoneNode {
         let folder = tempfile::tempdir().unwrap();
         let (process, announced) = serve(program(folder.path()), stderr, arguments);
         Self { folder, process, announced }
+    }
+
+    /// Starts a node that serves the RPC and `/pins`.
+    pub(crate) fn start_with_http() -> (Self, HttpClient) {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("http.toml"), HTTP_API).unwrap();
+        let log = folder.path().join("node.log");
+        let stderr = fs::File::create(&log).unwrap().into();
+        let (process, announced) = serve(program(folder.path()), stderr, &["--config", "http.toml"]);
+        let node = Self { folder, process, announced };
+        (node, HttpClient::from_traces(&fs::read_to_string(log).unwrap()).unwrap())
     }
 
     /// Starts a node with a soft limit of `soft` open files, and a hard limit of `hard`.
@@ -69,6 +84,13 @@ impl LoneNode {
 
     pub(crate) fn run_with(&self, arguments: &[&str], stdin: &[u8]) -> Run {
         run_in(self.folder(), arguments, stdin)
+    }
+
+    /// Runs the program, which must succeed, and returns the printed JSON objects.
+    pub(crate) fn done(&self, arguments: &[&str]) -> Vec<Value> {
+        let run = self.run(&[arguments, &["--json"]].concat());
+        assert_eq!(run.code, 0, "{arguments:?}: {}{}", run.text(), run.stderr);
+        run.objects()
     }
 
     /// Puts bytes and returns their CID.
@@ -135,6 +157,15 @@ pub(crate) fn run_in(folder: &Path, arguments: &[&str], stdin: &[u8]) -> Run {
     Run { code: status.code().unwrap_or(-1), stdout, stderr: String::from_utf8(stderr).unwrap() }
 }
 
+/// Waits until `holds`.
+pub(crate) fn wait_until(what: &str, time_max: Duration, holds: impl Fn() -> bool) {
+    let begun = Instant::now();
+    while !holds() {
+        assert!(begun.elapsed() < time_max, "{what} takes too long");
+        std::thread::park_timeout(Duration::from_millis(100));
+    }
+}
+
 pub(crate) fn program(folder: &Path) -> Command {
     in_folder(Command::new(env!("CARGO_BIN_EXE_blockraft")), folder)
 }
@@ -146,3 +177,6 @@ fn in_folder(mut command: Command, folder: &Path) -> Command {
     }
     command
 }
+
+/// How long a step may take on a busy machine.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "in a test, a panic is how a claim fails")]
 
 mod addresses;
+mod administrator;
 mod bad_input;
 mod blocks;
 mod cars;
@@ -12,6 +13,7 @@ mod duplicates;
 mod files;
 mod gateway;
 mod harness;
+mod http_client;
 mod https;
 mod inlining;
 mod leader_copy;
@@ -20,10 +22,18 @@ mod manual;
 mod members;
 mod migration;
 mod nodes;
+mod open_imports;
+mod pin_fronts;
+mod pin_scenarios;
+mod pin_table;
 mod pins;
 mod recover;
 mod references;
+mod released;
 mod sessions;
+mod spellings;
 mod stale_copies;
+mod threads;
 mod tokens;
 mod trio;
+mod uploads;

@@ -14,9 +14,12 @@ use blockraft_types::{BootNonce, NodeId};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::harness::{Run, program, run_in};
+use crate::harness::{PATIENCE, Run, program, run_in, wait_until};
+use crate::http_client::{HTTP_API, HttpClient};
 
 /// A cluster in a temporary folder; its processes are killed when the value is dropped.
+///
+/// Nodes with odd ids run their tasks on one thread, and nodes with even ids on two workers.
 pub(crate) struct Trio {
     folder: TempDir,
     running: BTreeMap<u64, Child>,
@@ -38,6 +41,11 @@ impl Trio {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let formed = run_in(folder.path(), &arguments, b"");
         assert_eq!(formed.code, 0, "{}", formed.stderr);
+        Self::start_in(folder)
+    }
+
+    /// Starts the nodes in `blockraft-data` of a folder.
+    pub(crate) fn start_in(folder: TempDir) -> Self {
         let mut trio = Self { folder, running: BTreeMap::new() };
         (1..=3).for_each(|node| trio.serve(node));
         let ready = trio.run(&["status", "--wait", "60"]);
@@ -79,10 +87,11 @@ impl Trio {
         let data = if number == node { format!("blockraft-data/node-{node}") } else { copy_of(node) };
         // Timeouts so long that a busy machine causes no elections, and no reserved disk space, for small file systems.
         let settings = "election_min_ms = 600\nelection_max_ms = 1200\ndisk_reserve_bytes = 0\n";
-        fs::write(self.folder().join(&data).join("blockraft.toml"), settings).unwrap();
+        fs::write(self.folder().join(&data).join("blockraft.toml"), [settings, HTTP_API].concat()).unwrap();
         let log = fs::File::create(self.log(number)).unwrap();
         let mut command = program(self.folder());
         command.args(["serve", "--data", &data]).args(arguments);
+        command.env("BLOCKRAFT_THREADS", if node.is_multiple_of(2) { "2" } else { "1" });
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         self.running.insert(number, command.spawn().unwrap());
     }
@@ -133,11 +142,19 @@ impl Trio {
 
     /// Waits until `holds`.
     pub(crate) fn wait_until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
-        let begun = Instant::now();
-        while !holds(self) {
-            assert!(begun.elapsed() < PATIENCE, "{what} takes too long");
-            std::thread::park_timeout(Duration::from_millis(100));
-        }
+        wait_until(what, PATIENCE, || holds(self));
+    }
+
+    /// Waits until a node serves HTTP, and returns a client of the node.
+    pub(crate) fn http(&self, node: u64) -> HttpClient {
+        let client = || HttpClient::from_traces(&self.traces(node));
+        wait_until("listening for HTTP", PATIENCE, || client().is_some());
+        client().unwrap()
+    }
+
+    /// The standard error of a node since its last start.
+    pub(crate) fn traces(&self, node: u64) -> String {
+        fs::read_to_string(self.log(node)).unwrap()
     }
 
     /// The high-water mark of `node` in the data directory of `witness`.
@@ -197,5 +214,3 @@ pub(crate) fn free_addresses(count: usize) -> Vec<String> {
 
 const FIRST_PORT: u32 = 10_000;
 const PORTS: u32 = 20_000;
-
-const PATIENCE: Duration = Duration::from_secs(60);

@@ -1,0 +1,54 @@
+//! Requests about imports, collection and references that only the client `admin` may make.
+
+use blockraft_blocks::Cid;
+use blockraft_client::{Client, ClientConfig, Consistency, GraphError, PinOptions, ReferenceChange};
+use blockraft_wire::client::GiveUpReason;
+
+use crate::harness::LoneNode;
+
+#[test]
+fn only_the_administrator_lists_imports_collects_and_makes_tokens() {
+    let node = LoneNode::start();
+    node.done(&["client", "issue", "guest", "--out", "guest"]);
+    let unpinned = node.put(b"unpinned");
+    for line in ["imports ls", "imports end --all", "token add ci --scope read", "token rm ci", "gc --remove"] {
+        let arguments: Vec<&str> = line.split(' ').collect();
+        let refused = node.run(&[&arguments[..], &["--client", "guest"]].concat());
+        assert!(
+            refused.code == 1 && refused.stderr.contains(&GiveUpReason::Forbidden.to_string()),
+            "{line}: {}",
+            refused.stderr
+        );
+        node.done(&["has", &unpinned, "--client", "guest"]);
+        node.done(&arguments);
+    }
+}
+
+#[tokio::test]
+async fn only_the_administrator_changes_reserved_references() {
+    let node = LoneNode::start();
+    node.done(&["client", "issue", "guest", "--out", "guest"]);
+    let connect = |folder| Client::connect(ClientConfig::load(&node.folder().join(folder)).unwrap());
+    let (guest, admin) = (connect("guest").await.unwrap(), connect("blockraft-data/client").await.unwrap());
+    let root: Cid = node.put(b"root").parse().unwrap();
+    guest.pin_set().add(&root, &PinOptions::default()).await.unwrap();
+    let create = |name: &str| ReferenceChange { name: name.to_owned(), expected: None, target: Some(root.clone()) };
+    let import = guest.open_import().await.unwrap();
+
+    assert_forbidden(&guest.change_reference(create(RESERVED)).await);
+    assert_forbidden(&import.publish(create(RESERVED)).await);
+    admin.change_reference(create(RESERVED)).await.unwrap();
+    let delete = ReferenceChange { name: RESERVED.to_owned(), expected: Some(root.clone()), target: None };
+    assert_forbidden(&guest.change_reference(delete).await);
+    assert!(admin.reference(RESERVED, Consistency::Linearizable).await.unwrap().is_some());
+
+    guest.change_reference(create("changed")).await.unwrap();
+    import.publish(create("published")).await.unwrap();
+}
+
+#[track_caller]
+fn assert_forbidden(answer: &Result<(), GraphError>) {
+    assert!(matches!(answer, Err(GraphError::Refused { reason: GiveUpReason::Forbidden, .. })), "{answer:?}");
+}
+
+const RESERVED: &str = "blockraft/reserved";

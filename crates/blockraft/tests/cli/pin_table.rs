@@ -1,0 +1,217 @@
+//! The table of pin scenarios. Each scenario begins with its own copy of these blocks, except for `Late`:
+//!
+//! ```text
+//!      Left      Right     Holed
+//!      /   \       |       /   \
+//!   Leaf    `-- Shared --'     Late
+//!                  |
+//!                 Deep
+//! ```
+
+use blockraft_node::PinExtent::{self, Direct, Recursive};
+
+use self::Name::{Deep, Holed, Identity, Late, Leaf, Left, LeftV0, Right, Shared};
+use self::Step::{Add, CollectionKeeps, Covering, Kubo, List, Native, Put, Remove};
+use crate::pin_fronts::Removal::{self, DirectOnly, Named, Plain};
+use crate::pin_fronts::Said::{self, AlreadyPinned, Incomplete, NotPinned, Pinned, PinnedRecursively, Unpinned};
+
+/// A CID; all but `LeftV0` have version 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Name {
+    Left,
+    LeftV0,
+    Right,
+    Holed,
+    Leaf,
+    Shared,
+    Deep,
+    Late,
+    Identity,
+}
+
+/// A request with its expected answer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Step {
+    Put(Name),
+    Add(Name, PinExtent, &'static str, Said),
+    Remove(Name, Removal, Said),
+    /// All pins, the oldest first.
+    List(&'static [(Name, PinExtent, &'static str)]),
+    /// The roots of the pins that cover a block.
+    Covering(Name, &'static [Name]),
+    /// A collection leaves exactly these blocks.
+    CollectionKeeps(&'static [Name]),
+    /// Steps under the native rules only.
+    Native(&'static [Step]),
+    /// Steps under Kubo's rules only.
+    Kubo(&'static [Step]),
+}
+
+pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
+    (
+        "a direct pin keeps one block",
+        &[
+            Add(Left, Direct, "", Pinned),
+            Add(Left, Direct, "", AlreadyPinned),
+            List(&[(Left, Direct, "")]),
+            Covering(Left, &[Left]),
+            Covering(Leaf, &[]),
+            CollectionKeeps(&[Left]),
+            Remove(Left, Plain, Unpinned),
+            List(&[]),
+            CollectionKeeps(&[]),
+        ],
+    ),
+    (
+        "a repeated recursive pin is one pin, and keeps the graph",
+        &[
+            Add(Left, Recursive, "", Pinned),
+            Add(Left, Recursive, "", AlreadyPinned),
+            List(&[(Left, Recursive, "")]),
+            Covering(Deep, &[Left]),
+            Remove(Shared, Plain, NotPinned),
+            CollectionKeeps(LEFT_GRAPH),
+            Remove(Left, Plain, Unpinned),
+            Remove(Left, Plain, NotPinned),
+            Covering(Deep, &[]),
+            CollectionKeeps(&[]),
+        ],
+    ),
+    (
+        "a recursive pin after a direct pin",
+        &[
+            Add(Left, Direct, "", Pinned),
+            Add(Left, Recursive, "", Pinned),
+            Native(&[List(&[(Left, Direct, ""), (Left, Recursive, "")])]),
+            Kubo(&[List(&[(Left, Recursive, "")])]),
+            Remove(Left, Plain, Unpinned),
+            Native(&[List(&[(Left, Direct, "")]), CollectionKeeps(&[Left])]),
+            Kubo(&[List(&[]), CollectionKeeps(&[])]),
+        ],
+    ),
+    (
+        "a removal after a named direct pin and a recursive pin",
+        &[
+            Add(Left, Direct, "top", Pinned),
+            Add(Left, Recursive, "", Pinned),
+            Remove(Left, Plain, Unpinned),
+            Native(&[List(&[(Left, Direct, "top")])]),
+            Kubo(&[List(&[])]),
+        ],
+    ),
+    (
+        "a direct pin after a recursive pin",
+        &[
+            Add(Left, Recursive, "", Pinned),
+            Native(&[Add(Left, Direct, "", Pinned), Remove(Left, DirectOnly, Unpinned)]),
+            Kubo(&[Add(Left, Direct, "", PinnedRecursively), Remove(Left, DirectOnly, PinnedRecursively)]),
+            List(&[(Left, Recursive, "")]),
+            CollectionKeeps(LEFT_GRAPH),
+        ],
+    ),
+    (
+        "a removal takes the pins of all names, or of one name",
+        &[
+            Add(Left, Recursive, "", Pinned),
+            Add(Left, Recursive, "old", Pinned),
+            Add(Left, Recursive, "new", Pinned),
+            Add(Left, Recursive, "new", AlreadyPinned),
+            List(&[(Left, Recursive, ""), (Left, Recursive, "old"), (Left, Recursive, "new")]),
+            Native(&[
+                Remove(Left, Named("other"), NotPinned),
+                Remove(Left, Named("new"), Unpinned),
+                List(&[(Left, Recursive, ""), (Left, Recursive, "old")]),
+            ]),
+            CollectionKeeps(LEFT_GRAPH),
+            Remove(Left, Plain, Unpinned),
+            List(&[]),
+            CollectionKeeps(&[]),
+        ],
+    ),
+    (
+        "missing blocks leave no pin",
+        &[
+            Add(Late, Direct, "", Incomplete),
+            Add(Late, Recursive, "", Incomplete),
+            Add(Holed, Recursive, "", Incomplete),
+            Add(Holed, Recursive, "named", Incomplete),
+            List(&[]),
+            Covering(Shared, &[]),
+            Put(Late),
+            CollectionKeeps(&[]),
+            Remove(Holed, Plain, NotPinned),
+        ],
+    ),
+    (
+        "a failed recursive pin leaves the direct pin, and succeeds with the last block",
+        &[
+            Add(Holed, Direct, "", Pinned),
+            Add(Holed, Recursive, "", Incomplete),
+            List(&[(Holed, Direct, "")]),
+            Put(Late),
+            Add(Holed, Recursive, "", Pinned),
+            CollectionKeeps(&[Holed, Shared, Deep, Late]),
+        ],
+    ),
+    (
+        "a shared subgraph stays until its last pin goes",
+        &[
+            Add(Left, Recursive, "", Pinned),
+            Add(Right, Recursive, "right", Pinned),
+            Covering(Deep, &[Left, Right]),
+            Remove(Left, Plain, Unpinned),
+            Covering(Deep, &[Right]),
+            CollectionKeeps(&[Right, Shared, Deep]),
+            Add(Deep, Direct, "", Pinned),
+            Remove(Right, Plain, Unpinned),
+            CollectionKeeps(&[Deep]),
+            Remove(Deep, DirectOnly, Unpinned),
+            CollectionKeeps(&[]),
+        ],
+    ),
+    (
+        "pins under both spellings",
+        &[
+            Add(LeftV0, Recursive, "", Pinned),
+            Native(&[Add(Left, Recursive, "", AlreadyPinned)]),
+            Kubo(&[Add(Left, Recursive, "", Pinned)]),
+            List(&[(LeftV0, Recursive, ""), (Left, Recursive, "")]),
+            Covering(Deep, &[Left, LeftV0]),
+            Remove(LeftV0, Plain, Unpinned),
+            Native(&[List(&[]), CollectionKeeps(&[])]),
+            Kubo(&[List(&[(Left, Recursive, "")]), CollectionKeeps(LEFT_GRAPH)]),
+        ],
+    ),
+    (
+        "a removal under the other spelling",
+        &[
+            Add(LeftV0, Recursive, "named", Pinned),
+            List(&[(LeftV0, Recursive, "named")]),
+            Covering(Leaf, &[LeftV0]),
+            Native(&[Remove(Left, Plain, Unpinned), CollectionKeeps(&[])]),
+            Kubo(&[Remove(Left, Plain, NotPinned), CollectionKeeps(LEFT_GRAPH)]),
+        ],
+    ),
+    (
+        "a direct pin stands beside a recursive pin of the other spelling",
+        &[
+            Add(Left, Recursive, "", Pinned),
+            Add(LeftV0, Direct, "", Pinned),
+            List(&[(Left, Recursive, ""), (LeftV0, Direct, "")]),
+            Remove(Left, Plain, Unpinned),
+            CollectionKeeps(&[Left]),
+        ],
+    ),
+    // Kubo itself differs here: Kubo records a pin of an identity CID, lists the pin, and removes the pin.
+    (
+        "an identity CID needs no pin",
+        &[
+            Add(Identity, Direct, "", AlreadyPinned),
+            Add(Identity, Recursive, "", AlreadyPinned),
+            List(&[]),
+            Remove(Identity, Plain, NotPinned),
+        ],
+    ),
+];
+
+const LEFT_GRAPH: &[Name] = &[Left, Leaf, Shared, Deep];

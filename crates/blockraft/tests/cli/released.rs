@@ -1,0 +1,115 @@
+//! A cluster that the program of commit da2c7b6 stored, served and read by the current program.
+//!
+//! `tests/released/da2c7b6.tar.xz` holds three nodes that were killed at once, and `state.txt` with the output of
+//! commands before the kill. The keys in the archive belong to this test cluster alone.
+
+use std::fs::{self, File};
+use std::io::BufReader;
+
+use blockraft_blocks::{Block, HashCode};
+use lzma_rust2::XzReader;
+use multibase::Base;
+
+use crate::http_client::HttpClient;
+use crate::spellings::{CONTENT, add, after_collection, spellings};
+use crate::trio::{Trio, free_addresses};
+
+#[test]
+fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
+    let mut trio = unpack();
+    let stored = fs::read_to_string(trio.folder().join("state.txt")).unwrap();
+    for node in 1..=3 {
+        assert_eq!(state(&trio, node), stored, "node {node}");
+    }
+    let http = trio.http(1);
+    for root in [PHOTOS, PLAIN, SITE] {
+        assert_eq!(pinned_spellings(&http, root), [true; 2], "{root}");
+    }
+
+    let [v0, v1] = add(&http, "");
+    assert_eq!(pinned_spellings(&http, &v0), [true, false]);
+    http.rpc(&format!("pin/add?arg={v1}&name=new")).done();
+    http.rpc(&format!("pin/rm?arg={v0}")).done();
+    assert_eq!(after_collection(&http, &v1), CONTENT);
+    let changed = state(&trio, 1);
+    assert_ne!(changed, stored, "the comparison notices a change");
+    let without_blocks = |state: &str| state.split_once("# pin ls").unwrap().1.to_owned();
+    assert_eq!(without_blocks(&changed).replace(&format!("{v1}  recursive  new\n"), ""), without_blocks(&stored));
+
+    (1..=3).for_each(|node| trio.kill(node));
+    (1..=3).for_each(|node| trio.serve(node));
+    trio.done(&["status", "--wait", "60"]);
+    assert_eq!(state(&trio, 3), changed);
+    for (node, root) in [(1, PHOTOS), (2, PLAIN), (3, SITE)] {
+        let http = trio.http(node);
+        assert_eq!(pinned_spellings(&http, &v1), [false, true]);
+        assert_eq!(pinned_spellings(&http, root), [true; 2], "{root}");
+        assert_eq!(http.rpc(&format!("dag/export?arg={root}")).status, 200, "{root}");
+    }
+
+    let http = trio.http(2);
+    for (root, version) in [(PHOTOS, 0), (PLAIN, 1)] {
+        http.rpc(&format!("pin/rm?arg={}", spellings(root)[version])).done();
+        assert_eq!(pinned_spellings(&http, root), [false; 2], "{root}");
+    }
+    assert!(after_collection(&http, PLAIN).contains("could not find"));
+    assert_eq!(trio.run(&["export", SITE]).code, 0, "the site is whole");
+}
+
+/// Starts the cluster of the archive on free ports.
+fn unpack() -> Trio {
+    let folder = tempfile::tempdir().unwrap();
+    let archive = File::open(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/da2c7b6.tar.xz")).unwrap();
+    tar::Archive::new(XzReader::new(BufReader::new(archive), false)).unpack(folder.path()).unwrap();
+    let data = folder.path().join("blockraft-data");
+    fs::rename(folder.path().join("three"), &data).unwrap();
+    let addresses = free_addresses(3);
+    for file in ["node-1/node.toml", "node-2/node.toml", "node-3/node.toml", "client/client.toml"] {
+        let mut table: toml::Table = fs::read_to_string(data.join(file)).unwrap().parse().unwrap();
+        for (member, address) in table["member"].as_array_mut().unwrap().iter_mut().zip(&addresses) {
+            member["address"] = address.as_str().into();
+        }
+        fs::write(data.join(file), table.to_string()).unwrap();
+    }
+    Trio::start_in(folder)
+}
+
+/// The answers of a node, in the form of `state.txt`.
+fn state(trio: &Trio, node: u64) -> String {
+    let run = |line: &str| {
+        let run = trio.run(&format!("{line} --node {node}").split(' ').collect::<Vec<_>>());
+        assert_eq!(run.code, 0, "{line}: {}", run.stderr);
+        run
+    };
+    let mut lines = Vec::new();
+    for command in ["ls --quiet", "pin ls"] {
+        lines.push(format!("# {command}"));
+        let first = lines.len();
+        lines.extend(run(command).text().lines().map(str::to_owned));
+        lines[first..].sort();
+    }
+    lines.extend(["ref ls", "ref log site"].map(|command| format!("# {command}\n{}", run(command).text().trim_end())));
+    lines.push("# token ls (names)".to_owned());
+    lines.extend(run("token ls --json").objects().iter().map(|token| format!("\"name\":{}", token["name"])));
+    lines.push(format!("# lost-key ls (count)\n{}", run("lost-key ls --json").objects().len()));
+    let car = Block::hash(HashCode::Sha2_256, run(&format!("export {SITE}")).stdout);
+    lines.push(format!("# export of site, SHA-256\n{}  -\n", Base::Base16Lower.encode(car.multihash().digest())));
+    lines.join("\n")
+}
+
+/// Whether the RPC finds a recursive pin under the CIDv0, and under the CIDv1.
+fn pinned_spellings(http: &HttpClient, root: &str) -> [bool; 2] {
+    spellings(root).map(|cid| {
+        let reply = http.rpc(&format!("pin/ls?type=recursive&arg={cid}"));
+        !reply.text().contains("is not pinned") && reply.done()[0]["Keys"][&cid]["Type"] == "recursive"
+    })
+}
+
+/// Has a pin with a name, and a pin without.
+const PHOTOS: &str = "bafybeie2dfw2fc2ie5y4qdoys4mgvm2y3zogaitagthn7euh6pg6xewy2u";
+
+/// Has one pin, without a name.
+const PLAIN: &str = "bafybeiev5l2e3nl3ng34kry5gonbe7ne6ljnt4j5x6l22lgshmmk4ub2ti";
+
+/// The target of the reference `site`. Has a pin of the pinning service, and a pin without a name.
+const SITE: &str = "bafybeihs2cka3ytsjategvwstlsgemjs7363fcstb7legeg4ppghoinroy";
