@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 
 use crate::foreign::Target;
+use crate::text::InvalidText;
 use crate::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, Event, Events, Map, Value};
 
 /// Reads a dag-cbor block.
@@ -114,6 +115,7 @@ pub(crate) struct Reader<'a> {
     open: Vec<Open>,
     progress: Progress,
     links: Links,
+    invalid_text: InvalidText,
 }
 
 /// Whether there are links.
@@ -152,7 +154,19 @@ struct Head {
 
 impl<'a> Reader<'a> {
     pub(crate) const fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, at: 0, open: Vec::new(), progress: Progress::Before, links: Links::Tagged }
+        Self {
+            bytes,
+            at: 0,
+            open: Vec::new(),
+            progress: Progress::Before,
+            links: Links::Tagged,
+            invalid_text: InvalidText::Refused,
+        }
+    }
+
+    /// A reader that looks for links, and so accepts any text.
+    pub(crate) fn of_links(bytes: &'a [u8]) -> Self {
+        Self { invalid_text: InvalidText::Replaced, ..Self::new(bytes) }
     }
 
     /// A reader of plain CBOR, in which no tag means a link.
@@ -183,8 +197,8 @@ impl<'a> Reader<'a> {
 
     fn text(&mut self, length: u64) -> Result<Cow<'a, str>, DecodeValueError> {
         let at = self.at;
-        let text = core::str::from_utf8(self.take(length)?).map_err(|_| DecodeValueError::Text { at })?;
-        Ok(Cow::Borrowed(text))
+        let bytes = self.take(length)?;
+        self.invalid_text.read(bytes).ok_or(DecodeValueError::Text { at })
     }
 
     fn name(&mut self) -> Result<Event<'a>, DecodeValueError> {

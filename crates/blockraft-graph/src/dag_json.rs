@@ -10,6 +10,7 @@ use std::fmt::Write as _;
 use multibase::Base;
 
 use crate::foreign::Target;
+use crate::text::InvalidText;
 use crate::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, Event, Events, Map, Value};
 
 /// Reads a dag-json block.
@@ -152,6 +153,7 @@ pub(crate) struct Reader<'a> {
     open: Vec<Open>,
     next: Next,
     maps: Maps,
+    invalid_text: InvalidText,
 }
 
 /// Whether maps may mean links and bytes.
@@ -179,7 +181,19 @@ enum Open {
 
 impl<'a> Reader<'a> {
     pub(crate) const fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, at: 0, open: Vec::new(), next: Next::Value, maps: Maps::WithLinks }
+        Self {
+            bytes,
+            at: 0,
+            open: Vec::new(),
+            next: Next::Value,
+            maps: Maps::WithLinks,
+            invalid_text: InvalidText::Refused,
+        }
+    }
+
+    /// A reader that looks for links, and so accepts any text.
+    pub(crate) fn of_links(bytes: &'a [u8]) -> Self {
+        Self { invalid_text: InvalidText::Replaced, ..Self::new(bytes) }
     }
 
     /// A reader of plain JSON, in which no map means a link or bytes.
@@ -305,12 +319,12 @@ impl<'a> Reader<'a> {
             let at = self.at;
             let length = self.rest().iter().take_while(|byte| !matches!(byte, b'"' | b'\\' | 0..=0x1f)).count();
             let plain = self.rest().get(..length).unwrap_or_default();
-            let plain = core::str::from_utf8(plain).map_err(|_| DecodeValueError::Text { at })?;
+            let plain = self.invalid_text.read(plain).ok_or(DecodeValueError::Text { at })?;
             self.at += length;
             if text.is_empty() {
-                text = Cow::Borrowed(plain);
+                text = plain;
             } else {
-                text.to_mut().push_str(plain);
+                text.to_mut().push_str(&plain);
             }
             match self.rest().first() {
                 Some(b'"') => {
@@ -358,8 +372,8 @@ impl<'a> Reader<'a> {
         let second = if is_pair { unit(self.rest().get(2..6)) } else { None };
         let units = [first].into_iter().chain(second);
         let character = char::decode_utf16(units).next().and_then(Result::ok);
-        self.at += if is_pair { 6 } else { 0 };
-        character.ok_or(DecodeValueError::Text { at })
+        self.at += if is_pair && character.is_some() { 6 } else { 0 };
+        character.or(self.invalid_text.replacement()).ok_or(DecodeValueError::Text { at })
     }
 }
 

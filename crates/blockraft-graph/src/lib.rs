@@ -19,6 +19,7 @@ pub mod node;
 pub mod path;
 pub mod profile;
 pub mod step;
+mod text;
 pub mod unixfs;
 pub mod value;
 pub mod walk;

@@ -64,7 +64,8 @@ pub enum LinksError {
 /// Reads all links of a block, in the order of the block, repeated ones included.
 ///
 /// Blocks of codec raw, cbor and json have no links. In dag-cbor and dag-json blocks, links are read where a value may
-/// stand, and old byte forms are accepted as [`dag_cbor`] tells. Names that a map has twice aren't looked for.
+/// stand, and old byte forms are accepted as [`dag_cbor`] tells. Names that a map has twice aren't looked for, and
+/// text needn't be valid UTF-8.
 ///
 /// ```
 /// use blockraft_blocks::Codec;
@@ -88,8 +89,8 @@ pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>
                 found.push(link.cid)?;
             }
         }
-        Codec::DAG_CBOR => found.push_all(dag_cbor::Reader::new(bytes), LinksError::DagCbor)?,
-        Codec::DAG_JSON => found.push_all(dag_json::Reader::new(bytes), LinksError::DagJson)?,
+        Codec::DAG_CBOR => found.push_all(dag_cbor::Reader::of_links(bytes), LinksError::DagCbor)?,
+        Codec::DAG_JSON => found.push_all(dag_json::Reader::of_links(bytes), LinksError::DagJson)?,
         codec => return Err(LinksError::UnknownCodec { codec }),
     }
     Ok(found.links)

@@ -6,6 +6,7 @@ mod dag_pb;
 mod directory;
 mod file;
 mod hostile;
+mod invalid_text;
 mod javascript;
 mod libipld;
 mod links;

@@ -118,13 +118,11 @@ pub struct CarSection {
 }
 
 /// An unreadable CAR file, with the place.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("byte {offset} of the CAR file: {problem}")]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CarError {
     /// The byte offset in the file.
     pub offset: u64,
     /// The problem and the remedy.
-    #[source]
     pub problem: CarProblem,
 }
 
@@ -145,7 +143,9 @@ pub enum CarProblem {
         of: CarPart,
     },
     /// A header over the limit.
-    #[error("a header of {bytes} bytes, over the limit of {bytes_max}; name fewer roots, or raise the limit")]
+    #[error(
+        "a header of {bytes} bytes, over the limit of {bytes_max}; the file is no CAR file, or has to name fewer roots"
+    )]
     HeaderTooLong {
         /// The announced length.
         bytes: u64,
@@ -190,7 +190,7 @@ pub enum CarProblem {
         bytes_max: usize,
     },
     /// A section of no bytes, though every section has a CID.
-    #[error("an empty section; if the file is padded with zeros, accept padding or cut the file here")]
+    #[error("an empty section; the file is damaged, or has zeros as padding: cut padding off at this byte")]
     EmptySection,
     /// More than zeros behind padding.
     #[error("more than zeros behind the padding; the file is damaged")]
@@ -443,6 +443,19 @@ impl Default for CarOptions {
     /// A header of 1 MiB, blocks of 2 MiB (the most that bitswap and trustless gateways take), no padding.
     fn default() -> Self {
         Self { header_bytes_max: 1 << 20, block_bytes_max: 2 << 20, padding: Padding::Refused }
+    }
+}
+
+impl fmt::Display for CarError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "byte {} of the CAR file: {}", self.offset, self.problem)
+    }
+}
+
+impl core::error::Error for CarError {
+    /// The cause of the problem. The problem itself is part of the text.
+    fn source(&self) -> Option<&(dyn core::error::Error + 'static)> {
+        core::error::Error::source(&self.problem)
     }
 }
 
