@@ -5,14 +5,19 @@ use std::str::FromStr;
 
 use blockraft_blocks::cid::ParseCidError;
 use blockraft_blocks::multihash::ParseMultihashError;
-use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
+use blockraft_blocks::{Cid, CidTarget, Codec, HashCode, Multihash};
 use bytes::Bytes;
-use percent_encoding::percent_decode_str;
+use multibase::Base;
 use thiserror::Error;
+
+use self::line::{Line, Reach, begins_like_rule, status_hint};
+
+mod line;
 
 /// Rules about blocks and paths. Of several matching rules the last one counts.
 ///
-/// The hint `gateway_status=451` behind a rule, or in the header of a list, makes legal reasons of a refusal.
+/// The hint `gateway_status:451` or `gateway_status=451` behind a rule, or in the header of a list, makes legal reasons of a
+/// refusal. In paths, a space is written `%20`.
 ///
 /// ```
 /// use blockraft_http::Denylist;
@@ -32,7 +37,7 @@ use thiserror::Error;
 #[derive(Clone, Debug, Default)]
 pub struct Denylist {
     /// By the block at the start of a path.
-    rules: HashMap<Multihash, Vec<Rule>>,
+    rules: HashMap<CidTarget, Vec<Rule>>,
     /// By the hash of a block's name, or of a path.
     hashed: HashMap<Multihash, Verdict>,
     /// The hash functions of `hashed`.
@@ -52,7 +57,9 @@ pub enum Reason {
 
 /// A line that is no rule.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("line {line} of the denylist is no rule: {text:?}")]
+#[error(
+    "line {line} of the denylist is no rule: {text:?}; write one /ipfs/CID/path a line, with %20 for a space, * only at the end, and \" # \" before a comment"
+)]
 pub struct ParseDenylistError {
     /// The number of the line, from 1.
     pub line: usize,
@@ -66,14 +73,6 @@ struct Rule {
     path: Vec<u8>,
     reach: Reach,
     verdict: Verdict,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reach {
-    /// The path alone.
-    Exact,
-    /// All paths with the same beginning.
-    Beginning,
 }
 
 /// What a rule says, with the number of the rule.
@@ -100,20 +99,16 @@ impl Denylist {
     /// Why the content at the end of a path isn't served, if so.
     #[must_use]
     pub fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<Reason> {
-        let name = root.multihash().filter(|_| !self.is_empty())?;
+        if self.is_empty() {
+            return None;
+        }
         let path = names.join(b"/".as_slice());
-        let rules = self.rules.get(name).into_iter().flatten();
+        let rules = self.rules.get(root.target()).into_iter().flatten();
         let matching = rules.filter(|rule| match rule.reach {
             Reach::Exact => rule.path == path,
             Reach::Beginning => path.starts_with(&rule.path),
         });
-        let slash: &[u8] = if path.is_empty() { b"" } else { b"/" };
-        let mut texts = vec![[name.to_string().as_bytes(), slash, &path].concat()];
-        if !self.hashed.is_empty() {
-            // Older lists hash a CID with its codec, and every other codec leads to the same bytes.
-            let others = CODECS.into_iter().filter(|codec| *codec != root.codec());
-            texts.extend(others.chain([root.codec()]).map(|codec| legacy_text(&Cid::v1(codec, *name), &path)));
-        }
+        let texts = if self.hashed.is_empty() { Vec::new() } else { hashed_texts(root, &path) };
         let hashed = texts.iter().flat_map(|text| self.functions.iter().map(|function| Multihash::of(*function, text)));
         let hashed = hashed.filter_map(|hash| self.hashed.get(&hash));
         let verdicts = matching.map(|rule| &rule.verdict).chain(hashed);
@@ -127,9 +122,9 @@ impl Denylist {
     }
 
     fn read(&mut self, line: &str, usual: Reason) -> Option<()> {
-        let mut words = line.split_whitespace();
-        let (item, is_exception) = words.next().map(|item| (item.trim_start_matches('!'), item.starts_with('!')))?;
-        let reason = words.filter_map(status).next_back().unwrap_or(usual);
+        let line = Line::parse(line)?;
+        let Line { item, is_exception, status } = line;
+        let reason = status.map_or(usual, reason_of);
         let verdict = Verdict { number: self.read, reason: (!is_exception).then_some(reason) };
         if let Some(hash) = item.strip_prefix("//") {
             let hash = hash_of(hash)?;
@@ -137,17 +132,9 @@ impl Denylist {
             self.hashed.insert(hash, verdict);
         } else if let Some(below) = item.strip_prefix("/ipfs/") {
             let (cid, path) = below.split_once('/').unwrap_or((below, ""));
-            let (path, reach) = match path.strip_suffix('*') {
-                Some(beginning) => (beginning, Reach::Beginning),
-                None => (path, Reach::Exact),
-            };
-            let path = percent_decode_str(path.trim_end_matches('/')).collect();
+            let rules = line.readings(path)?.into_iter().map(|(path, reach)| Rule { path, reach, verdict });
             match cid.parse::<Cid>() {
-                // A block inside of a CID isn't kept anywhere.
-                Ok(cid) => match cid.multihash() {
-                    Some(name) => self.rules.entry(*name).or_default().push(Rule { path, reach, verdict }),
-                    None => return Some(()),
-                },
+                Ok(cid) => self.rules.entry(cid.target().clone()).or_default().extend(rules),
                 // No such block can be here.
                 Err(ParseCidError::Multihash(ParseMultihashError::Unsupported(_))) => return Some(()),
                 Err(_) => return None,
@@ -165,20 +152,19 @@ impl FromStr for Denylist {
     type Err = ParseDenylistError;
 
     fn from_str(text: &str) -> Result<Self, ParseDenylistError> {
-        // Some editors put a byte order mark in front.
-        let text = text.trim_start_matches('\u{feff}');
+        // Some editors put a byte order mark in front, also of a list that is appended later.
+        let lines = || {
+            let lines = text.lines().flat_map(|line| line.split(['\r', '\u{85}', '\u{2028}', '\u{2029}']));
+            lines.map(|line| line.trim_start_matches('\u{feff}'))
+        };
         // A header stands before all rules. Otherwise an appended list would turn the earlier rules into a header.
-        let is_rule =
-            |line: &str| ["/ipfs/", "/ipns/", "//", "!/"].iter().any(|start| line.trim_start().starts_with(start));
-        let header_lines = text
-            .lines()
-            .take_while(|line| !is_rule(line))
+        let header_lines = lines()
+            .take_while(|line| !begins_like_rule(line.trim()))
             .position(|line| line.trim_end() == "---")
             .map_or(0, |end| end + 1);
-        let hint = |line: &str| status(&line.trim().replacen(": ", "=", 1));
-        let usual = text.lines().take(header_lines).find_map(hint).unwrap_or(Reason::Choice);
+        let usual = lines().take(header_lines).find_map(status_hint).map_or(Reason::Choice, reason_of);
         let mut list = Self::default();
-        for (place, line) in text.lines().enumerate().skip(header_lines) {
+        for (place, line) in lines().enumerate().skip(header_lines) {
             let line = line.trim();
             if !line.is_empty() && !line.starts_with('#') {
                 let wrong = || ParseDenylistError { line: place + 1, text: line.to_owned() };
@@ -189,27 +175,45 @@ impl FromStr for Denylist {
     }
 }
 
-/// Reads the hint about the status.
-fn status(hint: &str) -> Option<Reason> {
-    match hint.strip_prefix("gateway_status=")? {
-        "451" => Some(Reason::Legal),
-        _ => Some(Reason::Choice),
-    }
+/// The reason that a hint about the status stands for.
+fn reason_of(status: &str) -> Reason {
+    if status == "451" { Reason::Legal } else { Reason::Choice }
 }
 
 /// A multihash in base 58, or a digest of SHA2-256 in hexadecimal digits.
 fn hash_of(text: &str) -> Option<Multihash> {
     if text.len() == 64
-        && let Ok(digest) = multibase::Base::Base16Lower.decode(text)
+        && let Ok(digest) = Base::Base16Lower.decode(text)
     {
         return Multihash::wrap(HashCode::Sha2_256, &digest).ok();
     }
     text.parse().ok()
 }
 
-/// The text that older lists hash: the CID with the codec, and a slash in any case.
-fn legacy_text(root: &Cid, path: &[u8]) -> Vec<u8> {
-    [root.to_string().as_bytes(), b"/", path].concat()
+/// The texts whose hashes stand for a path in a list.
+fn hashed_texts(root: &Cid, path: &[u8]) -> Vec<Vec<u8>> {
+    let multihash = match root.target() {
+        CidTarget::Stored(name) => name.as_bytes().to_vec(),
+        CidTarget::Inline(bytes) => [&[0][..], &varint(bytes.len() as u64), bytes].concat(),
+    };
+    let slash: &[u8] = if path.is_empty() { b"" } else { b"/" };
+    let mut texts = vec![[Base::Base58Btc.encode(&multihash).as_bytes(), slash, path].concat()];
+    // Older lists hash a CIDv1 with its codec, and a slash in any case. Every other codec leads to the same bytes.
+    for codec in CODECS.into_iter().filter(|codec| *codec != root.codec()).chain([root.codec()]) {
+        let cid = multibase::encode(Base::Base32Lower, [&[1][..], &varint(codec.0), &multihash].concat());
+        texts.push([cid.as_bytes(), b"/", path].concat());
+    }
+    texts
+}
+
+fn varint(mut number: u64) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    while 0x80 <= number {
+        bytes.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number as u8);
+    bytes
 }
 
 /// The codecs that are tried for older lists.

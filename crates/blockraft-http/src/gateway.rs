@@ -53,6 +53,9 @@ async fn answer(served: Arc<Served>, request: Request) -> Result<Response, Refus
         return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, format!("no block {}", asked.path.root)));
     }
     let trail = trail::follow(&access, &asked.path).await?;
+    if let Some(reason) = trail.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
+        return Err(Refusal::denied(reason));
+    }
     if let Form::Value(form) = asked.chosen.form
         && form.is_common()
         && asked.query.get("format").is_none()

@@ -84,11 +84,11 @@ async fn list(State(served): State<Arc<Served>>, request: Request) -> Result<Res
 async fn add(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
     let order = read(request.into_body()).await?;
     let id = order.open(&served.node, None).await?;
-    answer(&served, id, StatusCode::ACCEPTED).await
+    answer(&served, id, StatusCode::ACCEPTED, order.ignored).await
 }
 
 async fn tell(State(served): State<Arc<Served>>, Path(id): Path<String>) -> Result<Response, Refusal> {
-    answer(&served, parse_id(&id)?, StatusCode::OK).await
+    answer(&served, parse_id(&id)?, StatusCode::OK, None).await
 }
 
 async fn replace(
@@ -98,8 +98,9 @@ async fn replace(
 ) -> Result<Response, Refusal> {
     let order = read(request.into_body()).await?;
     let old = Entry::read(&served.node, parse_id(&id)?).await?;
+    let ignored = order.ignored.clone();
     let id = replacement::replace(&served.node, old, order).await?;
-    answer(&served, id, StatusCode::ACCEPTED).await
+    answer(&served, id, StatusCode::ACCEPTED, ignored).await
 }
 
 async fn remove(State(served): State<Arc<Served>>, Path(id): Path<String>) -> Result<Response, Refusal> {
@@ -115,7 +116,7 @@ async fn read(body: Body) -> Result<Order, Refusal> {
 }
 
 /// Tells the state of a pin, after some work if there is some.
-async fn answer(served: &Served, id: PinId, code: StatusCode) -> Result<Response, Refusal> {
+async fn answer(served: &Served, id: PinId, code: StatusCode, ignored: Option<String>) -> Result<Response, Refusal> {
     let mut entry = Entry::read(&served.node, id).await?;
     if entry.status.goes_on()
         && let Some(work) = served.filling.begin(&served.node, id)
@@ -129,7 +130,11 @@ async fn answer(served: &Served, id: PinId, code: StatusCode) -> Result<Response
         }
     }
     replacement::finish(&served.node, &entry.pin).await;
-    Ok(json(code, &entry.to_json()))
+    let mut told = entry.to_json();
+    if let Some(ignored) = ignored {
+        told["info"]["ignored"] = ignored.into();
+    }
+    Ok(json(code, &told))
 }
 
 /// How long an answer waits for a pin. Most pins are complete by then.

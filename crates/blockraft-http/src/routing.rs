@@ -33,7 +33,7 @@ async fn providers(
         Err(error) => return (StatusCode::BAD_REQUEST, format!("{cid:?} is no CID: {error}\n")).into_response(),
     };
     let is_here = match cid.target() {
-        CidTarget::Inline(_) => true,
+        CidTarget::Inline(_) => served.config.denylist.of_path(&cid, &[]).is_none(),
         CidTarget::Stored(name) if served.config.denylist.of_block(name).is_some() => false,
         CidTarget::Stored(name) => match has(&served.node, *name).await {
             Ok(is_here) => is_here,

@@ -49,7 +49,9 @@ pub(crate) async fn content(access: &PublicBlocks, asked: &Asked, trail: &Trail)
             Some((cid, bytes)) => {
                 let mut names = asked.path.names.clone();
                 names.push(Bytes::from_static(INDEX.as_bytes()));
-                if let Some(reason) = access.denial_of(&asked.path.root, &names) {
+                if let Some(reason) =
+                    access.denial_of(&asked.path.root, &names).or_else(|| access.denial_of_inline(&cid))
+                {
                     return Err(Refusal::denied(reason));
                 }
                 file(access, asked, trail, File { cid: &cid, bytes, name: Some(INDEX) }).await

@@ -58,6 +58,11 @@ impl PublicBlocks {
         self.served.config.denylist.of_path(root, names)
     }
 
+    /// Why the bytes inside an identity CID aren't served, if so. No read of a block would tell.
+    pub(crate) fn denial_of_inline(&self, cid: &Cid) -> Option<Reason> {
+        if cid.multihash().is_some() { None } else { self.denial_of(cid, &[]) }
+    }
+
     fn check(&self, names: &[Multihash]) -> Result<(), AccessError> {
         let denied = &self.served.config.denylist;
         let denied = names.iter().find_map(|name| Some(DeniedBlock { name: *name, reason: denied.of_block(name)? }));

@@ -33,7 +33,7 @@ struct Matching {
 }
 
 impl Filter {
-    /// Unknown filters are refused: a listing without them could have a client remove the wrong pins.
+    /// Unknown and contradictory filters are refused: a listing without them could have a client remove the wrong pins.
     pub(crate) fn parse(query: &str) -> Result<Self, Refusal> {
         let mut filter = Self {
             roots: None,
@@ -45,8 +45,12 @@ impl Filter {
             limit: LIMIT_DEFAULT,
             meta: BTreeMap::new(),
         };
-        let mut cids = 0;
+        let (mut cids, mut given) = (0, BTreeMap::new());
         for (key, value) in form_urlencoded::parse(query.as_bytes()).filter(|(_, value)| !value.is_empty()) {
+            let is_list = matches!(&*key, "cid" | "status");
+            if !is_list && given.insert(key.clone(), value.clone()).is_some_and(|earlier| earlier != value) {
+                return Err(Refusal::bad_request(format!("`{key}` has two values; give the filter once")));
+            }
             match &*key {
                 "cid" => {
                     let roots = filter.roots.get_or_insert_default();

@@ -2,7 +2,12 @@
 //!
 //! With the filter `cid`, a listing reads the pins of these roots alone. Any other listing reads all pins with names: the
 //! API wants the number of all matches, and the catalog has no index by name, time or metadata. Memory holds one page.
+//!
+//! Clients ask for the next page by the time of the oldest pin, and some keep only whole milliseconds. So a page takes all
+//! pins of its oldest millisecond, also beyond the limit: the pins of one log entry, or simultaneous orders. A shorter page
+//! would look like the last one.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_node::{Consistency, Node, PinInfo};
@@ -27,11 +32,14 @@ struct Newest<'a> {
     node: &'a Node,
     filter: &'a Filter,
     count: u64,
-    entries: BTreeMap<When, Entry>,
+    /// By the millisecond.
+    entries: BTreeMap<u64, Vec<Entry>>,
+    /// The number of pins in `entries`.
+    kept: usize,
 }
 
 pub(crate) async fn list(node: &Node, filter: &Filter) -> Result<Listing, Refusal> {
-    let mut newest = Newest { node, filter, count: 0, entries: BTreeMap::new() };
+    let mut newest = Newest { node, filter, count: 0, entries: BTreeMap::new(), kept: 0 };
     if let Some(roots) = &filter.roots {
         // An older pin answers to both spellings of its root.
         let mut met = BTreeSet::new();
@@ -57,7 +65,9 @@ pub(crate) async fn list(node: &Node, filter: &Filter) -> Result<Listing, Refusa
         }
     }
     let Newest { count, entries, .. } = newest;
-    Ok(Listing { count, entries: entries.into_values().rev().collect() })
+    let mut entries: Vec<Entry> = entries.into_values().flatten().collect();
+    entries.sort_unstable_by_key(|entry| Reverse((entry.created(), entry.id)));
+    Ok(Listing { count, entries })
 }
 
 impl Newest<'_> {
@@ -75,9 +85,12 @@ impl Newest<'_> {
         let entry = Entry::with_status(self.node, id, pin, noted).await?;
         if wants(entry.status.name()) {
             self.count += 1;
-            self.entries.insert(created, entry);
-            if self.filter.limit < self.entries.len() {
-                self.entries.pop_first();
+            self.entries.entry(created.millisecond()).or_default().push(entry);
+            self.kept += 1;
+            if let Some(oldest) = self.entries.first_entry()
+                && self.filter.limit + oldest.get().len() <= self.kept
+            {
+                self.kept -= oldest.remove().len();
             }
         }
         Ok(())

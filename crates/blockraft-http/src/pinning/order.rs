@@ -9,6 +9,7 @@ use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
 use blockraft_catalog::{Label, Notes, PinId, PinRoot};
 use blockraft_node::{Consistency, Node, ORDER_NOTE, PinInfo};
 use serde::Deserialize;
+use serde_json::Value;
 
 use crate::pinning::refusal::Refusal;
 use crate::pinning::when;
@@ -20,6 +21,8 @@ pub(crate) struct Order {
     pub(crate) root: PinRoot,
     pub(crate) name: Label,
     meta: BTreeMap<Label, Label>,
+    /// A notice about the fields without effect, if the order has any.
+    pub(crate) ignored: Option<String>,
 }
 
 /// What a pin's notes say: the metadata of the client, and a note of this API.
@@ -34,12 +37,14 @@ pub(crate) struct Noted {
     pub(crate) meta: BTreeMap<String, String>,
 }
 
-/// `origins` is ignored, since the cluster fetches from nobody.
 #[derive(Deserialize)]
 struct Body {
     cid: String,
     name: Option<String>,
     meta: Option<BTreeMap<String, String>>,
+    /// Among them `origins`, which Kubo always sends, so that a refusal is no option.
+    #[serde(flatten)]
+    others: BTreeMap<String, Value>,
 }
 
 impl Order {
@@ -66,16 +71,16 @@ impl Order {
             }
             meta.insert(label("a key of `meta`", key)?, label("a value of `meta`", value)?);
         }
-        let order = Self { cid, root, name, meta };
+        let order = Self { cid, root, name, meta, ignored: notice_of(&body.others) };
         // Any order has room for the id of a replaced pin.
-        order.notes(Some("0".repeat(ID_BYTES_MAX)))?;
+        order.notes(when::now(), Some("0".repeat(ID_BYTES_MAX)))?;
         Ok(order)
     }
 
     /// Opens the pin. The same order once more finds the same pin.
     pub(crate) async fn open(&self, node: &Node, replaces: Option<String>) -> Result<PinId, Refusal> {
         let name = self.stored_name(node).await?;
-        let opened = node.pin_set().order(self.root, name, self.notes(replaces.clone())?).await?;
+        let opened = node.pin_set().order(self.root, name, self.notes(when::next(), replaces.clone())?).await?;
         if opened.existed {
             let known = node.pin_set().get(opened.pin, Consistency::Linearizable).await?;
             if known.is_some_and(|pin| Noted::of(&pin).meta != self.meta_texts()) {
@@ -112,7 +117,7 @@ impl Order {
         self.meta.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect()
     }
 
-    fn notes(&self, replaces: Option<String>) -> Result<Notes, Refusal> {
+    fn notes(&self, milliseconds: u64, replaces: Option<String>) -> Result<Notes, Refusal> {
         let too_many = || {
             let (notes, bytes) = (NOTES_MAX - 1, NOTES_BYTES_MAX - OWN_BYTES_MAX);
             Refusal::bad_request(format!("`meta` has at most {notes} keys, and {bytes} bytes in all"))
@@ -120,7 +125,7 @@ impl Order {
         let label = |text: String| Label::new(text).map_err(|_| too_many());
         let mut notes = self.meta.clone();
         let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
-        notes.insert(label(ORDER_NOTE.to_owned())?, label(format!("{} {}{replaces}", when::now(), self.cid))?);
+        notes.insert(label(ORDER_NOTE.to_owned())?, label(format!("{milliseconds} {}{replaces}", self.cid))?);
         Notes::new(notes).map_err(|_| too_many())
     }
 }
@@ -140,6 +145,14 @@ impl Noted {
         }
         noted
     }
+}
+
+/// Names the fields that have content and no effect.
+fn notice_of(fields: &BTreeMap<String, Value>) -> Option<String> {
+    let filled = fields.iter().filter(|(_, value)| !value.is_null() && !value.as_array().is_some_and(Vec::is_empty));
+    let names: Vec<&str> = filled.map(|(name, _)| name.as_str()).collect();
+    let reason = "this cluster keeps cid, name and meta, and fetches no blocks from the network";
+    (!names.is_empty()).then(|| format!("{}: {reason}", names.join(", ")))
 }
 
 /// The `requestid` of a pin that will replace `pin`, apart from `leaving` and the pins that go with `leaving`.

@@ -1,26 +1,25 @@
 //! The moment when a pin was ordered. `created` in the API.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_catalog::PinId;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// Nanoseconds since 1970. The clock gives the milliseconds, and the pin's id the rest, so that no two pins are equal.
-///
-/// Two pins could be equal only if the clocks of two nodes differ by the time of a thousand log entries.
+/// Nanoseconds since 1970. The clock gives the milliseconds, and the pin's id the rest, so that pins are seldom equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct When(u64);
 
 impl When {
-    /// The moment of a pin. Pins of other commands have no known time, and begin in 1970, in the order of their ids.
+    /// The moment of a pin. Pins of other commands have no known time, and begin in 1970, with a millisecond per log entry.
     pub(crate) fn of(id: PinId, milliseconds: Option<u64>) -> Self {
         let (entry, number) = (id.opened.0, u64::from(id.number) % 1_000);
         Self(match milliseconds {
             Some(milliseconds) => {
                 milliseconds.saturating_mul(1_000_000).saturating_add(entry % 1_000 * 1_000).saturating_add(number)
             }
-            None => entry.saturating_mul(1_000).saturating_add(number),
+            None => entry.saturating_mul(1_000_000).saturating_add(u64::from(id.number) % 1_000_000),
         })
     }
 
@@ -28,7 +27,12 @@ impl When {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         // Some clients send the sign of `+01:00` as it is, which means a space in a query.
         let moment = OffsetDateTime::parse(&text.replace(' ', "+"), &Rfc3339).ok()?;
-        Some(Self(u64::try_from(moment.unix_timestamp_nanos()).unwrap_or_default()))
+        Some(Self(u64::try_from(moment.unix_timestamp_nanos().max(0)).unwrap_or(u64::MAX)))
+    }
+
+    /// All that a client in JavaScript keeps of the moment.
+    pub(crate) const fn millisecond(self) -> u64 {
+        self.0 / 1_000_000
     }
 
     pub(crate) fn text(self) -> String {
@@ -37,11 +41,22 @@ impl When {
     }
 }
 
+/// The time for a new order: a millisecond that no other order of this process has, unless the clock is far behind.
+pub(crate) fn next() -> u64 {
+    static LAST: AtomicU64 = AtomicU64::new(0);
+    let now = now();
+    let after = |last: u64| if (now..now.saturating_add(LEAD_MAX)).contains(&last) { last + 1 } else { now };
+    LAST.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last))).map_or(now, after)
+}
+
 /// Milliseconds since 1970.
 pub(crate) fn now() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
+
+/// How many milliseconds the time of an order may be ahead of the clock.
+const LEAD_MAX: u64 = 10_000;
 
 #[cfg(test)]
 mod tests {

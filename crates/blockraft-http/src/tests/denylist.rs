@@ -6,13 +6,13 @@ use bytes::Bytes;
 use crate::Denylist;
 use crate::denylist::Reason;
 
-fn reason(list: &Denylist, path: &str) -> Option<Reason> {
+pub(super) fn reason(list: &Denylist, path: &str) -> Option<Reason> {
     let mut names = path.split('/');
     let root: Cid = names.next().unwrap().parse().unwrap();
     list.of_path(&root, &names.map(|name| Bytes::copy_from_slice(name.as_bytes())).collect::<Vec<_>>())
 }
 
-const ROOT: &str = "QmUboz9UsQBDeS6Tug1U8jgoFkgYxyYood9NDyVURAY9pK";
+pub(super) const ROOT: &str = "QmUboz9UsQBDeS6Tug1U8jgoFkgYxyYood9NDyVURAY9pK";
 
 #[test]
 fn the_last_matching_rule_counts() {

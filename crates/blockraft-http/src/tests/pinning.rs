@@ -18,7 +18,7 @@ use crate::tests::machine::Machine;
 use crate::tests::secure::{Secure, token};
 use crate::tests::site::Site;
 
-async fn send(site: &Site, method: &str, target: &str, body: &Value) -> Answer {
+pub(super) async fn send(site: &Site, method: &str, target: &str, body: &Value) -> Answer {
     let stream = TcpStream::connect(site.api).await.unwrap();
     exchange(stream, method, &with_body(method, target, &[], body)).await
 }
@@ -41,11 +41,11 @@ fn read(answer: &Answer, status: u16) -> Value {
     serde_json::from_slice(&answer.body).unwrap()
 }
 
-async fn order(site: &Site, pin: Value) -> Value {
+pub(super) async fn order(site: &Site, pin: Value) -> Value {
     read(&send(site, "POST", "/pins", &pin).await, 202)
 }
 
-async fn get(site: &Site, target: &str) -> Value {
+pub(super) async fn get(site: &Site, target: &str) -> Value {
     read(&send(site, "GET", target, &Value::Null).await, 200)
 }
 
@@ -62,12 +62,7 @@ async fn a_pin_is_ordered_told_listed_and_removed() {
     let site = Site::new().await;
     let file = site.add(b"a file of more than ten bytes, in several blocks").await;
     let pin = json!({ "cid": file.cid.to_string(), "name": "file", "meta": { "app_id": "x" } });
-    let ordered = order(
-        &site,
-        json!({ "cid": file.cid.to_string(), "name": "file", "meta": { "app_id": "x" },
-        "origins": ["/ip4/127.0.0.1/tcp/4001"] }),
-    )
-    .await;
+    let ordered = order(&site, pin.clone()).await;
     assert_eq!((&ordered["status"], &ordered["pin"]), (&json!("pinned"), &pin));
     let id = ordered["requestid"].as_str().unwrap();
     assert_eq!(get(&site, &format!("/pins/{id}")).await, ordered);

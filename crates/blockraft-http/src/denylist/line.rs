@@ -1,0 +1,92 @@
+//! The syntax of a line in a denylist.
+
+use blockraft_blocks::Cid;
+use percent_encoding::percent_decode_str;
+
+/// A line with one rule.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Line<'a> {
+    /// The first word, without the mark of an exception.
+    pub(super) item: &'a str,
+    pub(super) is_exception: bool,
+    /// The value of the hint `gateway_status`.
+    pub(super) status: Option<&'a str>,
+}
+
+/// The paths that a rule matches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// The path alone.
+    Exact,
+    /// All paths with the same beginning.
+    Beginning,
+}
+
+impl<'a> Line<'a> {
+    /// `None` if further words may be a second rule, or the rest of a name with spaces.
+    pub(super) fn parse(text: &'a str) -> Option<Self> {
+        let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+        let item = first.trim_start_matches('!');
+        let words = || rest.split_whitespace().take_while(|word| *word != "#");
+        let path = item.strip_prefix("/ipfs/").and_then(|below| below.split_once('/')).map_or("", |(_, path)| path);
+        let ends_in_name = !path.is_empty() && !path.ends_with('*');
+        let is_cut = ends_in_name && words().next().is_some_and(|word| !is_hint(word));
+        let has_second =
+            words().chain(item.split([',', ';']).skip(1)).any(|word| word != "//" && begins_like_rule(word));
+        (!is_cut && !has_second).then(|| Self { item, is_exception: first.starts_with('!'), status: status_hint(rest) })
+    }
+
+    /// The paths that the text below the CID may mean; `None` if the text is unclear.
+    ///
+    /// `?` and `#` are part of a name, or come from a pasted address. A denial covers both, and an exception can't guess.
+    pub(super) fn readings(self, path: &str) -> Option<Vec<(Vec<u8>, Reach)>> {
+        match path.split_once(['?', '#']) {
+            None => Some(vec![reading(path)?]),
+            Some(_) if self.is_exception => None,
+            Some((address, _)) => Some(vec![reading(path)?, reading(address)?]),
+        }
+    }
+}
+
+/// A path in the form that the gateway gives to the paths of requests.
+fn reading(text: &str) -> Option<(Vec<u8>, Reach)> {
+    let (text, reach) = text.strip_suffix('*').map_or((text, Reach::Exact), |text| (text, Reach::Beginning));
+    if text.contains('*') {
+        return None;
+    }
+    let bytes: Vec<u8> = percent_decode_str(text).collect();
+    let mut parts = bytes.split(|byte| *byte == b'/');
+    // In `.*`, the dot begins a name.
+    let beginning = if reach == Reach::Beginning { parts.next_back() } else { None };
+    let mut names = Vec::new();
+    for part in parts {
+        match part {
+            b"" | b"." => {}
+            b".." => _ = names.pop()?,
+            name => names.push(name),
+        }
+    }
+    names.extend(beginning.filter(|name| !name.is_empty()));
+    Some((names.join(&b'/'), reach))
+}
+
+/// Whether a text was probably meant as a rule.
+pub(super) fn begins_like_rule(text: &str) -> bool {
+    ["/ipfs/", "/ipns/", "//", "!/", "ipfs://"].iter().any(|start| text.starts_with(start))
+        || text.parse::<Cid>().is_ok()
+}
+
+/// The specification writes hints as `key:value`, and the library nopfs as `key=value`.
+fn is_hint(word: &str) -> bool {
+    word.split_once([':', '=']).is_some_and(|(key, value)| {
+        key.starts_with(|letter: char| letter.is_ascii_alphabetic()) && (!value.is_empty() || key == STATUS_KEY)
+    })
+}
+
+/// The value of the last hint about the status, behind a rule or in a line of the header.
+pub(super) fn status_hint(text: &str) -> Option<&str> {
+    let (_, behind) = text.rsplit_once(STATUS_KEY).filter(|_| !text.trim_start().starts_with('#'))?;
+    behind.split(|letter: char| !letter.is_ascii_alphanumeric()).find(|word| !word.is_empty())
+}
+
+const STATUS_KEY: &str = "gateway_status";
