@@ -126,13 +126,25 @@ pub(crate) fn parse_cid(text: &str) -> Result<Cid, String> {
 
 /// Parses the path of a file or folder: `CID/a`, `/ipfs/CID/a`, `ipfs://CID/a` or the address of a gateway.
 pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
-    text.parse().map_err(|error| match error {
+    trimmed(text).parse().map_err(|error| match error {
         ParsePathError::Cid { text, .. } if text.starts_with("qm") && text.len() == CIDV0_LENGTH => {
             "a CID that begins with Qm, in lower case: the case of its letters matters, and is lost here".to_owned()
         }
         ParsePathError::Cid { source, .. } => causes(&source),
         error => causes(&error),
     })
+}
+
+/// Takes off the byte order mark, spaces and line ends that lists and clipboards put around a CID or an address.
+///
+/// The last name of a path stays as it is: names may end with a space, and macOS has files called `Icon\r`.
+fn trimmed(text: &str) -> &str {
+    let text = text.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}');
+    if text.contains("://") || !text.trim_start_matches("/ipfs/").contains('/') {
+        return text.trim_end();
+    }
+    let line = text.trim_end_matches(['\r', '\n']);
+    if line.ends_with('/') { line } else { text }
 }
 
 /// The length of a CIDv0 in characters, always a SHA-256 multihash in base58btc.

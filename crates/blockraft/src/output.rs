@@ -63,6 +63,11 @@ impl Output {
         }
     }
 
+    /// Tells on standard error that a part of the input has no effect, also with `--json`.
+    pub(crate) fn warn(&self, message: impl Display) {
+        let _nobody_reads = writeln!(io::stderr(), "warning: {message}");
+    }
+
     /// Reports the failure that ends the command.
     pub(crate) fn report(&mut self, failure: &Failure) {
         if failure.exit == Exit::ClosedPipe {

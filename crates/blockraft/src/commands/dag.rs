@@ -141,7 +141,9 @@ async fn read(access: &ClientAccess, cid: &Cid, attempt: &str) -> Result<Value, 
 async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<Exit, Failure> {
     let attempt = format!("putting {}", escaped(arguments.file.display()));
     let bytes = input(&arguments.file).map_err(|error| Failure::failed(&attempt, &error))?;
-    let value = codec::decode(arguments.input_codec, &bytes).map_err(|error| Failure::failed(&attempt, &error))?;
+    let is_text = matches!(arguments.input_codec, Codec::DAG_JSON | Codec::JSON);
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).filter(|_| is_text).unwrap_or(&bytes);
+    let value = codec::decode(arguments.input_codec, bytes).map_err(|error| Failure::failed(&attempt, &error))?;
     let body = codec::encode(arguments.store_codec, &value).map_err(|error| Failure::failed(&attempt, &error))?;
     let block = Block::hash(HashCode::Sha2_256, body);
     let (cid, bytes) = (block.cid(arguments.store_codec), block.bytes().len());

@@ -1,15 +1,18 @@
 //! `blockraft import`.
 
+mod rootless;
+
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use blockraft_blocks::Cid;
+use blockraft_blocks::{Cid, CidTarget};
 use blockraft_client::Client;
-use blockraft_files::{Imported, MissingError, MissingLimits, import, missing};
-use blockraft_graph::car::CarOptions;
+use blockraft_files::{ImportError, Imported, MissingError, MissingLimits, import, missing};
+use blockraft_graph::car::{CarError, CarOptions, CarProblem};
 use blockraft_graph::links::LinksLimits;
 use clap::Args;
 use serde_json::json;
-use tokio::io::AsyncRead;
+use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::commands::reference::parse_name;
 use crate::connection::ConnectionArguments;
@@ -24,7 +27,7 @@ use crate::size;
 
 /// Put the blocks of CAR files, of standard input or of a Kubo, and print the roots.
 ///
-/// Every block is verified. The first 16 roots of a file are put last: an import that breaks off before adds none of them. Afterwards the graphs below the roots are searched for missing blocks, and whole graphs are pinned. After a failure, repeat
+/// Every block is verified. The first 16 roots of a file are put last: an import that breaks off before adds none of them. After the last file, the graphs below the roots are searched for missing blocks, and whole graphs are pinned. After a failure, repeat
 /// the command: the cluster already has most blocks, and only the others are sent.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
@@ -72,7 +75,15 @@ pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Resu
     imported
 }
 
-/// Imports the files in order, and adds the roots of complete graphs to `whole`.
+/// A file whose blocks were put.
+struct Part<'a> {
+    path: &'a Path,
+    imported: Imported,
+    /// The first block of a file without roots.
+    sample: Option<Cid>,
+}
+
+/// Imports the files in order, and adds the roots of complete graphs to `whole`. A graph may be split over the files.
 async fn import_all(
     client: &Client,
     arguments: &ImportArguments,
@@ -85,39 +96,63 @@ async fn import_all(
     };
     let stdin = [PathBuf::from("-")];
     let files = if arguments.files.is_empty() { &stdin } else { arguments.files.as_slice() };
+    let mut parts = Vec::new();
+    let put_all = async {
+        for path in files {
+            parts.push(put(client, path, options, output).await?);
+        }
+        Ok::<_, Failure>(())
+    };
+    let put_all = put_all.await;
     let mut exit = Exit::Done;
-    for path in files {
-        let attempt = format!("importing {}", escaped(path.display()));
-        let imported = if path == Path::new("-") {
-            put(client, tokio::io::stdin(), None, options, &attempt, output).await?
-        } else {
-            let failed = |error| Failure::failed(&attempt, &error);
-            let file = tokio::fs::File::open(path).await.map_err(failed)?;
-            let bytes = file.metadata().await.map_err(failed)?.len();
-            put(client, file, Some(bytes), options, &attempt, output).await?
-        };
-        exit = exit.max(report(client, arguments, path, &imported, whole, output).await?);
-        if imported.roots.is_empty() && !arguments.no_pin {
-            let source = escaped(path.display());
-            output.complain(format_args!("{source} names no root, so its blocks are stored and not pinned"));
-            exit = exit.max(Exit::Failed);
+    for Part { path, imported, .. } in &parts {
+        exit = exit.max(report(client, arguments, path, imported, whole, output).await?);
+        if exit == Exit::Unreachable {
+            return put_all.map(|()| exit);
         }
     }
-    Ok(exit)
+    keep_distinct(whole);
+    parts.retain(|part| part.imported.roots.is_empty() && !arguments.no_pin);
+    let samples: Vec<_> = parts.iter().map(|part| (part.path, part.sample.as_ref())).collect();
+    let checked = rootless::check(client, &samples, whole, output).await;
+    put_all.map(|()| exit.max(checked))
 }
 
-async fn put(
-    client: &Client,
-    file: impl AsyncRead + Unpin,
-    bytes: Option<u64>,
-    options: CarOptions,
-    attempt: &str,
-    output: &Output,
-) -> Result<Imported, Failure> {
+/// The parts of a split file repeat the root, or name the empty identity CID in its place.
+fn keep_distinct(roots: &mut Vec<Cid>) {
+    let is_placeholder = |root: &Cid| matches!(root.target(), CidTarget::Inline(bytes) if bytes.is_empty());
+    let (has_real, mut seen) = (!roots.iter().all(is_placeholder), BTreeSet::new());
+    roots.retain(|root| !(has_real && is_placeholder(root)) && seen.insert(root.clone()));
+}
+
+async fn put<'a>(client: &Client, path: &'a Path, options: CarOptions, output: &Output) -> Result<Part<'a>, Failure> {
+    let attempt = format!("importing {}", escaped(path.display()));
+    let failed = |error| Failure::failed(&attempt, &error);
+    let (mut file, bytes): (Box<dyn AsyncRead + Send + Unpin>, _) = if path == Path::new("-") {
+        (Box::new(tokio::io::stdin()), None)
+    } else {
+        let file = tokio::fs::File::open(path).await.map_err(failed)?;
+        let bytes = file.metadata().await.map_err(failed)?.len();
+        (Box::new(file), Some(bytes))
+    };
+    let mut front = Vec::new();
+    let sample = rootless::sample(&mut file, options, &mut front).await.map_err(failed)?;
     let progress = Progress::new(bytes, output.format());
-    let imported = import(client, file, options, &|done| progress.show(done)).await;
+    let imported = import(client, front.as_slice().chain(file), options, &|done| progress.show(done)).await;
     progress.finish();
-    imported.map_err(|error| file_failure(attempt, &error))
+    let imported = imported.map_err(|error| {
+        let failure = file_failure(&attempt, &error);
+        match error {
+            ImportError::Car(CarError { offset, problem: CarProblem::EmptySection }) => {
+                failure.hint(format!("`head -c {offset} FILE | blockraft import` leaves out the padding of a CARv1"))
+            }
+            ImportError::Car(CarError { problem: CarProblem::SectionTooLong { .. }, .. }) => {
+                failure.hint("--block-max raises the limit, here and for `blockraft serve`")
+            }
+            _ => failure,
+        }
+    })?;
+    Ok(Part { path, imported, sample })
 }
 
 /// Prints the roots, and says what their graphs lack. The roots of a complete graph are added to `whole` before, and those
@@ -226,6 +261,7 @@ Examples:
   blockraft import site.car
   ipfs dag export bafybei… | blockraft import
   blockraft import --ref site site.car
+  blockraft import part1.car part2.car            a graph that is split over files
   blockraft import --from http://127.0.0.1:5001   all pins of a running Kubo, with their names and blocks
   blockraft import --from ~/.ipfs                 all blocks of a repository on the disk
 
@@ -233,7 +269,7 @@ With --from, blocks and pins that the cluster has aren't fetched again, so repea
 data stays as it is. Only a running Kubo can tell its pins. Without it, pin each root with `blockraft pin add CID`.
 Blocks over the limit are named and left out; the exit code is then 1.
 
-Prints `CID  file` for each root. Exit code 3: all blocks of the file were put, and the graph below a root lacks others.
+Prints `CID  file` for each root. Exit code 3: all blocks of the files were put, and the graph below a root lacks others.
 The complete roots are pinned all the same, and a reference stays as it is.
 JSON: {\"source\", \"roots\", \"blocks\", \"created\", \"bytes\", \"missing\", \"error\"}, an object per file.
 In graphs of more than 262144 blocks besides raw leaves, the pin alone looks for missing ones: \"missing\" is null, and the exit code tells.

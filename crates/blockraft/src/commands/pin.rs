@@ -1,5 +1,7 @@
 //! `blockraft pin`.
 
+mod root_list;
+
 use blockraft_blocks::Cid;
 use blockraft_client::{
     Client, CoveringPin, GraphError, NamedPin, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents, UnpinOptions,
@@ -42,8 +44,8 @@ pub(crate) struct PinAddArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct PinArguments {
-    /// The roots: CIDs, or paths such as CID/name
-    #[arg(value_name = "CID", required = true, value_parser = parse_path)]
+    /// The roots: CIDs, or paths such as CID/name; without any, one a line from standard input
+    #[arg(value_name = "CID", value_parser = parse_path)]
     cids: Vec<ContentPath>,
     /// Direct pins, which keep the blocks themselves without the blocks below them
     #[arg(long)]
@@ -73,6 +75,11 @@ pub(crate) struct PinLsArguments {
 pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit, Failure> {
     match command {
         PinCommand::Add(PinAddArguments { meta, pins }) => {
+            for (key, value) in &meta {
+                if meta.iter().rfind(|(later, _)| later == key).is_some_and(|(_, last)| last != value) {
+                    output.warn(escaped(format_args!("--meta {key}={value} is dropped: a key keeps its last value")));
+                }
+            }
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             let options = meta.into_iter().fold(options, |options, (key, value)| options.with_meta(key, value));
             change(pins, Change::Add(options), output).await
@@ -99,7 +106,10 @@ enum Change {
     Remove(UnpinOptions),
 }
 
-async fn change(arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
+async fn change(mut arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
+    if arguments.cids.is_empty() {
+        arguments.cids = root_list::read().await?;
+    }
     let client = arguments.connection.connect().await?;
     let mut roots = Vec::new();
     for path in &arguments.cids {
@@ -112,6 +122,9 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
         let mut extent = arguments.extent();
         let changed = match &change {
             Change::Add(options) => {
+                if cid.multihash().is_none() && !(options.name.is_empty() && options.meta.is_empty()) {
+                    output.warn(format_args!("{cid} holds its bytes itself, so no pin keeps the name or the metadata"));
+                }
                 let pinned = Tally::new(output.format()).of_pin(&client, cid, pins.add(cid, options)).await;
                 pinned.map(|outcome| match outcome {
                     PinOutcome::Pinned => "pinned",
@@ -154,6 +167,20 @@ pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, 
     }
     let attempt = format!("resolving {}", escaped(&path));
     resolve(client, path).await.map_err(|error| file_failure(&attempt, &error))
+}
+
+/// Whether a complete recursive pin is known to cover a block.
+pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid) -> bool {
+    let is_whole = |found: &CoveringPin| found.pin.is_complete && found.pin.extent == PinExtent::Recursive;
+    let mut after = None;
+    while let Ok(page) = client.pin_set().covering(cid, after).await {
+        let is_kept = 0 < page.untraced || page.pins.iter().any(is_whole);
+        after = page.next;
+        if is_kept || after.is_none() {
+            return is_kept;
+        }
+    }
+    false
 }
 
 async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -309,6 +336,7 @@ const AFTER_HELP: &str = "\
 Examples:
   blockraft pin add bafybei…
   blockraft pin add --name backup bafybei…
+  blockraft pin add < roots.txt              one CID or path a line
   blockraft pin ls
   blockraft pin ls --name backup
   blockraft pin ls bafkrei…                  the pins that cover this block; exit code 3 without any

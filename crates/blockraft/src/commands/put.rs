@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_client::{Client, OnUnknown, PutError, PutOutcome};
 use clap::Args;
@@ -58,6 +59,9 @@ pub(crate) struct PutArguments {
 
 pub(crate) async fn run(arguments: PutArguments, output: &mut Output) -> Result<Exit, Failure> {
     check(&arguments)?;
+    if arguments.chunk.is_some_and(|chunk| u64::from(BLOCK_BYTES_MAX) < chunk) {
+        output.warn(format_args!("--chunk is lowered to {BLOCK_BYTES_MAX} bytes, the most that any block may have"));
+    }
     let files = pieces::find(&arguments.files, arguments.recursive)?;
     let client = arguments.connection.connect().await?;
     let progress = Arc::new(Progress::new(files.bytes, output.format()));

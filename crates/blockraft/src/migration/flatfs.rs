@@ -11,7 +11,7 @@ use blockraft_client::Client;
 use multibase::Base;
 use serde_json::json;
 
-use crate::commands::pin::failure;
+use crate::commands::pin::{failure, open_import};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{BATCH, Carrier};
@@ -21,26 +21,32 @@ use crate::size;
 pub(crate) async fn run(client: &Client, path: &Path, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
     let folder = find(path)?;
     // What is there already stays until the import ends.
-    let import = client.open_import().await.map_err(|error| failure(&error))?;
+    let import = open_import(client).await.map_err(|error| failure(&error))?;
     let moved = take_all(client, &folder, block_max, output).await;
-    let _expires = import.end().await;
+    import.end().await;
     moved
 }
 
 async fn take_all(client: &Client, folder: &Path, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
     let source = escaped(folder.display()).to_string();
     let mut carrier = Carrier::new(client, output);
-    let (mut present, mut unnamed) = (0_u64, 0_u64);
+    let (mut present, mut skipped) = (0_u64, 0_u64);
     let failed = |error: io::Error| Failure::failed(format_args!("reading {source}"), &error);
-    for shard in entries(folder).map_err(failed)?.into_iter().filter(|shard| is_folder(shard)) {
+    for shard in entries(folder).map_err(failed)? {
+        let listed = files_of(&shard).unwrap_or_else(|error| {
+            skipped += 1;
+            let shard = escaped(shard.display());
+            carrier.progress.suspend(|| output.complain(format_args!("{shard} was left out: {error}")));
+            Vec::new()
+        });
         let mut files = Vec::new();
-        for file in entries(&shard).map_err(failed)? {
+        for file in listed {
             // Others are unfinished writes.
             if file.extension().is_some_and(|extension| extension == "data") {
                 match name_of(&file) {
                     Some(name) => files.push((name, file)),
                     None => {
-                        unnamed += 1;
+                        skipped += 1;
                         let file = escaped(file.display());
                         carrier.progress.suspend(|| output.complain(format_args!("{file} isn't named like a block")));
                     }
@@ -52,7 +58,7 @@ async fn take_all(client: &Client, folder: &Path, block_max: usize, output: &mut
         }
     }
     carrier.progress.finish();
-    let (blocks, bytes, left_out) = (carrier.blocks, carrier.bytes, carrier.left_out() as u64 + unnamed);
+    let (blocks, bytes, left_out) = (carrier.blocks, carrier.bytes, carrier.left_out() as u64 + skipped);
     if output.format() == Format::Json {
         output.line(
             "",
@@ -64,7 +70,7 @@ async fn take_all(client: &Client, folder: &Path, block_max: usize, output: &mut
         size::human(bytes)
     ));
     output.remark("The blocks have no pins yet. Pin each root with `blockraft pin add CID` before blocks are collected; `ipfs pin ls --type=recursive` lists the roots.");
-    Ok(if unnamed == 0 { carrier.exit() } else { Exit::Failed })
+    Ok(if skipped == 0 { carrier.exit() } else { Exit::Failed })
 }
 
 /// Finds the folder with the blocks: the folder itself, or `blocks` in a repository.
@@ -91,9 +97,9 @@ fn find(path: &Path) -> Result<PathBuf, Failure> {
     Ok(folder)
 }
 
-/// Links could lead out of the repository.
-fn is_folder(path: &Path) -> bool {
-    path.symlink_metadata().is_ok_and(|found| found.is_dir())
+/// The entries of a shard; none for a file beside the shards. Links are followed, as by Kubo: every block is verified.
+fn files_of(shard: &Path) -> io::Result<Vec<PathBuf>> {
+    if fs::metadata(shard)?.is_dir() { entries(shard) } else { Ok(Vec::new()) }
 }
 
 fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
@@ -132,7 +138,7 @@ async fn take_over(
 }
 
 async fn read(name: Multihash, file: &Path, block_max: usize) -> Result<Block, String> {
-    let found = tokio::fs::symlink_metadata(file).await.map_err(|error| causes(&error))?;
+    let found = tokio::fs::metadata(file).await.map_err(|error| causes(&error))?;
     if !found.is_file() {
         return Err("it is no plain file".to_owned());
     }

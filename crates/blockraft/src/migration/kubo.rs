@@ -9,7 +9,7 @@ use blockraft_graph::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use serde_json::json;
 
-use crate::commands::pin::{exit_of, extent_name, failure, open_import};
+use crate::commands::pin::{exit_of, extent_name, failure, is_kept_whole, open_import};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{BATCH, Carrier};
@@ -35,6 +35,9 @@ struct Move<'a> {
 
 pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
     let address = rpc.address.clone();
+    if address.contains('@') {
+        output.warn("the user name and the password in the address aren't sent");
+    }
     let mut pins = PinList::read(&rpc).await.map_err(|error| unlisted(&address, &error))?;
     // Collections wait until all pins are set.
     let import = open_import(client).await.map_err(|error| failure(&error))?;
@@ -60,7 +63,20 @@ pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mu
         "{pinned} pins taken over, {present} were there already, {failed} failed; {} in {blocks} blocks fetched",
         size::human(bytes)
     ));
+    mention_mutable_files(client, &moving.rpc, output).await;
     Ok(exit.max(moving.carrier.exit()))
+}
+
+/// Kubo keeps the files of `ipfs files` and of IPFS Desktop without a pin.
+async fn mention_mutable_files(client: &Client, rpc: &Rpc, output: &Output) {
+    let files = "the files of `ipfs files` and IPFS Desktop";
+    match rpc.mutable_root().await {
+        Ok(Some(root)) if !is_kept_whole(client, &root).await => output.warn(format_args!(
+            "{files} are taken over only if pinned: run `ipfs pin add {root}`, and repeat this command"
+        )),
+        Ok(_) => {}
+        Err(error) => output.warn(format_args!("{files} may have stayed behind: {}", causes(&error))),
+    }
 }
 
 fn unlisted(address: &str, error: &RpcError) -> Failure {

@@ -102,6 +102,17 @@ impl Rpc {
         collect(self.call(&format!("block/get?arg={cid}&offline=true")).await?, bytes_max).await
     }
 
+    /// The root of Kubo's mutable files; `None` without files, or if the server doesn't know the command.
+    pub(crate) async fn mutable_root(&self) -> Result<Option<Cid>, RpcError> {
+        let answer = match self.call("files/stat?arg=/&offline=true").await {
+            Err(RpcError::Refused { status: 404 | 501, .. }) => return Ok(None),
+            answer => collect(answer?, MESSAGE_BYTES_MAX).await?,
+        };
+        let told: Value = serde_json::from_slice(&answer).unwrap_or_default();
+        let has_files = told.get("Blocks").and_then(Value::as_u64) != Some(0);
+        Ok(told.get("Hash").filter(|_| has_files).and_then(|root| root.as_str()?.parse().ok()))
+    }
+
     /// Writes all pins of one type, one JSON object a line.
     pub(crate) async fn pins(&self, kind: &str, file: &mut (impl AsyncWrite + Unpin)) -> Result<(), RpcError> {
         let mut answer = self.call(&format!("pin/ls?type={kind}&names=true&stream=true")).await?;

@@ -71,13 +71,13 @@ fn pins_move_with_their_names_and_blocks_and_nothing_is_fetched_twice() {
 }
 
 /// A server that answers each command with a status and bytes, and counts the commands.
-struct Mock {
-    address: SocketAddr,
+pub(crate) struct Mock {
+    pub(crate) address: SocketAddr,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
 impl Mock {
-    fn start(answer: impl Fn(&str) -> (u16, Vec<u8>) + Send + Sync + 'static) -> Self {
+    pub(crate) fn start(answer: impl Fn(&str) -> (u16, Vec<u8>) + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let (address, asked) = (listener.local_addr().unwrap(), Arc::<Mutex<Vec<String>>>::default());
         let (heard, answer) = (Arc::clone(&asked), Arc::new(answer));
@@ -102,7 +102,7 @@ fn serve(stream: TcpStream, heard: &Mutex<Vec<String>>, answer: &dyn Fn(&str) ->
     let _client_is_gone = stream.get_mut().write_all(&[head.as_bytes(), &body].concat());
 }
 
-fn raw(bytes: &[u8]) -> Cid {
+pub(crate) fn raw(bytes: &[u8]) -> Cid {
     Block::hash(HashCode::Sha2_256, bytes.to_vec()).cid(Codec::RAW)
 }
 

@@ -24,6 +24,8 @@ enum Source {
     File(PathBuf),
     /// An entry of a folder that is neither a file nor a link to a file.
     NoFile(PathBuf),
+    /// A folder or an entry that can't be read.
+    Unreadable(PathBuf, io::Error),
     Stdin,
 }
 
@@ -85,7 +87,7 @@ pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<Files, Failure>
         }
         let mut found = Vec::new();
         if metadata.is_dir() {
-            walk(path, &mut found).map_err(failed)?;
+            walk(path, &mut found);
         } else {
             found.push((Source::File(path.clone()), metadata.len()));
         }
@@ -97,26 +99,32 @@ pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<Files, Failure>
     Ok(Files { sources, bytes })
 }
 
-fn walk(folder: &Path, found: &mut Vec<(Source, u64)>) -> io::Result<()> {
+fn walk(folder: &Path, found: &mut Vec<(Source, u64)>) {
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
-        let mut entries = fs::read_dir(&folder)?.collect::<io::Result<Vec<_>>>()?;
+        let mut entries = match fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
+            Ok(entries) => entries,
+            Err(error) => {
+                found.push((Source::Unreadable(folder, error), 0));
+                continue;
+            }
+        };
         entries.sort_by_key(fs::DirEntry::file_name);
         let mut below = Vec::new();
         for entry in entries {
             let path = entry.path();
-            if entry.file_type()?.is_dir() {
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                 below.push(path);
                 continue;
             }
             found.push(match fs::metadata(&path) {
                 Ok(metadata) if metadata.is_file() => (Source::File(path), metadata.len()),
+                Err(error) if error.kind() != io::ErrorKind::NotFound => (Source::Unreadable(path, error), 0),
                 Ok(_) | Err(_) => (Source::NoFile(path), 0),
             });
         }
         folders.extend(below.into_iter().rev());
     }
-    Ok(())
 }
 
 /// The receiver wants no further pieces.
@@ -130,7 +138,7 @@ pub(super) fn read(
     take: impl FnMut(Result<Piece, PieceError>) -> Result<(), Unwanted>,
 ) -> Result<(), Unwanted> {
     let mut unnamed = Unnamed { hash, pieces: Vec::new(), bytes: 0, take };
-    files.sources.iter().try_for_each(|source| read_source(source, chunk, &mut unnamed))?;
+    files.sources.into_iter().try_for_each(|source| read_source(source, chunk, &mut unnamed))?;
     unnamed.name_all()
 }
 
@@ -166,13 +174,15 @@ impl<F: FnMut(Result<Piece, PieceError>) -> Result<(), Unwanted>> Unnamed<F> {
 }
 
 fn read_source<F: FnMut(Result<Piece, PieceError>) -> Result<(), Unwanted>>(
-    source: &Source,
+    source: Source,
     chunk: Option<u64>,
     unnamed: &mut Unnamed<F>,
 ) -> Result<(), Unwanted> {
+    let is_stdin = matches!(source, Source::Stdin);
     let (name, opened): (_, io::Result<Box<dyn Read>>) = match source {
         Source::File(path) => (path.display().to_string(), File::open(path).map(|file| Box::new(file) as _)),
         Source::NoFile(path) => return unnamed.fail(PieceError::NoFile { name: path.display().to_string() }),
+        Source::Unreadable(path, error) => (path.display().to_string(), Err(error)),
         Source::Stdin => ("-".to_owned(), Ok(Box::new(io::stdin().lock()))),
     };
     let mut reader = match opened {
@@ -195,7 +205,7 @@ fn read_source<F: FnMut(Result<Piece, PieceError>) -> Result<(), Unwanted>>(
             return unnamed.fail(PieceError::TooLong { name });
         }
         unnamed.add(name.clone(), offset, bytes)?;
-        if matches!(source, Source::Stdin) {
+        if is_stdin {
             // The next piece may take long to arrive.
             unnamed.name_all()?;
         }

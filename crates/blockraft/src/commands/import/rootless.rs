@@ -1,0 +1,72 @@
+//! CAR files without roots: parts of another file's graph, or blocks that get no pin. The first block tells which.
+
+use std::io;
+use std::path::Path;
+
+use blockraft_blocks::Cid;
+use blockraft_client::{Client, PinOptions};
+use blockraft_graph::car::{CarDecoder, CarItem, CarOptions};
+use tokio::io::{AsyncRead, AsyncReadExt};
+
+use crate::commands::pin::{exit_of, is_kept_whole};
+use crate::escaped::escaped;
+use crate::exit::Exit;
+use crate::output::Output;
+
+/// The first stored block, if the file has no roots. The bytes that were read go to `front`.
+pub(super) async fn sample(
+    file: &mut (impl AsyncRead + Unpin),
+    options: CarOptions,
+    front: &mut Vec<u8>,
+) -> io::Result<Option<Cid>> {
+    let mut decoder = CarDecoder::new(options);
+    while front.len() < options.block_bytes_max.saturating_add(options.header_bytes_max) {
+        match decoder.next_item() {
+            Ok(Some(CarItem::Header(header))) if !header.roots.is_empty() => break,
+            Ok(Some(CarItem::Section(section))) if section.cid.multihash().is_some() => return Ok(Some(section.cid)),
+            Ok(Some(_)) => {}
+            Ok(None) => {
+                let mut piece = Vec::with_capacity(PIECE_BYTES);
+                if file.read_buf(&mut piece).await? == 0 {
+                    break;
+                }
+                front.extend_from_slice(&piece);
+                decoder.push(piece);
+            }
+            // The import meets the same error.
+            Err(_) => break,
+        }
+    }
+    Ok(None)
+}
+
+/// Names the files whose sample has no pin once `roots` are pinned.
+pub(super) async fn check(client: &Client, files: &[(&Path, Option<&Cid>)], roots: &[Cid], output: &Output) -> Exit {
+    if files.is_empty() {
+        return Exit::Done;
+    }
+    for root in roots {
+        // The command pins all roots again, and then reports failures.
+        let pinned = client.pin_set().add(root, &PinOptions::default()).await;
+        if pinned.is_err_and(|error| exit_of(&error) == Exit::Unreachable) {
+            return Exit::Unreachable;
+        }
+    }
+    let mut exit = Exit::Done;
+    for (path, sample) in files {
+        let is_part = match sample {
+            Some(cid) if !roots.is_empty() => is_kept_whole(client, cid).await,
+            _ => false,
+        };
+        let source = escaped(path.display());
+        if is_part {
+            output.remark(format_args!("{source} names no root: only blocks below the other roots are pinned"));
+        } else {
+            output.complain(format_args!("{source} names no root, so its blocks are stored and not pinned"));
+            exit = Exit::Failed;
+        }
+    }
+    exit
+}
+
+const PIECE_BYTES: usize = 64 << 10;

@@ -1,0 +1,37 @@
+//! The roots of `pin add` and `pin rm`, as a list on standard input.
+
+use std::io::IsTerminal;
+
+use blockraft_graph::path::ContentPath;
+use tokio::io::AsyncReadExt;
+
+use crate::connection::parse_path;
+use crate::exit::Failure;
+
+/// Reads the whole list, so that a bad line is found before any change.
+pub(super) async fn read() -> Result<Vec<ContentPath>, Failure> {
+    let mut bytes = Vec::new();
+    if !std::io::stdin().is_terminal() {
+        let read = tokio::io::stdin().take(LIST_BYTES_MAX + 1).read_to_end(&mut bytes).await;
+        read.map_err(|error| Failure::failed("reading standard input", &error))?;
+    }
+    if LIST_BYTES_MAX < bytes.len() as u64 {
+        return Err(Failure::usage(format!("the list has more than {LIST_BYTES_MAX} bytes")).hint("split the list"));
+    }
+    let text = str::from_utf8(&bytes).ok().filter(|text| !text.contains('\0'));
+    let text =
+        text.ok_or_else(|| Failure::usage("standard input is no text in UTF-8").hint("save the list as UTF-8"))?;
+    let mut roots = Vec::new();
+    for (place, line) in text.trim_start_matches('\u{feff}').lines().flat_map(|line| line.split('\r')).enumerate() {
+        if !line.trim().is_empty() {
+            let wrong = |reason| Failure::usage(format!("line {} of standard input: {reason}", place + 1)).hint(FORM);
+            roots.push(parse_path(line).map_err(wrong)?);
+        }
+    }
+    if roots.is_empty() { Err(Failure::usage("no CID was given").hint(FORM)) } else { Ok(roots) }
+}
+
+const FORM: &str = "name CIDs as arguments, or give one a line on standard input, as `pin ls --quiet` prints them";
+
+/// About a million CIDs.
+const LIST_BYTES_MAX: u64 = 64 << 20;

@@ -1,0 +1,112 @@
+//! Commands use all of their input, or name the part that they leave out.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+
+use multibase::Base;
+use serde_json::json;
+
+use crate::harness::LoneNode;
+use crate::migration::{Mock, raw};
+
+#[test]
+fn marks_and_spaces_around_a_cid_are_no_part_of_it_but_those_of_a_name_are() {
+    let node = LoneNode::start();
+    let cid = node.put(b"x");
+    for (command, text) in [
+        (&["pin", "add"][..], format!("{cid}\r")),
+        (&["has"], format!("\u{feff}{cid} ")),
+        (&["cat"], format!(" /ipfs/{cid}/\r")),
+        (&["ref", "set", "site"], format!("ipfs://{cid}\r\n")),
+    ] {
+        let run = node.run(&[command, &[&text]].concat());
+        assert_eq!(run.code, 0, "{text:?}: {}", run.stderr);
+    }
+    let map = node.run_with(&["dag", "put"], "\u{feff}{\"a\":1,\"a \":2}\r\n".as_bytes());
+    assert_eq!(node.run(&["dag", "get", &format!("{}/a ", map.text().trim())]).text(), "2\n", "{}", map.stderr);
+}
+
+#[test]
+fn pins_are_set_and_removed_by_a_list() {
+    let node = LoneNode::start();
+    let (one, two) = (node.put(b"one"), node.put(b"two"));
+    let wrong = format!("{one}\r\nnonsense\r\n");
+    for (list, said) in [(wrong.as_bytes(), "line 2"), (b"\n", "no CID"), (b"\xff\xfeb\0", "UTF-8")] {
+        let run = node.run_with(&["pin", "add"], list);
+        assert!(run.code == 2 && run.stderr.contains(said), "{}", run.stderr);
+    }
+    let added = node.run_with(&["pin", "add"], format!("\u{feff}{one} \r\n\r\n{two}").as_bytes());
+    assert_eq!(added.text(), format!("{one}  pinned\n{two}  pinned\n"));
+    let removed = node.run_with(&["pin", "rm"], format!("{one}\r{two}\r").as_bytes());
+    assert_eq!(removed.text(), format!("{one}  unpinned\n{two}  unpinned\n"));
+}
+
+#[test]
+fn arguments_without_effect_get_a_warning() {
+    let node = LoneNode::start();
+    let cid = node.put(b"x");
+    let kubo = Mock::start(|_| (200, Vec::new())).address;
+    for (command, said) in [
+        (format!("pin add --json --meta a=1 --meta a=2 {cid}"), "a=1 is dropped"),
+        ("pin add --name n bafkqaaa".to_owned(), "no pin keeps the name"),
+        ("put --chunk 1GiB".to_owned(), "--chunk is lowered"),
+        (format!("import --from http://user:word@{kubo}"), "aren't sent"),
+    ] {
+        let run = node.run(&command.split(' ').collect::<Vec<_>>());
+        assert!(run.code == 0 && run.stderr.contains(said), "{command}: {}", run.stderr);
+    }
+    assert_eq!(node.run(&["pin", "add", "--name", "n", "--meta", "a=1", "--meta", "b=2", &cid]).stderr, "");
+}
+
+#[test]
+fn an_unreadable_folder_is_named_and_the_rest_is_put() {
+    let node = LoneNode::start();
+    let path = |name: &str| node.folder().join(name);
+    // Permissions don't stop root, but a path that is too long does.
+    fs::create_dir(path("x")).unwrap();
+    for _ in 0..17 {
+        fs::create_dir(path("outer")).unwrap();
+        fs::rename(path("x"), path("outer").join("b".repeat(250))).unwrap();
+        fs::rename(path("outer"), path("x")).unwrap();
+    }
+    fs::create_dir(path("x/c")).unwrap();
+    fs::write(path("x/c/file"), "file").unwrap();
+    let run = node.run(&["put", "--recursive", "x"]);
+    assert!(run.code == 1 && run.stderr.contains("putting x/bbb"), "{}", run.stderr);
+    assert_eq!(run.text(), format!("{}  x/c/file\n", raw(b"file")));
+}
+
+#[test]
+fn links_in_a_repository_are_followed_or_named() {
+    let node = LoneNode::start();
+    let path = |name: &str| node.folder().join(name);
+    fs::create_dir(path("blocks")).unwrap();
+    fs::create_dir(path("moved")).unwrap();
+    fs::write(path("blocks/SHARDING"), "/repo/flatfs/shard/v1/next-to-last/2\n").unwrap();
+    fs::write(path("bytes"), "one").unwrap();
+    let name = Base::Base32Upper.encode(raw(b"one").multihash().unwrap().as_bytes());
+    symlink(path("bytes"), path(&format!("moved/{name}.data"))).unwrap();
+    symlink(path("moved"), path("blocks/BB")).unwrap();
+    assert_eq!(node.run(&["import", "--from", "blocks"]).code, 0);
+    assert_eq!(node.run(&["get", &raw(b"one").to_string()]).stdout, b"one");
+    symlink(path("unmounted"), path("blocks/AA")).unwrap();
+    let run = node.run(&["import", "--from", "blocks"]);
+    assert!(run.code == 1 && run.stderr.contains("blocks/AA was left out"), "{}", run.stderr);
+}
+
+#[test]
+fn mutable_files_that_stay_behind_are_mentioned() {
+    let node = LoneNode::start();
+    let root = node.put(b"files");
+    let is_mentioned = |entries: u64| {
+        let stat = json!({ "Hash": root, "Blocks": entries }).to_string().into_bytes();
+        let kubo =
+            Mock::start(move |command| (200, if command.starts_with("files/") { stat.clone() } else { Vec::new() }));
+        let run = node.run(&["import", "--from", &format!("http://{}", kubo.address)]);
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        run.stderr.contains(&format!("ipfs pin add {root}"))
+    };
+    assert_eq!([0, 1].map(is_mentioned), [false, true]);
+    assert_eq!(node.run(&["pin", "add", &root]).code, 0);
+    assert!(!is_mentioned(1));
+}
