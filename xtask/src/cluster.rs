@@ -11,6 +11,8 @@
 //!
 //! With `--old`, half of the nodes run an older release at first. From half time on, the nodes are upgraded one by one.
 //!
+//! With `--files`, the clients work with files, pins and references instead of blocks, beside continuous collection.
+//!
 //! A check that can't fail proves nothing, so there is a control: the same run on nodes with ineffective syncs must
 //! fail because of lost blocks, not because of any other failure.
 
@@ -18,20 +20,24 @@ mod chronicle;
 mod course;
 mod dice;
 mod faults;
+mod files;
 mod nemesis;
 mod operator;
 mod outcome;
 mod schedule;
+mod threads;
 mod upgrade;
 
 use std::fs;
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
 
 use crate::cluster::course::Course;
+use crate::cluster::files::Files;
 use crate::cluster::nemesis::Nemesis;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::schedule::Schedule;
@@ -73,6 +79,15 @@ pub(crate) struct Cluster {
     /// disks. The run also fails if a write fails in a step that kills no node
     #[arg(long, conflicts_with_all = ["power_cut", "control"])]
     members: bool,
+
+    /// Instead of blocks, check files, pins and references: HTTP and native clients beside continuous collection. With
+    /// --old, all nodes begin old, and are upgraded under load before the faults begin
+    #[arg(long, conflicts_with_all = ["members", "control"])]
+    files: bool,
+
+    /// Threads for the tasks of every node. By default, the seed gives some nodes one thread and the others several
+    #[arg(long, value_name = "COUNT")]
+    threads: Option<NonZeroU16>,
 
     /// Cut the power of the nodes' disks too (as root, on Linux: each node gets its own ext4)
     #[arg(long)]
@@ -121,11 +136,11 @@ impl Cluster {
                 None => bail!("libeatmydata is not installed (`apt-get install libeatmydata1`)"),
             },
         };
-        let programs = Programs::find_or_build(
-            workspace,
-            &self.choice,
-            if self.release { Profile::Release } else { Profile::Dev },
-        )?;
+        let profile = if self.release { Profile::Release } else { Profile::Dev };
+        let mut programs = Programs::find_or_build(workspace, &self.choice, profile)?;
+        if self.files {
+            programs = programs.with_load_for("files", workspace, profile)?;
+        }
         let scratch = Scratch::claim(self.dir.as_deref(), &format!("cluster-{}", self.seed))?;
         let folder = scratch.path().join("cluster");
         println!(
@@ -136,9 +151,9 @@ impl Cluster {
             self.seconds,
             folder.display()
         );
-        let mut members = Members::form(&programs, &folder, self.nodes, Lifetime::Ours)?;
-        if let Some(entries) = self.log_entries() {
-            members.settings(&format!("log_entries_max = {entries}\n"))?;
+        let mut members = self.form(programs, &folder)?;
+        if let Some(settings) = self.settings() {
+            members.settings(&settings)?;
         }
         if let Some(library) = preload {
             members.preload(library);
@@ -164,7 +179,40 @@ impl Cluster {
         kept
     }
 
+    fn form(&self, programs: Programs, folder: &Path) -> Result<Members> {
+        let mut members = match &self.old {
+            Some(old) if self.files => {
+                let old = Programs::inside(&old.canonicalize().context("can't find the folder of --old")?)?;
+                let mut members = Members::form(&old, folder, self.nodes, Lifetime::Ours)?;
+                members.plan_upgrade(programs)?;
+                members
+            }
+            _ => Members::form(&programs, folder, self.nodes, Lifetime::Ours)?,
+        };
+        let threads @ [odd, even] = threads::draw(self.seed, self.threads);
+        println!("threads: {odd} in nodes 1, 3, …; {even} in nodes 2, 4, … (from release 0.2.0 on)");
+        members.threads(&threads);
+        Ok(members)
+    }
+
     fn play(&self, members: &mut Members, disks: &[Disk]) -> Result<Outcome> {
+        let mut outcome =
+            if self.files { self.files().play(members, disks)? } else { self.play_blocks(members, disks)? };
+        outcome.panics = said(members, "panicked at");
+        outcome.snapshots = said(members, "installed_snapshot").len();
+        if self.members && outcome.snapshots == 0 {
+            outcome.fallen.push("whoever joined needed no snapshot: fewer --log-entries would change that".to_owned());
+        }
+        Ok(outcome)
+    }
+
+    fn files(&self) -> Files {
+        let Self { seed, clients, seconds, .. } = *self;
+        let schedule = Schedule::draw(seed, Duration::from_secs(seconds), self.nodes, self.power_cut);
+        Files { seed, clients, seconds, schedule, settings: self.settings().unwrap_or_default() }
+    }
+
+    fn play_blocks(&self, members: &mut Members, disks: &[Disk]) -> Result<Outcome> {
         let time = Duration::from_secs(self.seconds);
         let mut upgrade = match &self.old {
             Some(old) => Some(Upgrade::begin(old, members, self.seed, time)?),
@@ -225,16 +273,12 @@ impl Cluster {
         for event in check.finish(VERIFY_TIME_MAX)? {
             outcome.see(&event);
         }
-        outcome.panics = said(members, "panicked at");
-        outcome.snapshots = said(members, "installed_snapshot").len();
-        if self.members && outcome.snapshots == 0 {
-            outcome.fallen.push("whoever joined needed no snapshot: fewer --log-entries would change that".to_owned());
-        }
         Ok(outcome)
     }
 
-    fn log_entries(&self) -> Option<u64> {
-        self.log_entries.or(self.members.then_some(MEMBERS_LOG_ENTRIES))
+    fn settings(&self) -> Option<String> {
+        let entries = self.log_entries.or(self.members.then_some(MEMBERS_LOG_ENTRIES))?;
+        Some(format!("log_entries_max = {entries}\n"))
     }
 
     /// Takes the planned steps, and further steps while there is time.
@@ -308,12 +352,19 @@ impl Cluster {
         let is_swallowed = self.control == Some(Control::SwallowedSyncs);
         let flags = [
             (self.members, " --members"),
+            (self.files, " --files"),
             (self.power_cut, " --power-cut"),
             (is_swallowed, " --control swallowed-syncs"),
             (self.release, " --release"),
         ];
         for (_, flag) in flags.iter().filter(|(is_set, _)| *is_set) {
             line.push_str(flag);
+        }
+        if let Some(threads) = self.threads {
+            line.push_str(&format!(" --threads {threads}"));
+        }
+        if let Some(programs) = &self.choice.programs {
+            line.push_str(&format!(" --programs {}", programs.display()));
         }
         if let Some(old) = &self.old {
             line.push_str(&format!(" --old {}", old.display()));

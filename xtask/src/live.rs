@@ -2,6 +2,7 @@
 
 pub(crate) mod disk;
 pub(crate) mod event;
+pub(crate) mod files_verdict;
 pub(crate) mod leftovers;
 pub(crate) mod load;
 pub(crate) mod members;

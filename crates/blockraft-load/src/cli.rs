@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use anyhow::{Context, Result};
 use blockraft_load::car::Leaves;
 use blockraft_load::crowd::Manner;
 use blockraft_load::disks::Storage;
+use blockraft_load::files::{self, FilesOptions, SiteOptions};
 use blockraft_load::kind::Kind;
 use blockraft_load::line::LineOptions;
 use blockraft_load::measure::{LoadOptions, Preparation};
@@ -66,6 +68,31 @@ enum Command {
     Check {
         #[arg(long)]
         history: PathBuf,
+    },
+    /// A recorded mix of uploads, pins, references and collections on a new cluster; removes all blocks without a pin
+    Files {
+        #[command(flatten)]
+        cluster: Cluster,
+        #[command(flatten)]
+        options: FilesOptions,
+    },
+    /// After `files`: wait until the garbage is gone, read every tree from every node, and unpin the trees
+    FilesVerify {
+        #[command(flatten)]
+        cluster: Cluster,
+        #[command(flatten)]
+        options: SiteOptions,
+    },
+    /// Judge a history of `files` and `files-verify`
+    FilesCheck {
+        #[arg(long)]
+        history: PathBuf,
+        /// The times in which nodes were down or paused
+        #[arg(long)]
+        outages: PathBuf,
+        /// The number of nodes
+        #[arg(long)]
+        nodes: NonZeroUsize,
     },
     /// Store a tree of files
     Store {
@@ -292,6 +319,11 @@ impl Cli {
                 Event::Judged(judge::judge(&history::read(&history)?)).tell();
                 Ok(())
             }
+            Command::Files { cluster, options } => files::run(recorded_client::load(&cluster.dir)?, options).await,
+            Command::FilesVerify { cluster, options } => {
+                files::verify(recorded_client::load(&cluster.dir)?, options).await
+            }
+            Command::FilesCheck { history, outages, nodes } => files::check(&history, &outages, nodes.get()),
             Command::Store { cluster, tree: TreeArguments { tree, bytes_max }, clients, history } => {
                 let options = StoreOptions { tree, bytes_max, clients, history };
                 store::store(recorded_client::load(&cluster.dir)?, options).await

@@ -17,6 +17,8 @@
 //! [`pipe`] also uses a node's block store: it is the baseline for a cluster's puts, and takes no part in judging. No
 //! other crate depends on this one.
 //!
+//! [`files`] has a load and a judge of its own, for files, pins and references.
+//!
 //! [`relay`] stands between a cluster and its clients, and makes loopback a slow or lossy [`line`](mod@line).
 //!
 //! # Example
@@ -54,6 +56,7 @@ pub mod clock;
 pub mod crowd;
 pub mod disks;
 pub mod etcd;
+pub mod files;
 pub mod floors;
 pub mod gaps;
 pub mod history;

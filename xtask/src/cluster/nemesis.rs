@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 
 use crate::cluster::faults::{Fault, Victim};
+use crate::cluster::operator::unix_ms;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::schedule::{Schedule, Stroke};
 use crate::live::disk::Disk;
@@ -20,10 +21,12 @@ pub(crate) struct Nemesis {
     strokes: Vec<Stroke>,
     /// Faults to end, with the times.
     wounds: Vec<Wound>,
+    outages: String,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Wound {
+    from_unix_ms: u64,
     until: Duration,
     fault: Fault,
     place: usize,
@@ -33,7 +36,7 @@ impl Nemesis {
     pub(crate) fn new(schedule: Schedule) -> Self {
         let mut strokes = schedule.strokes;
         strokes.reverse();
-        Self { begun: Instant::now(), strokes, wounds: Vec::new() }
+        Self { begun: Instant::now(), strokes, wounds: Vec::new(), outages: String::new() }
     }
 
     /// The time until the next action; `None` after the last.
@@ -52,6 +55,11 @@ impl Nemesis {
         self.wounds.iter().any(|wound| wound.place == place)
     }
 
+    /// A line of JSON for each ended fault of a node.
+    pub(crate) fn outages(&self) -> &str {
+        &self.outages
+    }
+
     /// Carries out the due actions.
     pub(crate) fn act(&mut self, members: &mut Members, disks: &[Disk], outcome: &mut Outcome) -> Result<()> {
         let now = self.begun.elapsed();
@@ -59,7 +67,7 @@ impl Nemesis {
         let (due, later) = self.wounds.drain(..).partition::<Vec<_>, _>(|wound| wound.until <= now);
         self.wounds = later;
         for wound in due {
-            mend(wound, members)?;
+            self.mend(wound, members)?;
         }
         if self.strokes.last().is_some_and(|stroke| stroke.at <= now)
             && let Some(stroke) = self.strokes.pop()
@@ -71,8 +79,8 @@ impl Nemesis {
 
     /// Ends all lasting faults.
     pub(crate) fn heal(&mut self, members: &mut Members) -> Result<()> {
-        for wound in self.wounds.drain(..) {
-            mend(wound, members)?;
+        for wound in std::mem::take(&mut self.wounds) {
+            self.mend(wound, members)?;
         }
         members.start_all()
     }
@@ -98,6 +106,7 @@ impl Nemesis {
             words::time(stroke.lasts)
         );
         outcome.struck(stroke.fault);
+        let from_unix_ms = unix_ms();
         // A power cut hits all affected disks at the same moment.
         if stroke.fault == Fault::PowerCut {
             for &place in &hurt {
@@ -123,19 +132,22 @@ impl Nemesis {
                     }
                 }
             }
-            self.wounds.push(Wound { until: self.begun.elapsed() + stroke.lasts, fault: stroke.fault, place });
+            let until = self.begun.elapsed() + stroke.lasts;
+            self.wounds.push(Wound { from_unix_ms, until, fault: stroke.fault, place });
         }
         Ok(())
+    }
+
+    fn mend(&mut self, wound: Wound, members: &mut Members) -> Result<()> {
+        let outage = serde_json::json!({ "node": wound.place + 1, "unix_ms": [wound.from_unix_ms, unix_ms()] });
+        self.outages.push_str(&format!("{outage}\n"));
+        match wound.fault {
+            Fault::Kill | Fault::Stop | Fault::PowerCut => members.start(wound.place),
+            Fault::Pause => members.node(wound.place).map_or(Ok(()), |node| node.signal(Signal::Continue)),
+        }
     }
 }
 
 fn own_disk(disks: &[Disk], place: usize) -> Result<&Disk> {
     disks.get(place).context("power is cut only where the disks are our own")
-}
-
-fn mend(wound: Wound, members: &mut Members) -> Result<()> {
-    match wound.fault {
-        Fault::Kill | Fault::Stop | Fault::PowerCut => members.start(wound.place),
-        Fault::Pause => members.node(wound.place).map_or(Ok(()), |node| node.signal(Signal::Continue)),
-    }
 }

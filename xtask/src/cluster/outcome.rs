@@ -8,6 +8,7 @@ use std::{fs, thread};
 use crate::cluster::chronicle::Chronicle;
 use crate::cluster::faults::Fault;
 use crate::live::event::{Event, Judged, Verified};
+use crate::live::files_verdict::FilesVerdict;
 use crate::live::words;
 
 /// All observations of a run.
@@ -18,6 +19,8 @@ pub(crate) struct Outcome {
     gaps_ms: Vec<u64>,
     verified: Vec<Verified>,
     judged: Option<Judged>,
+    /// In a run with files, the verdict takes the place of `verified` and `judged`.
+    files: Option<FilesVerdict>,
     bytes: u64,
     /// Membership changes, with their costs.
     pub(crate) chronicle: Chronicle,
@@ -40,6 +43,7 @@ impl Outcome {
             Event::Gap { client: None, ms, .. } => self.gaps_ms.push(*ms),
             Event::Verified(node) => self.verified.push(*node),
             Event::Judged(judged) => self.judged = Some(judged.clone()),
+            Event::FilesJudged(verdict) => self.files = Some(verdict.clone()),
             Event::Done { bytes, .. } => self.bytes += bytes,
             Event::Started { .. }
             | Event::Progress { .. }
@@ -84,9 +88,12 @@ impl Outcome {
                 }
             }
             Some(_) => {}
-            None => broken.push("nothing was judged".to_owned()),
+            None => match &self.files {
+                Some(verdict) => broken.extend(verdict.broken()),
+                None => broken.push("nothing was judged".to_owned()),
+            },
         }
-        if self.verified.is_empty() {
+        if self.verified.is_empty() && self.files.is_none() {
             broken.push("nothing was read back".to_owned());
         }
         broken.extend(self.chronicle.broken());
@@ -140,6 +147,9 @@ impl Outcome {
             }
             None => {}
         }
+        for (name, value) in self.files.iter().flat_map(FilesVerdict::lines) {
+            line(name, value);
+        }
         for sentence in self.fallen.iter().chain(&self.panics) {
             line("", sentence.clone());
         }
@@ -176,6 +186,21 @@ mod tests {
         assert_eq!(clean().broken(), None);
         assert_eq!(Outcome { judged: None, ..clean() }.broken().unwrap(), "nothing was judged");
         assert_eq!(Outcome { verified: Vec::new(), ..clean() }.broken().unwrap(), "nothing was read back");
+    }
+
+    #[test]
+    fn a_run_with_files_fails_by_a_violation_and_by_a_lack() {
+        let broken = |violations: &str, lacks: &str| {
+            let phases = format!(r#"[{{"phase":"calm","counts":{{}},"lacks":{lacks}}}]"#);
+            let line =
+                format!(r#"{{"event":"files-judged","violations":{violations},"examples":[],"phases":{phases}}}"#);
+            let mut outcome = Outcome::default();
+            outcome.see(&serde_json::from_str(&line).unwrap());
+            outcome.broken()
+        };
+        assert_eq!(broken("{}", "[]"), None);
+        assert_eq!(broken(r#"{"pin-lost":2}"#, "[]").unwrap(), "violations: pin-lost 2");
+        assert!(broken("{}", r#"["collected-blocks"]"#).unwrap().ends_with("lacks collected-blocks"));
     }
 
     #[test]

@@ -26,6 +26,7 @@ pub(crate) struct Members {
     folder: PathBuf,
     lifetime: Lifetime,
     preload: Option<PathBuf>,
+    threads: Vec<u16>,
     settings: Option<String>,
     nodes: Vec<Option<Node>>,
     /// Places without a member, mostly of removed nodes.
@@ -64,6 +65,7 @@ impl Members {
             folder: folder.to_owned(),
             lifetime,
             preload: None,
+            threads: Vec::new(),
             settings: None,
             nodes,
             gone: BTreeSet::new(),
@@ -77,6 +79,12 @@ impl Members {
         }
         self.old = Some(Old { programs, places, load });
         Ok(())
+    }
+
+    /// Makes `newer` the release of the load generator and of upgrades. All nodes keep the release that formed the cluster.
+    pub(crate) fn plan_upgrade(&mut self, newer: Programs) -> Result<()> {
+        let older = std::mem::replace(&mut self.programs, newer);
+        self.run_old(older, (0..self.count()).collect(), Load::New)
     }
 
     /// The places of nodes that run the older release.
@@ -170,6 +178,11 @@ impl Members {
         self.preload = Some(library);
     }
 
+    /// Gives the nodes these numbers of threads in turn, from their next start on.
+    pub(crate) fn threads(&mut self, threads: &[u16]) {
+        self.threads = threads.to_vec();
+    }
+
     pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }
@@ -203,6 +216,7 @@ impl Members {
             data: self.data(place),
             log: self.log(place),
             preload: self.preload.clone(),
+            threads: self.threads.iter().cycle().nth(place).copied(),
             lifetime: self.lifetime,
         };
         let slot = self.nodes.get_mut(place).context("no such node")?;

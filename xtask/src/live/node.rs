@@ -36,6 +36,8 @@ pub(crate) struct Launch {
     pub(crate) log: PathBuf,
     /// A library to load into the process first.
     pub(crate) preload: Option<PathBuf>,
+    /// The number of threads for tasks; `None` leaves the choice to the node.
+    pub(crate) threads: Option<u16>,
     pub(crate) lifetime: Lifetime,
 }
 
@@ -49,6 +51,9 @@ impl Node {
         command.arg("serve").arg("--data").arg(&launch.data);
         if let Some(library) = &launch.preload {
             command.env("LD_PRELOAD", library);
+        }
+        if let Some(threads) = launch.threads {
+            command.env("BLOCKRAFT_THREADS", threads.to_string());
         }
         let child = command.stdin(Stdio::null()).stdout(append(&launch.log)?).stderr(append(&launch.log)?).spawn();
         let child = child.with_context(|| format!("can't start {}", launch.program.display()))?;

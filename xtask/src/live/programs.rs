@@ -1,6 +1,7 @@
 //! Finds or builds the two programs of a live cluster.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -24,7 +25,7 @@ pub(crate) enum Profile {
 pub(crate) struct Choice {
     /// Run `blockraft` and `blockraft-load` from this folder, such as an older release's, instead of building them
     #[arg(long, value_name = "DIR")]
-    programs: Option<PathBuf>,
+    pub(crate) programs: Option<PathBuf>,
 }
 
 /// The paths of the programs.
@@ -54,6 +55,15 @@ impl Programs {
             }
         }
         Ok(programs)
+    }
+
+    /// Replaces a load generator without `command` by the current load generator.
+    pub(crate) fn with_load_for(self, command: &str, workspace: &Workspace, profile: Profile) -> Result<Self> {
+        if process::capture(Command::new(&self.load).args(["help", command])).is_ok() {
+            return Ok(self);
+        }
+        println!("{} has no command `{command}`: the current load generator takes its place", self.load.display());
+        Ok(Self { load: Self::build(workspace, profile)?.load, ..self })
     }
 
     fn build(workspace: &Workspace, profile: Profile) -> Result<Self> {
