@@ -17,6 +17,7 @@ use crate::member::Member;
 use crate::oracle::Oracle;
 use crate::pinner::Pinner;
 use crate::place::place_of;
+use crate::requester::Requester;
 use crate::session::Session;
 use crate::stage::{End, Heard, Stage};
 use crate::weather::Weather;
@@ -57,6 +58,8 @@ struct Client {
     importer: Option<Importer>,
     /// The state of the client of gradual pins.
     pinner: Option<Pinner>,
+    /// The state of a client that requests pins.
+    requester: Option<Requester>,
 }
 
 /// How a client writes.
@@ -120,6 +123,20 @@ impl Clients {
         }
     }
 
+    /// Adds clients that request the same pins to some worlds. The client of gradual pins releases any pin without a
+    /// request, so its worlds get none.
+    pub(crate) fn draw_requesters(&mut self, stage: &mut Stage, mut chance: Chance) {
+        let first = self.clients.len();
+        if first == 0 || (0..first).any(|client| self.is_pinner(client)) || !chance.permille(200) {
+            return;
+        }
+        for client in first..first + chance.between(2, 4) as usize {
+            let requester = Some(Requester::new(Chance::new(chance.draw(), 0)));
+            self.clients.push(Client { home: client % stage.weather.nodes, requester, ..Client::default() });
+            self.think(stage, client);
+        }
+    }
+
     fn is_pinner(&self, client: usize) -> bool {
         self.clients.get(client).is_some_and(|client| client.pinner.is_some())
     }
@@ -132,6 +149,7 @@ impl Clients {
         let delay = stage.weather.think.draw(&mut self.chance);
         // A pin takes many requests.
         let delay = if self.is_pinner(client) { delay / 2 } else { delay };
+        let delay = self.clients[client].requester.as_mut().map_or(delay, |requester| requester.delay(delay));
         stage.after(delay, 0, None, What::Client { client });
     }
 
@@ -209,6 +227,10 @@ impl Clients {
                     }
                 }
             }
+            if let Some(requester) = &mut listener.requester {
+                let verdict = requester.hear(end, &mut stage.oracle);
+                stage.judge(verdict);
+            }
             let was_import = listener.importer.as_mut().is_some_and(|importer| importer.hear(end));
             if let Some((import, blocks)) = listener.importer.as_ref().and_then(Importer::relies_on) {
                 blocks.iter().for_each(|block| stage.oracle.rely(import, *block.multihash()));
@@ -243,6 +265,9 @@ impl Clients {
     }
 
     fn choose(&mut self, stage: &Stage, client: usize) -> Wanted {
+        if let Some(requester) = &mut self.clients[client].requester {
+            return requester.ask(&stage.oracle);
+        }
         if let Some(pinner) = &mut self.clients[client].pinner
             && let Some(wanted) = pinner.ask(&stage.oracle, &self.blocks)
         {

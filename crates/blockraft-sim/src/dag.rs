@@ -116,6 +116,11 @@ impl Dag {
         met.map(|vertex| vertex.multihash).chain(self.gradual.held()).collect()
     }
 
+    /// Whether an immediate pin exists.
+    pub(crate) fn has_pin(&self, root: Vertex, mode: PinMode) -> bool {
+        self.pins.contains(&(root, mode))
+    }
+
     pub(crate) fn unpin(&mut self, root: Vertex, mode: PinMode) -> Outcome {
         if self.pins.remove(&(root, mode)) { Outcome::Unpinned } else { Outcome::NotPinned }
     }

@@ -10,7 +10,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{Command, GraphCommand, Row, RowPage};
+use blockraft_catalog::{Command, GraphCommand, RequestCommand, Row, RowPage};
 use blockraft_exchange::{Input, PutId};
 use blockraft_member::batch_course::BatchCourse;
 use blockraft_member::consistency::Consistency;
@@ -38,8 +38,10 @@ pub(crate) enum Wanted {
     OpenSession,
     /// A command without session and payload.
     Command(Command),
-    /// A command that only the newest release knows.
+    /// A command for gradual pins or references, without a session.
     Graph(GraphCommand),
+    /// A whole request, whose outcome a session records.
+    Request(RequestCommand, Option<Turn>),
     Read(Multihash, Consistency),
     /// Several blocks together.
     Batch(Vec<Multihash>, Consistency),
@@ -172,7 +174,12 @@ impl Desk {
             }
             Wanted::Batch(_, consistency) => self.batch(stage, life, id, consistency),
             Wanted::List { consistency, .. } | Wanted::Count(consistency) => self.survey(stage, life, id, consistency),
-            Wanted::Put(..) | Wanted::Delete(..) | Wanted::OpenSession | Wanted::Command(_) | Wanted::Graph(_) => {
+            Wanted::Put(..)
+            | Wanted::Delete(..)
+            | Wanted::OpenSession
+            | Wanted::Command(_)
+            | Wanted::Graph(_)
+            | Wanted::Request(..) => {
                 self.write(stage, life, id);
             }
         }
@@ -374,7 +381,7 @@ impl Wanted {
     /// Whether the operation must happen at most once although no session ensures it.
     const fn is_once(&self) -> bool {
         match self {
-            Self::Put(_, turn) | Self::Delete(_, turn) => turn.is_none(),
+            Self::Put(_, turn) | Self::Delete(_, turn) | Self::Request(_, turn) => turn.is_none(),
             Self::Command(command) => matches!(
                 command,
                 Command::EndImport { .. } | Command::Pin { .. } | Command::Unpin { .. } | Command::Collect { .. }
@@ -389,6 +396,7 @@ impl Wanted {
         match self {
             Self::Put(block, _) => Self::Put(block, Some(turn)),
             Self::Delete(name, _) => Self::Delete(name, Some(turn)),
+            Self::Request(command, _) => Self::Request(command, Some(turn)),
             Self::OpenSession
             | Self::Command(_)
             | Self::Graph(_)

@@ -59,6 +59,8 @@ pub enum Law {
     BehindItsPastIsSilent,
     /// No member sees proof of damage or wrong behaviour, in itself or in others.
     NoAlarm,
+    /// An acknowledged pin stays complete until a client's request removes or replaces it.
+    AcknowledgedPinStays,
 }
 
 /// A law was broken.

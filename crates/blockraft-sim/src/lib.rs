@@ -35,6 +35,7 @@
 //!                     fork     the judges that a node has for itself once it went on alone
 //!                     oracle   the committed entries and what follows from them
 //!                     pins     the steps of gradual pins, and pin_audit their laws in a node's catalog
+//!                     pin_rules  what requests do to pins, and promises which pins were acknowledged
 //!                     ledger   which commands of sessions were carried out, and which sessions expired
 //!                     history  what an answer to a read must say, and listing what all its pages together
 //! ```
@@ -86,6 +87,8 @@
 //! close the connection, so lasting one-way links are left to the tests of the core.
 //!
 //! Gradual pins: a client asks for the steps, in place of a node's own task. A step has one to three vertices.
+//! Clients also follow production's course of a request for a pin, so the steps of one request may go through several
+//! nodes. All members know request commands.
 //!
 //! Rollbacks: a node with rolled-back or empty disks first meets only peers that remember more than its disks hold.
 //! Without a reachable peer of that kind, a real node would go on with the others, and no law could be demanded of it;
@@ -144,12 +147,16 @@ mod nemesis;
 mod network;
 mod oracle;
 mod pin_audit;
+mod pin_rules;
 mod pinner;
 mod pins;
 mod place;
+mod promises;
 mod references;
+mod requester;
 mod session;
 mod shadow;
+mod shared_graph;
 mod stage;
 mod testimony;
 mod world;

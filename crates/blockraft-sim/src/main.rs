@@ -70,7 +70,7 @@ struct Cli {
     #[arg(long)]
     nodes: Option<usize>,
 
-    /// Maximum number of clients, besides the client of gradual pins
+    /// Maximum number of clients, besides the clients of gradual pins
     #[arg(long)]
     clients: Option<usize>,
 

@@ -197,6 +197,18 @@ marks! {
     WentOnAlone = "a node went on alone beside a majority that lived",
     /// A majority went on while all other nodes were down.
     QuorumAlone = "a quorum went on alone",
+    /// A request failed for missing blocks, and its incomplete pin was released.
+    FailedRequestReleased = "a failed request released its pin",
+    /// A failed request was so slow that its pin was complete, and acknowledged to a client.
+    FailedBesideAcknowledged = "a failed request met an acknowledged pin",
+    /// A request removed or replaced an acknowledged pin.
+    AcknowledgedPinRemoved = "an acknowledged pin was removed",
+    /// A removal took a pin, and left the pin with the other version of the CID.
+    OtherSpellingStayed = "a removal left the pin of the other spelling",
+    /// A request command was committed again in a later term.
+    RequestRepeated = "a request command was repeated in a later term",
+    /// A request for a pin was committed again after the release of its pin.
+    RepeatedAfterRelease = "a repeated request found its pin gone",
 }
 
 impl Mark {

@@ -1,13 +1,15 @@
 //! The committed history that every replica must agree with, and the catalog derived from it.
 
+mod requests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, AnyRequest, CarriedBond, CatalogState, Command, GraphCommand, GraphOutcome, Label, Names,
-    Outcome, PinId, PinMode, PinPhase, ReferenceChange, Row, Session, SessionLimits, Settled, StepLimits, Vertex,
-    batch,
+    Outcome, PinId, PinMode, PinPhase, PinRoot, ReferenceChange, Row, Session, SessionLimits, Settled, StepLimits,
+    Vertex, batch,
 };
 use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, SessionId, Term, Turn};
 
@@ -16,6 +18,7 @@ use crate::law::{Law, Verdict, demand};
 use crate::ledger::{Ledger, is_refusal};
 use crate::marks::Mark;
 use crate::pins::{Pin, PinPicture, PinRequest, Pins};
+use crate::promises::Promises;
 use crate::references::{Named, References};
 use crate::time::Time;
 
@@ -31,6 +34,7 @@ pub(crate) struct Oracle {
     catalog: BTreeMap<Multihash, Row>,
     ledger: Ledger,
     dag: Dag,
+    promises: Promises,
     pub(crate) references: References,
     /// The outcomes of graph commands, by the entry and the number in the entry.
     graph_outcomes: BTreeMap<(LogIndex, u32), GraphOutcome>,
@@ -111,6 +115,7 @@ impl Oracle {
             catalog: BTreeMap::new(),
             ledger: Ledger::new(sessions),
             dag: Dag::new(steps),
+            promises: Promises::new(),
             references: References::new(),
             graph_outcomes: BTreeMap::new(),
             marks: Vec::new(),
@@ -171,7 +176,7 @@ impl Oracle {
         let mut outcomes = Vec::with_capacity(requests.len());
         for (number, request) in (0..).zip(&requests) {
             let said = said.get(number as usize);
-            if let (Some(turn), Some(said)) = (&request.turn, said) {
+            if let (Some(turn), AnyCommand::Basic(_), Some(said)) = (&request.turn, &request.command, said) {
                 self.ledger.judge_claim(turn, position, *said)?;
             }
             let settled = self.settle(position, number, request)?;
@@ -184,11 +189,15 @@ impl Oracle {
         let bytes = self.catalog.values().map(|row| u64::from(row.length)).sum();
         let count = (self.catalog.len() as u64, bytes);
         self.committed.push(Committed { position, chain: entry.head.chain, outcomes, requests, count });
-        Ok(())
+        self.promises.judge(self.pins())
     }
 
     fn settle(&mut self, position: Position, number: u32, request: &AnyRequest) -> Result<Settled, (Law, String)> {
         let AnyRequest { turn, command } = request;
+        if let AnyCommand::Graph(GraphCommand::Request(command)) = command {
+            self.settle_request(position, number, turn.as_ref(), command)?;
+            return Ok(Settled { outcome: Outcome::Nothing, position });
+        }
         if let Some(settled) = turn.as_ref().and_then(|turn| self.ledger.meet(turn, position)) {
             return Ok(settled);
         }
@@ -210,12 +219,13 @@ impl Oracle {
     fn obey_graph(&mut self, position: Position, number: u32, command: &GraphCommand) -> Verdict {
         let outcome = match command {
             GraphCommand::OpenPin { root, mode, name, notes } => {
-                let request = PinRequest { root: *root, mode: *mode, name: name.clone(), notes: notes.clone() };
+                let request =
+                    PinRequest { root: PinRoot::any(*root), mode: *mode, name: name.clone(), notes: notes.clone() };
                 self.dag.gradual.open(PinId { opened: position.index, number }, request)
             }
             GraphCommand::AdvancePin { pin } => {
                 let before = self.dag.held();
-                let outcome = self.dag.advance(&self.catalog, *pin);
+                let outcome = self.rules().advance(*pin);
                 self.renew_unheld(&before, position);
                 outcome
             }
@@ -280,7 +290,7 @@ impl Oracle {
         if import.is_some_and(|import| !self.dag.imports().contains_key(&import)) {
             return GraphOutcome::ImportExpired;
         }
-        match pin.map(|id| self.pins().all().get(&id).map(|pin| pin.phase)) {
+        match pin.map(|id| self.pins().phase(id)) {
             Some(None) => return GraphOutcome::PinAbsent,
             Some(Some(PinPhase::Filling | PinPhase::Releasing)) => return GraphOutcome::PinIncomplete,
             Some(Some(PinPhase::Complete)) | None => {}

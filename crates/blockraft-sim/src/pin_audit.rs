@@ -60,7 +60,12 @@ impl PinAudit {
 
     pub(crate) fn pictures(&self) -> BTreeMap<PinId, PinPicture> {
         let picture = |id: &PinId, pin: &GradualPin| PinPicture {
-            request: PinRequest { root: pin.root, mode: pin.mode, name: pin.name.clone(), notes: pin.notes.clone() },
+            request: PinRequest {
+                root: pin.spelled_root(),
+                mode: pin.mode,
+                name: pin.name.clone(),
+                notes: pin.notes.clone(),
+            },
             phase: pin.phase,
             held: self.holds.get(id).cloned().unwrap_or_default(),
             counts: (pin.vertices, pin.blocks, pin.bytes),

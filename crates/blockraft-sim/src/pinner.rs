@@ -43,7 +43,7 @@ impl Pinner {
         };
         // Some requests name a pin that is gone.
         let id = oracle.pins().released().filter(|_| self.chance.permille(100)).unwrap_or(id);
-        let root = pin.request.root;
+        let root = pin.request.root.vertex();
         Some(Wanted::Graph(match self.chance.below(10) {
             0 => GraphCommand::ReleasePin { pin: id },
             1 | 2 if pin.phase == PinPhase::Complete => GraphCommand::ReleasePin { pin: id },
@@ -91,7 +91,8 @@ impl Pinner {
 
     /// Draws a collection of blocks that a pin holds, wants or has given back.
     fn collect(&mut self, pin: &Pin) -> GraphCommand {
-        let near: Vec<Vertex> = pin.wanted().chain(pin.held.iter().copied()).chain([pin.request.root]).collect();
+        let near: Vec<Vertex> =
+            pin.wanted().chain(pin.held.iter().copied()).chain([pin.request.root.vertex()]).collect();
         let names = (0..2).filter_map(|_| self.chance.pick(&near)).map(|vertex| vertex.multihash).collect();
         GraphCommand::CollectOlder { names: Names::new(names).unwrap_or_default(), before: LogIndex(u64::MAX) }
     }
@@ -107,6 +108,3 @@ const PINS_MAX: usize = 3;
 
 /// How many of the newest blocks can become a root or a link.
 const RECENT: u64 = 5;
-
-#[cfg(test)]
-mod tests;

@@ -5,7 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{GraphOutcome, Label, Links, Notes, PinId, PinMode, PinPhase, Row, StepLimits, Vertex};
+use blockraft_catalog::{
+    GraphOutcome, Label, Links, Notes, PinId, PinMode, PinPhase, PinRoot, Row, StepLimits, Vertex,
+};
 
 /// The gradual pins after the last entry.
 #[derive(Clone, Debug)]
@@ -22,6 +24,7 @@ pub(crate) struct Pin {
     pub(crate) request: PinRequest,
     pub(crate) phase: PinPhase,
     pub(crate) held: BTreeSet<Vertex>,
+    pub(crate) terms: Terms,
     /// The vertices that no step has examined yet.
     ahead: Round,
     /// The vertices that a step found without block or without links.
@@ -33,10 +36,19 @@ pub(crate) struct Pin {
 /// The choices of the client that opened a pin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PinRequest {
-    pub(crate) root: Vertex,
+    pub(crate) root: PinRoot,
     pub(crate) mode: PinMode,
     pub(crate) name: Label,
     pub(crate) notes: Notes,
+}
+
+/// What the requests for a pin have added.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Terms {
+    /// Whether the pin stays after a failed request.
+    pub(crate) waits: bool,
+    /// The root whose direct pins without a name go when the pin is complete.
+    pub(crate) replaces_direct: Option<PinRoot>,
 }
 
 /// A gradual pin as a catalog shows it.
@@ -73,6 +85,14 @@ impl Pins {
         self.released
     }
 
+    pub(crate) fn phase(&self, id: PinId) -> Option<PinPhase> {
+        self.all.get(&id).map(|pin| pin.phase)
+    }
+
+    pub(crate) fn terms(&mut self, id: PinId) -> Option<&mut Terms> {
+        self.all.get_mut(&id).map(|pin| &mut pin.terms)
+    }
+
     /// Whether a pin was ever opened.
     pub(crate) fn is_used(&self) -> bool {
         !self.all.is_empty() || self.released.is_some()
@@ -90,17 +110,17 @@ impl Pins {
                 return GraphOutcome::PinExists { pin: *known };
             }
         }
-        let ahead = Round { vertices: BTreeSet::from([request.root]), last: None };
-        let (held, lacking) = (BTreeSet::new(), Round::default());
-        self.all.insert(id, Pin { request, phase: PinPhase::Filling, held, ahead, lacking, missed: 0 });
+        let ahead = Round { vertices: BTreeSet::from([request.root.vertex()]), last: None };
+        let (held, terms, lacking) = (BTreeSet::new(), Terms::default(), Round::default());
+        self.all.insert(id, Pin { request, phase: PinPhase::Filling, held, terms, ahead, lacking, missed: 0 });
         GraphOutcome::PinOpened { pin: id }
     }
 
     pub(crate) fn release(&mut self, id: PinId) -> GraphOutcome {
         let Some(pin) = self.all.get_mut(&id) else { return GraphOutcome::PinAbsent };
         pin.phase = PinPhase::Releasing;
-        if pin.held.contains(&pin.request.root) {
-            pin.ahead.vertices.insert(pin.request.root);
+        if pin.held.contains(&pin.request.root.vertex()) {
+            pin.ahead.vertices.insert(pin.request.root.vertex());
         }
         GraphOutcome::PinReleasing
     }

@@ -1,5 +1,7 @@
 //! Worlds without a breach, and judges that must reject wrong histories.
 
+mod pins;
+
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::{self, BatchLimits};
 use blockraft_catalog::{Command, Outcome, Request, Row, RowPage, SessionLimits, Settled, StepLimits};

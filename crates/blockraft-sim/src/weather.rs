@@ -92,7 +92,7 @@ pub struct Weather {
     pub downtime: Span,
     /// The capacity of a block store that is short of room, in bytes.
     pub store_bytes: u64,
-    /// How many clients there are, besides the client of gradual pins that some worlds have.
+    /// How many clients there are, besides the clients of gradual pins that some worlds have.
     pub clients: usize,
     /// How long a client waits between two requests.
     pub think: Span,

@@ -46,6 +46,7 @@ impl World {
 
         let mut clients = Clients::new(&mut stage, Chance::new(seed, 4), Chance::new(seed, 9), Chance::new(seed, 11));
         clients.draw_pinner(&mut stage, Chance::new(seed, 14));
+        clients.draw_requesters(&mut stage, Chance::new(seed, 15));
         let nemesis = Nemesis::new(&mut stage, Chance::new(seed, 5));
         Self { stage, members, clients, nemesis, awaited: late.map(|(founder, _)| founder) }
     }

@@ -45,6 +45,7 @@ impl Desk {
             Wanted::OpenSession => WriteCourse::command(None, Command::OpenSession, &limits),
             Wanted::Command(command) => WriteCourse::command(None, command.clone(), &limits),
             Wanted::Graph(command) => WriteCourse::command(None, command.clone(), &limits),
+            Wanted::Request(command, turn) => WriteCourse::command(*turn, command.clone(), &limits),
             Wanted::Read(..) | Wanted::Batch(..) | Wanted::List { .. } | Wanted::Count(_) => return,
         };
         self.courses.insert(id, course);

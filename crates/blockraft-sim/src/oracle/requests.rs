@@ -1,0 +1,123 @@
+//! Request commands in the committed history, and their repetitions.
+
+use blockraft_catalog::{GraphOutcome, Outcome, PinId, PinMode, PinRoot, RequestCommand, Settled, Vertex};
+use blockraft_types::{Position, Turn};
+
+use crate::law::{Law, Verdict};
+use crate::marks::Mark;
+use crate::oracle::Oracle;
+use crate::pin_rules::PinRules;
+
+impl Oracle {
+    /// Notes and judges the answer that a pin is set.
+    pub(crate) fn acknowledge_pin(&mut self, pin: PinId) -> Verdict {
+        self.promises.acknowledge(pin);
+        self.promises.judge(self.pins())
+    }
+
+    pub(super) fn settle_request(
+        &mut self,
+        position: Position,
+        number: u32,
+        turn: Option<&Turn>,
+        command: &RequestCommand,
+    ) -> Verdict {
+        let outcome = if let Some(first) = turn.and_then(|turn| self.ledger.meet(turn, position)) {
+            self.marks.extend((first.position.term < position.term).then_some(Mark::RequestRepeated));
+            self.recall(turn, command, first)
+        } else {
+            let before = self.dag.held();
+            let outcome = self.obey_request(position, number, turn, command)?;
+            self.renew_unheld(&before, position);
+            if let Some(turn) = turn {
+                self.ledger.settle(turn, Settled { outcome: code_of(outcome), position });
+            }
+            outcome
+        };
+        self.graph_outcomes.insert((position.index, number), outcome);
+        Ok(())
+    }
+
+    pub(super) const fn rules(&mut self) -> PinRules<'_> {
+        PinRules { dag: &mut self.dag, rows: &self.catalog, promises: &mut self.promises, marks: &mut self.marks }
+    }
+
+    fn obey_request(
+        &mut self,
+        position: Position,
+        number: u32,
+        turn: Option<&Turn>,
+        command: &RequestCommand,
+    ) -> Result<GraphOutcome, (Law, String)> {
+        Ok(match command {
+            RequestCommand::Enable => GraphOutcome::Enabled,
+            RequestCommand::OpenImport(holder) => {
+                let import = holder.import(position.index, number, turn);
+                let is_opened = self.dag.open(import) == Outcome::ImportOpened;
+                if is_opened { GraphOutcome::ImportOpened { import } } else { GraphOutcome::ImportsFull }
+            }
+            RequestCommand::AddPin(request) => self.rules().add(PinId { opened: position.index, number }, request),
+            RequestCommand::AbandonPin { pin, notes } => self.rules().abandon(*pin, notes),
+            RequestCommand::RemovePins(selection) => self.rules().remove(selection),
+            RequestCommand::ReplacePin { old, new } => self.rules().replace(*old, *new),
+            RequestCommand::ChangeReference(change) => self.references.change(position, change),
+            RequestCommand::Publish { import, change } => {
+                let root = change.target.as_ref().and_then(|target| Vertex::of(&target.0));
+                let lacks_pin = root.is_some_and(|root| !self.rules().is_pinned_recursively(PinRoot::any(root)));
+                if lacks_pin && self.dag.imports().contains_key(import) {
+                    GraphOutcome::PinIncomplete
+                } else {
+                    self.publish(position, Some(*import), None, Some(change))
+                }
+            }
+            _ => return Err((Law::StateMachineSafety, format!("{position} has a request that no client sent"))),
+        })
+    }
+
+    /// The outcome of a command for which the session has answered with `first`.
+    fn recall(&mut self, turn: Option<&Turn>, command: &RequestCommand, first: Settled) -> GraphOutcome {
+        let code = first.outcome;
+        if let (RequestCommand::OpenImport(holder), Outcome::ImportOpened) = (command, code) {
+            return GraphOutcome::ImportOpened { import: holder.import(first.position.index, 0, turn) };
+        }
+        let (RequestCommand::AddPin(request), Outcome::Pinned | Outcome::AlreadyPinned) = (command, code) else {
+            let known = CODES.iter().find(|(known, _)| *known == code);
+            return known.map_or(GraphOutcome::Refused { outcome: code }, |(_, outcome)| *outcome);
+        };
+        match self.rules().joined(request) {
+            Some(pin) if code == Outcome::Pinned => GraphOutcome::PinExists { pin },
+            Some(pin) => GraphOutcome::AlreadyPinned { pin },
+            None => {
+                self.marks.push(Mark::RepeatedAfterRelease);
+                GraphOutcome::PinAbsent
+            }
+        }
+    }
+}
+
+fn code_of(outcome: GraphOutcome) -> Outcome {
+    match outcome {
+        GraphOutcome::ImportOpened { .. } => Outcome::ImportOpened,
+        GraphOutcome::PinOpened { .. } | GraphOutcome::PinExists { .. } => Outcome::Pinned,
+        GraphOutcome::AlreadyPinned { .. } => Outcome::AlreadyPinned,
+        _ => CODES.iter().find(|(_, known)| *known == outcome).map_or(Outcome::Nothing, |(code, _)| *code),
+    }
+}
+
+/// The codes in the table of sessions, which belong to the format.
+const CODES: [(Outcome, GraphOutcome); 14] = [
+    (Outcome::ImportsFull, GraphOutcome::ImportsFull),
+    (Outcome::Nothing, GraphOutcome::Enabled),
+    (Outcome::ImportExpired, GraphOutcome::ImportExpired),
+    (Outcome::ImportEnded, GraphOutcome::Published),
+    (Outcome::Linked, GraphOutcome::ReferenceMoved),
+    (Outcome::TooLarge, GraphOutcome::ReferenceDiffers),
+    (Outcome::TooManyCodecs, GraphOutcome::OtherNotes),
+    (Outcome::HeldByPin, GraphOutcome::PinnedRecursively),
+    (Outcome::Incomplete, GraphOutcome::PinIncomplete),
+    (Outcome::HeldByImport, GraphOutcome::PinReleasing),
+    (Outcome::Absent, GraphOutcome::PinAbsent),
+    (Outcome::NotPinned, GraphOutcome::PinsRemoved { widest: None }),
+    (Outcome::Collected, GraphOutcome::PinsRemoved { widest: Some(PinMode::Direct) }),
+    (Outcome::Unpinned, GraphOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }),
+];

@@ -1,0 +1,153 @@
+//! The rules of requests about pins, as every replica must apply them.
+//!
+//! The model looks through all pins, where a catalog has an index by root.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::{
+    GraphOutcome, Label, NewPin, Notes, PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, Row,
+};
+
+use crate::dag::Dag;
+use crate::marks::Mark;
+use crate::pins::{Pin, PinRequest};
+use crate::promises::Promises;
+
+/// The state that a request reads and changes.
+#[derive(Debug)]
+pub(crate) struct PinRules<'a> {
+    pub(crate) dag: &'a mut Dag,
+    pub(crate) rows: &'a BTreeMap<Multihash, Row>,
+    pub(crate) promises: &'a mut Promises,
+    pub(crate) marks: &'a mut Vec<Mark>,
+}
+
+impl PinRules<'_> {
+    pub(crate) fn add(&mut self, new_id: PinId, request: &NewPin) -> GraphOutcome {
+        let NewPin { root, mode, name, notes, is_exact, is_exclusive, waits, .. } = request.clone();
+        let scope = if is_exact { root } else { PinRoot::any(root.vertex()) };
+        if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(scope) {
+            return GraphOutcome::PinnedRecursively;
+        }
+        let alike = self.gradual(scope, mode, &PinNames::Only(name.clone()));
+        if !waits && !alike.is_empty() && alike.iter().all(|(_, pin)| !pin.request.notes.includes(&notes)) {
+            return GraphOutcome::OtherNotes;
+        }
+        let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
+            || (name == Label::default() && notes == Notes::default() && self.dag.has_pin(root.vertex(), mode));
+        let (id, outcome) = match self.joined(request) {
+            Some(pin) => (pin, GraphOutcome::PinExists { pin }),
+            None => (new_id, self.dag.gradual.open(new_id, PinRequest { root, mode, name, notes })),
+        };
+        if let Some(terms) = self.dag.gradual.terms(id) {
+            terms.waits |= waits;
+            if is_exclusive && mode == PinMode::Recursive {
+                terms.replaces_direct = Some(scope);
+            }
+        }
+        if was_pinned { GraphOutcome::AlreadyPinned { pin: id } } else { outcome }
+    }
+
+    /// The existing pin that serves a request.
+    pub(crate) fn joined(&self, request: &NewPin) -> Option<PinId> {
+        let alike = self.gradual(request.root, request.mode, &PinNames::Only(request.name.clone()));
+        let spelled = |root| alike.iter().find(|(_, pin)| pin.request.root == root).map(|(id, _)| *id);
+        spelled(PinRoot::any(request.root.vertex())).filter(|_| request.waits).or_else(|| spelled(request.root))
+    }
+
+    pub(crate) fn advance(&mut self, id: PinId) -> GraphOutcome {
+        let outcome = self.dag.advance(self.rows, id);
+        if outcome == GraphOutcome::PinComplete
+            && let Some(root) = self.dag.gradual.terms(id).and_then(|terms| terms.replaces_direct.take())
+        {
+            self.remove_all(root, PinMode::Direct, &PinNames::Only(Label::default()));
+        }
+        outcome
+    }
+
+    pub(crate) fn abandon(&mut self, id: PinId, notes: &Notes) -> GraphOutcome {
+        let Some(pin) = self.dag.gradual.all().get(&id) else { return GraphOutcome::PinAbsent };
+        match pin.phase {
+            PinPhase::Complete => {
+                self.marks.extend(self.promises.is_acknowledged(id).then_some(Mark::FailedBesideAcknowledged));
+                GraphOutcome::PinComplete
+            }
+            PinPhase::Filling if pin.terms.waits || pin.request.notes != *notes => GraphOutcome::PinIncomplete,
+            PinPhase::Filling => {
+                self.marks.push(Mark::FailedRequestReleased);
+                self.dag.gradual.release(id)
+            }
+            PinPhase::Releasing => GraphOutcome::PinReleasing,
+        }
+    }
+
+    pub(crate) fn replace(&mut self, old: PinId, new: PinId) -> GraphOutcome {
+        if old == new || self.dag.gradual.phase(new) != Some(PinPhase::Complete) {
+            return GraphOutcome::PinIncomplete;
+        }
+        self.remove_gradual(old)
+    }
+
+    pub(crate) fn remove(&mut self, selection: &PinSelection) -> GraphOutcome {
+        let PinSelection { root, modes, ref names, successor, .. } = *selection;
+        if successor.is_some_and(|successor| !self.is_pinned_recursively(successor)) {
+            return GraphOutcome::PinIncomplete;
+        }
+        let mut taken = vec![PinMode::Recursive, PinMode::Direct];
+        taken.retain(|mode| self.has_immediate(root, *mode, names) || !self.gradual(root, *mode, names).is_empty());
+        match modes {
+            PinModes::DirectUnlessRecursive if taken.contains(&PinMode::Recursive) => {
+                return GraphOutcome::PinnedRecursively;
+            }
+            PinModes::Only(only) => taken.retain(|mode| *mode == only),
+            PinModes::Widest => taken.truncate(1),
+            _ => {}
+        }
+        for mode in &taken {
+            self.remove_all(root, *mode, names);
+            if !self.gradual(PinRoot::any(root.vertex()), *mode, names).is_empty() {
+                self.marks.push(Mark::OtherSpellingStayed);
+            }
+        }
+        GraphOutcome::PinsRemoved { widest: taken.first().copied() }
+    }
+
+    pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> bool {
+        let pins = self.gradual(root, PinMode::Recursive, &PinNames::All);
+        pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
+            || self.dag.has_pin(root.vertex(), PinMode::Recursive)
+    }
+
+    fn remove_all(&mut self, root: PinRoot, mode: PinMode, names: &PinNames) {
+        let ids: Vec<PinId> = self.gradual(root, mode, names).iter().map(|(id, _)| *id).collect();
+        for id in ids {
+            self.remove_gradual(id);
+            if mode == PinMode::Direct {
+                self.dag.advance(self.rows, id);
+            }
+        }
+        if self.has_immediate(root, mode, names) {
+            self.dag.unpin(root.vertex(), mode);
+        }
+    }
+
+    fn remove_gradual(&mut self, id: PinId) -> GraphOutcome {
+        if self.dag.gradual.phase(id) == Some(PinPhase::Complete) {
+            self.marks.extend(self.promises.is_acknowledged(id).then_some(Mark::AcknowledgedPinRemoved));
+            self.promises.remove(id);
+        }
+        self.dag.gradual.release(id)
+    }
+
+    fn has_immediate(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> bool {
+        names.contains(&Label::default()) && self.dag.has_pin(root.vertex(), mode)
+    }
+
+    /// The selected gradual pins, without those that are being released.
+    fn gradual(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Vec<(PinId, &Pin)> {
+        let fits = |pin: &PinRequest| pin.root.matches(&root) && pin.mode == mode && names.contains(&pin.name);
+        let pins = self.dag.gradual.all().iter().map(|(id, pin)| (*id, pin));
+        pins.filter(|(_, pin)| pin.phase != PinPhase::Releasing && fits(&pin.request)).collect()
+    }
+}

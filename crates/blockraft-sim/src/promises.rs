@@ -1,0 +1,44 @@
+//! The pins that clients were told to have.
+
+use std::collections::BTreeSet;
+
+use blockraft_catalog::{PinId, PinPhase};
+
+use crate::law::{Law, Verdict, demand};
+use crate::pins::Pins;
+
+/// Acknowledgements and removals. An answer may reach its client after the pin is gone, so the order doesn't count.
+#[derive(Clone, Debug)]
+pub(crate) struct Promises {
+    acknowledged: BTreeSet<PinId>,
+    /// The pins that were complete when a request removed or replaced them.
+    removed: BTreeSet<PinId>,
+}
+
+impl Promises {
+    pub(crate) const fn new() -> Self {
+        Self { acknowledged: BTreeSet::new(), removed: BTreeSet::new() }
+    }
+
+    pub(crate) fn acknowledge(&mut self, pin: PinId) {
+        self.acknowledged.insert(pin);
+    }
+
+    pub(crate) fn is_acknowledged(&self, pin: PinId) -> bool {
+        self.acknowledged.contains(&pin)
+    }
+
+    /// Notes that a client wanted a complete pin to go.
+    pub(crate) fn remove(&mut self, pin: PinId) {
+        self.removed.insert(pin);
+    }
+
+    pub(crate) fn judge(&self, pins: &Pins) -> Verdict {
+        self.acknowledged.difference(&self.removed).try_for_each(|id| {
+            let phase = pins.phase(*id);
+            demand(phase == Some(PinPhase::Complete), Law::AcknowledgedPinStays, || {
+                format!("{id:?} was acknowledged and never removed, and its phase is {phase:?}")
+            })
+        })
+    }
+}

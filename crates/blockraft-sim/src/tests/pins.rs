@@ -1,0 +1,147 @@
+//! The clients of gradual pins and their judges around a single catalog, with steps of every small size.
+
+use blockraft_blocks::{Block, HashCode};
+use blockraft_catalog::{
+    AnyOutcome, AnyRequest, BatchBuilder, BatchLimits, Catalog, Command, GraphCommand, MemoryTable, RequestCommand,
+    SessionLimits, StepLimits,
+};
+use blockraft_member::write_course::Done;
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
+
+use crate::chance::Chance;
+use crate::desk::Wanted;
+use crate::law::Law;
+use crate::marks::Mark;
+use crate::oracle::Oracle;
+use crate::pin_audit::PinAudit;
+use crate::pinner::Pinner;
+use crate::place::genesis;
+use crate::requester::Requester;
+use crate::stage::End;
+
+/// A catalog and the model, compared after every command.
+struct Pair {
+    catalog: Catalog<MemoryTable>,
+    oracle: Oracle,
+}
+
+impl Pair {
+    fn new(seed: u64) -> Self {
+        let steps = StepLimits { vertices_max: 1 + seed as usize % 3, links_max: 1 + seed as usize % 4 };
+        let mut catalog =
+            Catalog::open(MemoryTable::new(), GroupId(0), ChainDigest::from_bytes([0; 16])).expect("a new one");
+        catalog.limit_steps(steps);
+        Self { catalog, oracle: Oracle::new(genesis(1), SessionLimits::FORMAT, steps) }
+    }
+
+    fn commit(&mut self, wanted: Wanted) -> Result<End, (Law, String)> {
+        let Self { catalog, oracle } = self;
+        let request: AnyRequest = match wanted {
+            Wanted::Graph(command) => command.into(),
+            Wanted::Command(command) => command.into(),
+            Wanted::Request(command, turn) => AnyRequest { turn, command: command.into() },
+            Wanted::OpenSession => Command::OpenSession.into(),
+            Wanted::Put(block, _) => Command::Put { multihash: *block.multihash(), length: 7, inline: None }.into(),
+            other => panic!("the client asks for {other:?}"),
+        };
+        let index = oracle.len() as u64 + 1;
+        let mut builder = BatchBuilder::new(BatchLimits::default());
+        builder.push_any(request).expect("one command fits");
+        let (body, position) = (builder.finish(), Position { term: Term(1), index: LogIndex(index) });
+        let (chain, digest) = (catalog.state().chain, BodyDigest::of(&body));
+        let head = EntryHead::chained(chain, position, EntryKind::Command, body.len() as u32, digest);
+        let entries = [Entry { head, body }];
+        let outcome = catalog.apply_any(&entries, |_| None).expect("it is the next entry")[0].outcomes[0];
+        let audit = PinAudit::judged(&catalog.reader())?;
+        oracle.applied(0, Term(1), &entries[0], &[outcome.settled(position)])?;
+        oracle.judge_graph_outcomes(0, position, &[outcome])?;
+        let rows = catalog.reader().list(None, 100).expect("the table is sound").value.rows;
+        let (pins, expected) = (audit.pictures(), oracle.catalog());
+        if pins != expected.pins || rows != expected.rows {
+            return Err((Law::Convergence, format!("{pins:?} and {rows:?}, not {expected:?}")));
+        }
+
+        let graph = if let AnyOutcome::Graph(outcome) = outcome { Some(outcome) } else { None };
+        Ok(End::Written(Done { settled: outcome.settled(position), graph, number: 0 }))
+    }
+}
+
+/// The situations of a history, or its first breach.
+fn history(seed: u64) -> Result<Vec<Mark>, (Law, String)> {
+    let (mut pair, mut pinner) = (Pair::new(seed), Pinner::new(Chance::new(seed, 1)));
+    let blocks: Vec<Block> = (0..12_u8).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 7])).collect();
+    for _ in 0..300 {
+        pair.commit(pinner.ask(&pair.oracle, &blocks).expect("there are blocks"))?;
+    }
+    Ok(pair.oracle.take_marks())
+}
+
+/// Like [`history`], for requests of several clients. Each write passes through `alter`.
+fn requests(seed: u64, alter: fn(Wanted) -> Wanted) -> Result<Vec<Mark>, (Law, String)> {
+    let (mut pair, mut chance) = (Pair::new(seed), Chance::new(seed, 0));
+    let mut clients = [1, 2, 3, 4].map(|purpose| Requester::new(Chance::new(seed, purpose)));
+    for _ in 0..100 {
+        let client = &mut clients[chance.below(4) as usize];
+        for _ in 0..chance.between(1, 7) {
+            let end = pair.commit(alter(client.ask(&pair.oracle)))?;
+            client.hear(end, &mut pair.oracle)?;
+        }
+    }
+    Ok(pair.oracle.take_marks())
+}
+
+#[test]
+fn a_catalog_and_the_model_agree_on_requests_for_the_same_pins() {
+    let met: Vec<Mark> = (0..24).flat_map(|seed| requests(seed, |wanted| wanted).expect("no law is broken")).collect();
+    for mark in [
+        Mark::FailedRequestReleased,
+        Mark::FailedBesideAcknowledged,
+        Mark::AcknowledgedPinRemoved,
+        Mark::OtherSpellingStayed,
+        Mark::RepeatedAfterRelease,
+    ] {
+        assert!(met.contains(&mark), "never met: {}", mark.name());
+    }
+}
+
+#[test]
+fn a_failed_request_that_releases_an_acknowledged_pin_is_found_out() {
+    let release = |wanted| match wanted {
+        Wanted::Graph(GraphCommand::Request(RequestCommand::AbandonPin { pin, .. })) => {
+            Wanted::Graph(GraphCommand::ReleasePin { pin })
+        }
+        other => other,
+    };
+    let breach = (0..24).find_map(|seed| requests(seed, release).err());
+    assert_eq!(breach.map(|(law, _)| law), Some(Law::AcknowledgedPinStays));
+}
+
+#[test]
+fn a_catalog_and_the_model_agree_after_every_step_of_a_pin() {
+    let met: Vec<Mark> = (0..12).flat_map(|seed| history(seed).expect("no law is broken")).collect();
+    for mark in [
+        Mark::PinCompleted,
+        Mark::PinStuck,
+        Mark::PinExisted,
+        Mark::PinAbandoned,
+        Mark::PinReleased,
+        Mark::PublishedWithPin,
+        Mark::PublishedTooEarly,
+        Mark::HeldByHalfDonePin,
+    ] {
+        assert!(met.contains(&mark), "never met: {}", mark.name());
+    }
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn each_law_of_pins_is_broken_by_its_mistake() {
+    for (mistake, law) in
+        [("CompleteTooEarly", Law::CompletePinHoldsAll), ("ReleaseStopsAtRoot", Law::ReleasedPinHoldsNothing)]
+    {
+        blockraft_catalog::planted::choose(Some(mistake));
+        let is_broken = (0..24).any(|seed| history(seed).is_err_and(|(broken, _)| broken == law));
+        blockraft_catalog::planted::choose(None);
+        assert!(is_broken, "{mistake} doesn't break {law:?}");
+    }
+}
