@@ -69,7 +69,7 @@ async fn caller(
     request: &Parts,
 ) -> Result<Caller, (StatusCode, &'static str)> {
     let headers = &request.headers;
-    if reach == Reach::Loopback && !is_forwarded(headers) {
+    if reach == Reach::Loopback && !served.config.tokens_on_loopback && !is_forwarded(headers) {
         // A web page can point a domain name at this machine (DNS rebinding), and the browser would let the page read all
         // answers.
         let is_open = audience == Audience::Readers && (served.config.public_reads || served.config.insecure);

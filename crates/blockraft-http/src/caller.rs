@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use axum::http::HeaderMap;
+use axum::http::header::{ORIGIN, REFERER, USER_AGENT};
 use axum::http::uri::Authority;
 
 use crate::token::{Scope, Token, TokenName};
@@ -50,6 +51,12 @@ impl Reach {
 /// A proxy without any of the headers looks like a program on this machine.
 pub(crate) fn is_forwarded(headers: &HeaderMap) -> bool {
     FORWARDED.iter().any(|name| headers.contains_key(*name))
+}
+
+/// Whether a web browser sent the request.
+pub(crate) fn is_browser(headers: &HeaderMap) -> bool {
+    let is_of_page = headers.contains_key(ORIGIN) || headers.contains_key(REFERER);
+    is_of_page || headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
 }
 
 /// Whether the host is `localhost` or a loopback address.

@@ -13,7 +13,7 @@ mod public_blocks;
 mod query;
 mod range;
 mod refusal;
-mod streamed;
+pub(crate) mod streamed;
 mod trail;
 
 use std::sync::Arc;

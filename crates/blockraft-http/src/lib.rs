@@ -14,6 +14,7 @@ pub mod token;
 
 mod access;
 mod admission;
+mod buffering;
 mod caller;
 mod connections;
 mod cors;

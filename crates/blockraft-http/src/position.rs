@@ -43,7 +43,8 @@ pub(crate) fn told(router: Router, node: Node) -> Router {
     }))
 }
 
-fn may_write(request: &Request) -> bool {
+/// Whether a request can change the cluster.
+pub(crate) fn may_write(request: &Request) -> bool {
     let command = request.uri().path().strip_prefix("/api/v0/");
     !request.method().is_safe() && command.is_none_or(|command| scope_of(command) != Scope::Read)
 }

@@ -4,7 +4,6 @@
 //! would ask its network.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -30,6 +29,7 @@ mod car;
 mod cat;
 pub(crate) mod cid_text;
 mod dag;
+mod deadline;
 mod descent;
 pub(crate) mod failure;
 mod follow;
@@ -38,6 +38,7 @@ pub(crate) mod guard;
 pub(crate) mod json;
 mod kept_pins;
 mod ls;
+mod options;
 mod output;
 mod pace;
 mod paid_access;
@@ -53,7 +54,9 @@ mod uploaded_names;
 mod tests;
 
 use call::Call;
+use deadline::Deadline;
 use failure::Failure;
+use options::{COMMANDS, Signature};
 use upload::drain_refused;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
@@ -74,7 +77,7 @@ async fn answer(
     let call = Call::new(served, caller, Request::from_parts(parts, body));
     let rest = call.body.clone();
     let file_name = call.query.text("filename").map(str::to_owned);
-    let mut response = in_time(&command, call).await.unwrap_or_else(IntoResponse::into_response);
+    let mut response = admit(command.trim_end_matches('/'), call).await.unwrap_or_else(IntoResponse::into_response);
     if let Some(name) = file_name.filter(|_| matches!(&*command, "cat" | "get") && response.status().is_success()) {
         // Browsers save the answer, and never show a stranger's file at the address of the RPC.
         let value = HeaderValue::try_from(disposition("attachment", &name));
@@ -86,21 +89,21 @@ async fn answer(
     response
 }
 
-async fn in_time(command: &str, call: Call) -> Result<Response, Failure> {
-    let patience = call.query.timeout()?.unwrap_or(Duration::MAX);
-    // The words by which clients know a timeout.
-    let late = |_| Failure::new("context deadline exceeded");
-    timeout(patience, run(command, call)).await.map_err(late)?
+async fn admit(command: &str, mut call: Call) -> Result<Response, Failure> {
+    let Some(signature) = COMMANDS.get(command) else { return Ok(unknown()) };
+    call.query = signature.admit(&call.query)?;
+    call.deadline = Deadline::after(call.query.timeout()?);
+    call.deadline.bound(run(command, signature, call)).await
 }
 
-async fn run(command: &str, call: Call) -> Result<Response, Failure> {
-    let command = command.trim_end_matches('/');
+async fn run(command: &str, signature: &Signature, call: Call) -> Result<Response, Failure> {
     let call = if takes_list(command) {
         let late = |_| Failure::too_slow(format!("the arguments didn't come within {ARGUMENT_PATIENCE:?}"));
         timeout(ARGUMENT_PATIENCE, call.with_sent_arguments()).await.map_err(late)??
     } else {
         call
     };
+    signature.count_arguments(&call.query)?;
     match command {
         "add" => add::add(call).await,
         "block/get" => block::get(call).await,
@@ -115,7 +118,7 @@ async fn run(command: &str, call: Call) -> Result<Response, Failure> {
         "dag/resolve" => dag::resolve(call).await,
         "dag/stat" => dag::stat(call).await,
         "get" => get::get(call).await,
-        "id" => Ok(about::id(&call)),
+        "id" => about::id(&call),
         "ls" => ls::ls(call).await,
         "pin/add" => pin::add(call).await,
         "pin/ls" => pin::ls(call).await,
@@ -130,8 +133,12 @@ async fn run(command: &str, call: Call) -> Result<Response, Failure> {
         "repo/version" => Ok(about::repo_version()),
         "resolve" => refs::resolve(call).await,
         "version" => Ok(about::version(&call)),
-        _ => Ok((StatusCode::NOT_FOUND, "404 page not found\n").into_response()),
+        _ => Ok(unknown()),
     }
+}
+
+fn unknown() -> Response {
+    (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
 }
 
 /// Whether a command may get arguments in an upload: commands that store files have another use for uploads.

@@ -33,6 +33,8 @@ pub struct HttpConfig {
     pub public_reads: bool,
     /// Whether clients on other machines have all permissions without a token, and without TLS if `tls` is `None`.
     pub insecure: bool,
+    /// Whether programs on this machine need tokens like all other clients: for a node behind a proxy.
+    pub tokens_on_loopback: bool,
 }
 
 /// What every handler works with.
@@ -69,6 +71,7 @@ impl HttpConfig {
             tls: None,
             public_reads: false,
             insecure: false,
+            tokens_on_loopback: false,
         }
     }
 }

@@ -9,6 +9,7 @@ use blockraft_node::Node;
 use tokio::net::TcpListener;
 
 use crate::access::{Audience, guarded};
+use crate::buffering::Buffers;
 use crate::caller::Reach;
 use crate::connections::Door;
 use crate::position::{carried, told};
@@ -19,6 +20,7 @@ use crate::{admission, connections, cors, gateway, health, metrics, overview, pa
 #[derive(Debug)]
 pub struct Server {
     served: Arc<Served>,
+    buffers: Buffers,
     api: Option<Listener>,
     gateway: Option<Listener>,
 }
@@ -31,11 +33,12 @@ struct Listener {
 }
 
 impl Server {
-    /// Binds the addresses. Requests to loopback addresses need no token; see [`HttpConfig`] for others.
+    /// Binds the addresses. By default, requests to loopback addresses need no token; see [`HttpConfig`].
     ///
     /// # Errors
     ///
     /// An address is taken, or other machines could connect without TLS and the configuration doesn't allow plain HTTP.
+    /// Or the configuration both demands tokens and does without.
     pub async fn bind(node: Node, config: HttpConfig) -> io::Result<Self> {
         Self::bind_as(node, config, |address| Reach::of(address.ip())).await
     }
@@ -46,6 +49,9 @@ impl Server {
         mut config: HttpConfig,
         reach: impl Fn(SocketAddr) -> Reach,
     ) -> io::Result<Self> {
+        if config.insecure && config.tokens_on_loopback {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "insecure contradicts tokens_on_loopback"));
+        }
         let allowed = config.tls.is_some() || config.insecure;
         let listen = async |address: Option<SocketAddr>| -> io::Result<Option<Listener>> {
             let Some(address) = address else { return Ok(None) };
@@ -73,6 +79,7 @@ impl Server {
                 filling: Default::default(),
                 overloads: Arc::default(),
             }),
+            buffers: Buffers::default(),
             api,
             gateway,
         })
@@ -135,7 +142,7 @@ impl Server {
     /// Gives routes the shared state, and a separate bound on concurrent requests.
     fn ready(&self, routes: Router<Arc<Served>>) -> Router {
         admission::bounded(
-            routes.with_state(Arc::clone(&self.served)),
+            self.buffers.around(routes.with_state(Arc::clone(&self.served))),
             self.served.config.requests_max,
             Arc::clone(&self.served.overloads),
         )

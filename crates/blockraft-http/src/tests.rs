@@ -15,6 +15,7 @@ mod patience;
 mod pinning;
 mod pinning_input;
 mod position;
+mod proxies;
 mod quota;
 mod routing;
 mod secure;

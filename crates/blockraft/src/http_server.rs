@@ -22,6 +22,7 @@ pub(crate) async fn bind(node: &Node, beside: &Beside) -> Result<(Server, Option
     check(beside, certificate.is_some())?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
     (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
+    config.tokens_on_loopback = beside.http_tokens_on_loopback;
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
     config.denylist = denylist(beside)?;
     let server = Server::bind(node.clone(), config).await;

@@ -78,6 +78,8 @@ pub(crate) struct Beside {
     pub(crate) http_public_reads: bool,
     /// Whether other machines may do everything without TLS and tokens.
     pub(crate) http_insecure: bool,
+    /// Whether programs on this machine need tokens too.
+    pub(crate) http_tokens_on_loopback: bool,
     /// The list of content that the gateway refuses.
     pub(crate) http_denylist: Option<PathBuf>,
     /// The version of Kubo that IPFS clients are told.
@@ -167,6 +169,13 @@ impl Settings {
             let unused = "http_denylist needs http_gateway, for example http_gateway = \"127.0.0.1:8080\"";
             return Err(malformed(toml::de::Error::custom(unused)));
         }
+        if later.contains_key(HTTP_TOKENS_ON_LOOPBACK)
+            && !later.contains_key(HTTP_API)
+            && !later.contains_key(HTTP_GATEWAY)
+        {
+            let unused = "http_tokens_on_loopback needs an address, for example http_api = \"127.0.0.1:5001\"";
+            return Err(malformed(toml::de::Error::custom(unused)));
+        }
         let mut take = |key: &str| later.remove(key);
         let folder = path.parent().unwrap_or(Path::new(""));
         let beside_file = |value: Option<toml::Value>| {
@@ -187,11 +196,16 @@ impl Settings {
             http_key: beside_file(take(HTTP_KEY))?,
             http_public_reads: flag(take(HTTP_PUBLIC_READS))?,
             http_insecure: flag(take(HTTP_INSECURE))?,
+            http_tokens_on_loopback: flag(take(HTTP_TOKENS_ON_LOOPBACK))?,
             http_denylist: beside_file(take(HTTP_DENYLIST))?,
             http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose().map_err(malformed)?,
             inline_under_load: flag(take(INLINE_UNDER_LOAD))?,
             collection: later.try_into().map(Collect::policy).map_err(malformed)?,
         };
+        if beside.http_tokens_on_loopback && beside.http_insecure {
+            let both = "http_tokens_on_loopback demands tokens, and http_insecure does without: remove one";
+            return Err(malformed(toml::de::Error::custom(both)));
+        }
         Ok((table.try_into().map_err(malformed)?, beside))
     }
 
@@ -315,12 +329,13 @@ const HTTP_CERTIFICATE: &str = "http_certificate";
 const HTTP_KEY: &str = "http_key";
 const HTTP_PUBLIC_READS: &str = "http_public_reads";
 const HTTP_INSECURE: &str = "http_insecure";
+const HTTP_TOKENS_ON_LOOPBACK: &str = "http_tokens_on_loopback";
 const HTTP_DENYLIST: &str = "http_denylist";
 const HTTP_KUBO_VERSION: &str = "http_kubo_version";
 const INLINE_UNDER_LOAD: &str = "inline_under_load";
 
 /// The settings of [`Beside`].
-const BESIDE: [&str; 10] = [
+const BESIDE: [&str; 11] = [
     INLINE_UNDER_LOAD,
     RENEW_FROM,
     HTTP_API,
@@ -329,6 +344,7 @@ const BESIDE: [&str; 10] = [
     HTTP_KEY,
     HTTP_PUBLIC_READS,
     HTTP_INSECURE,
+    HTTP_TOKENS_ON_LOOPBACK,
     HTTP_DENYLIST,
     HTTP_KUBO_VERSION,
 ];

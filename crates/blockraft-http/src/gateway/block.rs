@@ -46,6 +46,7 @@ pub(crate) async fn value(
     let etag = format!("\"{cid}.{}\"", cid.codec());
     let mut headers = Headers::begin(asked, trail, &etag);
     headers.set(header::CONTENT_TYPE, form.media_type);
+    headers.dispose_as_asked(asked, &cid.to_string());
     headers.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     send(access, asked, cid, &etag, headers).await
 }

@@ -104,11 +104,7 @@ async fn file(access: &PublicBlocks, asked: &Asked, trail: &Trail, file: File<'_
         None => by_bytes(&beginning(access, cid).await?).to_owned(),
     };
     headers.set(header::CONTENT_TYPE, &media_type);
-    let is_download = asked.query.get("download") == Some("true");
-    if is_download || chosen_name.is_some() {
-        let treatment = if is_download { "attachment" } else { "inline" };
-        headers.dispose(treatment, chosen_name.or(name).unwrap_or(&cid.to_string()));
-    }
+    headers.dispose_as_asked(asked, name.unwrap_or(&cid.to_string()));
     if asked.wants == Wants::HeadersOnly {
         let (status, _) = Part::Whole.announce(&mut headers, bytes);
         return Ok(headers.finish(status, Body::empty()));

@@ -44,8 +44,16 @@ impl Headers {
         self.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     }
 
+    /// Follows the parameters `download` and `filename`.
+    pub(crate) fn dispose_as_asked(&mut self, asked: &Asked, name: &str) {
+        let (is_download, chosen_name) = (asked.query.get("download") == Some("true"), asked.query.get("filename"));
+        if is_download || chosen_name.is_some() {
+            self.dispose(if is_download { "attachment" } else { "inline" }, chosen_name.unwrap_or(name));
+        }
+    }
+
     /// Tells browsers how to treat the content: `inline` or `attachment`.
-    pub(crate) fn dispose(&mut self, treatment: &str, name: &str) {
+    fn dispose(&mut self, treatment: &str, name: &str) {
         self.set(header::CONTENT_DISPOSITION, &disposition(treatment, name));
     }
 

@@ -4,6 +4,7 @@ use axum::response::Response;
 use serde_json::json;
 
 use crate::rpc::call::{Call, json};
+use crate::rpc::failure::Failure;
 
 pub(crate) fn version(call: &Call) -> Response {
     json(&json!({
@@ -15,14 +16,18 @@ pub(crate) fn version(call: &Call) -> Response {
     }))
 }
 
-pub(crate) fn id(call: &Call) -> Response {
-    json(&json!({
-        "ID": call.served.peer_id(),
+pub(crate) fn id(call: &Call) -> Result<Response, Failure> {
+    let own = call.served.peer_id();
+    if let Some(peer) = call.query.arguments().find(|peer| !peer.is_empty() && *peer != own) {
+        return Err(Failure::bad_request(format!("a node knows only its own id, and not the peer {peer:?}")));
+    }
+    Ok(json(&json!({
+        "ID": own,
         "PublicKey": "",
         "Addresses": [],
         "AgentVersion": concat!("blockraft/", env!("CARGO_PKG_VERSION")),
         "Protocols": [],
-    }))
+    })))
 }
 
 pub(crate) fn repo_version() -> Response {

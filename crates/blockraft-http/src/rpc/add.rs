@@ -40,11 +40,6 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
 
 /// The choices behind the CIDs, with Kubo's defaults.
 fn profile(query: &Query, block_bytes_max: usize) -> Result<Profile, Failure> {
-    query.refuse(&["trickle", "nocopy", "inline", "preserve-mode", "preserve-mtime"])?;
-    query.refuse(&["mode", "mtime", "mtime-nsecs", "max-directory-links", "max-hamt-fanout"])?;
-    if query.text("to-files").is_some_and(|path| !path.is_empty()) {
-        return Err(Failure::bad_request("option to-files is not supported here: there are no mutable files"));
-    }
     if !matches!(query.text("hash"), None | Some("" | "sha2-256")) {
         return Err(Failure::bad_request("files are hashed with sha2-256 only"));
     }

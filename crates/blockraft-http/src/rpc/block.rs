@@ -72,14 +72,18 @@ impl BlockForm {
             let digest = hash.digest_bytes();
             return Err(Failure::bad_request(format!("mhlen: {hash} has {digest} bytes, and cut digests are refused")));
         }
+        let named = codec(query, "cid-codec", Codec::RAW)?;
         // `format` is the older name, with names of its own.
         let (codec, is_v0) = match query.text("format").filter(|format| !format.is_empty()) {
             Some("v0") => (Codec::DAG_PB, true),
             Some("protobuf") => (Codec::DAG_PB, false),
             Some("cbor") => (Codec::DAG_CBOR, false),
             Some(format) => (format.parse().map_err(bad_option)?, false),
-            None => (codec(query, "cid-codec", Codec::RAW)?, false),
+            None => (named, false),
         };
+        if named != Codec::RAW && named != codec {
+            return Err(Failure::bad_request("options format and cid-codec name different codecs; send one"));
+        }
         if is_v0 && hash != HashCode::Sha2_256 {
             return Err(Failure::bad_request("format=v0 needs mhtype=sha2-256"));
         }

@@ -4,18 +4,20 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::http::header::TE;
-use axum::http::{HeaderMap, Request, StatusCode};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Request, StatusCode, Version};
 use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
 use blockraft_node::{Consistency, Node};
 use bytes::Bytes;
 use serde_json::Value;
 
-use crate::caller::Caller;
+use crate::caller::{Caller, is_browser, is_forwarded};
 use crate::node_access::NodeAccess;
 use crate::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
 use crate::rpc::account::Account;
 use crate::rpc::cid_text::CidText;
+use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
 use crate::rpc::json::json as answer;
 use crate::rpc::output::{Form, LateFailure, Output, stream};
@@ -29,6 +31,8 @@ pub(crate) struct Call {
     pub(crate) served: Arc<Served>,
     pub(crate) query: Query,
     pub(crate) caller: Caller,
+    pub(crate) deadline: Deadline,
+    late: LateFailure,
     headers: HeaderMap,
     pub(crate) body: Pieces,
 }
@@ -41,6 +45,8 @@ impl Call {
             served,
             query: Query::parse(parts.uri.query().unwrap_or_default()),
             caller,
+            deadline: Deadline::default(),
+            late: late_failure(&parts),
             headers: parts.headers,
             body: Pieces::of(body, patience),
         }
@@ -93,7 +99,8 @@ impl Call {
         C: FnOnce(Output) -> F,
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
-        stream(self.late_failure(), form, command)
+        let deadline = self.deadline;
+        stream(self.late, form, move |output| deadline.bound(command(output)))
     }
 
     /// Answers an upload with lines.
@@ -101,10 +108,10 @@ impl Call {
     where
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
-        let late = self.late_failure();
+        let (late, deadline) = (self.late, self.deadline);
         let (upload, rest) = (Upload::of(&self.headers, self.body.clone())?, self.body);
         stream(late, Form::Lines, |output| {
-            let command = command(upload, output);
+            let command = deadline.bound(command(upload, output));
             async move {
                 let done = command.await;
                 if done.is_err() {
@@ -115,11 +122,14 @@ impl Call {
         })
         .await
     }
+}
 
-    fn late_failure(&self) -> LateFailure {
-        let takes = self.headers.get_all(TE).iter().any(|value| value.as_bytes().eq_ignore_ascii_case(b"trailers"));
-        if takes { LateFailure::Trailer } else { LateFailure::Break }
-    }
+fn late_failure(request: &Parts) -> LateFailure {
+    let headers = &request.headers;
+    let asks = headers.get_all(TE).iter().any(|value| value.as_bytes().eq_ignore_ascii_case(b"trailers"));
+    // Firefox and some proxies ask for trailers on their own, and pass no trailer on.
+    let reads = asks && Version::HTTP_10 < request.version && !is_browser(headers) && !is_forwarded(headers);
+    if reads { LateFailure::Trailer } else { LateFailure::Break }
 }
 
 /// An answer of one JSON value.

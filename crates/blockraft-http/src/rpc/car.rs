@@ -103,7 +103,6 @@ impl Importing {
 }
 
 pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
-    call.query.refuse(&["local-only"])?;
     let access = call.access();
     let root = block_at(&access, call.query.argument()?).await?;
     // An absent root is reported before the first byte of the file.

@@ -15,28 +15,30 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
     let mut skip = call.query.number("offset")?.unwrap_or(0);
     // Old clients ask for everything with -1.
     let length = if call.query.text("length") == Some("-1") { None } else { call.query.number("length")? };
-    call.stream(Form::Bytes("text/plain"), |output| async move {
-        let mut left = length.unwrap_or(u64::MAX);
-        for path in paths {
-            let cid = block_at(&access, &path).await?;
-            let bytes = match open(&access, &cid).await? {
-                Content::File { bytes } => bytes,
-                Content::Directory => return Err(Failure::new("this dag node is a directory")),
-                Content::Symlink { .. } => return Err(Failure::new("this dag node is a symlink")),
-            };
-            if bytes <= skip && bytes != 0 {
-                skip -= bytes;
-                continue;
-            }
-            let mut pieces = read(access.clone(), cid, skip..skip.saturating_add(left));
-            skip = skip.saturating_sub(bytes);
+    let (mut parts, mut total) = (Vec::new(), 0);
+    for path in paths {
+        let cid = block_at(&access, &path).await?;
+        let bytes = match open(&access, &cid).await? {
+            Content::File { bytes } => bytes,
+            Content::Directory => return Err(Failure::new("this dag node is a directory")),
+            Content::Symlink { .. } => return Err(Failure::new("this dag node is a symlink")),
+        };
+        let start = skip.min(bytes);
+        let taken = (bytes - start).min(length.unwrap_or(u64::MAX) - total);
+        (skip, total) = (skip - start, total + taken);
+        parts.push((cid, start..start + taken));
+        if length == Some(total) {
+            break;
+        }
+    }
+    if i64::try_from(total).is_err() {
+        return Err(Failure::new("the files are too long for one answer; ask for a part with the option length"));
+    }
+    call.stream(Form::Files(total), |output| async move {
+        for (cid, range) in parts {
+            let mut pieces = read(access.clone(), cid, range);
             while let Some(piece) = pieces.next().await {
-                let piece = piece?;
-                left = left.saturating_sub(piece.len() as u64);
-                output.bytes(piece).await;
-            }
-            if left == 0 {
-                break;
+                output.bytes(piece?).await;
             }
         }
         Ok(())

@@ -8,27 +8,30 @@ use multibase::Base;
 use crate::rpc::failure::Failure;
 use crate::rpc::query::Query;
 
-/// The option `cid-base`.
+/// The options `cid-base` and `upgrade-cidv0-in-output`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CidText {
-    base: Option<Base>,
+    base: Base,
+    upgrades: bool,
 }
 
 impl CidText {
     pub(crate) fn of(query: &Query) -> Result<Self, Failure> {
-        let Some(name) = query.text("cid-base").filter(|name| !name.is_empty()) else { return Ok(Self { base: None }) };
-        let known = BASES.iter().find(|(known, base)| *known == name || name == base.code().to_string());
-        let (_, base) = known.ok_or_else(|| Failure::bad_request(format!("unknown cid-base {name:?}")))?;
-        Ok(Self { base: Some(*base) })
+        let named = |name: &str| {
+            let known = BASES.iter().find(|(known, base)| *known == name || name == base.code().to_string());
+            known.map(|(_, base)| *base).ok_or_else(|| Failure::bad_request(format!("unknown cid-base {name:?}")))
+        };
+        let base = query.text("cid-base").filter(|name| !name.is_empty()).map(named).transpose()?;
+        // A CIDv0 has only one base, and gets version 1 in any other.
+        let upgrades = query.flag("upgrade-cidv0-in-output", base.is_some_and(|base| base != Base::Base58Btc))?;
+        Ok(Self { base: base.unwrap_or(Base::Base32Lower), upgrades })
     }
 
-    /// The text of a CID. A CIDv0 has only one base, and gets version 1 in any other.
     pub(crate) fn text(self, cid: &Cid) -> String {
-        match self.base {
-            Some(Base::Base58Btc) if cid.version() == CidVersion::V0 => cid.to_string(),
-            Some(base) => multibase::encode(base, version_1(cid).to_bytes()),
-            None => cid.to_string(),
+        if cid.version() == CidVersion::V0 && !self.upgrades {
+            return cid.to_string();
         }
+        multibase::encode(self.base, version_1(cid).to_bytes())
     }
 }
 

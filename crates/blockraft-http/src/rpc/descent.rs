@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::Vertex;
+use blockraft_graph::dag_pb::{PbLink, PbNode};
 use blockraft_graph::links::{LinksLimits, links};
 use blockraft_node::Node;
 
@@ -18,6 +19,8 @@ pub(crate) struct Descent {
     /// The least depth at which each vertex was met; `None` if each link to a block is followed again.
     seen: Option<BTreeMap<Vertex, u64>>,
     depth_max: u64,
+    /// The length of the names of all pending links; `None` for a walk without names.
+    name_bytes: Option<usize>,
 }
 
 /// A link, or a root.
@@ -28,6 +31,8 @@ pub(crate) struct Found {
     pub(crate) root: usize,
     /// The block with the link; `None` for a root.
     pub(crate) parent: Option<Cid>,
+    /// The name of a dag-pb link, in a walk with names.
+    pub(crate) name: String,
     depth: u64,
 }
 
@@ -41,14 +46,19 @@ pub(crate) enum Repeats {
 
 impl Descent {
     pub(crate) fn new(node: Node, roots: Vec<Cid>, repeats: Repeats, depth_max: u64) -> Self {
-        let root = |(root, cid)| Found { cid, root, parent: None, depth: 0 };
+        let root = |(root, cid)| Found { cid, root, parent: None, name: String::new(), depth: 0 };
         let pending: Vec<Found> = roots.into_iter().enumerate().map(root).rev().collect();
-        Self { node, pending, seen: (repeats == Repeats::Skipped).then(BTreeMap::new), depth_max }
+        Self { node, pending, seen: (repeats == Repeats::Skipped).then(BTreeMap::new), depth_max, name_bytes: None }
+    }
+
+    pub(crate) fn with_names(self) -> Self {
+        Self { name_bytes: Some(0), ..self }
     }
 
     /// The next link or root, in the order of the links.
     pub(crate) async fn next(&mut self) -> Result<Option<Found>, Failure> {
         while let Some(found) = self.pending.pop() {
+            self.name_bytes = self.name_bytes.map(|bytes| bytes - found.name.len());
             let mut is_new = true;
             if let (Some(seen), Some(vertex)) = (&mut self.seen, Vertex::of(&found.cid)) {
                 let before = seen.get(&vertex).copied();
@@ -71,11 +81,38 @@ impl Descent {
 
     async fn follow(&mut self, found: &Found) -> Result<(), Failure> {
         let bytes = bytes_of(&self.node, &found.cid).await?;
-        let below = links(found.cid.codec(), &bytes, LinksLimits::default())?;
+        let below: Vec<(Cid, String)> =
+            if found.cid.codec() == Codec::DAG_PB && (self.seen.is_none() || self.name_bytes.is_some()) {
+                // `links` leaves out names and repeats.
+                let named = |link: PbLink| {
+                    let name = link.name.filter(|_| self.name_bytes.is_some()).unwrap_or_default();
+                    (link.cid, String::from_utf8_lossy(&name).into_owned())
+                };
+                PbNode::decode(&bytes)?.links.into_iter().map(named).collect()
+            } else {
+                links(found.cid.codec(), &bytes, LinksLimits::default())?
+                    .into_iter()
+                    .map(|cid| (cid, String::new()))
+                    .collect()
+            };
         if REMEMBERED_MAX < self.pending.len() + below.len() + self.seen.as_ref().map_or(0, BTreeMap::len) {
             return Err(Failure::new(format!("the graph has more than {REMEMBERED_MAX} links; ask for its parts")));
         }
-        let link = |cid| Found { cid, root: found.root, parent: Some(found.cid.clone()), depth: found.depth + 1 };
+        if let Some(name_bytes) = &mut self.name_bytes {
+            *name_bytes += below.iter().map(|(_, name)| name.len()).sum::<usize>();
+            if NAME_BYTES_MAX < *name_bytes {
+                return Err(Failure::new(format!(
+                    "more than {NAME_BYTES_MAX} bytes of names; ask for parts of the graph"
+                )));
+            }
+        }
+        let link = |(cid, name)| Found {
+            cid,
+            name,
+            root: found.root,
+            parent: Some(found.cid.clone()),
+            depth: found.depth + 1,
+        };
         self.pending.extend(below.into_iter().rev().map(link));
         Ok(())
     }
@@ -87,3 +124,6 @@ fn is_leaf(codec: Codec) -> bool {
 
 /// The most links that a walk remembers: about 300 bytes each.
 const REMEMBERED_MAX: usize = 1 << 20;
+
+/// The most bytes of names that a walk remembers.
+const NAME_BYTES_MAX: usize = 64 << 20;

@@ -16,9 +16,6 @@ use crate::rpc::follow::block_at;
 use crate::rpc::output::{Form, Output};
 
 pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
-    if call.query.flag("compress", false)? {
-        return Err(Failure::bad_request("option compress is not supported here: compress the archive yourself"));
-    }
     let (access, path) = (call.access(), call.query.argument()?.to_owned());
     let root = block_at(&access, &path).await?;
     let parsed: ContentPath = path.parse()?;

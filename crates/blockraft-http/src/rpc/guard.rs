@@ -2,13 +2,13 @@
 //!
 //! Programs on this machine need no token, so a page from elsewhere must not reach a node through the reader's browser.
 
-use axum::http::header::{ALLOW, HOST, ORIGIN, REFERER, USER_AGENT};
+use axum::http::header::{ALLOW, HOST, ORIGIN, REFERER};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 
-use crate::caller::{Caller, address_of, is_loopback};
+use crate::caller::{Caller, address_of, is_browser, is_loopback};
 use crate::token::Scope;
 
 /// The refusal of a request; `None` if the request may go on.
@@ -64,7 +64,7 @@ pub(crate) fn distrust(request: &Parts, caller: &Caller) -> Option<Distrust> {
     };
     let Some(host): Option<Authority> = host else { return Some(Distrust::Page) };
     let page = text(ORIGIN).or_else(|| text(REFERER));
-    let is_browser = page.is_some() || text(USER_AGENT).is_some_and(|agent| agent.starts_with("Mozilla/"));
+    let is_browser = is_browser(&request.headers);
     if let Some(page) = page {
         let page = page.parse::<Uri>().ok().and_then(|page| page.authority().cloned());
         // Another loopback address can be another server, such as the gateway with its stored pages.

@@ -3,13 +3,18 @@
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_files::{Content, ListError, OpenError, list, open};
+use blockraft_graph::dag_pb::PbNode;
 use blockraft_graph::entry::Entry;
+use blockraft_graph::unixfs::UnixFs;
+use futures::future::ready;
 use futures::{Stream, StreamExt, TryStreamExt};
 use serde_json::{Value, json};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::node_access::NodeAccess;
 use crate::rpc::block::size_of;
-use crate::rpc::call::Call;
+use crate::rpc::call::{Call, bytes_of};
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
@@ -20,6 +25,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
         access: call.access(),
         text: call.cid_text()?,
         offset: usize::try_from(call.query.number("offset")?.unwrap_or(0)).unwrap_or(usize::MAX),
+        is_long: call.query.flag("long", false)?,
         reads_children: call.query.flag("resolve-type", true)? || call.query.flag("size", true)?,
     };
     let (paths, line_each) = (call.query.some_arguments()?, call.query.flag("stream", false)?);
@@ -46,6 +52,8 @@ struct Lister {
     offset: usize,
     /// The type and size of an entry are in its own block.
     reads_children: bool,
+    /// Whether entries have their stored mode and time.
+    is_long: bool,
 }
 
 impl Lister {
@@ -77,12 +85,14 @@ impl Lister {
             Content::File { .. } | Content::Symlink { .. } => None,
         };
         let entries = futures::stream::iter(directory).flat_map(|cid| list(self.access.clone(), cid));
-        let entries = entries.skip(self.offset);
+        let mut skipped = 0..self.offset;
+        let entries = entries.try_filter(move |_| ready(skipped.next().is_none()));
         Ok(entries.map_err(|error: ListError| error.into()).map_ok(|entry| self.link(entry)).try_buffered(AT_ONCE))
     }
 
     async fn link(&self, entry: Entry) -> Result<Value, Failure> {
         let found = if self.reads_children { self.content(&entry.cid).await? } else { None };
+        let has_attributes = self.is_long && found.is_some() && entry.cid.codec() == Codec::DAG_PB;
         // The numbers of UnixFS.
         let (kind, size, target) = match found {
             None => (0, entry.total_size, String::new()),
@@ -92,7 +102,19 @@ impl Lister {
         };
         let name = String::from_utf8_lossy(&entry.name);
         let hash = self.text.text(&entry.cid);
-        Ok(json!({ "Name": name, "Hash": hash, "Size": size, "Type": kind, "Target": target }))
+        let mut link = json!({ "Name": name, "Hash": hash, "Size": size, "Type": kind, "Target": target });
+        if has_attributes {
+            let node = PbNode::decode_shared(&bytes_of(&self.access.node, &entry.cid).await?)?;
+            let UnixFs { mode, modified, .. } = UnixFs::decode(&node.data.unwrap_or_default())?;
+            if let Some(mode) = mode {
+                link["Mode"] = go_mode(mode, kind).into();
+            }
+            if let Some(time) = modified {
+                let time = OffsetDateTime::from_unix_timestamp(time.seconds)?.replace_nanosecond(time.nanoseconds)?;
+                link["ModTime"] = time.format(&Rfc3339)?.into();
+            }
+        }
+        Ok(link)
     }
 
     /// The content of an entry; `None` for blocks of other formats.
@@ -106,6 +128,16 @@ impl Lister {
             Err(_) => Ok(None),
         }
     }
+}
+
+/// A POSIX mode and a type of UnixFS as `FileMode` of Go.
+const fn go_mode(mode: u32, kind: u8) -> u32 {
+    let kind = match kind {
+        1 => 1 << 31,
+        4 => 1 << 27,
+        _ => 0,
+    };
+    kind | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11) | (mode & 0o777)
 }
 
 /// Entries whose blocks are read at once.

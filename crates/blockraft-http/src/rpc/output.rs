@@ -5,7 +5,7 @@ use std::io;
 use std::task::Poll;
 
 use axum::body::Body;
-use axum::http::header::{CONTENT_TYPE, TRAILER};
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE, TRAILER};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -35,6 +35,8 @@ pub(crate) enum Form {
     Lines,
     /// Bytes of a media type.
     Bytes(&'static str),
+    /// The content of files, with the length. Every client notices missing bytes.
+    Files(u64),
 }
 
 /// The receiver of an answer's pieces. Memory holds a few pieces at most: a slow client makes the command wait.
@@ -84,6 +86,8 @@ pub(crate) async fn stream<F>(
 where
     F: Future<Output = Result<(), Failure>> + Send + 'static,
 {
+    // No trailer can follow an announced length.
+    let late = if matches!(form, Form::Files(_)) { LateFailure::Break } else { late };
     let (sender, pieces) = mpsc::channel(PIECES_MAX);
     let mut running = Running { command: Some(command(Output { pieces: sender }).boxed()), pieces, failure: None };
     let first = running.next().await.transpose()?;
@@ -122,14 +126,21 @@ where
     let (mark, content_type) = match form {
         Form::Lines => ("x-chunked-output", "application/json"),
         Form::Bytes(content_type) => ("x-stream-output", content_type),
+        Form::Files(_) => ("x-stream-output", "text/plain"),
     };
     let headers = [
         (CONTENT_TYPE, content_type),
-        (TRAILER, "X-Stream-Error"),
         (HeaderName::from_static("x-content-type-options"), "nosniff"),
         (HeaderName::from_static(mark), "1"),
     ];
-    Ok((headers, Body::new(StreamBody::new(frames))).into_response())
+    let ending: HeaderMap = match form {
+        Form::Files(bytes) => [CONTENT_LENGTH, HeaderName::from_static("x-content-length")]
+            .into_iter()
+            .map(|name| (name, HeaderValue::from(bytes)))
+            .collect(),
+        Form::Lines | Form::Bytes(_) => HeaderMap::from_iter([(TRAILER, HeaderValue::from_static("X-Stream-Error"))]),
+    };
+    Ok((headers, ending, Body::new(StreamBody::new(frames))).into_response())
 }
 
 /// A command with its pieces.

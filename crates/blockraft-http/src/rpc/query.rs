@@ -1,4 +1,4 @@
-//! The arguments and options of a command. Unknown options are ignored, as clients expect.
+//! The arguments and options of a command.
 
 use std::time::Duration;
 
@@ -15,6 +15,11 @@ impl Query {
         Self { pairs: form_urlencoded::parse(text.as_bytes()).into_owned().collect() }
     }
 
+    /// All names with their values, in order.
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
     /// All arguments, in order.
     pub(crate) fn arguments(&self) -> impl Iterator<Item = &str> {
         self.pairs.iter().filter(|(name, _)| name == "arg").map(|(_, value)| value.as_str())
@@ -22,7 +27,7 @@ impl Query {
 
     /// Adds the lines of `text` as arguments, without empty ones.
     pub(crate) fn add_arguments(&mut self, text: &str) -> Result<(), Failure> {
-        let lines = text.lines().filter(|line| !line.is_empty());
+        let lines = text.trim_start_matches('\u{feff}').lines().filter(|line| !line.is_empty());
         self.pairs.extend(lines.take(LINES_MAX + 1).map(|line| ("arg".to_owned(), line.to_owned())));
         if LINES_MAX < self.pairs.len() {
             return Err(Failure::bad_request(format!("more than {LINES_MAX} arguments; send them in several calls")));
@@ -36,7 +41,7 @@ impl Query {
         if arguments.is_empty() { Err(Failure::bad_request("argument \"arg\" is required")) } else { Ok(arguments) }
     }
 
-    /// The only argument that matters.
+    /// The only argument.
     pub(crate) fn argument(&self) -> Result<&str, Failure> {
         self.arguments().next().ok_or_else(|| Failure::bad_request("argument \"arg\" is required"))
     }
@@ -47,20 +52,8 @@ impl Query {
 
     /// An option of yes or no. A name without a value is a yes.
     pub(crate) fn flag(&self, name: &str, default: bool) -> Result<bool, Failure> {
-        match self.text(name) {
-            None => Ok(default),
-            Some("" | "1" | "t" | "T" | "true" | "True" | "TRUE") => Ok(true),
-            Some("0" | "f" | "F" | "false" | "False" | "FALSE") => Ok(false),
-            Some(other) => Err(Failure::bad_request(format!("option {name} is true or false, not {other:?}"))),
-        }
-    }
-
-    /// Refuses options of Kubo that would change the result, unless they are false or 0.
-    pub(crate) fn refuse(&self, names: &[&str]) -> Result<(), Failure> {
-        match names.iter().find(|name| self.flag(name, false).unwrap_or(true)) {
-            Some(name) => Err(Failure::bad_request(format!("option {name} is not supported here"))),
-            None => Ok(()),
-        }
+        let Some(text) = self.text(name) else { return Ok(default) };
+        truth(text).ok_or_else(|| Failure::bad_request(format!("option {name} is true or false, not {text:?}")))
     }
 
     pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, Failure> {
@@ -74,6 +67,21 @@ impl Query {
         let Some(text) = self.text("timeout").filter(|text| !text.is_empty()) else { return Ok(None) };
         let duration = duration(text).ok_or_else(|| Failure::bad_request(format!("{text:?} is no duration")))?;
         Ok((duration != Duration::ZERO).then_some(duration))
+    }
+}
+
+impl<'a> FromIterator<(&'a str, &'a str)> for Query {
+    fn from_iter<I: IntoIterator<Item = (&'a str, &'a str)>>(pairs: I) -> Self {
+        Self { pairs: pairs.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect() }
+    }
+}
+
+/// Reads a yes or a no.
+pub(crate) fn truth(text: &str) -> Option<bool> {
+    match text {
+        "" | "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
+        "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
+        _ => None,
     }
 }
 

@@ -20,20 +20,27 @@ pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
         (true, Some(_)) => call.query.number("max-depth")?.unwrap_or(u64::MAX),
     };
     let form = match (call.query.flag("edges", false)?, call.query.text("format")) {
-        (true, _) => "<src> -> <dst>".to_owned(),
+        (true, None | Some("" | "<dst>" | EDGES)) => EDGES.to_owned(),
+        (true, Some(_)) => return Err(Failure::bad_request("using format argument with edges is not allowed")),
         (false, None | Some("")) => "<dst>".to_owned(),
         (false, Some(form)) => form.to_owned(),
     };
+    if LINK_NAMES_MAX < form.matches(LINK_NAME).count() {
+        return Err(Failure::bad_request(format!("option format has {LINK_NAME} more than {LINK_NAMES_MAX} times")));
+    }
     let mut roots = Vec::new();
     for path in call.query.some_arguments()? {
         roots.push(block_at(&access, &path).await?);
     }
     call.stream(Form::Lines, |output| async move {
         let mut descent = Descent::new(access.node, roots, unique, depth_max);
+        if form.contains(LINK_NAME) {
+            descent = descent.with_names();
+        }
         while let Some(found) = descent.next().await? {
             let Some(parent) = found.parent else { continue };
             let shown = form.replace("<src>", &text.text(&parent)).replace("<dst>", &text.text(&found.cid));
-            output.line(&json!({ "Ref": shown.replace("<linkname>", ""), "Err": "" })).await?;
+            output.line(&json!({ "Ref": shown.replace(LINK_NAME, &found.name), "Err": "" })).await?;
         }
         Ok(())
     })
@@ -64,6 +71,12 @@ pub(crate) async fn resolve(call: Call) -> Result<Response, Failure> {
     let steps: String = place.steps.iter().flat_map(|step| ["/", step]).collect();
     Ok(json(&json!({ "Path": format!("/ipfs/{}{steps}", call.cid_text()?.text(&place.cid)) })))
 }
+
+const EDGES: &str = "<src> -> <dst>";
+const LINK_NAME: &str = "<linkname>";
+
+/// Bounds a line: a name may be as long as a block.
+const LINK_NAMES_MAX: usize = 4;
 
 /// Blocks of one look at the catalog.
 const PAGE: usize = 1_000;

@@ -48,7 +48,6 @@ pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
 
 /// Reads and hashes every block. A damaged copy is mended from another member on the way.
 pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
-    call.query.refuse(&["drop"])?;
     let node = call.node().clone();
     call.stream(Form::Lines, |output| async move {
         let (mut after, mut done, mut damaged) = (None, 0_u64, 0_u64);

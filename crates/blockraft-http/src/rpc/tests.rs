@@ -4,6 +4,7 @@ mod blocks;
 mod client;
 mod files;
 mod graphs;
+mod options;
 mod pins;
 mod rules;
 mod store;

@@ -112,6 +112,14 @@ fn files_for_https_are_relative_to_the_settings_file() {
 }
 
 #[test]
+fn tokens_on_loopback_need_an_address_and_exclude_insecure() {
+    let sound = "http_tokens_on_loopback = true\nhttp_api = \"127.0.0.1:1\"\n";
+    assert!(read(sound).is_ok());
+    assert!(read("http_tokens_on_loopback = true").is_err());
+    assert!(read(&format!("{sound}http_insecure = true")).is_err());
+}
+
+#[test]
 fn a_denylist_is_relative_to_the_settings_file_and_needs_a_gateway() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("blockraft.toml");

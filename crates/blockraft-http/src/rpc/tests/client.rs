@@ -103,7 +103,9 @@ impl Answer {
         let mut rest = &bytes[end + 4..];
         let (mut body, mut is_whole, mut trailers) = (Vec::new(), false, String::new());
         if !head.contains("transfer-encoding: chunked") {
-            return Self { status, head, body: rest.to_vec(), is_whole: true, trailers };
+            let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+            let is_whole = length.is_none_or(|length| length.parse() == Ok(rest.len()));
+            return Self { status, head, body: rest.to_vec(), is_whole, trailers };
         }
         while let Some(line) = rest.windows(2).position(|window| window == b"\r\n") {
             let length = usize::from_str_radix(std::str::from_utf8(&rest[..line]).unwrap(), 16).unwrap();

@@ -110,7 +110,7 @@ async fn a_failure_behind_the_first_byte_is_no_end() {
     let last = refs.last().unwrap()["Ref"].as_str().unwrap();
     served.post(&format!("block/rm?arg={last}")).await.json();
 
-    let command = format!("cat?arg={root}");
+    let command = format!("get?arg={root}");
     let broken = served.post(&command).await;
     assert!(broken.status == 200 && !broken.is_whole && !broken.body.is_empty(), "{}", broken.head);
     let told = served.send("POST", &command, "TE: trailers\r\n", b"").await;

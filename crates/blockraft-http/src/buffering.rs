@@ -1,0 +1,163 @@
+//! Answers that wait in memory until they are whole, where a stream would go wrong.
+//!
+//! - In HTTP/1.0, the default of nginx, an answer without a length ends with the connection. A broken stream would
+//!   look complete.
+//! - At the first byte of an answer, nginx stops passing on the upload. Node and proxy would wait for each other.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::{Body, BodyDataStream, HttpBody};
+use axum::extract::Request;
+use axum::http::header::{CONTENT_LENGTH, TRAILER};
+use axum::http::{StatusCode, Version};
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures::{StreamExt, stream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::coop::consume_budget;
+
+use crate::caller::is_forwarded;
+use crate::gateway::streamed::streamed;
+use crate::position::may_write;
+use crate::rpc::failure::Failure;
+
+/// The memory for waiting answers.
+#[derive(Clone, Debug)]
+pub(crate) struct Buffers {
+    answer_bytes_max: usize,
+    /// A permit for each byte.
+    room: Arc<Semaphore>,
+}
+
+/// The beginning of an answer. The room is taken until the bytes are sent.
+#[derive(Default)]
+struct Buffer {
+    bytes: Vec<u8>,
+    room: Option<OwnedSemaphorePermit>,
+}
+
+/// Why a buffer lacks the end of the answer.
+enum Cut {
+    Failed(axum::Error),
+    TooLong,
+    NoRoom,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Effect {
+    Reads,
+    Writes,
+}
+
+impl Default for Buffers {
+    fn default() -> Self {
+        Self::new(ANSWER_BYTES_MAX)
+    }
+}
+
+impl Buffers {
+    pub(crate) fn new(answer_bytes_max: usize) -> Self {
+        Self { answer_bytes_max, room: Arc::new(Semaphore::new(LONGEST_ANSWERS * answer_bytes_max)) }
+    }
+
+    /// Gives a length to answers over HTTP/1.0, and to answers to forwarded uploads.
+    pub(crate) fn around(&self, router: Router) -> Router {
+        let buffers = self.clone();
+        router.layer(from_fn(move |request: Request, next: Next| {
+            let effect = if may_write(&request) { Effect::Writes } else { Effect::Reads };
+            let is_upload = effect == Effect::Writes && !request.body().is_end_stream();
+            let waits = request.version() <= Version::HTTP_10 || (is_upload && is_forwarded(request.headers()));
+            let buffers = waits.then(|| buffers.clone());
+            async move {
+                let response = next.run(request).await;
+                match buffers.filter(|_| !has_length(&response)) {
+                    Some(buffers) => buffers.measure(response, effect).await,
+                    None => response,
+                }
+            }
+        }))
+    }
+
+    async fn measure(&self, response: Response, effect: Effect) -> Response {
+        let (mut head, body) = response.into_parts();
+        let (mut buffer, mut rest) = (Buffer::default(), body.into_data_stream());
+        let filled = self.fill(&mut buffer, &mut rest).await;
+        let bytes = Bytes::from_owner(buffer);
+        head.headers.remove(TRAILER);
+        let body = match (filled, effect) {
+            (Ok(()), _) => Body::from(bytes),
+            (Err(cut), Effect::Reads) => return self.refusal(cut),
+            // The lines tell of finished writes, and of the failure. The missing byte marks the answer as broken.
+            (Err(Cut::Failed(error)), Effect::Writes) => {
+                head.headers.insert(CONTENT_LENGTH, (bytes.len() + 1).into());
+                streamed(stream::iter([Ok(bytes), Err(error)]))
+            }
+            // A refusal would hide finished writes. A later failure is the last line.
+            (Err(Cut::TooLong | Cut::NoRoom), Effect::Writes) => {
+                Body::from_stream(stream::iter([Ok(bytes)]).chain(rest))
+            }
+        };
+        Response::from_parts(head, body)
+    }
+
+    async fn fill(&self, buffer: &mut Buffer, pieces: &mut BodyDataStream) -> Result<(), Cut> {
+        while let Some(piece) = pieces.next().await {
+            let piece = piece.map_err(Cut::Failed)?;
+            buffer.bytes.extend_from_slice(&piece);
+            if self.answer_bytes_max < buffer.bytes.len() {
+                return Err(Cut::TooLong);
+            }
+            if SHORT_BYTES < buffer.bytes.len() {
+                let bytes = u32::try_from(piece.len()).map_err(|_| Cut::TooLong)?;
+                let more = Arc::clone(&self.room).try_acquire_many_owned(bytes).map_err(|_| Cut::NoRoom)?;
+                match &mut buffer.room {
+                    Some(room) => room.merge(more),
+                    None => buffer.room = Some(more),
+                }
+            }
+            // No socket slows the loop down.
+            consume_budget().await;
+        }
+        Ok(())
+    }
+
+    fn refusal(&self, cut: Cut) -> Response {
+        let (status, message) = match cut {
+            Cut::Failed(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
+            Cut::TooLong => (
+                StatusCode::HTTP_VERSION_NOT_SUPPORTED,
+                format!("the answer has more than {} bytes, too many for HTTP/1.0: {ADVICE}", self.answer_bytes_max),
+            ),
+            Cut::NoRoom => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                format!("too many long answers over HTTP/1.0 at a time: ask again later, or {ADVICE}"),
+            ),
+        };
+        (status, Failure::new(message)).into_response()
+    }
+}
+
+impl AsRef<[u8]> for Buffer {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+fn has_length(response: &Response) -> bool {
+    response.headers().contains_key(CONTENT_LENGTH) || response.body().size_hint().exact().is_some()
+}
+
+const ADVICE: &str = "use HTTP/1.1 (in nginx: proxy_http_version 1.1)";
+
+const ANSWER_BYTES_MAX: usize = 64 << 20;
+
+/// The room of all answers, in answers of the greatest length.
+const LONGEST_ANSWERS: usize = 4;
+
+/// Short answers need no room, so long downloads keep no command from working.
+const SHORT_BYTES: usize = 64 << 10;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,41 @@
+use std::io;
+
+use axum::body::{Body, to_bytes};
+use axum::response::Response;
+use futures::stream;
+
+use super::{Buffers, Effect, LONGEST_ANSWERS, has_length};
+
+fn answer(pieces: usize) -> Response {
+    Response::new(Body::from_stream(stream::iter((0..pieces).map(|_| io::Result::Ok(vec![b'x'; PIECE])))))
+}
+
+async fn text(response: Response) -> String {
+    String::from_utf8(to_bytes(response.into_body(), usize::MAX).await.unwrap().into()).unwrap()
+}
+
+#[tokio::test]
+async fn beyond_the_bound_a_read_is_refused_and_a_write_is_answered() {
+    let buffers = Buffers::new(2 * PIECE);
+    let whole = buffers.measure(answer(2), Effect::Reads).await;
+    assert!(whole.status() == 200 && has_length(&whole));
+    let refused = buffers.measure(answer(3), Effect::Reads).await;
+    assert_eq!(refused.status(), 505);
+    assert!(text(refused).await.contains("proxy_http_version 1.1"));
+    assert_eq!(text(buffers.measure(answer(5), Effect::Writes).await).await.len(), 5 * PIECE);
+}
+
+#[tokio::test]
+async fn unsent_answers_keep_their_room() {
+    let (buffers, mut unsent) = (Buffers::new(PIECE), Vec::new());
+    for _ in 0..LONGEST_ANSWERS {
+        unsent.push(buffers.measure(answer(1), Effect::Reads).await);
+    }
+    assert_eq!(buffers.measure(answer(1), Effect::Reads).await.status(), 503);
+    assert_eq!(buffers.measure(answer(1), Effect::Writes).await.status(), 200);
+    assert_eq!(buffers.measure(Response::new("short".into()), Effect::Reads).await.status(), 200);
+    unsent.pop();
+    assert_eq!(buffers.measure(answer(1), Effect::Reads).await.status(), 200);
+}
+
+const PIECE: usize = 100_000;

@@ -1,0 +1,104 @@
+//! The table of commands and options, `options.txt`. A command sees only the options that the table calls honoured.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use crate::rpc::failure::Failure;
+use crate::rpc::query::{Query, truth};
+
+/// The lines of the table for a command.
+#[derive(Debug, Default)]
+pub(crate) struct Signature {
+    pub(crate) arguments_max: Option<usize>,
+    pub(crate) options: Vec<Rule>,
+}
+
+/// An option.
+#[derive(Clone, Debug)]
+pub(crate) struct Rule {
+    pub(crate) name: &'static str,
+    aliases: Vec<&'static str>,
+    pub(crate) treatment: Treatment,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Treatment {
+    Honoured,
+    /// With the harmless values between bars; `None` for false and 0.
+    Refused(Option<&'static str>),
+    Inert,
+}
+
+impl Signature {
+    /// Keeps the arguments, and the honoured options under their long names.
+    ///
+    /// Unknown names are left out, as in Kubo: clients send their own settings along.
+    pub(crate) fn admit(&self, sent: &Query) -> Result<Query, Failure> {
+        let mut options = BTreeMap::new();
+        for (name, value) in sent.pairs() {
+            let Some(Rule { name, treatment, .. }) = self.rule(name) else { continue };
+            match treatment {
+                Treatment::Honoured => {
+                    if options.insert(*name, value).is_some_and(|before| before != value) {
+                        return Err(Failure::bad_request(format!("option {name} has several values; send one")));
+                    }
+                }
+                Treatment::Refused(Some(harmless)) if harmless.split('|').any(|known| known == value) => {}
+                Treatment::Refused(None) if truth(value) == Some(false) => {}
+                Treatment::Refused(_) => {
+                    return Err(Failure::bad_request(format!("option {name} is not supported here; leave it out")));
+                }
+                Treatment::Inert => {}
+            }
+        }
+        Ok(options.into_iter().chain(sent.arguments().map(|argument| ("arg", argument))).collect())
+    }
+
+    /// Refuses surplus arguments.
+    pub(crate) fn count_arguments(&self, query: &Query) -> Result<(), Failure> {
+        let sent = query.arguments().filter(|argument| !argument.is_empty()).count();
+        match self.arguments_max.filter(|most| *most < sent) {
+            Some(most) => {
+                Err(Failure::bad_request(format!("too many arguments: the command takes {most}, not {sent}")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn rule(&self, name: &str) -> Option<&Rule> {
+        self.options.iter().find(|rule| rule.name == name || rule.aliases.contains(&name))
+    }
+}
+
+/// `None` for a malformed table.
+fn parse(table: &'static str) -> Option<BTreeMap<&'static str, Signature>> {
+    let mut commands = BTreeMap::<_, Signature>::new();
+    for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let mut words = line.split_whitespace();
+        let (signature, kind) = (commands.entry(words.next()?).or_default(), words.next()?);
+        if kind == "arguments" {
+            signature.arguments_max = Some(words.next()?.parse().ok()?);
+        }
+        for word in words {
+            let mut halves = word.trim_start_matches('+').split('=');
+            let mut names = halves.next()?.split(',');
+            let treatment = match (kind, halves.next()) {
+                ("honoured", None) => Treatment::Honoured,
+                ("refused", harmless) => Treatment::Refused(harmless),
+                ("inert", None) => Treatment::Inert,
+                _ => return None,
+            };
+            signature.options.push(Rule { name: names.next()?, aliases: names.collect(), treatment });
+        }
+    }
+    for rule in commands.remove("*")?.options {
+        for signature in commands.values_mut().filter(|signature| signature.rule(rule.name).is_none()) {
+            signature.options.push(rule.clone());
+        }
+    }
+    Some(commands)
+}
+
+/// All commands by name.
+pub(crate) static COMMANDS: LazyLock<BTreeMap<&str, Signature>> =
+    LazyLock::new(|| parse(include_str!("options.txt")).expect("every test of the RPC reads the table"));

@@ -1,0 +1,95 @@
+//! No option and no argument is dropped without a line in the table.
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_graph::dag_pb::{PbLink, PbNode};
+use blockraft_graph::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
+
+use crate::rpc::options::{COMMANDS, Treatment};
+use crate::rpc::query::Query;
+use crate::rpc::tests::client::serve;
+
+#[tokio::test]
+async fn every_line_of_the_table_holds() {
+    let served = serve().await;
+    for (command, signature) in &*COMMANDS {
+        assert_ne!(served.post(command).await.status, 404, "{command}");
+        if let Some(most) = signature.arguments_max {
+            let surplus = served.post(&format!("{command}?{}", "arg=bafkqaaa&".repeat(most + 1))).await;
+            assert!(surplus.failure().contains("too many arguments"), "{command}");
+        }
+        for rule in &signature.options {
+            let option = format!("{}=1", rule.name);
+            let seen = signature.admit(&Query::parse(&option)).map(|query| query.pairs().count()).ok();
+            match rule.treatment {
+                Treatment::Honoured => assert_eq!(seen, Some(1), "{command}?{option}"),
+                Treatment::Inert => assert_eq!(seen, Some(0), "{command}?{option}"),
+                Treatment::Refused(_) => {
+                    let refusal = served.post(&format!("{command}?{option}")).await.failure();
+                    assert!(refusal.contains(&format!("option {} is not supported", rule.name)), "{refusal}");
+                }
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn short_names_and_defaults_pass_and_contradictions_are_refused() {
+    let served = serve().await;
+    served.upload("add?n&t=false&max-hamt-fanout=256&to-files=&enc=json", &[("", b"x")]).await.json();
+    assert_eq!(served.post("repo/stat").await.json()["NumObjects"], 0);
+    let hello = "arg=bafkqabtimvwgy3yk";
+    assert_eq!(served.post(&format!("cat?{hello}&{hello}&{hello}&o=9&l=5&encoding=text")).await.text(), "lo\nhe");
+    for (command, words) in [
+        ("add?t", "trickle"),
+        ("add?pin=false&pin=true", "several values"),
+        ("block/put?format=cbor&cid-codec=dag-pb", "different codecs"),
+        ("refs?arg=bafkqaaa&edges&format=x", "edges"),
+        ("id?arg=QmOther", "own id"),
+    ] {
+        assert!(served.post(command).await.failure().contains(words), "{command}");
+    }
+    let listed = served.upload("block/stat?arg=bafkqaaa", &[("stdin", b"bafkqaaa\r\n")]).await;
+    assert!(listed.failure().contains("too many arguments"));
+}
+
+#[tokio::test]
+async fn a_client_chooses_whether_cids_get_version_1() {
+    let served = serve().await;
+    for (rest, start) in [("true", "bafy"), ("true&cid-base=z", "z"), ("false&cid-base=base32", "Qm")] {
+        let added = served.upload(&format!("add?upgrade-cidv0-in-output={rest}"), &[("", b"x")]).await.json();
+        assert!(added["Hash"].as_str().unwrap().starts_with(start), "{rest}: {added}");
+    }
+}
+
+#[tokio::test]
+async fn listings_tell_names_modes_and_times() {
+    let served = serve().await;
+    let put = async |links, data: UnixFs| {
+        let block = Block::hash(HashCode::Sha2_256, PbNode { links, data: Some(data.encode().into()) }.encode());
+        served.node.put(block.clone()).await.unwrap();
+        block.cid(Codec::DAG_PB)
+    };
+    let mut private = UnixFs::new(UnixFsKind::Directory);
+    (private.mode, private.modified) = (Some(0o700), Some(UnixFsTime { seconds: 60, nanoseconds: 0 }));
+    let inner = put(Vec::new(), private).await;
+    let links = ["a", "b"].map(|name| PbLink { name: Some(name.into()), cid: inner.clone(), size: Some(0) });
+    let root = put(links.to_vec(), UnixFs::new(UnixFsKind::Directory)).await;
+
+    let refs = served.post(&format!("refs?arg={root}&format=%3Clinkname%3E")).await.lines();
+    assert_eq!(refs.iter().map(|line| line["Ref"].as_str().unwrap()).collect::<Vec<_>>(), ["a", "b"]);
+    let listing = served.post(&format!("ls?arg={root}&long")).await.json();
+    let link = &listing["Objects"][0]["Links"][0];
+    assert!(link["Mode"] == (1_u32 << 31) + 0o700 && link["ModTime"] == "1970-01-01T00:01:00Z", "{link}");
+}
+
+#[tokio::test]
+async fn a_timeout_holds_behind_the_first_line() {
+    let served = serve().await;
+    let request = format!(
+        "POST /api/v0/add?progress&timeout=300ms HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\
+         Content-Length: 9999\r\nContent-Type: multipart/form-data; boundary=line\r\n\r\n\
+         --line\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n{}",
+        "x".repeat(1000)
+    );
+    assert!(served.exchange(request.as_bytes()).await.text().contains("context deadline exceeded"));
+}

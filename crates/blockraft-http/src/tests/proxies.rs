@@ -1,0 +1,110 @@
+//! Requests as proxies and browsers send them.
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use tokio::net::TcpStream;
+
+use crate::tests::client::{Answer, Ending, ask, exchange, request};
+use crate::tests::secure::{token, upload};
+use crate::tests::site::Site;
+use crate::{HttpConfig, Scope};
+
+async fn download(site: &Site, target: &str, version: &str, headers: &[&str]) -> Answer {
+    let (address, method) = if target.starts_with("/api") { (site.api, "POST") } else { (site.gateway, "GET") };
+    let request = request(method, target, headers).replace("HTTP/1.1", version);
+    exchange(TcpStream::connect(address).await.unwrap(), method, request.as_bytes()).await
+}
+
+async fn post(site: &Site, request: &[u8]) -> Answer {
+    exchange(TcpStream::connect(site.api).await.unwrap(), "POST", request).await
+}
+
+fn looks_complete(answer: &Answer) -> bool {
+    answer.status == 200 && answer.ending == Ending::Whole
+}
+
+#[tokio::test]
+async fn a_whole_download_arrives_and_a_broken_download_never_looks_complete() {
+    let site = Site::new().await;
+    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Read, None, None).await);
+    let file = site.add(&[&[7; 1000][..], b"last"].concat()).await.cid;
+    let linked = site.add_block(Codec::DAG_JSON, "1").await;
+    let list = site.add_block(Codec::DAG_JSON, format!(r#"[{{"/":"{file}"}},{{"/":"{linked}"}}]"#)).await;
+    let mut targets = ["cat", "get", "dag/export"].map(|command| format!("/api/v0/{command}?arg={file}")).to_vec();
+    targets.extend([
+        format!("/api/v0/refs?recursive&arg={list}"),
+        format!("/ipfs/{file}"),
+        format!("/ipfs/{file}?format=car"),
+    ]);
+    let clients: [(&str, &[&str]); 5] = [
+        ("HTTP/1.1", &[]),
+        ("HTTP/1.0", &[]),
+        ("HTTP/1.0", &["TE: trailers"]),
+        ("HTTP/1.1", &["TE: trailers", "Origin: http://localhost", "User-Agent: Mozilla/5.0"]),
+        ("HTTP/1.1", &["TE: trailers", "Via: 1.1 proxy", &bearer]),
+    ];
+    for target in &targets {
+        let expected = download(&site, target, "HTTP/1.1", &[]).await.body;
+        for (version, headers) in clients {
+            let answer = download(&site, target, version, headers).await;
+            assert!(looks_complete(&answer) && answer.body == expected, "{target} {version} {headers:?}");
+            assert!(version == "HTTP/1.1" || answer.header("content-length").is_some(), "{target}");
+        }
+    }
+    site.delete(&Block::hash(HashCode::Sha2_256, "last").cid(Codec::RAW)).await;
+    site.delete(&linked).await;
+    for target in &targets {
+        for (version, headers) in clients {
+            let answer = download(&site, target, version, headers).await;
+            assert!(!looks_complete(&answer), "{target} {version} {headers:?}");
+            assert!(answer.status == 200 || answer.header("etag").is_none(), "{target}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_failed_write_over_http_1_0_tells_the_finished_part() {
+    let site = Site::new().await;
+    let two = b"1\r\n--line\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\nno JSON";
+    let request = String::from_utf8(upload("dag/put", &[], two)).unwrap().replace("HTTP/1.1", "HTTP/1.0");
+    let answer = post(&site, request.as_bytes()).await;
+    assert_eq!(answer.ending, Ending::CutOff);
+    assert!(answer.text().contains("\"Cid\"") && answer.text().contains("\"error\""), "{}", answer.text());
+}
+
+#[tokio::test]
+async fn only_a_forwarded_upload_is_answered_as_a_whole() {
+    let site = Site::new().await;
+    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Write, None, None).await);
+    for headers in [&[][..], &["X-Forwarded-For: 192.0.2.1", bearer.as_str()]] {
+        let answer = post(&site, &upload("add?progress", headers, b"x")).await;
+        assert!(looks_complete(&answer));
+        assert_eq!(answer.header("content-length").is_none(), headers.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_setting_demands_tokens_on_loopback() {
+    let mut config = HttpConfig::new("1.2.3");
+    config.tokens_on_loopback = true;
+    let site = Site::of(1, config).await;
+    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Read, None, None).await);
+    for (address, method, target, expected) in [
+        (site.api, "POST", "/api/v0/version", [401, 200]),
+        (site.api, "POST", "/api/v0/repo/gc", [401, 403]),
+        (site.api, "GET", "/pins", [401, 200]),
+        (site.api, "GET", "/metrics", [401, 200]),
+        (site.api, "GET", "/health", [200, 200]),
+        (site.gateway, "GET", "/ipfs/bafkqaaa", [401, 200]),
+    ] {
+        let answers = [ask(address, method, target, &[]).await, ask(address, method, target, &[&bearer]).await];
+        assert_eq!(answers.map(|answer| answer.status), expected, "{target}");
+    }
+}
+
+#[tokio::test]
+async fn a_browser_can_save_a_value_under_a_name() {
+    let site = Site::new().await;
+    let value = site.add_block(Codec::DAG_JSON, "1").await;
+    let answer = site.get(&format!("/ipfs/{value}?download=true&filename=a.json"), &[]).await;
+    answer.assert_headers(&[("content-disposition", "attachment; filename=\"a.json\"")]);
+}
