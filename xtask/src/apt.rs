@@ -31,7 +31,12 @@ pub(crate) fn unpack(package: &str, folder: &Path) -> Result<()> {
     }
     fs::create_dir_all(&fresh).with_context(|| format!("can't create {}", fresh.display()))?;
     eprintln!("{package} is missing: fetching it into {}.", folder.display());
-    process::capture(Command::new("apt-get").current_dir(&fresh).args(["download", package]))?;
+    let download = || process::capture(Command::new("apt-get").current_dir(&fresh).args(["download", package]));
+    if download().is_err() {
+        // A new machine has no lists of packages.
+        process::capture(Command::new("apt-get").arg("update"))?;
+        download()?;
+    }
     let mut files = fs::read_dir(&fresh)?.flatten().map(|entry| entry.path());
     let archive = files.find(|path| path.extension().is_some_and(|extension| extension == "deb"));
     let archive = archive.with_context(|| format!("apt-get fetched no {package}"))?;

@@ -3,37 +3,65 @@
 //! Each client has two scripts: one calls everything and checks the answers, the other only stores. The leader is killed
 //! during both scripts; the client's own node goes on. Writes may stand still for a moment, but no answer may be wrong,
 //! and another node's gateway has to return everything acknowledged.
+//!
+//! Kubo's own command line lists its options, works through nginx, and uploads while the leader is killed.
 
 pub(crate) mod kit;
 
 mod client;
+mod kubo;
+mod nginx;
+mod options;
+mod relay;
 mod row;
+mod sample;
 mod script;
 mod stage;
 mod tools;
+mod upload;
 
+use std::fs;
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 
 use crate::clients::client::{Client, Task};
-use crate::clients::kit::{Kit, lacking};
+use crate::clients::kit::{Kit, WRONG_CID, lacking};
+use crate::clients::kubo::{Kubo, LACKING};
 use crate::clients::row::{Row, table};
+use crate::clients::sample::Sample;
 use crate::clients::script::Ended;
 use crate::clients::stage::{Cast, Stage};
 use crate::live::programs::{Choice, Profile, Programs};
 use crate::live::scratch::Scratch;
 use crate::workspace::Workspace;
 
-/// Let IPFS clients for JavaScript and Python use a cluster, also while its leader is killed
+/// Let Kubo's command line and IPFS clients for JavaScript and Python use a cluster, also while its leader is killed
 #[derive(Debug, Args)]
 pub(crate) struct Clients {
     /// Test the check itself: the scripts expect a wrong CID, so the command has to fail
     #[arg(long)]
     control: bool,
+
+    /// Use only Kubo's command line, with a large tree and a large file
+    #[arg(long)]
+    kubo: bool,
+
+    /// How often Kubo uploads tree and file, always to a new cluster
+    #[arg(long, value_name = "N", default_value = "1", requires = "kubo")]
+    rounds: NonZeroU32,
+
+    /// Upload this folder instead of the sources in cargo's registry
+    #[arg(long, value_name = "DIR", requires = "kubo")]
+    tree: Option<PathBuf>,
+
+    /// The length of the file
+    #[arg(long, value_name = "M", default_value = "1024", requires = "kubo")]
+    file_mib: NonZeroU32,
 
     /// Create the run's folder here instead of in the system's folder for temporary files
     #[arg(long, value_name = "DIR")]
@@ -45,25 +73,88 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        if let Some(lacking) = lacking() {
+        if !self.kubo
+            && let Some(lacking) = lacking()
+        {
             bail!("{lacking}");
         }
         let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
         let scratch = Scratch::claim(self.dir.as_deref(), "clients")?;
-        let kit = Kit::prepare(workspace, &scratch.path().join("scripts"))?;
+        let mut rows = Vec::new();
+        let mut ends = vec![self.run_kubo(workspace, &programs, scratch.path(), &mut rows)];
+        if !self.kubo {
+            ends.push(self.run_scripts(workspace, &programs, scratch.path(), &mut rows));
+        }
+        print!("\n{}", table(&rows));
+        let mut failures: Vec<String> = rows.iter().filter_map(Row::complaint).collect();
+        failures.extend(ends.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")));
+        ensure!(failures.is_empty(), "{}", failures.join("\n"));
+        Ok(())
+    }
+
+    fn run_scripts(
+        &self,
+        workspace: &Workspace,
+        programs: &Programs,
+        folder: &Path,
+        rows: &mut Vec<Row>,
+    ) -> Result<()> {
+        let kit = Kit::prepare(workspace, &folder.join("scripts"))?;
         if self.control {
             kit.expect_a_wrong_cid()?;
         }
-        let mut stage = Stage::open(&programs, &scratch.path().join("cluster"))?;
-        let mut rows = Vec::new();
-        let played = play(&mut stage, &kit, scratch.path(), &mut rows);
-        let played = played.and_then(|()| watch(&mut stage, &kit, workspace, scratch.path(), &mut rows));
-        print!("\n{}", table(&rows));
-        let mut failures: Vec<String> = rows.iter().filter_map(Row::complaint).collect();
+        let mut stage = Stage::open(programs, &folder.join("cluster"), "")?;
+        let played =
+            play(&mut stage, &kit, folder, rows).and_then(|()| watch(&mut stage, &kit, workspace, folder, rows));
+        let mut failures = stage.members.fallen();
         failures.extend(played.err().map(|error| format!("{error:#}")));
-        failures.extend(stage.members.fallen());
         ensure!(failures.is_empty(), "{}", failures.join("\n"));
         Ok(())
+    }
+
+    fn run_kubo(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
+        let Some(kubo) = Kubo::prepare(&folder.join("kubo"))? else {
+            ensure!(!self.kubo, "{LACKING}");
+            println!("skipped: {LACKING}");
+            return Ok(());
+        };
+        let samples = self.samples(&kubo, folder)?;
+        let ended = Ended::of(|| options::check(workspace, &kubo));
+        rows.push(Row { scenario: "table of options", client: "Kubo", place: 0, ended });
+        if let Some(program) = tools::nginx()? {
+            let ended = Ended::of(|| nginx::check(workspace, programs, &kubo, &program, &folder.join("nginx")));
+            rows.push(Row { scenario: "behind nginx", client: "Kubo and curl", place: 0, ended });
+        } else {
+            println!("skipped: nginx or curl is missing (on Debian: apt-get install nginx curl)");
+        }
+        let cluster = folder.join("upload");
+        for round in 1..=self.rounds.get() {
+            for (scenario, sample) in &samples {
+                let mut stage = Stage::open(programs, &cluster, "")?;
+                let cast = stage.cast()?;
+                let ended = Ended::of(|| upload::check(&mut stage, cast, &kubo, sample, round, &cluster.join("copy")));
+                println!("round {round}, {scenario}: {}", ended.failure.as_deref().unwrap_or("ok"));
+                rows.push(Row { scenario, client: "Kubo", place: cast.own, ended });
+                drop(stage);
+                fs::remove_dir_all(&cluster).with_context(|| format!("can't remove {}", cluster.display()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The uploads of a round, by scenario.
+    fn samples(&self, kubo: &Kubo, folder: &Path) -> Result<[(&'static str, Sample); 2]> {
+        let mut tree = match &self.tree {
+            Some(tree) => Sample::of(kubo, tree)?,
+            None if self.kubo => Sample::crate_sources(kubo)?,
+            None => Sample::small_tree(kubo, &folder.join("tree"))?,
+        };
+        if self.control {
+            WRONG_CID.clone_into(&mut tree.cid);
+        }
+        let mib = if self.kubo { self.file_mib.get() } else { SMALL_FILE_MIB };
+        let file = Sample::random_file(kubo, &folder.join("file"), mib)?;
+        Ok([("adding a tree, leader killed", tree), ("adding a file, leader killed", file)])
     }
 }
 
@@ -135,6 +226,9 @@ fn run_and_kill(stage: &mut Stage, cast: Cast, command: Command, before: usize) 
     }
     Ok(ended)
 }
+
+/// The file for Kubo in a run with all clients.
+const SMALL_FILE_MIB: u32 = 40;
 
 const ALERTS: &str = "docs/monitoring/alerts.yml";
 

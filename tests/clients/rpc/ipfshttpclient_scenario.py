@@ -105,20 +105,6 @@ def repository(client):
     assert loose in [line["Key"]["/"] for line in client.repo.gc()]
 
 
-def passes(step, client):
-    """A node that waits for a leader's answer when the leader dies can't know the outcome. Then the step is repeated."""
-    for repeats_left in reversed(range(4)):
-        try:
-            step(client)
-            print(f"ok      {step.__name__}")
-            return True
-        except Exception as error:
-            if "outcome unknown" not in str(error) or not repeats_left:
-                print(f"FAILED  {step.__name__}\n{traceback.format_exc()}")
-                return False
-            print(f"again   {step.__name__}: {error}")
-
-
 def main():
     if len(sys.argv) != 2:
         sys.exit("usage: python ipfshttpclient_scenario.py http://HOST:PORT")
@@ -126,7 +112,12 @@ def main():
     failed = 0
     with ipfshttpclient.connect(f"/ip4/{address.hostname}/tcp/{address.port}/http") as client:
         for step in [version_and_id, blocks, files, directories, values, pins, repository]:
-            failed += not passes(step, client)
+            try:
+                step(client)
+                print(f"ok      {step.__name__}")
+            except Exception:
+                failed += 1
+                print(f"FAILED  {step.__name__}\n{traceback.format_exc()}")
     sys.exit(1 if failed else 0)
 
 

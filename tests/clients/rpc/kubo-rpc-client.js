@@ -151,24 +151,14 @@ const steps = {
   }
 }
 
-// A node that waits for a leader's answer when the leader dies can't know the outcome. All of the step is new each time.
-const REPEATS_MAX = 3
-
 let failed = 0
 for (const [name, step] of Object.entries(steps)) {
-  for (let repeats = 0; ; repeats++) {
-    try {
-      await step()
-      console.log(`ok      ${name}`)
-    } catch (error) {
-      if (error.message.includes('outcome unknown') && repeats < REPEATS_MAX) {
-        console.log(`again   ${name}: ${error.message}`)
-        continue
-      }
-      failed++
-      console.log(`FAILED  ${name}: ${error.message}\n${error.stack}`)
-    }
-    break
+  try {
+    await step()
+    console.log(`ok      ${name}`)
+  } catch (error) {
+    failed++
+    console.log(`FAILED  ${name}\n${error.stack}`)
   }
 }
 process.exit(failed ? 1 : 0)

@@ -1,6 +1,6 @@
 """Stores blocks, files and directories, and notes what the node acknowledged: python store.py http://127.0.0.1:5001 LIST
 
-A write may fail while the cluster elects a leader. The script repeats such a write, but not for ever.
+No write may fail, not even while the cluster elects a leader.
 """
 
 import hashlib
@@ -10,25 +10,11 @@ import os
 import pathlib
 import sys
 import tempfile
-import time
 import urllib.parse
 
 import ipfshttpclient
 
 ROUNDS = 40
-PATIENCE = 30
-
-
-def acknowledged(write):
-    end = time.monotonic() + PATIENCE
-    while True:
-        try:
-            return write()
-        except ipfshttpclient.exceptions.Error as error:
-            if end < time.monotonic():
-                raise
-            print(f"again   {error}")
-            time.sleep(0.1)
 
 
 def main():
@@ -49,9 +35,9 @@ def main():
         for number in range(1, ROUNDS + 1):
             block, file = os.urandom(50_000), os.urandom(600_000)
             inside.write_bytes(os.urandom(300))
-            note(acknowledged(lambda: client.block.put(io.BytesIO(block)))["Key"], "", block)
-            note(acknowledged(lambda: client.add_bytes(file)), "", file)
-            added = acknowledged(lambda: client.add(str(inside), wrap_with_directory=True))
+            note(client.block.put(io.BytesIO(block))["Key"], "", block)
+            note(client.add_bytes(file), "", file)
+            added = client.add(str(inside), wrap_with_directory=True)
             note(added[-1]["Hash"], "/a%20b.bin", inside.read_bytes())
             print(f"ok      round {number}")
 

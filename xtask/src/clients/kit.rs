@@ -129,7 +129,7 @@ const INSTALL_TIME_MAX: Duration = Duration::from_secs(5 * 60);
 const RIGHT_CID: &str = "Qmf412jQZiuVUtdgnB36FXFX7xg5V6KEbSJ4dpQuhkLyfD";
 
 /// The empty directory.
-const WRONG_CID: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
+pub(crate) const WRONG_CID: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
 
 #[cfg(test)]
 mod tests {

@@ -19,6 +19,15 @@ pub(crate) struct Ended {
     pub(crate) failure: Option<String>,
 }
 
+impl Ended {
+    /// Runs a check in place of a script.
+    pub(crate) fn of(check: impl FnOnce() -> Result<()>) -> Self {
+        let begun = Instant::now();
+        let failure = check().err().map(|error| format!("{error:#}"));
+        Self { took: begun.elapsed(), output: String::new(), failure }
+    }
+}
+
 /// Runs a script to the end, and hands each line to `see` before reading the next one.
 pub(crate) fn run(mut command: Command, limit: Duration, mut see: impl FnMut(&str) + Send) -> Result<Ended> {
     let begun = Instant::now();
@@ -30,7 +39,8 @@ pub(crate) fn run(mut command: Command, limit: Duration, mut see: impl FnMut(&st
     let (status, output) = thread::scope(|scope| {
         let lines = scope.spawn(move || {
             let mut output = String::new();
-            for line in BufReader::new(reader).lines().map_while(Result::ok) {
+            for line in BufReader::new(reader).split(b'\n').map_while(Result::ok) {
+                let line = String::from_utf8_lossy(&line);
                 see(&line);
                 output.push_str(&line);
                 output.push('\n');

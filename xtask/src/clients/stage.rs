@@ -10,6 +10,7 @@ use anyhow::{Context, Result};
 use crate::live::members::{Members, free_addresses};
 use crate::live::node::Lifetime;
 use crate::live::programs::Programs;
+use crate::live::signal::Signal;
 use crate::live::wait;
 
 /// The nodes, and the addresses of their HTTP servers by place.
@@ -32,13 +33,13 @@ pub(crate) struct Cast {
 
 impl Stage {
     /// Forms a cluster in `folder`, which must not exist yet, and waits until all nodes answer.
-    pub(crate) fn open(programs: &Programs, folder: &Path) -> Result<Self> {
+    pub(crate) fn open(programs: &Programs, folder: &Path, further_settings: &str) -> Result<Self> {
         let members = Members::form(programs, folder, NODES, Lifetime::Ours)?;
         // A node listens for other nodes on UDP only, so the same port for HTTP does no harm.
         let mut apis = free_addresses(2 * NODES)?;
         let gateways = apis.split_off(NODES);
         for (place, (api, gateway)) in apis.iter().zip(&gateways).enumerate() {
-            let settings = format!("http_api = \"{api}\"\nhttp_gateway = \"{gateway}\"\n");
+            let settings = format!("http_api = \"{api}\"\nhttp_gateway = \"{gateway}\"\n{further_settings}");
             fs::write(members.data(place).join("blockraft.toml"), settings).context("can't write settings")?;
         }
         let mut stage = Self { members, apis, gateways };
@@ -62,8 +63,25 @@ impl Stage {
         Ok(Cast::around(self.members.leader(PATIENCE)?))
     }
 
+    /// The cast for a client at `own`. If the client's node leads, the node is paused until another node does.
+    pub(crate) fn cast_with_follower(&mut self, own: usize) -> Result<Cast> {
+        let mut leader = self.members.leader(PATIENCE)?;
+        if leader == own {
+            self.members.node(own).context("no such node")?.signal(Signal::Stop)?;
+            let next = self.members.leader(PATIENCE);
+            self.members.node(own).context("no such node")?.signal(Signal::Continue)?;
+            leader = next?;
+        }
+        let other = (0..NODES).find(|place| ![leader, own].contains(place)).context("no third node")?;
+        Ok(Cast { leader, own, other })
+    }
+
+    pub(crate) fn api_address(&self, place: usize) -> Result<SocketAddr> {
+        self.apis.get(place).copied().context("no such node")
+    }
+
     pub(crate) fn api(&self, place: usize) -> Result<String> {
-        Ok(format!("http://{}", self.apis.get(place).context("no such node")?))
+        Ok(format!("http://{}", self.api_address(place)?))
     }
 
     pub(crate) fn gateway(&self, place: usize) -> Result<String> {

@@ -1,4 +1,4 @@
-//! Programs for single scripts, installed if possible: a browser, and the check of Prometheus.
+//! Programs for single scripts, installed if possible: a browser, nginx, and the check of Prometheus.
 
 use std::path::PathBuf;
 
@@ -15,16 +15,24 @@ pub(crate) fn chromium() -> Option<PathBuf> {
     find().or_else(|| apt::install_as_root("chromium").then(find).flatten()).map(PathBuf::from)
 }
 
-/// `promtool`; `None` if the installation fails. The package is only unpacked: an installation would start a service.
+/// `promtool`; `None` if the installation fails.
 pub(crate) fn promtool() -> Result<Option<PathBuf>> {
-    if process::exists(PROMTOOL) {
-        return Ok(Some(PathBuf::from(PROMTOOL)));
-    }
-    let _lock = cache::lock(PROMTOOL)?;
-    let folder = cache::folder()?.join(PROMTOOL);
-    let program = folder.join("usr/bin").join(PROMTOOL);
-    let is_there = program.is_file() || apt::unpack("prometheus", &folder).is_ok();
-    Ok(is_there.then_some(program))
+    unpacked("promtool", "prometheus")
 }
 
-const PROMTOOL: &str = "promtool";
+/// `nginx`; `None` if the installation fails, or the installation of curl as the client.
+pub(crate) fn nginx() -> Result<Option<PathBuf>> {
+    let has_curl = process::exists("curl") || apt::install_as_root("curl");
+    Ok(unpacked("nginx", "nginx")?.filter(|_| has_curl))
+}
+
+/// A program of the `PATH` or of a package. The package is only unpacked: an installation would start a service.
+fn unpacked(name: &str, package: &str) -> Result<Option<PathBuf>> {
+    if process::exists(name) {
+        return Ok(Some(PathBuf::from(name)));
+    }
+    let _lock = cache::lock(name)?;
+    let folder = cache::folder()?.join(name);
+    let find = || ["usr/bin", "usr/sbin"].iter().map(|below| folder.join(below).join(name)).find(|path| path.is_file());
+    Ok(find().or_else(|| apt::unpack(package, &folder).ok().and_then(|()| find())))
+}

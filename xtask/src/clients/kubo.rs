@@ -1,0 +1,78 @@
+//! Kubo's own command line, with an empty repository and without a daemon.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+
+use crate::clients::script;
+use crate::{cache, process};
+
+/// The program `ipfs`.
+#[derive(Debug)]
+pub(crate) struct Kubo {
+    program: PathBuf,
+    repository: PathBuf,
+}
+
+impl Kubo {
+    /// Installs Kubo once per machine, and creates `repository`. `None` without micromamba.
+    pub(crate) fn prepare(repository: &Path) -> Result<Option<Self>> {
+        let _lock = cache::lock("kubo")?;
+        let folder = cache::folder()?.join(format!("kubo-{VERSION}"));
+        let kubo = Self { program: folder.join("bin/ipfs"), repository: repository.to_owned() };
+        if !kubo.program.is_file() {
+            if !process::exists("micromamba") {
+                return Ok(None);
+            }
+            let mut create = Command::new("micromamba");
+            create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"]);
+            process::run(create.arg(&folder).arg(format!("kubo={VERSION}")), TIME_MAX)?;
+        }
+        process::capture(kubo.offline().args(["init", "--empty-repo", "--profile=test"]))?;
+        Ok(Some(kubo))
+    }
+
+    /// `ipfs` by itself.
+    pub(crate) fn offline(&self) -> Command {
+        let mut command = self.command(&self.program);
+        command.arg("--offline");
+        command
+    }
+
+    /// `ipfs` as a client of the RPC at `api`.
+    pub(crate) fn client_of(&self, api: SocketAddr) -> Command {
+        let mut command = self.command(&self.program);
+        command.arg(format!("--api=/ip4/{}/tcp/{}", api.ip(), api.port()));
+        command
+    }
+
+    /// A shell script that finds the program in `$IPFS`.
+    pub(crate) fn shell(&self, script: &Path) -> Command {
+        let mut command = self.command(Path::new("sh"));
+        command.env("IPFS", &self.program).arg(script);
+        command
+    }
+
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
+        command.env("IPFS_PATH", &self.repository).env("IPFS_TELEMETRY", "off");
+        command
+    }
+}
+
+/// The output of a command that has to succeed in time.
+pub(crate) fn output(command: Command) -> Result<String> {
+    let ended = script::run(command, TIME_MAX, |_| {})?;
+    if let Some(failure) = ended.failure {
+        bail!("{failure}: {}", ended.output);
+    }
+    Ok(ended.output.trim().to_owned())
+}
+
+pub(crate) const LACKING: &str = "micromamba is needed to install Kubo from conda-forge";
+
+const VERSION: &str = "0.40.1";
+const TIME_MAX: Duration = Duration::from_secs(20 * 60);

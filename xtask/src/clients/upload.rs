@@ -1,0 +1,59 @@
+//! An upload by Kubo's command line through a follower, while the leader is killed. No call is repeated.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::clients::kubo::{Kubo, output};
+use crate::clients::relay;
+use crate::clients::sample::{ADD, Sample};
+use crate::clients::stage::{Cast, Stage};
+
+/// Uploads `sample`, and reads the bytes from the third node into `copy`. The moment of the kill varies with `round`.
+pub(crate) fn check(
+    stage: &mut Stage,
+    mut cast: Cast,
+    kubo: &Kubo,
+    sample: &Sample,
+    round: u32,
+    copy: &Path,
+) -> Result<()> {
+    let percent = 30 + u64::from(round) * 37 % 60;
+    // The leader may have changed. The look for the leader stops the upload, and so comes well before the kill.
+    let [look_at, kill_at] = [percent - 25, percent].map(|percent| sample.bytes / 100 * percent);
+    let (api, mut sent, mut looked, mut is_killed) = (stage.api_address(cast.own)?, 0, None, false);
+    let count = |bytes| {
+        sent += bytes;
+        if look_at <= sent && looked.is_none() {
+            looked = Some(stage.cast_with_follower(cast.own).map(|now| cast = now));
+        }
+        if kill_at <= sent && !is_killed {
+            stage.members.kill(cast.leader);
+            is_killed = true;
+        }
+    };
+    let added = relay::through(api, count, |address| {
+        let mut add = kubo.client_of(address);
+        add.args(ADD).arg(&sample.path);
+        output(add)
+    });
+    looked.transpose()?;
+    let cid = added.with_context(|| format!("`ipfs add` failed, with the kill at {percent} %"))?;
+    ensure!(is_killed, "the upload ended before the kill");
+    ensure!(cid == sample.cid, "the root is {cid}, and Kubo's own is {}", sample.cid);
+
+    let other = stage.api_address(cast.other)?;
+    let mut pins = kubo.client_of(other);
+    pins.args(["pin", "ls", "--type=recursive", &cid]);
+    output(pins).context("the root has no pin")?;
+    let mut get = kubo.client_of(other);
+    get.args(["get", "--progress=false", &cid, "--output"]).arg(copy);
+    output(get).context("`ipfs get` failed")?;
+    let mut diff = Command::new("diff");
+    diff.args(["--recursive", "--brief", "--no-dereference"]).arg(&sample.path).arg(copy);
+    output(diff).context("another node returns other bytes")?;
+    let fallen = stage.members.fallen();
+    ensure!(fallen.is_empty(), "{}", fallen.join("\n"));
+    Ok(())
+}
