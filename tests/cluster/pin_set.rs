@@ -9,6 +9,7 @@ use blockraft_files::Keeping;
 use blockraft_node::{Node, Outcome, PinError, PinExtent, PinOptions, PinOutcome, Pinning, UnpinOptions};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{NodeId, Turns};
 use futures::FutureExt;
 use futures::future::join_all;
@@ -110,6 +111,19 @@ async fn a_node_replaces_its_expired_sessions() {
         assert_eq!(node.pin_set().add(&root, &PinOptions::default()).await.expect("pinned").value, PinOutcome::Pinned);
         assert!(join_all((0..SESSIONS_MAX).map(|_| node.open_session())).await.iter().all(Result::is_ok));
     }
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_put_that_nobody_polls_stalls_no_other_put() {
+    let cluster = Cluster::start(1).await;
+    let node = cluster.node(NodeId(1));
+    put(node, 1).await;
+    let block = |number: u64| Block::hash(HashCode::Sha2_256, number.to_le_bytes().to_vec());
+    let mut frozen = Box::pin(node.put_many_once(vec![block(0)]));
+    assert!(frozen.as_mut().now_or_never().is_none());
+    let others = timeout(PATIENCE, node.put_many_once((1..=UNANSWERED_MAX).map(block).collect())).await;
+    assert!(others.expect("in time").iter().chain(&frozen.await).all(Result::is_ok));
     cluster.stop().await;
 }
 

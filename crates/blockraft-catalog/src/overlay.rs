@@ -75,3 +75,9 @@ pub(crate) fn after_prefix(mut prefix: Vec<u8>) -> Vec<u8> {
     }
     prefix
 }
+
+/// The first key after `key`.
+pub(crate) fn behind(mut key: Vec<u8>) -> Vec<u8> {
+    key.push(0);
+    key
+}

@@ -9,7 +9,7 @@ use crate::gradual_pin::{GradualPin, Part, PinPhase};
 use crate::keys::{Keys, Kind};
 use crate::label::Label;
 use crate::moment::{RowError, bonds_in, row_in, sight_in};
-use crate::overlay::after_prefix;
+use crate::overlay::{after_prefix, behind};
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
 use crate::pin_root::PinRoot;
@@ -315,10 +315,4 @@ pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Res
 pub(crate) fn pin_in(view: &dyn View, keys: Keys, id: &PinId) -> Result<Option<GradualPin>, RowError> {
     let record = view.get(&keys.pin(id)).map_err(|source| RowError::Table { source })?;
     record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
-}
-
-/// The first key after `key`.
-pub(crate) fn behind(mut key: Vec<u8>) -> Vec<u8> {
-    key.push(0);
-    key
 }

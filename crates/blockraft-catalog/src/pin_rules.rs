@@ -82,10 +82,15 @@ impl PinRules<'_, '_> {
 
     /// Releases the pin of a failed request, unless another request may rely on the pin.
     pub(crate) fn abandon(&mut self, id: &PinId, notes: &Notes) -> Result<GraphOutcome, RowError> {
-        let Some(pin) = self.gradual.pin(self.dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+        let Some(mut pin) = self.gradual.pin(self.dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
         match pin.phase {
             PinPhase::Complete => Ok(GraphOutcome::PinComplete),
-            PinPhase::Filling if pin.terms.waits || pin.notes != *notes => Ok(GraphOutcome::PinIncomplete),
+            PinPhase::Filling if pin.terms.waits || pin.notes != *notes => {
+                // The failed request must not take the direct pin later.
+                pin.terms.replaces_direct = None;
+                self.gradual.set_pin(id, &pin);
+                Ok(GraphOutcome::PinIncomplete)
+            }
             PinPhase::Filling | PinPhase::Releasing => self.gradual.release(self.dag, id),
         }
     }
@@ -98,7 +103,7 @@ impl PinRules<'_, '_> {
     pub(crate) fn remove(&mut self, selection: &PinSelection) -> Result<GraphOutcome, RowError> {
         let PinSelection { root, modes, names, successor } = selection;
         if let Some(successor) = successor
-            && !self.is_pinned_recursively(*successor)?
+            && !self.keeps_graph(*successor, |root, name| selection.may_take_recursive(root, name))?
         {
             return Ok(GraphOutcome::PinIncomplete);
         }
@@ -119,9 +124,16 @@ impl PinRules<'_, '_> {
 
     /// Whether a root has a complete recursive pin.
     pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> Result<bool, RowError> {
-        let is_complete = |pin: &GradualPin| pin.phase == PinPhase::Complete;
-        Ok(self.dag.has_pin(root.vertex, PinMode::Recursive)?
-            || !self.gradual.search(self.dag, root, PinMode::Recursive, 1, is_complete)?.is_empty())
+        self.keeps_graph(root, |_, _| false)
+    }
+
+    /// Whether a root has a complete recursive pin, apart from the pins that are about to go.
+    fn keeps_graph(&self, root: PinRoot, goes: impl Fn(PinRoot, &Label) -> bool) -> Result<bool, RowError> {
+        if self.dag.has_pin(root.vertex, PinMode::Recursive)? && !goes(PinRoot::any(root.vertex), &Label::default()) {
+            return Ok(true);
+        }
+        let stays = |pin: &GradualPin| pin.phase == PinPhase::Complete && !goes(pin.spelled_root(), &pin.name);
+        Ok(!self.gradual.search(self.dag, root, PinMode::Recursive, 1, stays)?.is_empty())
     }
 
     fn selected(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Result<Vec<Selected>, RowError> {

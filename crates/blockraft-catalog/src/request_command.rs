@@ -14,7 +14,9 @@ use crate::reference::ReferenceChange;
 /// A command of release 0.2.0, in version 5 of batches.
 ///
 /// Each rule that depends on the state of a pin is decided when the command is applied. With a turn, a repetition has no
-/// effect and gets the outcome of the first execution. The cost grows with the number of pins of one root.
+/// effect and gets the outcome of the first execution; a repeated `AddPin` tells the pin as it is now.
+///
+/// The cost grows with the number of pins of one root.
 ///
 /// The order of the variants belongs to the format of a batch: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -85,7 +87,7 @@ pub struct PinSelection {
     pub modes: PinModes,
     /// The names.
     pub names: PinNames,
-    /// A root that must have a complete recursive pin, or no pin is removed.
+    /// A root that must have a complete recursive pin outside the selection, or no pin is removed.
     pub successor: Option<PinRoot>,
 }
 
@@ -133,6 +135,12 @@ impl PinSelection {
     #[must_use]
     pub const fn new(root: PinRoot, modes: PinModes, names: PinNames) -> Self {
         Self { root, modes, names, successor: None }
+    }
+
+    /// Whether the removal may take a recursive pin with this root and name.
+    #[must_use]
+    pub fn may_take_recursive(&self, root: PinRoot, name: &Label) -> bool {
+        self.modes != PinModes::Only(PinMode::Direct) && self.root.matches(&root) && self.names.contains(name)
     }
 }
 

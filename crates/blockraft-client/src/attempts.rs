@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_types::NodeId;
+use blockraft_wire::client::{GiveUpReason, Refusal};
 use rand::Rng;
 use tokio::time::{Instant, sleep_until};
 
@@ -81,6 +82,12 @@ impl Attempts {
     /// The last member with an unknown outcome.
     pub(crate) const fn unknown(&self) -> Option<NodeId> {
         self.unknown
+    }
+
+    /// Whether a member has refused the operation as a node of an earlier release does.
+    pub(crate) fn met_old_node(&self) -> bool {
+        let too_old = Refusal::GiveUp { reason: GiveUpReason::Malformed };
+        self.troubles.values().any(|trouble| matches!(trouble, Trouble::Refused(refusal) if *refusal == too_old))
     }
 
     /// Waits a little, longer with every call.

@@ -40,7 +40,7 @@ pub struct PinSet {
 /// A listing of all pins: first the complete pins without a name, then the others by age.
 #[derive(Debug)]
 pub struct PinList {
-    plain: Pins,
+    plain: Option<Pins>,
     named: NamedPins,
 }
 
@@ -73,12 +73,19 @@ impl PinSet {
             }
             return Ok(PinOutcome::AlreadyPinned);
         };
+        let mut begun_at = None;
         loop {
             let change = GraphChange::AddPin(root.clone(), options.clone());
-            let Answered { node, answer } = match earlier_request(vertex, options.clone()) {
-                Some(earlier) => self.client.change_or(change, earlier).await?,
-                None => self.client.change(change).await?,
+            let answered = match earlier_request(vertex, options.clone()) {
+                Some(earlier) => self.client.change_or(change, earlier).await,
+                None => self.client.change(change).await,
             };
+            let Answered { node, answer } = answered.map_err(|error| match (error, begun_at) {
+                // The leader may complete the pin.
+                (GraphError::Unavailable(_), Some(node)) => GraphError::Unknown { node },
+                (error, _) => error,
+            })?;
+            begun_at = Some(node);
             return match answer {
                 GraphAnswer::Pinned { already: false } => Ok(PinOutcome::Pinned),
                 GraphAnswer::Pinned { already: true } => Ok(PinOutcome::AlreadyPinned),
@@ -129,7 +136,7 @@ impl PinSet {
     #[must_use]
     #[expect(deprecated, reason = "the two earlier listings are the halves of this one")]
     pub fn list(&self) -> PinList {
-        PinList { plain: self.client.pins(), named: self.client.named_pins() }
+        PinList { plain: Some(self.client.pins()), named: self.client.named_pins() }
     }
 
     /// Removes pins by the requests of earlier releases; whether there was a pin.
@@ -163,16 +170,24 @@ fn earlier_request(root: Vertex, options: PinOptions) -> Option<GraphOperation> 
 }
 
 impl PinList {
+    /// Skips the complete pins without a name, whose listing reads all blocks with links.
+    #[must_use]
+    pub fn without_nameless(self) -> Self {
+        Self { plain: None, ..self }
+    }
+
     /// The next pin; `None` at the end.
     ///
     /// # Errors
     ///
     /// [`GraphError`]; a further call goes on where the error occurred.
     pub async fn next(&mut self) -> Result<Option<NamedPin>, GraphError> {
-        match self.plain.next().await? {
-            Some((root, extent)) => Ok(Some(NamedPin { root, extent, name: String::new(), is_complete: true })),
-            None => self.named.next().await,
+        if let Some(plain) = &mut self.plain
+            && let Some((root, extent)) = plain.next().await?
+        {
+            return Ok(Some(NamedPin { root, extent, name: String::new(), is_complete: true }));
         }
+        self.named.next().await
     }
 }
 

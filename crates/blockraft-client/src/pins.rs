@@ -213,7 +213,18 @@ impl Client {
     /// Has a change carried out once, through whichever node answers.
     pub(crate) async fn change(&self, change: GraphChange) -> Result<Answered<GraphAnswer>, GraphError> {
         let operation = |turn| GraphOperation::InSession { turn, change: Box::new(change.clone()) };
-        answer(Box::pin(self.pool.write(&[], operation, &mut self.pool.attempts())).await)
+        let mut attempts = self.pool.attempts();
+        let answered = answer(Box::pin(self.pool.write(&[], operation, &mut attempts)).await);
+        // After a lost answer, the change may still be carried out. Only some changes bear a second request then.
+        let is_repeatable =
+            matches!(change, GraphChange::OpenImport | GraphChange::EndImport(_) | GraphChange::AddPin(..));
+        match (answered, attempts.unknown()) {
+            (Err(GraphError::MemberTooOld { .. }), Some(node)) if !is_repeatable => Err(GraphError::Unknown { node }),
+            (Err(GraphError::Unknown { node }), _) if is_repeatable && attempts.met_old_node() => {
+                Err(GraphError::TooOld { node })
+            }
+            (answered, _) => answered,
+        }
     }
 
     /// Like [`change`](Self::change). A cluster with a member of an earlier release gets the request `earlier`.

@@ -262,6 +262,9 @@ impl Pool {
                     RequestKind::Write => return Err(AskError::Unknown { node }),
                 },
                 Err(AttemptError::Refused(reason)) => {
+                    if reason == GiveUpReason::Malformed {
+                        attempts.failed(node, Trouble::Refused(TOO_OLD));
+                    }
                     let refused = AskError::Refused { node, reason };
                     return Err(attempts.unknown().map_or(refused, |node| AskError::Unknown { node }));
                 }

@@ -19,8 +19,6 @@ pub(crate) async fn add(served: &Served, turn: Option<Turn>, root: PinRoot, opti
             Ok((written.position, GraphAnswer::Pinned { already: written.outcome == Outcome::AlreadyPinned }))
         }
         Ok(Pinning::GoesOn { position }) => Ok((position, GraphAnswer::PinGoesOn)),
-        // The pin may be open, and the leader then completes it.
-        Err(PinError::Read(_)) => Err(Refusal::OutcomeUnknown),
         Err(error) => refused(served, error),
     }
 }

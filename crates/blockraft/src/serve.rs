@@ -33,10 +33,12 @@ use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use crate::data_dir::{DataDir, DataDirError};
+use crate::http_threads::HttpThreads;
 use crate::init::{self, InitOptions, lone_data_dir};
 use crate::members::{Disowned, KnownMembers};
 use crate::open_files::OpenFiles;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
+use crate::upgrade;
 use crate::whereabouts::{Newcomer, Whereabouts};
 use crate::{http_server, lost_keys, recover, rollback_verdict, shown_certificate, whereabouts, witness_file};
 
@@ -151,6 +153,9 @@ async fn serve_directory(
     } else {
         http_server::bind(&node, &beside).await?
     };
+    let has_http = http.api_address().or(http.gateway_address()).is_some();
+    let answering =
+        has_http.then(|| HttpThreads::run(http.run())).transpose().context("starting the threads for HTTP")?;
     drop(opening);
     let identity = &directory.identity;
     let client_dir = path.parent().map(|parent| parent.join("client")).filter(|dir| dir.is_dir());
@@ -160,8 +165,8 @@ async fn serve_directory(
     let serving = tokio::spawn(service);
     let network = transport.clone();
     let deaf = network.upgrade().map(|transport| transport.failed()).context("a node has its transport")?;
-    let answering = tokio::spawn(http.run());
     let certifying = http_certificate.map(|certificate| tokio::spawn(certificate.keep()));
+    let upgrading = tokio::spawn(upgrade::finish(node.clone()));
     let keeping = tokio::spawn(witness_file::keep(node.clone(), directory.witness()));
     let newcomer = Newcomer {
         path: path.to_owned(),
@@ -223,10 +228,13 @@ async fn serve_directory(
         }
     }
     serving.abort();
-    answering.abort();
+    if let Some(answering) = answering {
+        answering.stop().await;
+    }
     if let Some(certifying) = certifying {
         certifying.abort();
     }
+    upgrading.abort();
     keeping.abort();
     spreading.abort();
     refusing.abort();

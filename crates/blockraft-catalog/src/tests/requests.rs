@@ -137,6 +137,18 @@ fn an_exclusive_pin_replaces_the_direct_pin_only_when_it_is_complete() {
 }
 
 #[test]
+fn a_failed_request_that_joined_an_order_leaves_the_direct_pin() {
+    let mut scene = Scene::new();
+    scene.add(NewPin { mode: PinMode::Direct, ..recursive(v0()) });
+    let order = scene.add(NewPin { waits: true, ..recursive(v0()) });
+    scene.add(NewPin { is_exclusive: true, ..recursive(v0()) });
+    scene.ask(abandon(order));
+    scene.basic(put(2));
+    assert_eq!(settle(&mut scene.catalog, &mut scene.log, order), Some(GraphOutcome::PinComplete));
+    assert_eq!(scene.remove(v0(), PinModes::Only(PinMode::Direct)), removed(Some(PinMode::Direct)));
+}
+
+#[test]
 fn a_removal_takes_any_number_of_names_and_the_widest_mode_first() {
     let mut scene = Scene::new();
     scene.add(NewPin { mode: PinMode::Direct, ..recursive(v0()) });
@@ -156,7 +168,9 @@ fn two_pins_that_replace_each_other_never_both_go() {
     assert_eq!(scene.ask(ReplacePin { old: one, new: other }), GraphOutcome::PinReleasing);
     assert_eq!(scene.ask(ReplacePin { old: other, new: one }), GraphOutcome::PinIncomplete);
     let update = PinSelection { successor: Some(v0()), ..PinSelection::new(v1(), PinModes::Both, PinNames::All) };
-    assert_eq!(scene.ask(RemovePins(update)), GraphOutcome::PinIncomplete);
+    assert_eq!(scene.ask(RemovePins(update.clone())), GraphOutcome::PinIncomplete);
+    let own_successor = PinSelection { successor: Some(v1()), ..update };
+    assert_eq!(scene.ask(RemovePins(own_successor)), GraphOutcome::PinIncomplete);
     assert_eq!(scene.remove(v1(), PinModes::Both), removed(Some(PinMode::Recursive)));
 }
 

@@ -29,7 +29,7 @@ pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<Pin
             let (mut replaces, mut interim) = (Some(old.id.to_string()), None);
             if is_same && !order.has_meta(&old.noted) {
                 finish(&node, &old.pin).await;
-                let pin = set_aside(&node, &old).await?;
+                let pin = set_aside(&node, &old, &order).await?;
                 let is_complete = old.pin.is_complete;
                 replaces = if is_complete { Some(pin.to_string()) } else { old.noted.replaces.clone() };
                 interim = Some(pin);
@@ -57,7 +57,7 @@ pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<Pin
 }
 
 /// Moves the blocks of a pin to a pin with another name.
-async fn set_aside(node: &Node, old: &Entry) -> Result<PinId, Failure> {
+async fn set_aside(node: &Node, old: &Entry, order: &Order) -> Result<PinId, Failure> {
     let name = Label::new(format!("replacing {}", old.id))?;
     let interim = node.pin_set().order(old.pin.root, name, old.pin.notes.clone()).await?.pin;
     if let Err(failure) = hold_present(node, interim).await {
@@ -65,6 +65,12 @@ async fn set_aside(node: &Node, old: &Entry) -> Result<PinId, Failure> {
         return Err(failure);
     }
     node.release_pin(old.id, Duration::ZERO).await?;
+    // A pin of an earlier release that was set again has a second record, which the order would join.
+    for twin in node.pin_set().of(&order.root.cid()).await? {
+        if let Some(id) = request_id(&twin).filter(|_| twin.name == old.pin.name && twin.root != old.pin.root) {
+            node.pin_set().replace(id, interim).await?;
+        }
+    }
     Ok(interim)
 }
 

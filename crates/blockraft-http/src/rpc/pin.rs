@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Completeness, PinRoot, Vertex};
+use blockraft_catalog::{Completeness, Vertex};
 use blockraft_node::{Consistency, Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -95,14 +95,15 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
         let options = pins::options(PinExtent::Recursive, Some(name))?;
         set.add(&new, &options).await.map_err(|error| pins::failure(&new, error))?;
     }
-    // Beside a member of an earlier release, the two spellings of a root are one pin.
-    let is_apart = Vertex::of(&old) != Vertex::of(&new)
-        || (old != new && set.of(&new).await?.iter().any(|pin| Some(pin.root) == PinRoot::of(&new)));
-    if unpins && is_apart {
+    if unpins && old != new {
         // A pin that somebody has set meanwhile under another name wasn't moved, and stays.
         for name in names {
             let moved = UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(name).exact_cid();
-            set.remove(&old, &moved.if_pinned(new.clone())).await?;
+            match set.remove(&old, &moved.if_pinned(new.clone())).await {
+                // The old pin is the new pin.
+                Err(PinError::NoSuccessor) if Vertex::of(&old) == Vertex::of(&new) => {}
+                removed => drop(removed?),
+            }
         }
     }
     Ok(json(&json!({ "Pins": [text.text(&old), text.text(&new)] })))

@@ -152,7 +152,7 @@ impl Collector {
                 }
             };
             // Every node follows the pins: any node may be asked to collect.
-            let is_pinning = self.is_pinning();
+            let is_pinning = self.is_pinning().await;
             if policy.mode == CollectionMode::Off || self.driver.roles().borrow().role != Role::Leader {
                 (walk, pause) = (Walk::default(), Pause::default());
                 continue;
@@ -201,7 +201,7 @@ impl Collector {
         }
         let mut room = policy.blocks_per_second.max(1) as usize;
         for _ in 0..PAGES_PER_LOOK {
-            if self.is_pinning() {
+            if self.is_pinning().await {
                 return Ok(());
             }
             let page = self.reader.collectable(walk.after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
@@ -250,9 +250,12 @@ impl Collector {
     }
 
     /// Whether a pin takes hold of its blocks, as far as is known.
-    fn is_pinning(&self) -> bool {
-        self.collection.is_pinning(&self.reader.rows).unwrap_or_else(|error| {
-            warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
+    async fn is_pinning(&self) -> bool {
+        let collection = Arc::clone(&self.collection);
+        self.reader.read_aside(move |rows| collection.is_pinning(rows)).await.unwrap_or_else(|error| {
+            if let ReadError::Storage { .. } = error {
+                warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
+            }
             true
         })
     }

@@ -184,8 +184,9 @@ async fn keep(writer: Writer, lease: Duration, import: ImportId) {
     let mut pause = period;
     loop {
         sleep(pause).await;
-        let kept = writer.command(Command::KeepImport { import }).await;
-        pause = match kept.and_then(|(written, _)| Ok(KeepImportOutcome::try_from(written.outcome)?)) {
+        // A backlog of puts may outlast the lease.
+        let kept = writer.run_urgently(Command::KeepImport { import }).await;
+        pause = match kept.and_then(|written| Ok(KeepImportOutcome::try_from(written.outcome)?)) {
             Ok(KeepImportOutcome::Kept) => period,
             Ok(KeepImportOutcome::Expired) => return warn!(%import, "import_expired"),
             Err(WriteError::Stopping) => return,

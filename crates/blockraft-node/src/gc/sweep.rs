@@ -1,5 +1,7 @@
 //! Collection on request, page by page.
 
+use std::sync::Arc;
+
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{AsOf, CatalogReader, CollectOutcome, Command, GraphCommand, GraphOutcome, Names, RowPage};
 use blockraft_member::consistency::Consistency;
@@ -82,7 +84,9 @@ impl Node {
         // The command's own count is lost if a change of leader repeats the command.
         let names: Vec<Multihash> = unpinned.iter().map(|(name, _)| *name).collect();
         let look = move |rows: &CatalogReader<_>| rows.visible_many(&names);
-        let Answer { value: left, position } = self.shared.reader.look_up(Consistency::Linearizable, look).await?;
+        let left = self.shared.reader.look_up(Consistency::Linearizable, look).await;
+        let Answer { value: left, position } =
+            left.map_err(|_| WriteError::Unknown { reason: "counting the collected blocks failed" })?;
         for ((name, row), left) in unpinned.into_iter().zip(left) {
             if left.is_some() {
                 sweep.spared_blocks += 1;
@@ -105,8 +109,8 @@ impl Node {
         if names.is_empty() && after.is_some() {
             return Ok(Collected { next: page.next, ..Collected::default() });
         }
-        let is_pinning = self.shared.collection.is_pinning(&self.shared.rows);
-        if is_pinning.map_err(|error| ReadError::Storage { what: error.to_string() })? {
+        let collection = Arc::clone(&self.shared.collection);
+        if self.shared.reader.read_aside(move |rows| collection.is_pinning(rows)).await? {
             return Err(CollectError::Pinning);
         }
         // A page has no more rows than a command has names. The first page makes a command in any case: imports that

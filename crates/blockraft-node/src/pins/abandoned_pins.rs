@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 
 use blockraft_catalog::PinId;
 use blockraft_types::Role;
@@ -48,7 +48,10 @@ struct Finisher {
 
 impl Finisher {
     async fn look(&mut self, node: &Node) {
-        let idle = node.shared.collection.idle_pins(self.after, IDLE_PINS_MAX);
+        let (collection, after) = (Arc::clone(&node.shared.collection), self.after);
+        // A collection may hold the lock while it reads pins.
+        let idle = node.shared.reader.read_aside(move |_| Ok(collection.idle_pins(after, IDLE_PINS_MAX))).await;
+        let idle = idle.unwrap_or_default();
         self.after = idle.last().copied().filter(|_| idle.len() == IDLE_PINS_MAX);
         let now = Instant::now();
         self.resting.retain(|_, until| now < *until);

@@ -36,7 +36,7 @@ impl Node {
                         Ok(PinProgress::Complete { position }) => (course.filled(pin, Filled::Complete), position),
                         Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, Filled::InPart), position),
                         Err(PinError::Gone { .. }) => (course.filled(pin, Filled::Gone), position),
-                        Err(error @ (PinError::Write(_) | PinError::Read(_))) => return Err(error),
+                        Err(error @ (PinError::Write(_) | PinError::Read(_))) => return Err(error.after_first_step()),
                         Err(error) => {
                             failure = error;
                             (course.filled(pin, Filled::Failed), position)
@@ -44,7 +44,8 @@ impl Node {
                     }
                 }
                 Step::Abandon(pin, command) => {
-                    let (outcome, position) = self.graph_command(command).await?;
+                    let abandoned = self.graph_command(command).await.map_err(PinError::from);
+                    let (outcome, position) = abandoned.map_err(PinError::after_first_step)?;
                     self.give_back(vec![pin], position).await;
                     (course.abandoned(outcome), position)
                 }

@@ -63,7 +63,7 @@ impl Node {
             Ok(PinProgress::Complete { position }) => Ok(Pinning::Done(Written { outcome: Outcome::Pinned, position })),
             Ok(PinProgress::GoesOn { position, .. }) => Ok(Pinning::GoesOn { position }),
             Err(PinError::Gone { .. }) => Ok(Pinning::GoesOn { position }),
-            Err(error) => Err(error),
+            Err(error) => Err(error.after_first_step()),
         }
     }
 
@@ -73,8 +73,9 @@ impl Node {
         selection: PinSelection,
         pins: Answer<Vec<PinInfo>>,
     ) -> Result<Answer<Option<PinMode>>, PinError> {
+        let stays = |pin: &PinInfo| pin.keeps_graph() && !selection.may_take_recursive(pin.root, &pin.name);
         if let Some(successor) = selection.successor
-            && !self.pins_of(successor).await?.value.iter().any(PinInfo::keeps_graph)
+            && !self.pins_of(successor).await?.value.iter().any(stays)
         {
             return Err(PinError::NoSuccessor);
         }
@@ -84,9 +85,12 @@ impl Node {
         for pin in pins.value.iter().filter(|pin| modes.contains(&mode_of(pin.extent))) {
             let (root, mode) = (pin.root.vertex(), mode_of(pin.extent));
             let position = match pin.id {
-                Some(id) => self.release_pin(id, RELEASE_TIME_MAX).await?.position(),
-                None => self.command_once(None, Command::Unpin { root, mode }).await?.position,
+                Some(id) => self.release_pin(id, RELEASE_TIME_MAX).await.map(|released| released.position()),
+                None => self.command_once(None, Command::Unpin { root, mode }).await.map(|written| written.position),
             };
+            let position = position
+                .map_err(PinError::from)
+                .map_err(|error| if removed.value.is_some() { error.after_first_step() } else { error })?;
             removed = Answer { value: removed.value.max(Some(mode)), position };
         }
         Ok(removed)

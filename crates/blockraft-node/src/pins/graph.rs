@@ -38,7 +38,8 @@ pub enum LinkError {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PinError {
-    /// Part of the graph is missing, so no block was pinned.
+    /// Part of the graph is missing, so no block was pinned. Until the [upgrade](Node::finish_upgrade) to 0.2.0 is
+    /// finished, an incomplete pin may stay.
     #[error("{} of the blocks to be pinned, or their links, are missing at {position}", missing.len())]
     Incomplete {
         /// The missing blocks and links, nearest to the root first, [`MISSING_MAX`] at most. Empty if they came in the
@@ -88,7 +89,7 @@ pub enum PinError {
     #[error("the root is pinned recursively")]
     PinnedRecursively,
     /// No pin was removed, since the successor has no complete recursive pin.
-    #[error("the successor isn't pinned, so no pin was removed")]
+    #[error("the successor would have no pin, so no pin was removed")]
     NoSuccessor,
     /// The name or the metadata is too long, or uses a reserved key.
     #[error("{reason}")]
@@ -102,6 +103,18 @@ pub enum PinError {
     /// The import around an upload wasn't opened.
     #[error(transparent)]
     Import(#[from] ImportError),
+}
+
+impl PinError {
+    /// The error of a request whose first command is committed. The leader may complete the pin later.
+    pub(crate) fn after_first_step(self) -> Self {
+        match self {
+            Self::Write(_) | Self::Read(_) => {
+                WriteError::Unknown { reason: "the request was begun, and its next step failed" }.into()
+            }
+            other => other,
+        }
+    }
 }
 
 impl Node {

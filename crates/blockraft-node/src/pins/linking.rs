@@ -14,6 +14,7 @@ use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Position};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use tokio::task::coop::consume_budget;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 use tracing::info;
@@ -157,6 +158,7 @@ impl Node {
             if let Some((position, below)) = recorded? {
                 *at_least = (*at_least).max(position);
                 for &vertex in below.as_slice() {
+                    consume_budget().await;
                     // A larger graph can't be pinned.
                     let is_new = !vertex.is_raw() && met.len() < PinLimits::FORMAT.vertices_max && met.insert(vertex);
                     if is_new && !self.has_links(vertex)? {

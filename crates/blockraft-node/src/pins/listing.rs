@@ -4,7 +4,9 @@ use core::cmp::Reverse;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_catalog::{AsOf, CatalogReader, GradualPin, PinCursor, PinId, PinPage, PinRoot, RowError, Table, Vertex};
+use blockraft_catalog::{
+    AsOf, CatalogReader, GradualPin, PinCursor, PinId, PinMode, PinNames, PinPage, PinRoot, RowError, Table, Vertex,
+};
 use blockraft_member::consistency::Consistency;
 
 use crate::answer::Answer;
@@ -113,32 +115,43 @@ impl PinSet {
                     merged.push(pin);
                 }
             }
-            Ok(AsOf { position: rows.state().position, value: merged })
+            Ok(merged)
         };
         // This node has applied all that the page reflects.
-        Ok(self.node.shared.reader.look_up(Consistency::Local, look).await?.value)
+        self.node.shared.reader.read_aside(look).await
     }
 }
 
 impl Node {
     /// The pins whose root matches, the oldest first, as of now.
     pub(crate) async fn pins_of(&self, root: PinRoot) -> Result<Answer<Vec<PinInfo>>, ReadError> {
-        self.shared.reader.look_up(Consistency::Linearizable, move |rows| pins_of(rows, root)).await
+        self.pins_named(root, PinNames::All).await
+    }
+
+    /// Likewise, with certain names.
+    pub(crate) async fn pins_named(&self, root: PinRoot, names: PinNames) -> Result<Answer<Vec<PinInfo>>, ReadError> {
+        self.shared.reader.look_up(Consistency::Linearizable, move |rows| pins_of(rows, root, &names)).await
     }
 }
 
-fn pins_of<T: Table>(rows: &CatalogReader<T>, root: PinRoot) -> Result<AsOf<Vec<PinInfo>>, RowError> {
+fn pins_of<T: Table>(rows: &CatalogReader<T>, root: PinRoot, names: &PinNames) -> Result<AsOf<Vec<PinInfo>>, RowError> {
     let multihash = root.vertex().multihash;
     let AsOf { position, value: bond } = rows.bond(&multihash)?;
     let immediate = |(codec, mode)| PinInfo::immediate(Vertex { multihash, codec }, mode);
     let mut pins: Vec<PinInfo> = bond.unwrap_or_default().pins.into_iter().map(immediate).collect();
     let mut after = None::<GradualPin>;
     loop {
-        let page = rows.pins_of_root(&multihash, after.as_ref(), LIST_LIMIT_MAX)?.value;
+        let page = if let PinNames::Only(name) = names {
+            let [direct, recursive] =
+                [PinMode::Direct, PinMode::Recursive].map(|mode| rows.find_pins(&root.vertex(), mode, name));
+            [direct?.value, recursive?.value].concat()
+        } else {
+            rows.pins_of_root(&multihash, after.as_ref(), LIST_LIMIT_MAX)?.value
+        };
         after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map(|(_, pin)| pin.clone());
         pins.extend(page.into_iter().filter_map(PinInfo::gradual));
         if after.is_none() {
-            pins.retain(|pin| pin.root.matches(&root));
+            pins.retain(|pin| pin.root.matches(&root) && names.contains(&pin.name));
             pins.sort_by_key(|pin| pin.id);
             return Ok(AsOf { position, value: pins });
         }

@@ -65,12 +65,14 @@ impl PinSet {
             }
             return Ok(self.unchanged(PinOutcome::AlreadyPinned));
         };
+        let mut pinning = self.add_in(None, root, options).await?;
         loop {
-            if let Pinning::Done(written) = self.add_in(None, root, options).await? {
+            if let Pinning::Done(written) = pinning {
                 let value =
                     if written.outcome == Outcome::Pinned { PinOutcome::Pinned } else { PinOutcome::AlreadyPinned };
                 return Ok(Answer { value, position: written.position });
             }
+            pinning = self.add_in(None, root, options).await.map_err(PinError::after_first_step)?;
         }
     }
 
@@ -118,8 +120,7 @@ impl PinSet {
         options: &UnpinOptions,
     ) -> Result<Answer<Option<PinExtent>>, PinError> {
         let selection = selection(root, options)?;
-        let mut pins = self.node.pins_of(selection.root).await?;
-        pins.value.retain(|pin| selection.names.contains(&pin.name));
+        let pins = self.node.pins_named(selection.root, selection.names.clone()).await?;
         let known = pins.value.iter().filter_map(|pin| pin.id).collect();
         let Answer { value, position } = match self.node.remove_pins(turn, selection.clone(), known).await {
             Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() => {

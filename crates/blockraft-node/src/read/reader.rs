@@ -254,6 +254,14 @@ impl Reader {
         Ok(self.answer(position, value))
     }
 
+    /// Reads many records of this replica on another thread, since the runtime's thread may send the heartbeats.
+    pub(crate) async fn read_aside<V: Send + 'static>(
+        &self,
+        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<V, RowError> + Send + 'static,
+    ) -> Result<V, ReadError> {
+        self.scan(self.deadline(), read).await
+    }
+
     /// A page of what a gradual pin lacks, as of the entry `at_least` or later.
     pub(crate) async fn lacking(
         &self,

@@ -9,6 +9,7 @@ use blockraft_member::write_course::Done;
 use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::{Position, Turn};
 use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::answer::Written;
 use crate::node::Node;
@@ -21,18 +22,27 @@ impl Node {
     /// After a change of leader the node repeats the puts, and each takes effect once. An outcome stays
     /// [unknown](WriteError::Unknown) only if no leader answers within the time of a request.
     pub async fn put_many_once(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
-        let own = &self.shared.put_session;
+        let (node, count) = (self.clone(), blocks.len());
+        let written = driven(async move { node.put_in_own_session(blocks).await }).await;
+        written.unwrap_or_else(|error| vec![Err(error); count])
+    }
+
+    async fn put_in_own_session(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
         let mut results = vec![Err(WriteError::SessionExpired); blocks.len()];
         for (blocks, results) in blocks.chunks(TURNS_MAX).zip(results.chunks_mut(TURNS_MAX)) {
             let is_due = |result: &Result<Written, WriteError>| *result == Err(WriteError::SessionExpired);
-            let mut expired = None;
             while results.iter().any(is_due) {
                 let due = blocks.iter().cloned().zip(&mut *results).filter(|(_, result)| is_due(result));
                 let (blocks, places): (Vec<Block>, Vec<_>) = due.unzip();
-                let written = match self.own_session(own, expired.take()).await {
+                let written = match self.own_session(&self.shared.put_session).await {
                     Ok(register) => {
-                        let begun = expired.insert(register).begin(blocks.len()).await;
-                        self.put_many_in(begun.turn(), blocks).await
+                        let begun = register.begin(blocks.len()).await;
+                        let written = self.put_many_in(begun.turn(), blocks).await;
+                        written
+                            .iter()
+                            .filter_map(|written| written.as_ref().err())
+                            .for_each(|error| register.note(error));
+                        written
                     }
                     Err(error) => vec![Err(error); blocks.len()],
                 };
@@ -62,15 +72,24 @@ impl Node {
         turn: Option<Turn>,
         command: RequestCommand,
     ) -> Result<(GraphOutcome, Position), WriteError> {
-        if !self.shared.releases.knows_requests() {
-            Box::pin(self.enable_requests()).await?;
-        }
+        Box::pin(self.finish_upgrade()).await?;
         let done = self.once(turn, command.into()).await?;
         done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
     }
 
-    async fn enable_requests(&self) -> Result<(), WriteError> {
+    /// Lets the cluster use the log commands of this release, if all members run the release and are connected. From then
+    /// on, no member can go back to an earlier release.
+    ///
+    /// Each request about pins, imports or references tries the same. Call this method after a start, so that the commands
+    /// are also in use if a member is away at the first request.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. The call may be repeated after any error.
+    pub async fn finish_upgrade(&self) -> Result<(), WriteError> {
         let shared = &self.shared;
+        if shared.releases.knows_requests() {
+            return Ok(());
+        }
         let mut old = shared.releases.without_requests();
         if old.is_none() {
             old = match shared.writer.run(RequestCommand::Enable).await {
@@ -90,27 +109,31 @@ impl Node {
     }
 
     async fn once(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
-        let (shared, mut expired) = (&self.shared, None);
-        let done = loop {
-            if turn.is_some() {
-                break shared.writer.run_in(turn, command).await?;
-            }
-            let register = self.own_session(&shared.command_session, expired.take()).await?;
-            let begun = expired.insert(register).begin(1).await;
-            match shared.writer.run_in(Some(begun.turn()), command.clone()).await {
-                Err(WriteError::SessionExpired) => {}
-                done => break done?,
-            }
+        let node = self.clone();
+        let done = match turn {
+            Some(_) => self.shared.writer.run_in(turn, command).await?,
+            None => driven(async move { node.run_in_own_session(command).await }).await??,
         };
-        shared.reader.freshness.returned(done.settled.position);
+        self.shared.reader.freshness.returned(done.settled.position);
         Ok(done)
     }
 
-    /// The current session, which is opened anew if it is the `expired` one.
-    async fn own_session(&self, own: &OwnSession, expired: Option<Arc<Register>>) -> Result<Arc<Register>, WriteError> {
+    async fn run_in_own_session(&self, command: AnyCommand) -> Result<Done, WriteError> {
+        loop {
+            let register = self.own_session(&self.shared.command_session).await?;
+            let begun = register.begin(1).await;
+            let done = self.shared.writer.run_in(Some(begun.turn()), command.clone()).await;
+            match done.inspect_err(|error| register.note(error)) {
+                Err(WriteError::SessionExpired) => {}
+                done => return done,
+            }
+        }
+    }
+
+    /// The current session, or a new one.
+    async fn own_session(&self, own: &OwnSession) -> Result<Arc<Register>, WriteError> {
         let mut own = timeout(self.shared.request_timeout, own.lock()).await.map_err(|_| self.unwritten())?;
-        own.take_if(|own| expired.is_some_and(|expired| Arc::ptr_eq(own, &expired)));
-        if let Some(register) = &*own {
+        if let Some(register) = own.as_ref().filter(|register| register.is_usable()) {
             return Ok(Arc::clone(register));
         }
         match Box::pin(self.open_session()).await {
@@ -131,6 +154,13 @@ impl Node {
         let reason = if leader.is_none() { Obstacle::NoLeader } else { Obstacle::LeaderChanging };
         WriteError::NotProposed { within: self.shared.request_timeout, reason, leader }
     }
+}
+
+/// Runs a write in a task that ends with the caller's future. A caller that isn't polled, such as the request of a slow
+/// HTTP client, would otherwise keep its turn open, and soon stall all writes of the session.
+async fn driven<T: Send + 'static>(write: impl Future<Output = T> + Send + 'static) -> Result<T, WriteError> {
+    let ended = AbortOnDropHandle::new(tokio::spawn(write)).await;
+    ended.map_err(|_| WriteError::Unknown { reason: "the node stopped while the write was under way" })
 }
 
 pub(crate) const fn foreign_outcome() -> WriteError {

@@ -1,13 +1,15 @@
 //! The turns of a session's writes.
 
 use core::pin::pin;
+use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
+use blockraft_member::write_error::WriteError;
 use blockraft_types::{Sequence, SessionId, Turn, Turns};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-/// A session that the node opens at its first use, and again after its expiry.
+/// A session that the node opens at its first use, and again once the session is unusable.
 pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<Register>>>;
 
 /// The writes under way.
@@ -15,6 +17,7 @@ pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<Register>>>;
 pub(crate) struct Register {
     turns: Mutex<Turns>,
     ended: Notify,
+    is_usable: AtomicBool,
 }
 
 /// A write under way; dropping the value gives up the write.
@@ -26,7 +29,18 @@ pub(crate) struct Begun<'a> {
 
 impl Register {
     pub(crate) fn new(session: SessionId) -> Self {
-        Self { turns: Mutex::new(Turns::new(session)), ended: Notify::new() }
+        Self { turns: Mutex::new(Turns::new(session)), ended: Notify::new(), is_usable: AtomicBool::new(true) }
+    }
+
+    /// Notes the error of a write. An unknown outcome may mean that the session refuses all further turns.
+    pub(crate) fn note(&self, error: &WriteError) {
+        if matches!(error, WriteError::SessionExpired | WriteError::TurnTaken { .. } | WriteError::Unknown { .. }) {
+            self.is_usable.store(false, Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn is_usable(&self) -> bool {
+        self.is_usable.load(Ordering::Relaxed)
     }
 
     pub(crate) fn session(&self) -> SessionId {

@@ -166,6 +166,13 @@ impl Writer {
         self.follow(WriteCourse::command(turn, command, &self.limits), None).await
     }
 
+    /// Carries out a command without a wait for room among the writes. The caller bounds the number of such commands.
+    pub(crate) async fn run_urgently(&self, command: Command) -> Result<Written, WriteError> {
+        let (mut course, _admit) = WriteCourse::command(None, command, &self.limits);
+        let step = course.admitted(self.now());
+        Ok(self.follow((course, step), None).await?.settled.into())
+    }
+
     /// Refuses further writes, and ends those that wait or certainly aren't proposed.
     pub(crate) fn close(&self) {
         self.puts.close();

@@ -154,7 +154,7 @@ impl UnpinOptions {
         Self { is_exact: true, ..self }
     }
 
-    /// Lets the removal fail unless `successor` has a complete recursive pin at that moment.
+    /// Lets the removal fail unless `successor` has a complete recursive pin that outlasts the removal.
     pub fn if_pinned(self, successor: Cid) -> Self {
         Self { successor: Some(successor), ..self }
     }

@@ -185,10 +185,10 @@ pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid) -> bool {
 
 async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
-    let mut pins = client.pin_set().list();
+    let pins = client.pin_set().list();
+    let mut pins = if arguments.name.is_some() { pins.without_nameless() } else { pins };
     while let Some(pin) = pins.next().await.map_err(|error| failure(&error))? {
-        let is_named = !pin.name.is_empty() || !pin.is_complete;
-        if arguments.name.as_ref().is_none_or(|part| is_named && pin.name.contains(part.as_str())) {
+        if arguments.name.as_ref().is_none_or(|part| pin.name.contains(part.as_str())) {
             print(&pin, arguments.quiet, output)?;
         }
     }
