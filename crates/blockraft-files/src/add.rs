@@ -11,6 +11,7 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::access::{AccessError, BlockAccess};
+use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::writing::{BlockSink, Progress, write};
 
 /// The root of an added file.
@@ -63,16 +64,24 @@ pub async fn add_file(
     profile: Profile,
 ) -> Result<AddedFile, io::Error> {
     let mut builder = FileBuilder::new(profile).with_batches_of(HASHED_AT_ONCE);
+    let chunk_bytes = profile.chunk_bytes.max(1);
+    let mut is_long = false;
     loop {
-        let piece = next_piece(&mut file).await?;
+        let mut piece = next_piece(&mut file).await?;
         if piece.is_empty() {
             break;
         }
-        for named in builder.push(piece) {
-            sink.put(named.block).await;
+        is_long |= SHORT_BYTES_MAX < piece.len() || SHORT_BLOCKS_MAX < piece.len() / chunk_bytes;
+        while !piece.is_empty() {
+            let step = piece.split_to(piece.len().min(chunk_bytes.saturating_mul(STEP_CHUNKS_MAX)));
+            let blocks;
+            (blocks, builder) = offload_if(is_long, move || (builder.push(step), builder)).await;
+            for named in blocks {
+                sink.put(named.block).await;
+            }
         }
     }
-    let built = builder.finish();
+    let built = offload_if(is_long, move || builder.finish()).await;
     for named in built.blocks {
         sink.put(named.block).await;
     }
@@ -101,6 +110,9 @@ impl AddedFile {
 
 /// Processors hash eight chunks side by side.
 const HASHED_AT_ONCE: usize = 8;
+
+/// Bounds the blocks in memory if chunks are tiny.
+const STEP_CHUNKS_MAX: usize = 1024;
 
 /// A piece has whole chunks of the usual lengths, so no chunk is copied.
 const PIECE_BYTES: usize = 1 << 20;

@@ -38,6 +38,8 @@
 //! # }
 //! ```
 //!
+//! The module [`disk`] adds and restores whole folders. [`TreeBuilder`] makes folders from any other source.
+//!
 //! # Guarantees
 //!
 //! 1. *Stored when done.* [`add()`] and [`import()`] succeed only after the store confirmed every block.
@@ -45,10 +47,13 @@
 //! 3. *Bounded memory.* Neither long files nor hostile graphs fill the memory.
 //! 4. *No half results in silence.* A missing block ends a read with an error that names the block.
 //! 5. *Roots last.* [`import()`] puts the first 16 roots of a file after all its other blocks.
+//! 6. *Other tasks keep running.* Inside a Tokio runtime, long files and large folders are hashed on blocking threads.
 
 pub mod access;
 pub mod add;
 pub mod cat;
+#[cfg(unix)]
+pub mod disk;
 pub mod export;
 pub mod fetch;
 mod held_roots;
@@ -57,7 +62,9 @@ pub mod inline_root;
 mod keeping;
 pub mod list;
 pub mod missing;
+mod offload;
 pub mod resolve;
+mod tree;
 pub mod walk;
 pub mod writing;
 
@@ -72,6 +79,7 @@ pub use keeping::{Keeper, Keeping, keep};
 pub use list::{ListError, list};
 pub use missing::{Completeness, MissingError, MissingLimits, missing};
 pub use resolve::{Content, OpenError, ResolvePathError, open, resolve};
+pub use tree::{AddedEntry, AddedTree, EntryKind, TreeBuilder, TreeError, TreeOptions};
 pub use walk::{VisitError, visits};
 pub use writing::{BlockSink, Progress, Written, write};
 

@@ -74,6 +74,11 @@ pub async fn resolve<A: BlockAccess + ?Sized>(access: &A, path: ContentPath) -> 
 ///
 /// [`OpenError`] if the root is absent, or no UnixFS.
 pub async fn open<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Content, OpenError> {
+    Ok(open_root(access, cid).await?.0)
+}
+
+/// As [`open`], and whether the root has a mode or a modification time.
+pub(crate) async fn open_root<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<(Content, bool), OpenError> {
     let bytes = match cid.target() {
         CidTarget::Inline(bytes) => bytes.clone(),
         CidTarget::Stored(_) => {
@@ -82,13 +87,14 @@ pub async fn open<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Cont
         }
     };
     if cid.codec() == Codec::RAW {
-        return Ok(Content::File { bytes: bytes.len() as u64 });
+        return Ok((Content::File { bytes: bytes.len() as u64 }, false));
     }
     let message = UnixFsNode::read(cid, &bytes)?.message;
-    match message.kind {
-        UnixFsKind::File | UnixFsKind::Raw => Ok(Content::File { bytes: message.file_size.unwrap_or(0) }),
-        UnixFsKind::Directory | UnixFsKind::HamtShard => Ok(Content::Directory),
-        UnixFsKind::Symlink => Ok(Content::Symlink { target: message.data.unwrap_or_default() }),
-        kind @ UnixFsKind::Metadata => Err(OpenError::Kind { cid: cid.clone(), kind }),
-    }
+    let content = match message.kind {
+        UnixFsKind::File | UnixFsKind::Raw => Content::File { bytes: message.file_size.unwrap_or(0) },
+        UnixFsKind::Directory | UnixFsKind::HamtShard => Content::Directory,
+        UnixFsKind::Symlink => Content::Symlink { target: message.data.unwrap_or_default() },
+        kind @ UnixFsKind::Metadata => return Err(OpenError::Kind { cid: cid.clone(), kind }),
+    };
+    Ok((content, message.mode.is_some() || message.modified.is_some()))
 }

@@ -1,5 +1,8 @@
 mod adding;
 mod cars;
+#[cfg(unix)]
+mod folders;
 mod hostile;
 mod reads;
 mod store;
+mod threads;

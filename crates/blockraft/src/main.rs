@@ -18,7 +18,6 @@ mod size;
 mod stage_times;
 mod tally;
 mod threads;
-mod unfinished;
 mod validity;
 
 use std::path::Path;

@@ -3,21 +3,25 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use blockraft_files::{BlockAccess, BlockSink, HashOnly, add_file, keep, write};
+use blockraft_blocks::Cid;
+use blockraft_files::{
+    AddedEntry, BlockAccess, BlockSink, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file, keep, write,
+};
 use blockraft_graph::directory::symlink;
 use blockraft_graph::profile::{Leaves, Profile};
 use blockraft_node::{Node, PinExtent, PinOptions};
 use serde_json::json;
 
-use crate::rpc::add_tree::{Added, Tree, names_of};
+use crate::rpc::add_limits::{PartCount, check_directories, clean_path};
 use crate::rpc::block::whole;
 use crate::rpc::call::Call;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::output::Output;
+use crate::rpc::part_headers::PartKind;
 use crate::rpc::pins;
 use crate::rpc::query::Query;
-use crate::rpc::upload::{PartKind, Upload};
+use crate::rpc::upload::Upload;
 
 pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     let adding = Adding {
@@ -28,6 +32,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
         only_hash: call.query.flag("only-hash", false)?,
         progress: call.query.flag("progress", false)?,
         wrap: call.query.flag("wrap-with-directory", false)?,
+        empty_dirs: call.query.flag("empty-dirs", true)?,
         pin: pins::options(PinExtent::Recursive, call.query.text("pin-name"))?,
     };
     let access = call.paid_access();
@@ -75,16 +80,8 @@ struct Adding {
     only_hash: bool,
     progress: bool,
     wrap: bool,
+    empty_dirs: bool,
     pin: PinOptions,
-}
-
-/// What came of an upload.
-#[derive(Default)]
-struct Uploaded {
-    /// In the order of the answer.
-    added: Vec<Added>,
-    /// What nothing else contains.
-    roots: Vec<Added>,
 }
 
 impl Adding {
@@ -95,81 +92,71 @@ impl Adding {
             let output = Arc::clone(&output);
             async move { self.read(&sink, upload, output).await }
         };
-        let store = async {
-            let Uploaded { added, roots } = write(access, &|_| {}, produce).await?.0?;
-            Ok::<_, Failure>((added, roots.into_iter().map(|root| root.cid).collect()))
-        };
+        let store = async { write(access, &|_| {}, produce).await?.0 };
         let added = if self.keep && !self.only_hash {
             keep(self.node.pin_set(), &self.pin, store).await?
         } else {
             store.await?.0
         };
-        for Added { path, cid, total_size } in added {
+        for AddedEntry { path, cid, total_size, .. } in added {
+            let path = String::from_utf8_lossy(&path);
             output.line(&json!({ "Name": path, "Hash": self.text.text(&cid), "Size": total_size.to_string() })).await?;
         }
         Ok(())
     }
 
-    async fn read(&self, sink: &BlockSink, upload: &mut Upload, output: Arc<Output>) -> Result<Uploaded, Failure> {
-        let (mut uploaded, mut tree, mut has_tree) = (Uploaded::default(), Tree::default(), false);
-        let (mut parts, mut name_bytes) = (0, 0);
-        while let Some(part) = upload.next().await? {
-            parts += 1;
-            if PARTS_MAX < parts {
-                return Err(Failure::new(format!("more than {PARTS_MAX} files in one upload")));
-            }
-            name_bytes += part.path.len();
-            if NAME_BYTES_MAX < name_bytes {
-                return Err(Failure::bad_request(format!("more than {NAME_BYTES_MAX} bytes of names in one upload")));
-            }
-            let path = names_of(&part.path)?.join("/");
-            let (cid, total_size) = match part.kind {
+    /// Returns the entries in the order of the answer, and the roots.
+    async fn read(
+        &self,
+        sink: &BlockSink,
+        upload: &mut Upload,
+        output: Arc<Output>,
+    ) -> Result<(Vec<AddedEntry>, Vec<Cid>), Failure> {
+        let mut next = upload.next().await?;
+        let Some(first) = &next else { return Ok((Vec::new(), Vec::new())) };
+        // As in Kubo, a directory without a name holds all parts behind it.
+        let wrap = self.wrap || (first.kind == PartKind::Directory && clean_path(&first.path)?.is_empty());
+        let options = TreeOptions::new(self.profile).wrap(wrap).skip_empty_folders(!self.empty_dirs);
+        let mut tree = TreeBuilder::new(sink, options.list_folders_last(true));
+        let mut count = PartCount::default();
+        // A stream without a name is called by its CID.
+        let name_of = |cid: &Cid| clean_path(self.text.text(cid).as_bytes());
+        while let Some(part) = next {
+            count.admit(&part.path)?;
+            let path = clean_path(&part.path)?;
+            let shown = String::from_utf8_lossy(&path).into_owned();
+            match part.kind {
                 PartKind::Directory => {
-                    tree.add_directory(&path)?;
-                    has_tree |= !path.is_empty();
-                    continue;
+                    if !part.into_bytes(BLANK_BYTES_MAX).await?.is_some_and(|content| content.trim_ascii().is_empty()) {
+                        let advice = "send each file as a part of its own, with its whole path";
+                        return Err(Failure::bad_request(format!(
+                            "the part of directory {shown:?} has content: {advice}"
+                        )));
+                    }
+                    if !path.is_empty() {
+                        tree.insert_folder(path).await.map_err(refusal)?;
+                    } else if !wrap {
+                        return Err(Failure::bad_request("a directory without a name has to be the first part"));
+                    }
                 }
                 PartKind::Symlink => {
-                    let link = symlink(&self.profile, whole(&self.node, part).await?);
-                    for named in link.blocks {
-                        sink.put(named.block).await;
-                    }
-                    (link.cid, link.total_size)
+                    let target = whole(&self.node, part).await?;
+                    let path =
+                        if path.is_empty() { name_of(&symlink(&self.profile, target.clone()).cid)? } else { path };
+                    tree.insert_link(path, target).await.map_err(refusal)?;
                 }
                 PartKind::File => {
-                    let watch = self.watch(path.clone(), Arc::clone(&output));
+                    let watch = self.watch(shown, Arc::clone(&output));
                     let file = add_file(sink, part.into_read(watch), self.profile).await?;
-                    (file.cid, file.total_size)
+                    let path = if path.is_empty() { name_of(&file.cid)? } else { path };
+                    tree.insert_file(path, file).await.map_err(refusal)?;
                 }
-            };
-            // A stream without a name is called by its CID.
-            let path = if path.is_empty() { self.text.text(&cid) } else { path };
-            let file = Added { path, cid, total_size };
-            if self.wrap || file.path.contains('/') {
-                tree.add_file(&file)?;
-                has_tree = true;
-            } else {
-                uploaded.roots.push(file.clone());
             }
-            uploaded.added.push(file);
+            check_directories(&tree)?;
+            next = upload.next().await?;
         }
-        if has_tree || (self.wrap && parts != 0) {
-            let mut blocks = Vec::new();
-            let mut directories = tree.finish(self.profile, &mut blocks)?;
-            if !self.wrap {
-                // The directory around everything was not asked for.
-                directories.pop();
-                blocks.pop();
-            }
-            for named in blocks {
-                sink.put(named.block).await;
-            }
-            let is_root =
-                |directory: &&Added| directory.path.is_empty() || (!self.wrap && !directory.path.contains('/'));
-            uploaded.roots.extend(directories.iter().filter(is_root).cloned());
-            uploaded.added.extend(directories);
-        }
-        Ok(uploaded)
+        let added = tree.finish().await?;
+        Ok((added.entries, added.roots))
     }
 
     /// Reports incoming bytes. A client without reads during the upload misses some lines.
@@ -185,17 +172,18 @@ impl Adding {
     }
 }
 
+fn refusal(error: TreeError) -> Failure {
+    Failure::bad_request(format!("{error} in the upload"))
+}
+
 /// Bytes of a leaf beside the bytes of the file.
 const NODE_BYTES_MAX: usize = 64;
 
 /// The most links of a node of a file. They stay in memory until the node is full.
 const LINKS_MAX: usize = 10_000;
 
-/// The most parts of an upload. Their names and CIDs stay in memory until the answer.
-const PARTS_MAX: usize = 1 << 20;
-
-/// The most bytes of all names of an upload.
-const NAME_BYTES_MAX: usize = 64 << 20;
+/// The most white space in the part of a directory.
+const BLANK_BYTES_MAX: usize = 64;
 
 /// Bytes between two lines about progress.
 const PROGRESS_BYTES: usize = 256 << 10;

@@ -8,3 +8,4 @@ mod options;
 mod pins;
 mod rules;
 mod store;
+mod uploads;

@@ -1,9 +1,10 @@
 //! Uploads: the parts of a multipart body, as streams.
 
+use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -11,17 +12,17 @@ use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_TYPE, EXPECT};
 use bytes::{Bytes, BytesMut};
-use futures::stream::BoxStream;
+use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt, TryStreamExt};
 use multer::{Field, Multipart};
 use parking_lot::Mutex;
-use percent_encoding::percent_decode_str;
 use tokio::io::AsyncRead;
 use tokio::time::{Instant, timeout};
 use tokio_util::io::StreamReader;
 
 use crate::rpc::failure::Failure;
 use crate::rpc::pace::paced;
+use crate::rpc::part_headers::{PartKind, check_encoding, kind_of, path_of};
 
 /// The parts of a request's body.
 pub(crate) struct Upload {
@@ -34,17 +35,8 @@ pub(crate) struct Part {
     field: Field<'static>,
     pieces: Pieces,
     /// The path of the file; empty for a stream without a name.
-    pub(crate) path: String,
+    pub(crate) path: Bytes,
     pub(crate) kind: PartKind,
-}
-
-/// What a part becomes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PartKind {
-    File,
-    Directory,
-    /// The content is the target.
-    Symlink,
 }
 
 /// The pieces of a request's body, one at a time.
@@ -53,6 +45,8 @@ pub(crate) struct Pieces {
     body: Arc<Mutex<BoxStream<'static, io::Result<Bytes>>>>,
     /// Bytes that went into the parser since the last result.
     unread: Arc<AtomicUsize>,
+    /// Whether the parser has used up its buffer.
+    is_wanted: Arc<AtomicBool>,
     has_given: bool,
 }
 
@@ -61,21 +55,15 @@ impl Upload {
         let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let boundary = multer::parse_boundary(content_type)
             .map_err(|_| Failure::bad_request("the command needs an upload as multipart/form-data"))?;
-        Ok(Self { parts: Multipart::new(pieces.clone(), boundary), pieces })
+        Ok(Self { parts: Multipart::new(pieces.clone().on_demand(), boundary), pieces })
     }
 
     /// The next part. The part before has to be dropped.
     pub(crate) async fn next(&mut self) -> Result<Option<Part>, Failure> {
-        let next = self.parts.next_field().await;
-        self.pieces.unread.store(0, Ordering::Relaxed);
+        let next = poll_fn(|context| self.pieces.feed(|| self.parts.poll_next_field(context))).await;
         let Some(field) = next? else { return Ok(None) };
-        let name = field.file_name().unwrap_or_default().replace('+', " ");
-        let path = percent_decode_str(&name).decode_utf8().map_or_else(|_| name.clone(), Into::into);
-        let kind = match field.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()) {
-            Some("application/x-directory") => PartKind::Directory,
-            Some("application/symlink") => PartKind::Symlink,
-            _ => PartKind::File,
-        };
+        check_encoding(field.headers())?;
+        let (path, kind) = (path_of(field.headers())?, kind_of(field.headers()));
         Ok(Some(Part { field, pieces: self.pieces.clone(), path, kind }))
     }
 }
@@ -86,19 +74,14 @@ impl Part {
         self,
         mut watch: impl FnMut(usize) + Send + Unpin + 'static,
     ) -> impl AsyncRead + Unpin + Send + 'static {
-        let Self { field, pieces, .. } = self;
-        let field = field.inspect_ok(move |piece| {
-            pieces.unread.store(0, Ordering::Relaxed);
-            watch(piece.len());
-        });
-        StreamReader::new(field.map_err(io::Error::other))
+        StreamReader::new(self.into_stream().inspect_ok(move |piece| watch(piece.len())).map_err(io::Error::other))
     }
 
     /// The whole content; `None` if there are more than `bytes_max` bytes.
-    pub(crate) async fn into_bytes(mut self, bytes_max: usize) -> Result<Option<Bytes>, Failure> {
+    pub(crate) async fn into_bytes(self, bytes_max: usize) -> Result<Option<Bytes>, Failure> {
         let mut bytes = BytesMut::new();
-        while let Some(piece) = self.field.chunk().await? {
-            self.pieces.unread.store(0, Ordering::Relaxed);
+        let mut content = self.into_stream();
+        while let Some(piece) = content.try_next().await? {
             if bytes_max - bytes.len() < piece.len() {
                 return Ok(None);
             }
@@ -106,13 +89,39 @@ impl Part {
         }
         Ok(Some(bytes.freeze()))
     }
+
+    fn into_stream(self) -> impl Stream<Item = multer::Result<Bytes>> + Unpin + Send {
+        let Self { mut field, pieces, .. } = self;
+        stream::poll_fn(move |context| pieces.feed(|| field.poll_next_unpin(context)))
+    }
 }
 
 impl Pieces {
     pub(crate) fn of(body: Body, patience: Duration) -> Self {
         let body = paced(body.into_data_stream().map_err(io::Error::other), patience).boxed();
         let body = Arc::new(Mutex::new(body));
-        Self { body, unread: Arc::default(), has_given: false }
+        Self { body, unread: Arc::default(), is_wanted: Arc::default(), has_given: false }
+    }
+
+    /// The parser's input. The parser asks at every step, so many small parts would draw the whole body into its buffer.
+    fn on_demand(mut self) -> impl Stream<Item = io::Result<Bytes>> {
+        stream::poll_fn(move |context| {
+            if self.is_wanted.load(Ordering::Relaxed) { self.poll_next_unpin(context) } else { Poll::Pending }
+        })
+    }
+
+    /// Polls the parser, and again with input if its buffer gave no result. The second poll registers the waker.
+    fn feed<T>(&self, mut parse: impl FnMut() -> Poll<T>) -> Poll<T> {
+        let mut parsed = parse();
+        if parsed.is_pending() {
+            self.is_wanted.store(true, Ordering::Relaxed);
+            parsed = parse();
+            self.is_wanted.store(false, Ordering::Relaxed);
+        }
+        if parsed.is_ready() {
+            self.unread.store(0, Ordering::Relaxed);
+        }
+        parsed
     }
 
     /// Reads what is left after a failure, since many clients read the answer only behind the whole upload.

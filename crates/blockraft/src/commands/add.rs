@@ -1,12 +1,16 @@
 //! `blockraft add`.
 
-mod tree;
-
+use std::collections::BTreeSet;
+use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_blocks::Cid;
-use blockraft_files::{BlockAccess, BlockSink, HashOnly, write};
+use blockraft_files::disk::{AddPathError, ReadPathError, insert_path, measure};
+use blockraft_files::{
+    AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file,
+    write,
+};
 use blockraft_graph::profile::Profile;
+use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
@@ -20,8 +24,6 @@ use crate::output::{Format, Output};
 use crate::progress::Progress;
 use crate::size;
 
-use self::tree::{Added, Kind, Tree};
-
 /// Add files and folders, or standard input, with the CIDs of `ipfs add --cid-version=1`.
 ///
 /// What is added is pinned, so it stays until the pin is removed. The names are printed once all blocks are stored. After a failure, repeat the command: the cluster already has most
@@ -29,7 +31,7 @@ use self::tree::{Added, Kind, Tree};
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct AddArguments {
-    /// The files and folders; `-` or no path is standard input
+    /// The files, folders and pipes; `-` or no path is standard input
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// How files become blocks; equal files have equal CIDs only with the same profile
@@ -81,7 +83,10 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
     if arguments.reference.is_some() && 1 < paths.len() && !arguments.wrap_with_directory {
         return Err(Failure::usage("a reference names one CID: add --wrap-with-directory, or name one path"));
     }
-    let bytes = tree::bytes(&paths, arguments.hidden)?;
+    if 1 < paths.iter().filter(|path| ["-", "/dev/stdin"].map(Path::new).contains(&path.as_path())).count() {
+        return Err(Failure::usage("standard input can be read only once: name it once"));
+    }
+    let bytes = total_bytes(&paths, arguments.options()).await?;
     let client = if arguments.only_hash { None } else { Some(arguments.connection.connect().await?) };
     let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
     let keeping = match &client {
@@ -93,7 +98,7 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
     let written = write(access, &|done| progress.show(done), adding).await;
     progress.finish();
     let written = written.map_err(|error| file_failure("adding", &error));
-    let ((added, roots), written) = match written.and_then(|(added, written)| Ok((added?, written))) {
+    let (AddedTree { entries, roots, .. }, written) = match written.and_then(|(added, written)| Ok((added?, written))) {
         Ok(done) => done,
         Err(failure) => {
             if let Some(keeping) = keeping {
@@ -107,7 +112,7 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
         Some(keeping) => keeping.pin(&roots, output).await,
         None => Exit::Done,
     };
-    print(&added, &arguments, output)?;
+    print(&entries, &arguments, output)?;
     if let Some(client) = client {
         client.close().await;
         let (created, present) = (written.created, written.present);
@@ -122,32 +127,85 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
     Ok(exit)
 }
 
-async fn add(sink: BlockSink, paths: &[PathBuf], arguments: &AddArguments) -> Result<(Vec<Added>, Vec<Cid>), Failure> {
-    let name = if arguments.cid_version == Some(0) { ProfileName::UnixfsV0 } else { arguments.profile };
-    let mut tree = Tree::new(sink, name.profile(), arguments.hidden);
+/// The bytes of all files below `paths`; unknown with standard input or a pipe.
+async fn total_bytes(paths: &[PathBuf], options: TreeOptions) -> Result<Option<u64>, Failure> {
+    let mut total = Some(0);
     for path in paths {
-        if path == Path::new("-") {
-            tree.add_stdin().await?;
-        } else {
-            tree.add(path).await?;
-        }
+        let bytes = if path == Path::new("-") { None } else { measure(path, options).await.map_err(unreadable)? };
+        total = total.zip(bytes).map(|(total, bytes)| total + bytes);
     }
-    if arguments.wrap_with_directory { tree.wrapped().await } else { Ok(tree.added()) }
+    Ok(total)
 }
 
-fn print(added: &[Added], arguments: &AddArguments, output: &mut Output) -> Result<(), Failure> {
+async fn add(sink: BlockSink, paths: &[PathBuf], arguments: &AddArguments) -> Result<AddedTree, Failure> {
+    let mut tree = TreeBuilder::new(&sink, arguments.options());
+    let mut names = BTreeSet::new();
+    for path in paths {
+        let name = if path == Path::new("-") {
+            let file = add_file(&sink, tokio::io::stdin(), arguments.profile()).await;
+            let file = file.map_err(|error| Failure::failed("reading standard input", &error))?;
+            // The CID is the name, as in Kubo.
+            let name = Bytes::from(file.cid.to_string());
+            tree.insert_file(name.clone(), file).await.map_err(failure)?;
+            name
+        } else {
+            insert_path(&mut tree, path).await.map_err(failure)?
+        };
+        if arguments.wrap_with_directory
+            && let Some(name) = names.replace(name)
+        {
+            return Err(named_twice(&name));
+        }
+    }
+    tree.finish().await.map_err(failure)
+}
+
+fn failure(error: impl Into<AddPathError>) -> Failure {
+    match error.into() {
+        AddPathError::Read(error) => unreadable(error),
+        AddPathError::Tree(TreeError::Duplicate { path } | TreeError::FileAndFolder { path }) => named_twice(&path),
+        error => file_failure("adding", &error),
+    }
+}
+
+fn unreadable(error: ReadPathError) -> Failure {
+    let failure = Failure::failed(format_args!("adding {}", escaped(error.path.display())), &error.source);
+    match error.source.kind() {
+        io::ErrorKind::Unsupported => failure.hint("remove it, or add the other files by name"),
+        _ => failure,
+    }
+}
+
+fn named_twice(path: &[u8]) -> Failure {
+    let name = String::from_utf8_lossy(path.split(|byte| *byte == b'/').next().unwrap_or_default());
+    Failure::usage(format!("two paths are named {}, and one folder can't hold both", escaped(name)))
+}
+
+fn print(added: &[AddedEntry], arguments: &AddArguments, output: &mut Output) -> Result<(), Failure> {
     let is_short = arguments.quiet && output.format() == Format::Text;
     let shown = if is_short { added.len().saturating_sub(1) } else { 0 };
-    for Added { name, cid, kind, bytes } in added.iter().skip(shown) {
+    for AddedEntry { path, cid, kind, total_size: bytes, .. } in added.iter().skip(shown) {
+        let name = String::from_utf8_lossy(path);
         let kind = match kind {
-            Kind::File => "file",
-            Kind::Folder => "folder",
-            Kind::Link => "link",
+            EntryKind::File => "file",
+            EntryKind::Folder => "folder",
+            EntryKind::Link => "link",
         };
-        let text = if is_short { cid.to_string() } else { format!("added {cid} {}", escaped(name)) };
+        let text = if is_short { cid.to_string() } else { format!("added {cid} {}", escaped(&name)) };
         output.line(text, || json!({ "name": name, "cid": cid.to_string(), "kind": kind, "bytes": bytes }))?;
     }
     Ok(())
+}
+
+impl AddArguments {
+    fn profile(&self) -> Profile {
+        let name = if self.cid_version == Some(0) { ProfileName::UnixfsV0 } else { self.profile };
+        name.profile()
+    }
+
+    fn options(&self) -> TreeOptions {
+        TreeOptions::new(self.profile()).wrap(self.wrap_with_directory).include_hidden(self.hidden)
+    }
 }
 
 impl ProfileName {

@@ -2,12 +2,15 @@
 
 mod content;
 
+use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use blockraft_blocks::Cid;
+use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, Consistency, GetError};
+use blockraft_files::disk::{Existing, Unfinished};
+use blockraft_graph::node::UnixFsNode;
 use blockraft_graph::path::ContentPath;
 use clap::Args;
 use futures::StreamExt;
@@ -16,11 +19,9 @@ use serde_json::{Value, json};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
+use crate::interrupt::interruptible;
 use crate::output::{Format, Output};
 use crate::reach::Reach;
-use crate::unfinished::unfinished;
-
-use self::content::Existing;
 
 /// Get blocks, or write a file or folder to the disk.
 ///
@@ -89,6 +90,9 @@ async fn get_content(
     if to.is_some() && 1 < paths.len() {
         return Err(Failure::usage("--output names one place, and there are several paths"));
     }
+    if arguments.force {
+        refuse_equal_names(&paths)?;
+    }
     let to_stdout = to == Some(Path::new("-"));
     if to_stdout && output.format() == Format::Json {
         return Err(Failure::usage(
@@ -98,14 +102,31 @@ async fn get_content(
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);
     let existing = if arguments.force { Existing::Replaced } else { Existing::Kept };
+    let getting = async {
+        for path in paths {
+            match to {
+                Some(_) if to_stdout => content::print(&access, path, output).await?,
+                to => content::write(&access, path, to, existing, output).await?,
+            }
+        }
+        Ok(Exit::Done)
+    };
+    // Standard output needs no cleaning up, and a full pipe would delay the signal.
+    let exit = if to_stdout { getting.await? } else { interruptible(getting).await? };
+    client.close().await;
+    Ok(exit)
+}
+
+/// Refuses paths of which one would replace the other on the disk.
+fn refuse_equal_names(paths: &[ContentPath]) -> Result<(), Failure> {
+    let mut names = BTreeMap::new();
     for path in paths {
-        match to {
-            Some(_) if to_stdout => content::print(&access, path, output).await?,
-            to => content::write(&access, path, to, existing, output).await?,
+        if let Some(other) = names.insert(content::last_name(path), path).filter(|other| *other != path) {
+            let message = format!("{} and {} would get the same name", escaped(other), escaped(path));
+            return Err(Failure::usage(message).hint("get them one by one, with --output"));
         }
     }
-    client.close().await;
-    Ok(Exit::Done)
+    Ok(())
 }
 
 async fn get_blocks(cids: &[Cid], path: &Path, arguments: &GetArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -120,7 +141,10 @@ async fn get_blocks(cids: &[Cid], path: &Path, arguments: &GetArguments, output:
         let mut printed = |bytes: &[u8], output: &mut Output| output.bytes(bytes);
         write_all(&blocks, output, &mut printed).await?
     } else {
-        write_file(&blocks, path, output).await?
+        match target(path)? {
+            Target::File => interruptible(write_file(&blocks, path, Some(Unfinished::beside(path)), output)).await?,
+            Target::InPlace => write_file(&blocks, path, None, output).await?,
+        }
     };
     client.close().await;
     Ok(exit)
@@ -135,16 +159,17 @@ struct Blocks<'a> {
 
 type Sink<'a> = dyn FnMut(&[u8], &mut Output) -> Result<(), Failure> + 'a;
 
-async fn write_file(blocks: &Blocks<'_>, path: &Path, output: &mut Output) -> Result<Exit, Failure> {
+async fn write_file(
+    blocks: &Blocks<'_>,
+    path: &Path,
+    unfinished: Option<Unfinished>,
+    output: &mut Output,
+) -> Result<Exit, Failure> {
     let failed = |error: io::Error| Failure::failed(format_args!("writing {}", escaped(path.display())), &error);
-    let unfinished = match target(path)? {
-        Target::File => Some(unfinished(path)),
-        Target::InPlace => None,
-    };
     // A file behind a link keeps its bytes until the first block has arrived.
     let mut open = OpenOptions::new();
     let open = open.write(true).create(true).truncate(unfinished.is_some());
-    let mut file = open.open(unfinished.as_deref().unwrap_or(path)).map_err(failed)?;
+    let mut file = open.open(unfinished.as_ref().map_or(path, Unfinished::path)).map_err(failed)?;
     let mut holds_old_bytes = unfinished.is_none() && file.metadata().map_err(failed)?.is_file();
     let mut written = |bytes: &[u8], _: &mut Output| {
         if std::mem::take(&mut holds_old_bytes) {
@@ -152,17 +177,11 @@ async fn write_file(blocks: &Blocks<'_>, path: &Path, output: &mut Output) -> Re
         }
         file.write_all(bytes).map_err(failed)
     };
-    let mut result = write_all(blocks, output, &mut written).await;
-    if let Some(unfinished) = unfinished {
-        if matches!(result, Ok(Exit::Done)) {
-            result = std::fs::rename(&unfinished, path).map_err(failed).map(|()| Exit::Done);
-        }
-        if !matches!(result, Ok(Exit::Done)) {
-            // The missing blocks were reported already, and a leftover partial file does no harm.
-            let _still_there = std::fs::remove_file(&unfinished);
-        }
+    let exit = write_all(blocks, output, &mut written).await?;
+    if let (Some(unfinished), Exit::Done) = (&unfinished, exit) {
+        std::fs::rename(unfinished.path(), path).map_err(failed)?;
     }
-    result
+    Ok(exit)
 }
 
 /// How the output file is written.
@@ -191,13 +210,16 @@ async fn write_all(blocks: &Blocks<'_>, output: &mut Output, sink: &mut Sink<'_>
     let reach = Reach::default();
     let getting = reach.while_there(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
     let mut getting = std::pin::pin!(getting.buffered(BLOCKS_AHEAD));
-    let mut exit = Exit::Done;
+    let (mut exit, mut file_root) = (Exit::Done, None);
     while let Some((cid, got)) = getting.next().await {
         let (ended, error) = match got {
             Ok(Some(block)) => {
                 // After a missing block, further bytes would be at a wrong offset.
                 if exit == Exit::Done {
                     sink(block.bytes(), output)?;
+                }
+                if file_root.is_none() && cid.codec() == Codec::DAG_PB && UnixFsNode::read(cid, block.bytes()).is_ok() {
+                    file_root = Some(cid);
                 }
                 print(output, cid, Some(block.bytes().len()), None)?;
                 continue;
@@ -212,6 +234,11 @@ async fn write_all(blocks: &Blocks<'_>, output: &mut Output, sink: &mut Sink<'_>
         exit = exit.max(ended);
     }
     reach.report(cids.len(), output);
+    if let Some(cid) = file_root {
+        output.remark(format_args!(
+            "A CID alone means one block. For the file or folder, add a slash: blockraft get {cid}/"
+        ));
+    }
     Ok(exit)
 }
 

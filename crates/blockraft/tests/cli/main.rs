@@ -10,6 +10,7 @@ mod cars;
 mod certificates;
 mod cut_imports;
 mod duplicates;
+mod file_arguments;
 mod files;
 mod gateway;
 mod harness;

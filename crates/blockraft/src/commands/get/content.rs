@@ -1,11 +1,9 @@
 //! Writes the files and folders of paths to the disk, or a file to standard output.
 
-mod free_name;
-mod tree;
-
 use std::path::{Path, PathBuf};
 
 use blockraft_client::ClientAccess;
+use blockraft_files::disk::{Existing, RestoreError, Restored, restore};
 use blockraft_files::{cat, resolve};
 use blockraft_graph::path::ContentPath;
 use futures::StreamExt;
@@ -17,10 +15,6 @@ use crate::file_failure::file_failure;
 use crate::output::{Format, Output};
 use crate::progress::Progress;
 use crate::size;
-
-use self::tree::{Saved, save};
-
-pub(super) use self::tree::Existing;
 
 /// Writes the file of a path to standard output.
 pub(super) async fn print(access: &ClientAccess, path: ContentPath, output: &mut Output) -> Result<(), Failure> {
@@ -46,20 +40,36 @@ pub(super) async fn write(
     let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     let progress = Progress::new(None, output.format());
-    let saved = save(access, root, &to, existing, &progress).await;
+    let restored = restore(access, root, &to, existing, &|bytes| progress.advance(bytes)).await;
     progress.finish();
-    let Saved { files, bytes } = saved?;
+    let Restored { files, bytes, has_skipped_metadata, .. } = restored.map_err(|error| failure(&to, &error))?;
     let to = to.display().to_string();
     let noun = if files == 1 { "file" } else { "files" };
     output.remark(format_args!("{}: {} in {files} {noun}", escaped(&to), size::human(bytes)));
+    if has_skipped_metadata {
+        output.remark("The stored modes and modification times weren't applied.");
+    }
     match output.format() {
         Format::Text => Ok(()),
         Format::Json => output.line("", || json!({ "path": shown, "output": to, "files": files, "bytes": bytes })),
     }
 }
 
+fn failure(target: &Path, error: &RestoreError) -> Failure {
+    let attempt = |path: &Path| format!("writing {}", escaped(path.display()));
+    let failure = Failure::failed(attempt(target), error);
+    match error {
+        RestoreError::FileExists => failure.hint("replace it with --force, or name another place with --output"),
+        RestoreError::FolderExists => failure.hint("remove the folder, or name another place with --output"),
+        RestoreError::TooManyEntries => failure.hint("get the folders below one by one"),
+        RestoreError::Read { path, source } => file_failure(attempt(path), &**source),
+        RestoreError::Write { path, source } => Failure::failed(attempt(path), source),
+        _ => failure,
+    }
+}
+
 /// The last name of a path: never `.` or `..`, and without `/`. A path without names is named by the CID.
-fn last_name(path: &ContentPath) -> PathBuf {
+pub(super) fn last_name(path: &ContentPath) -> PathBuf {
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt;
     path.names.last().map_or_else(|| path.root.to_string().into(), |name| OsStr::from_bytes(name).into())

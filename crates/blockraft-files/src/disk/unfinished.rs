@@ -1,13 +1,39 @@
-//! The names of unfinished files and folders.
+//! Unfinished files and folders, which go unless they get their final name.
 
 use std::path::{Path, PathBuf};
-use std::process;
 use std::time::{SystemTime, UNIX_EPOCH};
+use std::{fs, process};
+
+/// The place for an unfinished file or folder. Dropping the value removes what hasn't been renamed by then.
+#[derive(Debug)]
+pub struct Unfinished {
+    path: PathBuf,
+}
+
+impl Unfinished {
+    /// Chooses a name in the folder of `target`, and creates nothing.
+    #[must_use]
+    pub fn beside(target: &Path) -> Self {
+        Self { path: unfinished(target) }
+    }
+
+    /// Where to write.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        let _renamed_or_left = fs::remove_file(&self.path).or_else(|_| fs::remove_dir_all(&self.path));
+    }
+}
 
 /// The name of an unfinished copy of `path`, in the same folder so that a rename can replace `path` atomically.
 ///
 /// The time is part of the name, because process ids repeat: in containers most processes have the same id.
-pub(crate) fn unfinished(path: &Path) -> PathBuf {
+fn unfinished(path: &Path) -> PathBuf {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let end = format!(".{}-{:x}.part", process::id(), now.as_nanos());
     let mut name = path.file_name().unwrap_or_default().to_owned();

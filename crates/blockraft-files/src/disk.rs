@@ -1,0 +1,33 @@
+//! Adds files and folders from the disk, and restores them. Needs a Tokio runtime.
+//!
+//! ```
+//! use std::error::Error;
+//! use std::path::Path;
+//!
+//! use blockraft_files::disk::{Existing, add_path, restore};
+//! use blockraft_files::{BlockAccess, Keeper, TreeOptions, keep};
+//!
+//! async fn copy<K>(access: &impl BlockAccess, pins: K, pin: &K::Options) -> Result<(), Box<dyn Error>>
+//! where
+//!     K: Keeper<Error: Error + 'static>,
+//! {
+//!     let add = async {
+//!         let folder = add_path(access, Path::new("photos"), TreeOptions::default(), &|_| {}).await?;
+//!         Ok::<_, Box<dyn Error>>((folder.cid.clone(), vec![folder.cid]))
+//!     };
+//!     let root = keep(pins, pin, add).await?;
+//!     restore(access, root, Path::new("copy"), Existing::Kept, &|_| {}).await?;
+//!     Ok(())
+//! }
+//! ```
+
+mod add;
+mod free_name;
+mod restore;
+mod scan;
+mod unfinished;
+
+pub use add::{AddPathError, add_path, insert_path};
+pub use restore::{Existing, RestoreError, Restored, restore};
+pub use scan::{ReadPathError, measure};
+pub use unfinished::Unfinished;

@@ -1,0 +1,85 @@
+//! Turns files, folders and links on the disk into blocks.
+
+use std::path::Path;
+
+use bytes::Bytes;
+use thiserror::Error;
+use tokio::fs::File;
+
+use crate::access::{AccessError, BlockAccess};
+use crate::add::add_file;
+use crate::disk::scan::{Found, Kind, ReadPathError, Scan};
+use crate::offload::offload;
+use crate::tree::{AddedEntry, TreeBuilder, TreeError, TreeOptions};
+use crate::writing::{BlockSink, Progress, write};
+
+/// A path that wasn't added, or only in part.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum AddPathError {
+    /// The disk can't be read.
+    #[error(transparent)]
+    Read(#[from] ReadPathError),
+    /// The paths make no tree.
+    #[error(transparent)]
+    Tree(#[from] TreeError),
+    /// The blocks can't be put.
+    #[error(transparent)]
+    Access(#[from] AccessError),
+}
+
+/// Adds a file, a link or a whole folder, and returns the root once all blocks are stored.
+///
+/// Symbolic links stay links. If `path` itself is a pipe, `/dev/stdin` or in `/dev/fd`, its data become a file. Nothing is
+/// pinned: in a cluster, call the function inside of [`keep()`](crate::keep()).
+///
+/// # Errors
+///
+/// [`AddPathError`]; some of the blocks may be stored.
+pub async fn add_path<A: BlockAccess + ?Sized>(
+    access: &A,
+    path: &Path,
+    options: TreeOptions,
+    watch: &(dyn Fn(Progress) + Send + Sync),
+) -> Result<AddedEntry, AddPathError> {
+    let produce = |sink: BlockSink| async move {
+        let mut tree = TreeBuilder::new(&sink, options);
+        insert_path(&mut tree, path).await?;
+        Ok(tree.finish().await?.entries.pop().expect("one path gives one root, which comes last"))
+    };
+    write(access, watch, produce).await?.0
+}
+
+/// As [`add_path`], for one of several top-level entries of a tree. Returns the name of the entry.
+///
+/// # Errors
+///
+/// [`AddPathError`]; the tree may hold some of the entries.
+pub async fn insert_path(tree: &mut TreeBuilder<'_>, path: &Path) -> Result<Bytes, AddPathError> {
+    let (sink, options) = (tree.sink, tree.options());
+    let (mut scan, mut name) = (Scan::new(path, options), None);
+    loop {
+        let batch: Vec<_>;
+        (batch, scan) = offload(move || (scan.by_ref().take(SCANNED_AT_ONCE).collect(), scan)).await;
+        if batch.is_empty() {
+            return Ok(name.unwrap_or_default());
+        }
+        for found in batch {
+            let Found { on_disk, in_tree, kind } = found?;
+            name.get_or_insert_with(|| in_tree.clone());
+            match kind {
+                Kind::Folder => tree.insert_folder(in_tree).await?,
+                Kind::Link { target } => tree.insert_link(in_tree, target).await?,
+                Kind::File { .. } => {
+                    let failed = |source| ReadPathError { path: on_disk.clone(), source };
+                    let file = File::open(&on_disk).await.map_err(failed)?;
+                    let file = add_file(sink, file, options.profile).await.map_err(failed)?;
+                    tree.insert_file(in_tree, file).await?;
+                }
+            }
+        }
+    }
+}
+
+/// Entries per change of threads.
+const SCANNED_AT_ONCE: usize = 16;

@@ -1,0 +1,113 @@
+//! Finds the files, links and folders below a path.
+
+use std::ffi::OsStr;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::fs::FileTypeExt;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::offload::offload;
+use crate::tree::TreeOptions;
+
+/// A path that can't be read.
+#[derive(Debug, Error)]
+#[error("reading {}", path.display())]
+#[non_exhaustive]
+pub struct ReadPathError {
+    /// The file, link or folder.
+    pub path: PathBuf,
+    /// The cause; of the kind [`io::ErrorKind::Unsupported`] for a device, a socket, or a pipe inside of a folder.
+    pub source: io::Error,
+}
+
+/// The bytes of all files that adding `path` would read; `None` for a pipe.
+///
+/// # Errors
+///
+/// [`ReadPathError`] for the first entry that can't be listed or added.
+pub async fn measure(path: &Path, options: TreeOptions) -> Result<Option<u64>, ReadPathError> {
+    let scan = Scan::new(path, options);
+    let bytes = |found: Found| match found.kind {
+        Kind::File { bytes } => bytes,
+        Kind::Folder | Kind::Link { .. } => Some(0),
+    };
+    offload(move || scan.map(|found| found.map(bytes)).sum()).await
+}
+
+/// A blocking depth-first walk by name. A folder comes before its entries.
+pub(super) struct Scan {
+    /// Paths on the disk, each with the path of its folder in the tree. The start has no folder.
+    pending: Vec<(PathBuf, Option<Bytes>)>,
+    options: TreeOptions,
+}
+
+pub(super) struct Found {
+    pub(super) on_disk: PathBuf,
+    pub(super) in_tree: Bytes,
+    pub(super) kind: Kind,
+}
+
+pub(super) enum Kind {
+    File { bytes: Option<u64> },
+    Folder,
+    Link { target: Bytes },
+}
+
+impl Scan {
+    pub(super) fn new(path: &Path, options: TreeOptions) -> Self {
+        Self { pending: vec![(path.to_owned(), None)], options }
+    }
+
+    fn visit(&mut self, path: &Path, folder: Option<&[u8]>) -> io::Result<Found> {
+        let (metadata, name) = (fs::symlink_metadata(path)?, name(path)?);
+        let in_tree = Bytes::from(match folder {
+            Some(folder) => [folder, b"/", &name].concat(),
+            None => name,
+        });
+        let kind = if metadata.is_dir() {
+            let names = fs::read_dir(path)?.map(|entry| entry.map(|entry| entry.file_name()));
+            let mut names = names.collect::<io::Result<Vec<_>>>()?;
+            names.retain(|name| self.options.hidden || !name.as_bytes().starts_with(b"."));
+            names.sort_unstable();
+            self.pending.extend(names.iter().rev().map(|name| (path.join(name), Some(in_tree.clone()))));
+            Kind::Folder
+        } else if metadata.is_file() {
+            Kind::File { bytes: Some(metadata.len()) }
+        } else if folder.is_none() && (metadata.file_type().is_fifo() || is_descriptor(path)) {
+            Kind::File { bytes: None }
+        } else if metadata.is_symlink() {
+            Kind::Link { target: fs::read_link(path)?.into_os_string().into_vec().into() }
+        } else {
+            return Err(io::Error::new(io::ErrorKind::Unsupported, "neither a file, a folder nor a link"));
+        };
+        Ok(Found { on_disk: path.to_owned(), in_tree, kind })
+    }
+}
+
+impl Iterator for Scan {
+    type Item = Result<Found, ReadPathError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let (path, folder) = self.pending.pop()?;
+        Some(self.visit(&path, folder.as_deref()).map_err(|source| ReadPathError { path, source }))
+    }
+}
+
+/// The last name of a path; for `.` and `..`, the name of the real folder.
+fn name(path: &Path) -> io::Result<Vec<u8>> {
+    Ok(match path.file_name() {
+        Some(name) => name.as_bytes().to_vec(),
+        None => fs::canonicalize(path)?.file_name().unwrap_or(OsStr::new("root")).as_bytes().to_vec(),
+    })
+}
+
+/// Whether `path` names an open file, as a shell's `<(command)` does. Linux shows such a file as a link.
+fn is_descriptor(path: &Path) -> bool {
+    let Some(Ok(folder)) = path.parent().map(fs::canonicalize) else { return false };
+    (folder == Path::new("/dev") && path.ends_with("stdin"))
+        || folder == Path::new("/dev/fd")
+        || (folder.starts_with("/proc") && folder.ends_with("fd"))
+}

@@ -1,0 +1,29 @@
+//! Moves long work off the threads of the runtime, whose other tasks may have to send heartbeats.
+
+use std::future::pending;
+use std::panic::resume_unwind;
+
+use tokio::runtime::Handle;
+use tokio::task::JoinError;
+
+/// Runs `work` on a blocking thread, or in place outside of a Tokio runtime. Cancellation doesn't stop the work.
+pub(crate) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let Ok(runtime) = Handle::try_current() else { return work() };
+    match runtime.spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
+        Ok(done) => done,
+        Err(Ok(panic)) => resume_unwind(panic),
+        // The runtime is shutting down, and drops this task too.
+        Err(Err(_cancelled)) => pending().await,
+    }
+}
+
+/// As [`offload`], but short work runs in place: a change of threads would cost more than the work.
+pub(crate) async fn offload_if<T: Send + 'static>(is_long: bool, work: impl FnOnce() -> T + Send + 'static) -> T {
+    if is_long { offload(work).await } else { work() }
+}
+
+/// The most bytes of short work.
+pub(crate) const SHORT_BYTES_MAX: usize = 32 << 10;
+
+/// The most blocks of short work.
+pub(crate) const SHORT_BLOCKS_MAX: usize = 16;

@@ -1,0 +1,128 @@
+//! Collects files, links and folders by path, and puts the blocks of the folders.
+
+use std::mem;
+
+use blockraft_graph::directory::{BuiltNode, symlink};
+use bytes::Bytes;
+use tokio::runtime::Handle;
+use tokio::task::yield_now;
+
+use crate::add::AddedFile;
+use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
+use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
+use crate::tree::options::TreeOptions;
+use crate::tree::outline::{Outline, TreeError};
+use crate::writing::BlockSink;
+
+/// Makes folders from paths in any order, inside of [`write()`](crate::write()).
+///
+/// A path is a row of names with `/` between them, and implies the folders above. Memory holds every path and CID, so a
+/// caller with paths from outside has to bound their number and length.
+#[derive(Debug)]
+pub struct TreeBuilder<'a> {
+    pub(crate) sink: &'a BlockSink,
+    outline: Outline,
+    insertions: usize,
+}
+
+impl<'a> TreeBuilder<'a> {
+    /// A tree without entries.
+    #[must_use]
+    pub fn new(sink: &'a BlockSink, options: TreeOptions) -> Self {
+        Self { sink, outline: Outline::new(options), insertions: 0 }
+    }
+
+    /// Inserts a file from [`add_file`](crate::add_file).
+    ///
+    /// # Errors
+    ///
+    /// [`TreeError`] if a name is unsafe, or a folder has something else at `path`.
+    pub async fn insert_file(&mut self, path: Bytes, file: AddedFile) -> Result<(), TreeError> {
+        self.share_thread().await;
+        self.outline.insert_leaf(AddedEntry { path, cid: file.cid, kind: EntryKind::File, total_size: file.total_size })
+    }
+
+    /// Inserts a symbolic link. The target isn't checked.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::insert_file`].
+    pub async fn insert_link(&mut self, path: Bytes, target: Bytes) -> Result<(), TreeError> {
+        self.share_thread().await;
+        let (profile, is_long) = (self.options().profile, SHORT_BYTES_MAX < target.len());
+        let BuiltNode { blocks, cid, total_size } = offload_if(is_long, move || symlink(&profile, target)).await;
+        for named in blocks {
+            self.sink.put(named.block).await;
+        }
+        self.outline.insert_leaf(AddedEntry { path, cid, kind: EntryKind::Link, total_size })
+    }
+
+    /// Inserts a folder. Repeating the path of a root begins a further root of that name; other repetitions do nothing.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::insert_file`].
+    pub async fn insert_folder(&mut self, path: Bytes) -> Result<(), TreeError> {
+        self.share_thread().await;
+        self.outline.insert_folder(path)
+    }
+
+    /// The number of folders so far, with the implied ones.
+    #[must_use]
+    pub const fn folder_count(&self) -> usize {
+        self.outline.folder_count()
+    }
+
+    /// The bytes of the paths of all folders so far, with the implied ones.
+    #[must_use]
+    pub const fn folder_path_bytes(&self) -> usize {
+        self.outline.folder_path_bytes
+    }
+
+    /// Builds all folders. The blocks are stored only when [`write()`](crate::write()) is done.
+    ///
+    /// # Errors
+    ///
+    /// [`TreeError::Folder`] for names that were made to collide.
+    pub async fn finish(mut self) -> Result<AddedTree, TreeError> {
+        let (is_large, outline) = (self.is_large(), self.take());
+        let (tree, blocks) = offload_if(is_large, move || outline.build()).await?;
+        for named in blocks {
+            self.sink.put(named.block).await;
+        }
+        Ok(tree)
+    }
+
+    pub(crate) const fn options(&self) -> TreeOptions {
+        self.outline.options
+    }
+
+    /// Lets other tasks run now and then: a source of small entries may never wait.
+    async fn share_thread(&mut self) {
+        self.insertions += 1;
+        if self.insertions.is_multiple_of(SHORT_BLOCKS_MAX) {
+            yield_now().await;
+        }
+    }
+
+    const fn is_large(&self) -> bool {
+        SHORT_BLOCKS_MAX < self.outline.entry_count()
+    }
+
+    fn take(&mut self) -> Outline {
+        let empty = Outline::new(self.options());
+        mem::replace(&mut self.outline, empty)
+    }
+}
+
+/// Freeing a large unfinished tree is long work, too.
+impl Drop for TreeBuilder<'_> {
+    fn drop(&mut self) {
+        if self.is_large()
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let outline = self.take();
+            runtime.spawn_blocking(move || drop(outline));
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! The shape of a tree before its folders have CIDs, and the blocks of those folders.
+
+use std::collections::BTreeMap;
+use std::mem;
+
+use blockraft_graph::directory::{BuildDirectoryError, DirectoryBuilder};
+use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
+use blockraft_graph::profile::NamedBlock;
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
+use crate::tree::options::TreeOptions;
+
+/// Paths that make no tree.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum TreeError {
+    /// A name is empty, `.` or `..`, or holds NUL.
+    #[error(transparent)]
+    Name(#[from] UnsafeName),
+    /// A file or link has the path of a folder.
+    #[error("{:?} is both a file and a directory", String::from_utf8_lossy(path))]
+    FileAndFolder {
+        /// The path.
+        path: Bytes,
+    },
+    /// Different files or links have one path.
+    #[error("{:?} is the path of two different files", String::from_utf8_lossy(path))]
+    Duplicate {
+        /// The path.
+        path: Bytes,
+    },
+    /// A folder can't be sharded.
+    #[error(transparent)]
+    Folder(#[from] BuildDirectoryError),
+}
+
+/// A tree in flat lists, so that no depth overflows the stack. Every [`Place`] is an index into these lists.
+#[derive(Debug)]
+pub(super) struct Outline {
+    pub(super) options: TreeOptions,
+    /// Files and links, in the order of insertion.
+    #[expect(clippy::vec_box, reason = "growing a list of a million whole entries would hold the thread")]
+    leaves: Vec<Box<AddedEntry>>,
+    /// Begins with [`TOP`].
+    folders: Vec<Folder>,
+    /// The top-level entries in the order of insertion. Without a wrapping folder, names may repeat.
+    top_level: Vec<(Bytes, Place)>,
+    pub(super) folder_path_bytes: usize,
+}
+
+#[derive(Debug, Default)]
+struct Folder {
+    path: Bytes,
+    entries: BTreeMap<Bytes, Place>,
+    /// Inserted by its own path, and not only implied by a path below.
+    is_explicit: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Place {
+    Leaf(usize),
+    Folder(usize),
+}
+
+/// A step of the depth-first walk.
+enum Step {
+    Visit(Bytes, Place),
+    /// Builds a folder of the finished entries from `first` on.
+    Build {
+        name: Bytes,
+        path: Bytes,
+        first: usize,
+    },
+}
+
+impl Outline {
+    pub(super) fn new(options: TreeOptions) -> Self {
+        Self {
+            options,
+            leaves: Vec::new(),
+            folders: vec![Folder::default()],
+            top_level: Vec::new(),
+            folder_path_bytes: 0,
+        }
+    }
+
+    pub(super) const fn folder_count(&self) -> usize {
+        self.folders.len() - 1
+    }
+
+    pub(super) const fn entry_count(&self) -> usize {
+        self.folder_count() + self.leaves.len()
+    }
+
+    pub(super) fn insert_leaf(&mut self, leaf: AddedEntry) -> Result<(), TreeError> {
+        let (parent, name) = self.parent_of(&leaf.path)?;
+        let place = Place::Leaf(self.leaves.len());
+        match self.folders[parent].entries.get(&name).copied() {
+            _ if self.holds_roots(parent) => self.top_level.push((name, place)),
+            None => self.link(parent, name, place),
+            Some(Place::Leaf(earlier)) if self.leaves[earlier].cid == leaf.cid => {}
+            Some(Place::Leaf(_)) => return Err(TreeError::Duplicate { path: leaf.path }),
+            Some(Place::Folder(_)) => return Err(TreeError::FileAndFolder { path: leaf.path }),
+        }
+        self.leaves.push(Box::new(leaf));
+        Ok(())
+    }
+
+    pub(super) fn insert_folder(&mut self, path: Bytes) -> Result<(), TreeError> {
+        let (parent, name) = self.parent_of(&path)?;
+        let mut folder = self.folder(parent, name.clone(), path.clone())?;
+        if self.holds_roots(parent) && self.folders[folder].is_explicit {
+            folder = self.new_folder(parent, name, path);
+        }
+        self.folders[folder].is_explicit = true;
+        Ok(())
+    }
+
+    /// Encodes and hashes all folders.
+    pub(super) fn build(self) -> Result<(AddedTree, Vec<NamedBlock>), TreeError> {
+        let Self { options, leaves, mut folders, mut top_level, .. } = self;
+        let (mut entries, mut blocks, mut steps) = (Vec::new(), Vec::new(), Vec::new());
+        if options.folders_last {
+            entries.extend(leaves.iter().map(|leaf| AddedEntry::clone(leaf)));
+            top_level.sort_by(|(one, _), (other, _)| one.cmp(other));
+        }
+        if options.wrap {
+            steps.push(Step::Build { name: Bytes::new(), path: Bytes::new(), first: 0 });
+        }
+        let visit = |(name, place)| Step::Visit(name, place);
+        steps.extend(top_level.into_iter().rev().map(visit));
+        // Entries that wait for their folder. The roots remain in the end.
+        let mut finished = Vec::new();
+        while let Some(step) = steps.pop() {
+            match step {
+                Step::Visit(name, Place::Leaf(leaf)) => {
+                    let leaf = &*leaves[leaf];
+                    finished.push(Entry { name, cid: leaf.cid.clone(), total_size: leaf.total_size });
+                    if !options.folders_last {
+                        entries.push(leaf.clone());
+                    }
+                }
+                Step::Visit(name, Place::Folder(folder)) => {
+                    let Folder { path, entries: below, .. } = mem::take(&mut folders[folder]);
+                    let is_root = !options.wrap && path == name;
+                    if is_root || !options.skip_empty || !below.is_empty() {
+                        steps.push(Step::Build { name, path, first: finished.len() });
+                        steps.extend(below.into_iter().rev().map(visit));
+                    }
+                }
+                Step::Build { name, path, first } => {
+                    let mut folder = DirectoryBuilder::new(options.profile);
+                    for entry in finished.drain(first..) {
+                        folder.add(entry)?;
+                    }
+                    let mut built = folder.finish()?;
+                    blocks.append(&mut built.blocks);
+                    let (cid, total_size) = (built.cid.clone(), built.total_size);
+                    entries.push(AddedEntry { path, cid, kind: EntryKind::Folder, total_size });
+                    finished.push(built.into_entry(name));
+                }
+            }
+        }
+        Ok((AddedTree { entries, roots: finished.into_iter().map(|root| root.cid).collect() }, blocks))
+    }
+
+    const fn holds_roots(&self, folder: usize) -> bool {
+        folder == TOP && !self.options.wrap
+    }
+
+    /// The folder above `path`, and the last name. Missing folders are made.
+    fn parent_of(&mut self, path: &Bytes) -> Result<(usize, Bytes), TreeError> {
+        let mut names = path.split(|byte| *byte == b'/').map(|name| path.slice_ref(name));
+        if let Some(name) = names.clone().find(|name| !is_safe_name(name)) {
+            return Err(UnsafeName { name }.into());
+        }
+        let last = names.next_back().unwrap_or_default();
+        let (mut parent, mut start) = (TOP, 0);
+        for name in names {
+            let end = start + name.len();
+            (parent, start) = (self.folder(parent, name, path.slice(..end))?, end + 1);
+        }
+        Ok((parent, last))
+    }
+
+    fn folder(&mut self, parent: usize, name: Bytes, path: Bytes) -> Result<usize, TreeError> {
+        match self.folders[parent].entries.get(&name) {
+            Some(Place::Folder(folder)) => Ok(*folder),
+            Some(Place::Leaf(_)) => Err(TreeError::FileAndFolder { path }),
+            None => Ok(self.new_folder(parent, name, path)),
+        }
+    }
+
+    fn new_folder(&mut self, parent: usize, name: Bytes, path: Bytes) -> usize {
+        let folder = self.folders.len();
+        self.folder_path_bytes += path.len();
+        self.folders.push(Folder { path, ..Folder::default() });
+        self.link(parent, name, Place::Folder(folder));
+        folder
+    }
+
+    fn link(&mut self, parent: usize, name: Bytes, place: Place) {
+        if parent == TOP {
+            self.top_level.push((name.clone(), place));
+        }
+        self.folders[parent].entries.insert(name, place);
+    }
+}
+
+/// The folder around all paths.
+const TOP: usize = 0;

@@ -1,0 +1,96 @@
+//! The path and the kind of an uploaded part, read from its headers as Kubo reads them.
+//!
+//! Modes and times in the headers have no effect. Kubo uses them only with options that `add` refuses.
+
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::http::{HeaderMap, HeaderValue};
+use bytes::Bytes;
+use percent_encoding::percent_decode;
+
+use crate::rpc::failure::Failure;
+
+/// What a part becomes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PartKind {
+    File,
+    Directory,
+    /// The content is the target.
+    Symlink,
+}
+
+pub(crate) fn kind_of(headers: &HeaderMap) -> PartKind {
+    let value = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+    match cut(value, b';').0.trim_ascii().to_ascii_lowercase().as_slice() {
+        b"application/x-directory" | b"multipart/form-data" => PartKind::Directory,
+        b"application/symlink" => PartKind::Symlink,
+        _ => PartKind::File,
+    }
+}
+
+/// Refuses content that would be stored in its encoded form.
+pub(crate) fn check_encoding(headers: &HeaderMap) -> Result<(), Failure> {
+    let Some(encoding) = headers.get("content-transfer-encoding") else { return Ok(()) };
+    if matches!(encoding.as_bytes().to_ascii_lowercase().as_slice(), b"base64" | b"quoted-printable") {
+        let refusal = format!("Content-Transfer-Encoding {encoding:?} is not supported: send the bytes as they are");
+        return Err(Failure::bad_request(refusal));
+    }
+    Ok(())
+}
+
+/// The path as bytes; empty for a stream without a name. The multipart parser would drop a name that isn't UTF-8.
+pub(crate) fn path_of(headers: &HeaderMap) -> Result<Bytes, Failure> {
+    let mut rest = headers.get(CONTENT_DISPOSITION).map(HeaderValue::as_bytes).unwrap_or_default();
+    let (mut plain, mut extended) = (None, None);
+    while !rest.is_empty() {
+        let (before, behind) = cut(rest, b'=');
+        let key = before.rsplit(|byte| *byte == b';').next().unwrap_or_default();
+        let unclosed =
+            || Failure::bad_request("a part's Content-Disposition lacks a closing quote: percent-encode the name");
+        let value;
+        (value, rest) = parameter_value(behind.trim_ascii_start()).ok_or_else(unclosed)?;
+        match key.trim_ascii().to_ascii_lowercase().as_slice() {
+            b"filename" => plain = plain.or(Some(value)),
+            // RFC 8187: charset'language'name.
+            b"filename*" => {
+                extended = value.splitn(3, |byte| *byte == b'\'').last().map(|name| percent_decode(name).collect())
+            }
+            _ => {}
+        }
+    }
+    Ok(unescape(extended.or(plain).unwrap_or_default()))
+}
+
+/// The value at the start of `text`, and the text behind. `None` without a closing quote.
+fn parameter_value(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
+    let Some(mut rest) = text.strip_prefix(b"\"") else {
+        let (value, rest) = cut(text, b';');
+        return Some((value.trim_ascii().to_vec(), rest));
+    };
+    let mut value = Vec::new();
+    loop {
+        match rest {
+            [] => return None,
+            [b'"', behind @ ..] => return Some((value, behind)),
+            [b'\\', byte @ (b'"' | b'\\'), behind @ ..] | [byte, behind @ ..] => {
+                value.push(*byte);
+                rest = behind;
+            }
+        }
+    }
+}
+
+/// Decodes a name like a value of a query. A name with a stray `%` wasn't encoded, and stays.
+fn unescape(name: Vec<u8>) -> Bytes {
+    let is_escape = |behind: &[u8]| behind.get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+    if !name.split(|byte| *byte == b'%').skip(1).all(is_escape) {
+        return name.into();
+    }
+    let spaced: Vec<u8> = name.into_iter().map(|byte| if byte == b'+' { b' ' } else { byte }).collect();
+    percent_decode(&spaced).collect()
+}
+
+/// The text before and behind the first `separator`.
+fn cut(text: &[u8], separator: u8) -> (&[u8], &[u8]) {
+    let mut halves = text.splitn(2, |byte| *byte == separator);
+    (halves.next().unwrap_or_default(), halves.next().unwrap_or_default())
+}

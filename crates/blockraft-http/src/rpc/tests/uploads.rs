@@ -1,0 +1,140 @@
+//! Unusual uploads. Kubo 0.40.1 gave the CIDs.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::HeaderMap;
+use axum::http::header::CONTENT_TYPE;
+use futures::stream;
+use serde_json::json;
+
+use crate::rpc::tests::client::{Answer, Served, serve};
+use crate::rpc::upload::{Pieces, Upload};
+
+#[tokio::test]
+async fn names_are_bytes_in_every_spelling() {
+    let served = serve().await;
+    for (parameters, cid) in [
+        ("filename=\"caf%E9\"", LATIN),
+        ("filename=\"caf\u{e9}\"", LATIN),
+        ("name=\"filename=b;\"; FileName=a", WITH_A),
+        ("filename*=UTF-8''caf%C3%A9", "QmTueQ6V9GwzCs9wYSYKq5eEZHsdDcF4xNRqY8k2zgZQ3c"),
+        ("filename=\"a+b%20 100%\"", "QmUeE5LeNp5upqRuXFpCDZFgnAXEqXnqyzXHnn3jqXCW5o"),
+        (r#"filename="a\\b\c\"""#, "QmZrqJo2YC3mpXZLSxaENNrBsJbEH28MRzdUG9LaQJEtqn"),
+        ("name=\"file?mode=0755&mtime=5\"; filename=a\r\nmode: 0755\r\nmtime: 5", WITH_A),
+    ] {
+        let lines = add(&served, "wrap-with-directory", &(part(parameters, "x") + END)).await.lines();
+        assert_eq!(lines.last().unwrap()["Hash"], cid, "{parameters}");
+    }
+}
+
+#[tokio::test]
+async fn trees_have_the_roots_of_kubo() {
+    let served = serve().await;
+    let (skip, skip_and_wrap) = ("empty-dirs=false", "empty-dirs=false&wrap-with-directory");
+    for (options, parts, cid) in [
+        ("", vec![folder("d"), file("d%2Fcaf%E9")], LATIN),
+        ("", vec![folder("d"), file("d/a"), folder("d/e")], WITH_A_AND_E),
+        (skip, vec![folder("d"), file("d/a"), folder("d/e")], WITH_A),
+        (skip, vec![folder("d"), file("d/a"), folder("d/e"), folder("d/e/f")], WITH_A_AND_E),
+        (skip, vec![folder("d")], EMPTY),
+        (skip_and_wrap, vec![folder("d"), file("a")], WITH_A),
+        (skip_and_wrap, vec![folder("d")], EMPTY),
+        ("", vec![folder(""), file("a")], WITH_A),
+        ("", vec![folder("d"), file("d/b"), folder("d"), file("d/a")], WITH_A),
+        ("", vec![typed("d", "Application/X-Directory; charset=utf-8", "")], EMPTY),
+        ("", vec![typed("d", "multipart/form-data", ""), file("d/a")], WITH_A),
+        ("", vec![typed("l", "application/symlink; a=b", "x")], "QmPzuFkEipnbUaKXi5W7iZrLKtYJkPVn6vjqvqSBhH3Qjb"),
+    ] {
+        let lines = add(&served, options, &(parts.concat() + END)).await.lines();
+        assert_eq!(lines.last().unwrap()["Hash"], cid, "{options} {parts:?}");
+    }
+}
+
+#[tokio::test]
+async fn what_would_be_dropped_is_refused() {
+    let served = serve().await;
+    for (parts, words) in [
+        (file("d/a") + &part("filename=d/a", "y"), "two different files"),
+        (typed("d", "application/x-directory", "x"), "has content"),
+        (typed("d", "multipart/form-data; boundary=in", &(file("a") + END).replace("--line", "--in")), "has content"),
+        (file("a") + &folder(""), "first part"),
+        (part("filename=\"a", "x"), "closing quote"),
+        (part("filename=a\r\nContent-Transfer-Encoding: quoted-printable", "=78"), "Content-Transfer-Encoding"),
+    ] {
+        let answer = add(&served, "", &(parts + END)).await;
+        assert!(answer.status == 400 && answer.failure().contains(words), "{words}: {}", answer.text());
+    }
+    assert_eq!(served.post("pin/ls").await.json(), json!({ "Keys": {} }));
+    let equal = add(&served, "", &(file("d/a").repeat(2) + END)).await.lines();
+    assert_eq!(equal.last().unwrap()["Hash"], WITH_A, "an equal file loses nothing");
+}
+
+#[tokio::test]
+async fn a_body_that_is_cut_anywhere_fails() {
+    let served = serve().await;
+    let body = folder("d") + &file("d/a") + END;
+    for length in 0..body.len() {
+        add(&served, "only-hash", &body[..length]).await.failure();
+    }
+    assert_eq!(add(&served, "only-hash", &body).await.lines().len(), 2);
+}
+
+#[tokio::test]
+async fn implied_directories_and_their_paths_are_bounded() {
+    let served = serve().await;
+    for (parts, padding, words) in [(1_025, 0, "131072 directories"), (70, 3_800, "bytes of paths")] {
+        let below = "x".repeat(padding) + &"/a".repeat(127);
+        let body: String = (0..parts).map(|number| folder(&format!("{number}{below}"))).collect();
+        assert!(add(&served, "only-hash", &(body + END)).await.failure().contains(words));
+    }
+}
+
+#[tokio::test]
+async fn small_parts_do_not_draw_the_body_into_memory() {
+    let taken = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&taken);
+    let endless = stream::repeat_with(move || {
+        counter.fetch_add(1, Ordering::Relaxed);
+        io::Result::Ok(file("a").repeat(100))
+    });
+    let headers = HeaderMap::from_iter([(CONTENT_TYPE, FORM.parse().unwrap())]);
+    let mut upload = Upload::of(&headers, Pieces::of(Body::from_stream(endless), Duration::from_secs(600))).unwrap();
+    for _ in 0..250 {
+        assert_eq!(upload.next().await.unwrap().unwrap().into_bytes(1).await.unwrap().unwrap(), "x");
+    }
+    assert_eq!(taken.load(Ordering::Relaxed), 3);
+}
+
+/// Sends `body` as Latin-1.
+async fn add(served: &Served, options: &str, body: &str) -> Answer {
+    let body: Vec<u8> = body.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
+    served.send("POST", &format!("add?{options}"), &format!("Content-Type: {FORM}\r\n"), &body).await
+}
+
+fn file(path: &str) -> String {
+    typed(path, "text/plain", "x")
+}
+
+fn folder(path: &str) -> String {
+    typed(path, "application/x-directory", "")
+}
+
+fn typed(path: &str, media_type: &str, content: &str) -> String {
+    part(&format!("filename=\"{path}\"\r\nContent-Type: {media_type}"), content)
+}
+
+fn part(parameters: &str, content: &str) -> String {
+    format!("--line\r\nContent-Disposition: form-data; {parameters}\r\n\r\n{content}\r\n")
+}
+
+const FORM: &str = "multipart/form-data; boundary=line";
+const END: &str = "--line--";
+
+const EMPTY: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
+const LATIN: &str = "QmYJCAh2upmtNV5jk6tYqxi8XBneSSevoFyVYXVEeAagKe";
+const WITH_A: &str = "QmdWVbkp8PyAqVjA4dNC2zGN4cS8g4WSy6VrP9XFVHWDfZ";
+const WITH_A_AND_E: &str = "QmQzjZhhYEoJZXr9fW4KCCw64b9wiJAtuAKYHbuDPfD44K";

@@ -1,0 +1,87 @@
+//! Pipes, equal names, notices and signals in `add` and `get`.
+
+use std::os::unix::fs::symlink;
+use std::os::unix::process::ExitStatusExt;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use blockraft_graph::dag_pb::{PbLink, PbNode};
+use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+
+use crate::harness::{LoneNode, program, run_in};
+
+#[test]
+fn a_pipe_as_an_argument_is_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let add = |paths: &[&str]| run_in(folder.path(), &[&["add", "-n", "--json"], paths].concat(), b"hello world");
+    let pipe = folder.path().join("pipe");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    thread::spawn(move || fs::write(pipe, "hello world"));
+    for path in ["/dev/stdin", "/dev/fd/0", "pipe"] {
+        assert_eq!(add(&[path]).objects()[0]["cid"], HELLO, "{path}");
+    }
+    symlink("pipe", folder.path().join("link")).unwrap();
+    assert_eq!(add(&["link"]).objects()[0]["kind"], "link");
+    assert!(add(&["."]).stderr.contains("neither a file"), "a pipe inside of a folder may never end");
+    assert_eq!(add(&["-", "/dev/stdin"]).code, 2);
+}
+
+#[test]
+fn paths_of_one_name_neither_merge_nor_replace_each_other() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |arguments: &[&str]| run_in(folder.path(), arguments, b"");
+    for path in ["one/d/b", "two/d/a"] {
+        fs::create_dir_all(folder.path().join(path)).unwrap();
+    }
+    let apart = ["one/d", "two/d"].map(|path| run(&["add", "-n", path]).stdout);
+    assert_eq!(run(&["add", "-n", "one/d", "two/d"]).stdout, apart.concat());
+    assert!(run(&["add", "-nw", "one/d", "two/d"]).stderr.contains("two paths are named d,"));
+    let got = run(&["get", "--force", &format!("{HELLO}/one/d"), &format!("{HELLO}/two/d")]);
+    assert!(got.stderr.contains("the same name"), "{}", got.stderr);
+}
+
+#[test]
+fn get_tells_of_the_slash_and_of_skipped_modes() {
+    let node = LoneNode::start();
+    let (plain, with_mode) = (put_folder(&node, Vec::new(), None), put_folder(&node, Vec::new(), Some(0o700)));
+    let block = node.run(&["get", &plain]);
+    assert_eq!((block.code, &block.stdout[..]), (0, &[10, 2, 8, 1][..]));
+    assert!(block.stderr.contains(&format!("blockraft get {plain}/")));
+    assert_eq!(node.run(&["get", &node.put(b"raw")]).stderr, "");
+    assert!(node.run(&["cat", &plain]).stderr.contains("blockraft get CID/"));
+    let tells = |cid| node.run(&["get", &format!("{cid}/")]).stderr.contains("modes");
+    assert_eq!([plain, with_mode].map(tells), [false, true]);
+}
+
+#[test]
+fn a_signal_leaves_no_unfinished_copy() {
+    let node = LoneNode::start();
+    // Neither command ends before the signal: one has a million folders to write, the other 20,000 blocks.
+    let mut root = put_folder(&node, Vec::new(), None);
+    for _ in 0..3 {
+        let link = |name: u8| PbLink { name: Some(name.to_string().into()), cid: root.parse().unwrap(), size: Some(0) };
+        root = put_folder(&node, (100..200).map(link).collect(), None);
+    }
+    let out = node.folder().join("out");
+    fs::create_dir(&out).unwrap();
+    let entries = || fs::read_dir(&out).unwrap().count();
+    for (wanted, signal) in [(vec![format!("{root}/")], 2), (vec![root; 20_000], 15)] {
+        let mut command = program(node.folder());
+        let mut get = command.args(["get", "-o", "out/copy"]).args(wanted).stdout(Stdio::null()).spawn().unwrap();
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while entries() == 0 && Instant::now() < deadline {
+            thread::yield_now();
+        }
+        let before = entries();
+        Command::new("kill").args([format!("-{signal}"), get.id().to_string()]).status().unwrap();
+        assert_eq!((before, get.wait().unwrap().signal(), entries()), (1, Some(signal), 0));
+    }
+}
+
+fn put_folder(node: &LoneNode, links: Vec<PbLink>, mode: Option<u32>) -> String {
+    let data = Some(UnixFs { mode, ..UnixFs::new(UnixFsKind::Directory) }.encode().into());
+    node.run_with(&["put", "--quiet", "--codec", "dag-pb"], &PbNode { links, data }.encode()).text().trim().to_owned()
+}
+
+const HELLO: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
