@@ -89,6 +89,8 @@ impl RequestRun<'_, '_> {
             (RequestCommand::AddPin(request), Outcome::Pinned | Outcome::AlreadyPinned) => {
                 match self.pins.joined(request)? {
                     None => GraphOutcome::PinAbsent,
+                    // Another client has opened the pin anew.
+                    Some((_, pin)) if !request.waits && !pin.notes.includes(&request.notes) => GraphOutcome::PinAbsent,
                     Some((pin, _)) if first.outcome == Outcome::AlreadyPinned => GraphOutcome::AlreadyPinned { pin },
                     Some((pin, _)) => GraphOutcome::PinExists { pin },
                 }

@@ -73,7 +73,12 @@ impl PinRules<'_> {
                 self.marks.extend(self.promises.is_acknowledged(id).then_some(Mark::FailedBesideAcknowledged));
                 GraphOutcome::PinComplete
             }
-            PinPhase::Filling if pin.terms.waits || pin.request.notes != *notes => GraphOutcome::PinIncomplete,
+            PinPhase::Filling if pin.terms.waits || pin.request.notes != *notes => {
+                if let Some(terms) = self.dag.gradual.terms(id) {
+                    terms.replaces_direct = None;
+                }
+                GraphOutcome::PinIncomplete
+            }
             PinPhase::Filling => {
                 self.marks.push(Mark::FailedRequestReleased);
                 self.dag.gradual.release(id)
@@ -91,7 +96,7 @@ impl PinRules<'_> {
 
     pub(crate) fn remove(&mut self, selection: &PinSelection) -> GraphOutcome {
         let PinSelection { root, modes, ref names, successor, .. } = *selection;
-        if successor.is_some_and(|successor| !self.is_pinned_recursively(successor)) {
+        if successor.is_some_and(|successor| !self.outlasts(successor, selection)) {
             return GraphOutcome::PinIncomplete;
         }
         let mut taken = vec![PinMode::Recursive, PinMode::Direct];
@@ -117,6 +122,15 @@ impl PinRules<'_> {
         let pins = self.gradual(root, PinMode::Recursive, &PinNames::All);
         pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
             || self.dag.has_pin(root.vertex(), PinMode::Recursive)
+    }
+
+    /// Whether a complete recursive pin of `root` lies outside a selection.
+    fn outlasts(&self, root: PinRoot, selection: &PinSelection) -> bool {
+        let stays = |pin: &Pin| !selection.may_take_recursive(pin.request.root, &pin.request.name);
+        let pins = self.gradual(root, PinMode::Recursive, &PinNames::All);
+        pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete && stays(pin))
+            || (self.dag.has_pin(root.vertex(), PinMode::Recursive)
+                && !selection.may_take_recursive(PinRoot::any(root.vertex()), &Label::default()))
     }
 
     fn remove_all(&mut self, root: PinRoot, mode: PinMode, names: &PinNames) {

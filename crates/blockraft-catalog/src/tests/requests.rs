@@ -29,13 +29,14 @@ impl Scene {
         Self { table, catalog, log }
     }
 
+    fn in_turn(&self, command: RequestCommand) -> AnyRequest {
+        let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
+        AnyRequest { turn: Some(Turn { session, sequence, first_unanswered: Sequence(0) }), command: command.into() }
+    }
+
     /// Applies a command twice in one turn. The repetition must change nothing, and tell the first outcome.
     fn ask(&mut self, command: RequestCommand) -> GraphOutcome {
-        let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
-        let request = AnyRequest {
-            turn: Some(Turn { session, sequence, first_unanswered: Sequence(0) }),
-            command: command.into(),
-        };
+        let request = self.in_turn(command);
         let state = |catalog: &Catalog<MemoryTable>| (pin_records(catalog), catalog.reader().imports().unwrap().value);
         let first = graph(&mut self.catalog, &mut self.log, request.clone());
         let before = state(&self.catalog);
@@ -146,6 +147,17 @@ fn a_failed_request_that_joined_an_order_leaves_the_direct_pin() {
     scene.basic(put(2));
     assert_eq!(settle(&mut scene.catalog, &mut scene.log, order), Some(GraphOutcome::PinComplete));
     assert_eq!(scene.remove(v0(), PinModes::Only(PinMode::Direct)), removed(Some(PinMode::Direct)));
+}
+
+#[test]
+fn a_repetition_does_not_take_a_later_pin_with_other_notes_for_its_own() {
+    let mut scene = Scene::new();
+    let notes = Notes::new([(Label::new("key").unwrap(), Label::default())].into()).unwrap();
+    let first = scene.in_turn(AddPin(NewPin { notes, ..recursive(v0()) }));
+    graph(&mut scene.catalog, &mut scene.log, first.clone());
+    scene.remove(v0(), PinModes::Both);
+    scene.add(recursive(v0()));
+    assert_eq!(graph(&mut scene.catalog, &mut scene.log, first), GraphOutcome::PinAbsent);
 }
 
 #[test]

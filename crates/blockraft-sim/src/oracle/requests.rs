@@ -84,7 +84,10 @@ impl Oracle {
             let known = CODES.iter().find(|(known, _)| *known == code);
             return known.map_or(GraphOutcome::Refused { outcome: code }, |(_, outcome)| *outcome);
         };
-        match self.rules().joined(request) {
+        let joined = self.rules().joined(request);
+        let has_notes =
+            |id: &PinId| self.dag.gradual.all().get(id).is_some_and(|pin| pin.request.notes.includes(&request.notes));
+        match joined.filter(|id| request.waits || has_notes(id)) {
             Some(pin) if code == Outcome::Pinned => GraphOutcome::PinExists { pin },
             Some(pin) => GraphOutcome::AlreadyPinned { pin },
             None => {
