@@ -1,12 +1,14 @@
-//! Ends a command at SIGINT or SIGTERM, after the command has cleaned up.
+//! Ends a command at SIGINT, SIGTERM or SIGHUP, after the command has cleaned up.
 
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use std::{fs, io};
 
 use blockraft_client::Client;
-use signal_hook::consts::{SIGINT, SIGTERM};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag::register_conditional_default;
 use signal_hook::low_level::{emulate_default_handler, exit};
 use tokio::signal::unix::{SignalKind, signal};
@@ -41,17 +43,16 @@ pub(crate) fn await_imports_of(client: &Client) {
 }
 
 fn listen(is_fatal: Arc<AtomicBool>) -> io::Result<oneshot::Receiver<i32>> {
-    // Handlers run in the order of their registration: the first signal is judged before the task below hears of it.
-    register_conditional_default(SIGINT, Arc::clone(&is_fatal))?;
-    register_conditional_default(SIGTERM, Arc::clone(&is_fatal))?;
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let (ignored, mut signals) = (ignored_signals(), FuturesUnordered::new());
+    for number in [SIGHUP, SIGINT, SIGTERM].into_iter().filter(|number| ignored & (1 << (number - 1)) == 0) {
+        // Handlers run in the order of their registration: the first signal is judged before the task hears of it.
+        register_conditional_default(number, Arc::clone(&is_fatal))?;
+        let mut arrivals = signal(SignalKind::from_raw(number))?;
+        signals.push(async move { arrivals.recv().await.map(|()| number) });
+    }
     let (tell, signalled) = oneshot::channel();
     tokio::spawn(async move {
-        let signal = tokio::select! {
-            Some(()) = interrupt.recv() => SIGINT,
-            Some(()) = terminate.recv() => SIGTERM,
-            else => return,
-        };
+        let Some(signal) = signals.next().await.flatten() else { return };
         if tell.send(signal).is_ok() {
             // `timeout` and some shells send one interruption twice: to the process, and to its group.
             sleep(ECHO_TIME).await;
@@ -62,6 +63,14 @@ fn listen(is_fatal: Arc<AtomicBool>) -> io::Result<oneshot::Receiver<i32>> {
         die(signal)
     });
     Ok(signalled)
+}
+
+/// A bit for each signal that has to stay ignored, as under `nohup` or in a script's background job. Linux only.
+fn ignored_signals() -> u64 {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    // Without the mask, a hang-up is left as it is.
+    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(1 << (SIGHUP - 1))
 }
 
 fn die(signal: i32) -> ! {

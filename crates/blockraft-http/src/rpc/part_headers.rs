@@ -52,7 +52,7 @@ pub(crate) fn path_of(headers: &HeaderMap) -> Result<Bytes, Failure> {
             b"filename" => plain = plain.or(Some(value)),
             // RFC 8187: charset'language'name.
             b"filename*" => {
-                extended = value.splitn(3, |byte| *byte == b'\'').last().map(|name| percent_decode(name).collect())
+                extended = value.splitn(3, |byte| *byte == b'\'').last().map(|name| percent_decode(name).collect());
             }
             _ => {}
         }

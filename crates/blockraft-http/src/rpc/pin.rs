@@ -102,7 +102,7 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
             match set.remove(&old, &moved.if_pinned(new.clone())).await {
                 // The old pin is the new pin.
                 Err(PinError::NoSuccessor) if Vertex::of(&old) == Vertex::of(&new) => {}
-                removed => drop(removed?),
+                removed => removed.map(drop)?,
             }
         }
     }

@@ -69,7 +69,7 @@ impl<'a> Worker<'a> {
         };
         match (action, &outcome) {
             (Action::Resolve { reference }, Outcome::Target(target)) => {
-                drop(self.targets.insert(reference, target.clone()))
+                drop(self.targets.insert(reference, target.clone()));
             }
             (Action::Move { reference, to, .. }, Outcome::Yes) => drop(self.targets.insert(reference, Some(to))),
             // A pin that waits for blocks stops collection for two minutes, so the client brings the blocks.

@@ -1,5 +1,7 @@
 //! The four front ends for pins behind one trait: `Node`, `Client`, the command line and the RPC.
 
+#![expect(clippy::panic, reason = "an unexpected answer fails the test")]
+
 use std::fs;
 use std::sync::Arc;
 

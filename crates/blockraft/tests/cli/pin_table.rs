@@ -42,9 +42,9 @@ pub(crate) enum Step {
     /// A collection leaves exactly these blocks.
     CollectionKeeps(&'static [Name]),
     /// Steps under the native rules only.
-    Native(&'static [Step]),
+    Native(&'static [Self]),
     /// Steps under Kubo's rules only.
-    Kubo(&'static [Step]),
+    Kubo(&'static [Self]),
 }
 
 pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
