@@ -125,7 +125,9 @@ impl Clients {
             let ended = Ended::of(|| nginx::check(workspace, programs, &kubo, &program, &folder.join("nginx")));
             rows.push(Row { scenario: "behind nginx", client: "Kubo and curl", place: 0, ended });
         } else {
-            println!("skipped: nginx or curl is missing (on Debian: apt-get install nginx curl)");
+            let lacking = "nginx or curl is missing (on Debian: apt-get install nginx curl)";
+            ensure!(!self.kubo, "{lacking}");
+            println!("skipped: {lacking}");
         }
         let cluster = folder.join("upload");
         for round in 1..=self.rounds.get() {

@@ -123,7 +123,7 @@ impl Denylist {
 
     fn read(&mut self, line: &str, usual: Reason) -> Option<()> {
         let line = Line::parse(line)?;
-        let Line { item, is_exception, status } = line;
+        let Line { item, is_exception, status, .. } = line;
         let reason = status.map_or(usual, reason_of);
         let verdict = Verdict { number: self.read, reason: (!is_exception).then_some(reason) };
         if let Some(hash) = item.strip_prefix("//") {

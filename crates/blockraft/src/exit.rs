@@ -117,8 +117,11 @@ pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {
-        text.push_str(": ");
-        text.push_str(&cause.to_string());
+        // The text of some released errors includes their cause.
+        let told = format!(": {cause}");
+        if !text.ends_with(&told) {
+            text.push_str(&told);
+        }
         source = cause.source();
     }
     text

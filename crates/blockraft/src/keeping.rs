@@ -62,6 +62,11 @@ impl Keeping {
         for (place, root) in roots.iter().enumerate() {
             if let Some(Err(error)) = Tally::new(output.format()).of_pin(&self.client, root, pins.next()).await {
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
+                if let GraphError::Incomplete { .. } = error {
+                    output.remark(
+                        "If the import was ended or expired meanwhile, `gc` took these blocks: repeat the command.",
+                    );
+                }
                 exit = exit.max(exit_of(&error));
                 let left = roots.len() - place - 1;
                 if exit_of(&error) == Exit::Unreachable && 0 < left {

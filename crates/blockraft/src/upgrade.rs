@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_node::{Node, WriteError};
 use tokio::time::{Instant, sleep};
-use tracing::warn;
+use tracing::{info, warn};
 
 /// Runs until the cluster uses the log commands of this release. Only the leader acts.
 pub(crate) async fn finish(node: Node) {
@@ -12,7 +12,8 @@ pub(crate) async fn finish(node: Node) {
     loop {
         if node.is_leader() {
             match node.finish_upgrade().await {
-                Ok(()) | Err(WriteError::Stopping) => return,
+                Ok(()) => return info!("all_members_upgraded"),
+                Err(WriteError::Stopping) => return,
                 Err(WriteError::MemberTooOld { node }) if next_warning <= Instant::now() => {
                     warn!(member = node.0, "upgrade_waits_for_member");
                     next_warning = Instant::now() + WARNING_PERIOD;

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
+use rustix::fs::OFlags;
 use thiserror::Error;
 use tokio::fs::File;
 
@@ -70,9 +71,16 @@ pub async fn insert_path(tree: &mut TreeBuilder<'_>, path: &Path) -> Result<Byte
             match kind {
                 Kind::Folder => tree.insert_folder(in_tree).await?,
                 Kind::Link { target } => tree.insert_link(in_tree, target).await?,
-                Kind::File { .. } => {
+                Kind::File { bytes } => {
                     let failed = |source| ReadPathError { path: on_disk.clone(), source };
-                    let file = File::open(&on_disk).await.map_err(failed)?;
+                    // A link or a pipe may have taken the place of a plain file since the scan.
+                    let flags = if bytes.is_some() { OFlags::NOFOLLOW | OFlags::NONBLOCK } else { OFlags::empty() };
+                    let file = File::options()
+                        .read(true)
+                        .custom_flags(flags.bits().cast_signed())
+                        .open(&on_disk)
+                        .await
+                        .map_err(failed)?;
                     let file = add_file(sink, file, options.profile).await.map_err(failed)?;
                     tree.insert_file(in_tree, file).await?;
                 }

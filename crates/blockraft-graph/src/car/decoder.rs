@@ -118,11 +118,13 @@ pub struct CarSection {
 }
 
 /// An unreadable CAR file, with the place.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("byte {offset} of the CAR file: {problem}")]
 pub struct CarError {
     /// The byte offset in the file.
     pub offset: u64,
     /// The problem and the remedy.
+    #[source]
     pub problem: CarProblem,
 }
 
@@ -443,19 +445,6 @@ impl Default for CarOptions {
     /// A header of 1 MiB, blocks of 2 MiB (the most that bitswap and trustless gateways take), no padding.
     fn default() -> Self {
         Self { header_bytes_max: 1 << 20, block_bytes_max: 2 << 20, padding: Padding::Refused }
-    }
-}
-
-impl fmt::Display for CarError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "byte {} of the CAR file: {}", self.offset, self.problem)
-    }
-}
-
-impl core::error::Error for CarError {
-    /// The cause of the problem. The problem itself is part of the text.
-    fn source(&self) -> Option<&(dyn core::error::Error + 'static)> {
-        core::error::Error::source(&self.problem)
     }
 }
 

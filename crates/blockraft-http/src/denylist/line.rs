@@ -11,6 +11,8 @@ pub(super) struct Line<'a> {
     pub(super) is_exception: bool,
     /// The value of the hint `gateway_status`.
     pub(super) status: Option<&'a str>,
+    /// The text behind the first word, if that text may be the rest of a name with spaces.
+    tail: &'a str,
 }
 
 /// The paths that a rule matches.
@@ -23,7 +25,7 @@ pub(super) enum Reach {
 }
 
 impl<'a> Line<'a> {
-    /// `None` if further words may be a second rule, or the rest of a name with spaces.
+    /// `None` if further words may be a second rule, or the rest of an exception's path.
     pub(super) fn parse(text: &'a str) -> Option<Self> {
         let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let item = first.trim_start_matches('!');
@@ -33,13 +35,29 @@ impl<'a> Line<'a> {
         let is_cut = ends_in_name && words().next().is_some_and(|word| !is_hint(word));
         let has_second =
             words().chain(item.split([',', ';']).skip(1)).any(|word| word != "//" && begins_like_rule(word));
-        (!is_cut && !has_second).then(|| Self { item, is_exception: first.starts_with('!'), status: status_hint(rest) })
+        let (is_exception, tail) = (first.starts_with('!'), if is_cut { text.strip_prefix(first)? } else { "" });
+        let is_unclear = has_second || (is_cut && is_exception) || TAIL_BYTES_MAX < tail.len();
+        (!is_unclear).then(|| Self { item, is_exception, status: status_hint(rest), tail })
     }
 
     /// The paths that the text below the CID may mean; `None` if the text is unclear.
     ///
-    /// `?` and `#` are part of a name, or come from a pasted address. A denial covers both, and an exception can't guess.
+    /// Further words are part of a name, or a remark. A denial covers all readings, and an exception can't guess.
     pub(super) fn readings(self, path: &str) -> Option<Vec<(Vec<u8>, Reach)>> {
+        let mut readings = self.with_and_without_query(path)?;
+        let mut longer = path.to_owned();
+        for word in self.tail.split_inclusive(char::is_whitespace) {
+            longer.push_str(word);
+            readings.extend(self.with_and_without_query(longer.trim_end())?);
+            if longer.trim_end().ends_with('*') {
+                break;
+            }
+        }
+        Some(readings)
+    }
+
+    /// `?` and `#` are part of a name, or come from a pasted address.
+    fn with_and_without_query(self, path: &str) -> Option<Vec<(Vec<u8>, Reach)>> {
         match path.split_once(['?', '#']) {
             None => Some(vec![reading(path)?]),
             Some(_) if self.is_exception => None,
@@ -90,3 +108,6 @@ pub(super) fn status_hint(text: &str) -> Option<&str> {
 }
 
 const STATUS_KEY: &str = "gateway_status";
+
+/// Each word of a tail makes a further path.
+const TAIL_BYTES_MAX: usize = 1_024;

@@ -135,8 +135,6 @@ impl Adding {
                     }
                     if !path.is_empty() {
                         tree.insert_folder(path).await.map_err(refusal)?;
-                    } else if !wrap {
-                        return Err(Failure::bad_request("a directory without a name has to be the first part"));
                     }
                 }
                 PartKind::Symlink => {

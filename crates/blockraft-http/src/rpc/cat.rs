@@ -23,6 +23,10 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
             Content::Directory => return Err(Failure::new("this dag node is a directory")),
             Content::Symlink { .. } => return Err(Failure::new("this dag node is a symlink")),
         };
+        if bytes == 0 {
+            // A malformed file has to fail now: the announced length may be reached before its turn.
+            read(access.clone(), cid.clone(), 0..0).next().await.transpose()?;
+        }
         let start = skip.min(bytes);
         let taken = (bytes - start).min(length.unwrap_or(u64::MAX) - total);
         (skip, total) = (skip - start, total + taken);

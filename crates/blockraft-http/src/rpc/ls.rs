@@ -109,9 +109,12 @@ impl Lister {
             if let Some(mode) = mode {
                 link["Mode"] = go_mode(mode, kind).into();
             }
-            if let Some(time) = modified {
-                let time = OffsetDateTime::from_unix_timestamp(time.seconds)?.replace_nanosecond(time.nanoseconds)?;
-                link["ModTime"] = time.format(&Rfc3339)?.into();
+            // RFC 3339 has no text for years beyond 9999.
+            let time = modified.and_then(|time| {
+                OffsetDateTime::from_unix_timestamp(time.seconds).ok()?.replace_nanosecond(time.nanoseconds).ok()
+            });
+            if let Some(text) = time.and_then(|time| time.format(&Rfc3339).ok()) {
+                link["ModTime"] = text.into();
             }
         }
         Ok(link)

@@ -46,7 +46,9 @@ impl Signature {
                 Treatment::Refused(Some(harmless)) if harmless.split('|').any(|known| known == value) => {}
                 Treatment::Refused(None) if truth(value) == Some(false) => {}
                 Treatment::Refused(_) => {
-                    return Err(Failure::bad_request(format!("option {name} is not supported here; leave it out")));
+                    return Err(Failure::bad_request(format!(
+                        "option {name} is not supported here with this value; leave it out"
+                    )));
                 }
                 Treatment::Inert => {}
             }

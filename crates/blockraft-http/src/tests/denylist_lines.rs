@@ -12,9 +12,7 @@ use crate::{Denylist, HttpConfig};
 #[test]
 fn a_line_that_would_deny_less_than_it_says_is_refused() {
     for line in [
-        "@/my film.txt",
-        "@/track #1.mp3",
-        "@/at 10:30.png",
+        "!@/my film.txt",
         "@ @/a",
         "@/a reason:x @/b",
         "@/a,@/b",
@@ -32,6 +30,10 @@ fn a_line_that_would_deny_less_than_it_says_is_refused() {
 fn rules_count_as_people_write_them() {
     for (text, path, expected) in [
         ("@/a?download=true", "/a", Reason::Choice),
+        ("@/my film.txt gateway_status=451", "/my film.txt", Reason::Legal),
+        ("@/track #1.mp3", "/track #1.mp3", Reason::Choice),
+        ("@/at 10:30.png", "/at 10:30.png", Reason::Choice),
+        ("@/a.jpg DMCA #ticket-12", "/a.jpg", Reason::Choice),
         ("@/a#top", "/a", Reason::Choice),
         ("@/why?.txt", "/why?.txt", Reason::Choice),
         ("@//a/./c/../b", "/a/b", Reason::Choice),

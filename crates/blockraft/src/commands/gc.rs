@@ -63,7 +63,9 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
         })
     })?;
     if 0 < blocks {
-        output.remark("Nothing was removed; `blockraft gc --remove` removes them.");
+        output.remark(
+            "Nothing was removed; `blockraft gc --remove` removes them, except those that an open import may need.",
+        );
     }
     output.remark(about_continuous(&survey));
     Ok(Exit::Done)

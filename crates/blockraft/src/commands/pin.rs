@@ -27,7 +27,7 @@ use crate::tally::Tally;
 pub(crate) enum PinCommand {
     /// Pin blocks with everything below them; all of it has to be in the cluster
     Add(PinAddArguments),
-    /// Remove pins; the blocks stay until they are deleted or collected
+    /// Remove pins, under both versions of each CID; the blocks stay until they are deleted or collected
     Rm(PinArguments),
     /// List all pins, or the pins that cover certain blocks
     Ls(PinLsArguments),
@@ -169,9 +169,11 @@ pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, 
     resolve(client, path).await.map_err(|error| file_failure(&attempt, &error))
 }
 
-/// Whether a complete recursive pin is known to cover a block.
-pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid) -> bool {
-    let is_whole = |found: &CoveringPin| found.pin.is_complete && found.pin.extent == PinExtent::Recursive;
+/// Whether a complete recursive pin is known to cover a block, among the pins whose root `counts`.
+pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid, counts: impl Fn(&Cid) -> bool) -> bool {
+    let is_whole = |found: &CoveringPin| {
+        found.pin.is_complete && found.pin.extent == PinExtent::Recursive && counts(&found.pin.root)
+    };
     let mut after = None;
     while let Ok(page) = client.pin_set().covering(cid, after).await {
         let is_kept = 0 < page.untraced || page.pins.iter().any(is_whole);

@@ -71,7 +71,7 @@ pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mu
 async fn mention_mutable_files(client: &Client, rpc: &Rpc, output: &Output) {
     let files = "the files of `ipfs files` and IPFS Desktop";
     match rpc.mutable_root().await {
-        Ok(Some(root)) if !is_kept_whole(client, &root).await => output.warn(format_args!(
+        Ok(Some(root)) if !is_kept_whole(client, &root, |_| true).await => output.warn(format_args!(
             "{files} are taken over only if pinned: run `ipfs pin add {root}`, and repeat this command"
         )),
         Ok(_) => {}

@@ -171,6 +171,12 @@ pub(crate) fn program(folder: &Path) -> Command {
 }
 
 fn in_folder(mut command: Command, folder: &Path) -> Command {
+    // A background job ignores SIGINT, and so would its children. A handler here gives the children the default.
+    static HANDLER: std::sync::Once = std::sync::Once::new();
+    HANDLER.call_once(|| {
+        signal_hook::flag::register_conditional_default(signal_hook::consts::SIGINT, std::sync::Arc::new(true.into()))
+            .unwrap();
+    });
     command.current_dir(folder);
     for variable in ["BLOCKRAFT_CLIENT", "BLOCKRAFT_DATA", "RUST_LOG"] {
         command.env_remove(variable);

@@ -12,8 +12,6 @@ use crate::uploads::{START_BYTES, file};
 
 #[test]
 fn sigint_and_sigterm_end_the_import_of_add_and_of_import() {
-    // A background job ignores SIGINT, and so would its children. A handler here gives the children the default.
-    signal_hook::flag::register_conditional_default(SIGINT, std::sync::Arc::new(true.into())).unwrap();
     let (node, (bytes, first_leaf)) = (LoneNode::start(), file(1));
     let car = car_of(&node, &bytes);
     for (command, input) in [("add", &bytes), ("import", &car)] {

@@ -61,7 +61,6 @@ async fn what_would_be_dropped_is_refused() {
         (file("d/a") + &part("filename=d/a", "y"), "two different files"),
         (typed("d", "application/x-directory", "x"), "has content"),
         (typed("d", "multipart/form-data; boundary=in", &(file("a") + END).replace("--line", "--in")), "has content"),
-        (file("a") + &folder(""), "first part"),
         (part("filename=\"a", "x"), "closing quote"),
         (part("filename=a\r\nContent-Transfer-Encoding: quoted-printable", "=78"), "Content-Transfer-Encoding"),
     ] {

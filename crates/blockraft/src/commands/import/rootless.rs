@@ -52,15 +52,16 @@ pub(super) async fn check(client: &Client, files: &[(&Path, Option<&Cid>)], root
             return Exit::Unreachable;
         }
     }
+    let is_imported = |pinned: &Cid| roots.iter().any(|root| root.multihash() == pinned.multihash());
     let mut exit = Exit::Done;
     for (path, sample) in files {
         let is_part = match sample {
-            Some(cid) if !roots.is_empty() => is_kept_whole(client, cid).await,
+            Some(cid) if !roots.is_empty() => is_kept_whole(client, cid, is_imported).await,
             _ => false,
         };
         let source = escaped(path.display());
         if is_part {
-            output.remark(format_args!("{source} names no root: only blocks below the other roots are pinned"));
+            output.warn(format_args!("{source} names no root: only blocks below the other roots are pinned"));
         } else {
             output.complain(format_args!("{source} names no root, so its blocks are stored and not pinned"));
             exit = Exit::Failed;
