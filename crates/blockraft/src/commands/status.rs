@@ -92,6 +92,13 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
 fn print_table(nodes: &[Asked], commit_max: u64, output: &mut Output) -> Result<(), Failure> {
     if let Some(status) = nodes.iter().find_map(|(_, status)| status.as_ref().ok()) {
         output.line(format_args!("cluster {}, release {}", status.cluster, status.release), || Value::Null)?;
+        for (member, other) in nodes {
+            if let Ok(other) = other
+                && other.release != status.release
+            {
+                output.remark(format_args!("node {} runs another release: {}", member.node, other.release));
+            }
+        }
     }
     let mut table = Table::new(&[
         "node", "address", "role", "term", "leader", "log", "commit", "applied", "lag", "blocks", "bytes", "reaches",
