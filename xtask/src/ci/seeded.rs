@@ -18,10 +18,10 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     }
     let target = seeded::build_with(&mut tests, workspace)?;
     process::run(&mut tests, Duration::from_secs(30 * 60))?;
-    // Each mistake gets three minutes; most need a tenth of a second.
+    // Each mistake gets a minute; most need a tenth of a second.
     // The tests have built the simulator. Building that package alone would compile its crates with other features.
     let mut worlds = Command::new(target.join("debug/blockraft-sim"));
-    process::run(worlds.args(["--seeded-bugs", "--seconds", "180"]), Duration::from_secs(15 * 60))
+    process::run(worlds.args(["--seeded-bugs", "--seconds", "60"]), Duration::from_secs(15 * 60))
 }
 
 /// The packages with tests that must find mistakes.
