@@ -1,5 +1,5 @@
 # Alerts for Prometheus. Name this file under `rule_files`, and scrape `/metrics` of every node as the job `blockraft`.
-# docs/operating.md says more about each trouble.
+# docs/events.md and docs/recovery.md say more about each trouble.
 groups:
   - name: blockraft
     rules:

@@ -64,16 +64,9 @@ fn announce(made: &Path) -> Result<()> {
 
 /// The texts of the checkout that every package contains: licences, manuals, the systemd unit, files for monitoring.
 fn texts(workspace: &Workspace) -> Result<Files> {
-    let mut texts = Files::default();
-    for path in [
-        "README.md",
-        "LICENSE-MIT",
-        "LICENSE-APACHE",
-        UNIT,
-        "docs/operating.md",
-        "docs/monitoring/alerts.yml",
-        "docs/monitoring/dashboard.json",
-    ] {
+    let mut texts = documents(workspace)?;
+    for path in ["LICENSE-MIT", "LICENSE-APACHE", UNIT, "docs/monitoring/alerts.yml", "docs/monitoring/dashboard.json"]
+    {
         let text = fs::read(workspace.root().join(path)).with_context(|| format!("{path} is missing"))?;
         let name = PathBuf::from(path);
         texts.add(name.file_name().context("a file has a name")?, text);
@@ -82,4 +75,29 @@ fn texts(workspace: &Workspace) -> Result<Files> {
     Ok(texts)
 }
 
+/// The manual and the pages at the root. The paths are as in the checkout, so links between the pages work.
+fn documents(workspace: &Workspace) -> Result<Files> {
+    let mut documents = Files::default();
+    for path in workspace.files()?.into_iter().filter(|path| files::is_document(path)) {
+        let text = fs::read(workspace.root().join(&path)).with_context(|| format!("can't read {}", path.display()))?;
+        documents.add(path, text);
+    }
+    Ok(documents)
+}
+
 const UNIT: &str = "docs/blockraft.service";
+
+#[cfg(test)]
+mod tests {
+    use super::documents;
+    use crate::workspace::Workspace;
+
+    #[test]
+    fn packages_get_the_whole_manual_and_no_sources() {
+        let documents = documents(&Workspace::find().unwrap()).unwrap();
+        for path in ["README.md", "CHANGELOG.md", "docs/README.md", "docs/settings.md", "docs/design/writes.md"] {
+            documents.get(path).unwrap();
+        }
+        assert!(documents.get("Cargo.toml").is_err());
+    }
+}

@@ -80,8 +80,8 @@ impl Drop for Nginx {
     }
 }
 
-const MANUAL: &str = "docs/operating.md";
-const SECTION: &str = "### Behind nginx";
+const MANUAL: &str = "docs/remote-access.md";
+const SECTION: &str = "## Behind nginx";
 const MANUAL_API: &str = "http://127.0.0.1:5001";
 
 /// The least that lets uploads pass. The version is named, since later releases of nginx may have another default.

@@ -9,7 +9,7 @@ use std::thread;
 use anyhow::{Context, Result, ensure};
 
 use crate::apt;
-use crate::dist::files::Files;
+use crate::dist::files::{Files, is_document};
 use crate::dist::program::Program;
 use crate::dist::release::Release;
 use crate::process;
@@ -65,7 +65,10 @@ fn contents(program: &Program, manual: &Files, texts: &Files) -> Result<Files> {
         files.add(Path::new("usr/share/man").join(path).with_extension("1.gz"), gzip(page)?);
     }
     let documentation = Path::new("usr/share/doc/blockraft");
-    for name in ["README.md", "operating.md", "alerts.yml", "dashboard.json"] {
+    for (path, text) in texts.iter().filter(|(path, _)| is_document(path)) {
+        files.add(documentation.join(path), text);
+    }
+    for name in ["alerts.yml", "dashboard.json"] {
         files.add(documentation.join(name), texts.get(name)?);
     }
     files.add(documentation.join("THIRD-PARTY-LICENSES.gz"), gzip(texts.get("THIRD-PARTY-LICENSES")?)?);

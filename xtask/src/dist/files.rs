@@ -56,6 +56,12 @@ impl Files {
     }
 }
 
+/// Whether a path of the checkout is part of a package's documentation.
+pub(crate) fn is_document(path: &Path) -> bool {
+    let places = ["README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs", "deploy"];
+    places.iter().any(|place| path.starts_with(place))
+}
+
 fn make_folder(path: &Path) -> Result<()> {
     fs::create_dir_all(path)
         .and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o755)))

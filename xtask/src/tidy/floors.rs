@@ -1,4 +1,4 @@
-//! Checks that README.md and the crates' documentation name the floor of the manifest.
+//! Checks that the table of crates and the crates' documentation name the floor of the manifest.
 
 use crate::tidy::finding::Finding;
 use crate::tidy::tree::{TextFile, Tree};
@@ -6,7 +6,7 @@ use crate::workspace::Member;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let published = tree.members.iter().filter(|member| member.folder.starts_with("crates"));
-    published.flat_map(|member| of_page(tree, member).into_iter().chain(of_readme(tree, member))).collect()
+    published.flat_map(|member| of_page(tree, member).into_iter().chain(of_table(tree, member))).collect()
 }
 
 fn of_page(tree: &Tree, member: &Member) -> Option<Finding> {
@@ -16,39 +16,41 @@ fn of_page(tree: &Tree, member: &Member) -> Option<Finding> {
     (Some(said) != member.floor).then(|| Finding::at_line(&page.path, line, format!("it isn't on floor {said}"), FIX))
 }
 
-fn of_readme(tree: &Tree, member: &Member) -> Option<Finding> {
-    let (readme, floor) = (tree.file("README.md")?, member.floor?);
+fn of_table(tree: &Tree, member: &Member) -> Option<Finding> {
+    let (table, floor) = (tree.file(TABLE)?, member.floor?);
     let row = |file: &TextFile| {
         let row = file.lines().find(|(_, line)| line.contains(&format!("| `{}` |", member.name)))?;
         Some((row.0, row.1.starts_with(&format!("| {floor} |"))))
     };
-    match row(readme) {
+    match row(table) {
         Some((_, true)) => None,
         Some((line, false)) => {
-            Some(Finding::at_line(&readme.path, line, format!("{} is on floor {floor}", member.name), FIX))
+            Some(Finding::at_line(&table.path, line, format!("{} is on floor {floor}", member.name), FIX))
         }
-        None => Some(Finding::in_file(&readme.path, format!("{} isn't among the crates", member.name), FIX)),
+        None => Some(Finding::in_file(&table.path, format!("{} isn't among the crates", member.name), FIX)),
     }
 }
+
+const TABLE: &str = "docs/crates.md";
 
 const FIX: &str = "say the floor that the crate's Cargo.toml names";
 
 #[cfg(test)]
 mod tests {
-    use super::check;
+    use super::{TABLE, check};
     use crate::tidy::tree::Tree;
 
-    fn findings(page: &str, readme: &str) -> usize {
-        check(&Tree::of_files(&[("crates/a/src/lib.rs", page), ("README.md", readme)]).with_member("a", 2)).len()
+    fn findings(page: &str, table: &str) -> usize {
+        check(&Tree::of_files(&[("crates/a/src/lib.rs", page), (TABLE, table)]).with_member("a", 2)).len()
     }
 
     #[test]
     fn a_floor_that_was_left_behind_is_found() {
-        let (page, readme) = ("//! Floor 2, above b.", "| 2 | `a` | what it is |");
-        assert_eq!(findings(page, readme), 0);
-        assert_eq!(findings("//! Floor 3: above b.", readme), 1);
+        let (page, table) = ("//! Floor 2, above b.", "| 2 | `a` | what it is |");
+        assert_eq!(findings(page, table), 0);
+        assert_eq!(findings("//! Floor 3: above b.", table), 1);
         assert_eq!(findings(page, "| 1 | `a` | what it is |"), 1);
         assert_eq!(findings(page, "| 2 | `b` | what it is |"), 1);
-        assert_eq!(findings("//! It says nothing.", readme), 0);
+        assert_eq!(findings("//! It says nothing.", table), 0);
     }
 }

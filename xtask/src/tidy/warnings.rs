@@ -14,7 +14,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
         let events = events(file.text.parse().unwrap_or_default());
         for (line, event) in events.into_iter().filter(|(_, event)| !manual.contains(&format!("`{event}`"))) {
             let what = format!("{MANUAL} doesn't explain `{event}`");
-            findings.push(Finding::at_line(&file.path, line, what, "add a row under \"Warnings and errors\""));
+            findings.push(Finding::at_line(&file.path, line, what, "add a row with the cause and the remedy"));
         }
     }
     findings
@@ -39,7 +39,7 @@ fn events(tokens: TokenStream) -> Vec<(usize, String)> {
     found
 }
 
-const MANUAL: &str = "docs/operating.md";
+const MANUAL: &str = "docs/events.md";
 
 const LEVELS: [&str; 2] = ["warn", "error"];
 

@@ -62,7 +62,7 @@ fn the_first_commands_of_the_readme_work() {
 
 #[test]
 fn the_manual_for_operators_works_from_start_to_end() {
-    let fences = commands("docs/operating.md");
+    let fences = TOUR.iter().flat_map(|page| commands(&format!("docs/{page}"))).collect::<Vec<_>>();
     assert!(10 < fences.len(), "{} fences", fences.len());
     let mut script = fences.join("\n");
     let free = free_addresses(3 + ADDRESSES.len());
@@ -81,8 +81,16 @@ fn the_manual_for_operators_works_from_start_to_end() {
 }
 
 #[test]
+fn the_tour_has_every_page_with_commands_in_the_order_of_the_index() {
+    let index = include_str!("../../../../docs/README.md");
+    let listed = index.lines().filter_map(|row| row.strip_prefix("| [")?.split_once("](")?.1.split(')').next());
+    let toured = listed.filter(|page| *page != CONTAINERS && !commands(&format!("docs/{page}")).is_empty());
+    assert_eq!(toured.collect::<Vec<_>>(), TOUR);
+}
+
+#[test]
 fn the_commands_that_take_data_from_kubo_work() {
-    let fences = fences("docs/operating.md", "console");
+    let fences = ["docs/kubo.md", "docs/pinning-service.md"].map(|page| fences(page, "console")).concat();
     let typed = fences.iter().flat_map(|fence| fence.lines()).filter_map(|line| line.strip_prefix("$ "));
     let script = typed.filter(|line| line.contains("blockraft ")).collect::<Vec<_>>().join("\n");
     assert_eq!(script.matches("://").count(), script.matches(KUBO).count(), "an unknown address in {script}");
@@ -106,6 +114,22 @@ fn the_commands_that_take_data_from_kubo_work() {
     assert_eq!(found.code, 0, "{}", found.text());
     assert_eq!(node.run(&["pin", "ls", "--quiet"]).text().trim(), pinned);
 }
+
+/// The pages with examples for the same cluster, in order.
+const TOUR: &[&str] = &[
+    "cluster.md",
+    "files.md",
+    "remote-access.md",
+    "members.md",
+    "addresses.md",
+    "certificates.md",
+    "backup.md",
+    "recovery.md",
+    "upgrades.md",
+];
+
+/// The page that starts a separate cluster.
+const CONTAINERS: &str = "containers.md";
 
 /// The address of Kubo in the manual.
 const KUBO: &str = "http://127.0.0.1:5001";
