@@ -8,6 +8,7 @@ mod floors;
 mod links;
 mod manifests;
 mod mistakes;
+mod pages;
 mod paths;
 mod proofs;
 mod shapes;
@@ -43,7 +44,7 @@ impl Tidy {
 }
 
 fn findings(tree: &Tree) -> Vec<Finding> {
-    let checks: [fn(&Tree) -> Vec<Finding>; 11] = [
+    let checks: [fn(&Tree) -> Vec<Finding>; 12] = [
         manifests::check,
         floors::check,
         shapes::check,
@@ -51,6 +52,7 @@ fn findings(tree: &Tree) -> Vec<Finding> {
         proofs::check,
         banned::check,
         links::check,
+        pages::check,
         paths::check,
         mistakes::check,
         vague::check,

@@ -20,8 +20,13 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 /// The targets of inline links outside code, with their lines.
 fn links(text: &str) -> Vec<(usize, String)> {
     let mut links = Vec::new();
+    // Inline code may span the lines of a paragraph.
+    let mut in_code = false;
     for (line, text) in prose(text) {
-        let text = text.split('`').step_by(2).collect::<Vec<_>>().join("``");
+        let outside = text.split('`').skip(usize::from(in_code)).step_by(2);
+        in_code ^= !text.matches('`').count().is_multiple_of(2);
+        in_code &= !text.trim().is_empty();
+        let text = outside.collect::<Vec<_>>().join("``");
         for (at, _) in text.match_indices("](") {
             let rest = &text[at + 2..];
             let target = rest.split([')', ' ']).next().unwrap_or_default();
@@ -50,7 +55,7 @@ fn broken(tree: &Tree, from: &str, target: &str) -> Option<String> {
     let path = if path.is_empty() { from.to_owned() } else { resolve(from, path) };
     let is_folder = || tree.files.iter().any(|file| Path::new(&file.path).starts_with(&path));
     let Some(file) = tree.file(&path) else {
-        return (!is_folder()).then(|| format!("`{target}` leads to nothing"));
+        return (heading.is_some() || !is_folder()).then(|| format!("`{target}` leads to nothing"));
     };
     let heading = heading?;
     (!headings(&file.text).any(|anchor| anchor == heading)).then(|| format!("`{path}` has no heading `#{heading}`"))
@@ -104,6 +109,20 @@ mod tests {
     #[test]
     fn a_link_to_a_missing_heading_is_found() {
         assert_eq!(check(&Tree::of_files(&[("a.md", "# A\n[b](#b)\n")])).len(), 1);
+    }
+
+    #[test]
+    fn an_anchor_must_be_a_heading_of_the_linked_page() {
+        for (link, findings) in [("docs/b.md#b", 0), ("docs/b.md#a", 1), ("docs/b.md#comment", 1), ("docs#b", 1)] {
+            let page = format!("# A\n[b]({link})\n");
+            let tree = Tree::of_files(&[("a.md", &page), ("docs/b.md", "# B\n```sh\n# comment\n```\n")]);
+            assert_eq!(check(&tree).len(), findings, "{link}");
+        }
+    }
+
+    #[test]
+    fn a_link_after_code_that_spans_two_lines_is_checked() {
+        assert_eq!(check(&Tree::of_files(&[("a.md", "`ipfs\nadd` and [b](#b)\n")])).len(), 1);
     }
 
     #[test]
