@@ -131,6 +131,8 @@ impl ClientConfig {
             let path = path.to_owned();
             move |source| SaveError::Io { path, source }
         };
+        // A member and a command may update one folder at the same time. Some network file systems can't lock folders.
+        let _lock = fs::File::open(dir).and_then(|folder| folder.lock().map(|()| folder));
         let written = fs::File::create(&beside).and_then(|mut file| {
             io::Write::write_all(&mut file, text.as_bytes())?;
             file.sync_all()

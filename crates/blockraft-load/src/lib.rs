@@ -13,7 +13,7 @@
 //!
 //! # Where it stands
 //!
-//! Floor 6: on `blockraft-client` for clusters, and on `blockraft-transport-quic` to measure the network alone.
+//! Floor 7: on `blockraft-client` for clusters, and on `blockraft-transport-quic` to measure the network alone.
 //! [`pipe`] also uses a node's block store: it is the baseline for a cluster's puts, and takes no part in judging. No
 //! other crate depends on this one.
 //!

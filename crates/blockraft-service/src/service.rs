@@ -50,11 +50,22 @@ impl Service {
     ///
     /// Requests under way are finished by tasks of their own.
     pub async fn run(self, listener: ClientListener) {
+        self.run_with(listener, |_| None).await;
+    }
+
+    /// As [`run`](Self::run), but `other` sees the head of each request first, and may give the head of the answer.
+    ///
+    /// For short questions outside of the native protocol, whose heads begin with `bR`.
+    pub async fn run_with(self, listener: ClientListener, other: impl Fn(&[u8]) -> Option<Bytes> + Send) {
         while let Some(ClientRequest { client, header, body, responder }) = listener.accept().await {
             let Ok(place) = Arc::clone(&self.requests).try_acquire_owned() else {
                 responder.refuse();
                 continue;
             };
+            if let Some(head) = other(&header) {
+                tokio::spawn(async move { drop((responder.respond(head, Bytes::new()).await, place)) });
+                continue;
+            }
             let service = self.clone();
             tokio::spawn(async move {
                 let Answering { head, tail, _share } = service.answer(&client, header, body).await;

@@ -24,9 +24,9 @@ pub struct Tcp {
 }
 
 impl Tcp {
-    /// Listens on loopback.
-    pub async fn start(me: Peer) -> io::Result<(Arc<Self>, PeerAddress)> {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
+    /// Listens on a port of loopback; 0 takes a free port.
+    pub async fn start(me: Peer, port: u16) -> io::Result<(Arc<Self>, PeerAddress)> {
+        let listener = TcpListener::bind(("127.0.0.1", port)).await?;
         let (address, bulks) = (listener.local_addr()?, BulkInbox::new(16 << 20));
         let connections = Connections::new(me.node, ConnectionLimits::default());
         let tcp = Arc::new_cyclic(|this| Self { this: this.clone(), me, address, connections, bulks });

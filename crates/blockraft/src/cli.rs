@@ -30,6 +30,7 @@ use crate::commands::put::PutArguments;
 use crate::commands::recover::RecoverArguments;
 use crate::commands::reference::RefCommand;
 use crate::commands::rm::RmArguments;
+use crate::commands::secret::SecretArguments;
 use crate::commands::serve::ServeArguments;
 use crate::commands::stat::StatArguments;
 use crate::commands::status::StatusArguments;
@@ -54,6 +55,8 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     /// Form a new cluster: an identity and a data directory for each member, and a folder for clients
     Init(InitArguments),
+    /// Make the secret with which members form a cluster on empty volumes
+    Secret(SecretArguments),
     /// Run one node until told to stop; without a cluster, a lone node
     Serve(ServeArguments),
     /// Put files, or standard input, as blocks and print their CIDs
@@ -185,7 +188,7 @@ fn trace_filter(told: Option<&str>, otherwise: &str) -> EnvFilter {
 /// An empty BLOCKRAFT_DATA is refused instead, because `serve` without a data directory would form a cluster.
 fn without_empty_variables(command: clap::Command) -> clap::Command {
     let is_empty = |argument: &Arg| {
-        !argument.get_default_values().is_empty()
+        (!argument.get_default_values().is_empty() || argument.get_id() == "config")
             && argument.get_env().is_some_and(|name| std::env::var_os(name).is_some_and(|value| value.is_empty()))
     };
     let command = command.mut_args(|argument| match is_empty(&argument) {

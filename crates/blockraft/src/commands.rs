@@ -1,6 +1,7 @@
 //! The commands, one file per command.
 
 pub(crate) mod add;
+pub(crate) mod admit;
 pub(crate) mod authority;
 pub(crate) mod bench;
 pub(crate) mod cat;
@@ -26,6 +27,7 @@ pub(crate) mod reference;
 mod relocate;
 mod renew;
 pub(crate) mod rm;
+pub(crate) mod secret;
 pub(crate) mod serve;
 pub(crate) mod stat;
 pub(crate) mod status;

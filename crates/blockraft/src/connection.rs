@@ -92,11 +92,16 @@ impl ConnectionArguments {
     }
 
     async fn connect_with(&self, prefer: Option<NodeId>) -> Result<Client, Failure> {
+        Client::connect(ClientConfig { prefer, ..self.config()? }).await.map_err(|error| Failure::connect(&error))
+    }
+
+    /// The contents of the client folder, with the options of the command line.
+    pub(crate) fn config(&self) -> Result<ClientConfig, Failure> {
         let mut config = ClientConfig::load(&self.dir).map_err(|error| Failure::load(&error))?;
-        config.prefer = prefer;
+        config.prefer = self.node.map(NodeId);
         config.options.request_time_max = Duration::from_secs(self.timeout);
         config.options.connect_time_max = config.options.connect_time_max.min(config.options.request_time_max);
-        Client::connect(config).await.map_err(|error| Failure::connect(&error))
+        Ok(config)
     }
 }
 

@@ -64,6 +64,7 @@ fn write_manual(folder: &Path) -> ExitCode {
 fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
     let command = match cli.command {
         Command::Init(arguments) => return commands::init::run(&arguments, output),
+        Command::Secret(arguments) => return commands::secret::run(&arguments, output),
         Command::Join(arguments) => return commands::join::run(&arguments, output),
         Command::Client(command) => return commands::client::run(&command, output),
         command => command,
@@ -73,7 +74,9 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
     let waits = matches!(command, Command::Serve(_));
     let ended = runtime.block_on(async {
         match command {
-            Command::Init(_) | Command::Join(_) | Command::Client(_) => unreachable!("they have returned already"),
+            Command::Init(_) | Command::Secret(_) | Command::Join(_) | Command::Client(_) => {
+                unreachable!("they have returned already")
+            }
             Command::Serve(arguments) => commands::serve::run(arguments, output).await,
             Command::Put(arguments) => commands::put::run(arguments, output).await,
             Command::Get(arguments) => commands::get::run(arguments, output).await,

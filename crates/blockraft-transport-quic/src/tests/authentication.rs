@@ -103,6 +103,19 @@ async fn the_dialler_refuses_another_node_than_the_expected_one() {
 }
 
 #[tokio::test]
+async fn dialling_the_former_holder_of_an_address_leaves_the_connection_to_its_successor() {
+    let cluster = Cluster::new();
+    let (node, successor) = (cluster.start(peer(1, 1)), cluster.start(peer(4, 1)));
+    node.dial(&successor, 4);
+    node.expect(Incoming::Connected(peer(4, 1))).await;
+    successor.expect(Incoming::Connected(peer(1, 1))).await;
+    node.dial(&successor, 3);
+    node.refuses(Refusal::UnexpectedNode).await;
+    node.transport.send(NodeId(4), "x".into()).expect("still connected");
+    successor.expect(Incoming::Message { from: peer(1, 1), frame: "x".into() }).await;
+}
+
+#[tokio::test]
 async fn nodes_that_dial_each_other_at_once_blame_nobody() {
     let cluster = Cluster::new();
     for round in 1..=20 {

@@ -16,7 +16,7 @@ struct OverTcp;
 #[async_trait]
 impl Fixture for OverTcp {
     async fn start(&self, peer: Peer) -> Started {
-        let (transport, address) = tcp_transport::Tcp::start(peer).await.expect("a port on loopback");
+        let (transport, address) = tcp_transport::Tcp::start(peer, 0).await.expect("a port on loopback");
         Started { transport, address }
     }
 

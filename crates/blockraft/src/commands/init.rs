@@ -20,7 +20,7 @@ use crate::output::Output;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct InitArguments {
-    /// The folder to make; must not exist yet
+    /// The folder to make; must be empty, or not exist yet
     #[arg(long, default_value = "blockraft-data")]
     dir: PathBuf,
     /// How many members the new cluster has: 1, 3, 5 or 7 [default: 3, or the number of addresses]

@@ -18,7 +18,7 @@ pub(crate) struct JoinArguments {
     /// The file that `blockraft members invite` wrote
     #[arg(long, value_name = "FILE")]
     token: PathBuf,
-    /// The directory to make; must not exist yet
+    /// The directory to make; must be empty, or not exist yet
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
 }

@@ -21,6 +21,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use crate::commands::admit::{self, AdmitArguments};
 use crate::commands::listen_setting;
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
@@ -36,6 +37,8 @@ use crate::size;
 pub(crate) enum MembersCommand {
     /// List the members
     List(ListArguments),
+    /// Take in a member that waits on an empty volume, in place of the member that had its address
+    Admit(AdmitArguments),
     /// Add a new node as a learner, and write the token with which the node joins
     Invite(InviteArguments),
     /// Add a node with an existing identity as a learner, which receives all data but isn't counted
@@ -158,6 +161,7 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
     };
     match command {
         MembersCommand::List(ListArguments { connection }) => list(&connection, output).await,
+        MembersCommand::Admit(arguments) => admit::run(arguments, output).await,
         MembersCommand::Invite(arguments) => invite(&arguments, output).await,
         MembersCommand::Add(AddArguments { id, incarnation, address, connection }) => {
             check_dialable(&address)?;
@@ -445,7 +449,10 @@ const CLIENTS_HEAR_WITHIN: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(300);
 
 const AFTER_HELP: &str = "\
-A fourth node:
+A member that starts with `serve --members` is new, or has lost its volume:
+  blockraft members admit db-3:4001
+
+A fourth node, in a cluster that `init` formed:
   blockraft members invite --address 10.0.0.4:4001 --ca cluster --out node-4.token
   blockraft join --token node-4.token --data node-4      (on its machine, with the token)
   blockraft serve --data node-4

@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use anyhow::anyhow;
 use blockraft::address;
 use blockraft::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
+use blockraft_server::data_dir::is_empty_folder;
+use blockraft_server::{ClusterPlan, ClusterSecret};
 use clap::Args;
 use serde_json::json;
 
@@ -18,19 +20,28 @@ use crate::threads::Threads;
 /// Run one node until told to stop.
 ///
 /// Without --data, the node is a lone one in ./blockraft-data, which is created if missing. With --data, the directory
-/// must exist: `blockraft init` makes the directories of a cluster, and --new makes the directory of a lone node. SIGINT
-/// and SIGTERM hand leadership over before the node stops.
+/// must exist: `blockraft init` makes the directories of a cluster, and --new makes the directory of a lone node. With
+/// --members, the directory may be empty. SIGINT and SIGTERM hand leadership over before the node stops.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ServeArguments {
-    /// The node's data directory, as made by `init`
+    /// The node's data directory, as made by `init`; with --members, the member's volume
     #[arg(long = "data", value_name = "DIR", env = "BLOCKRAFT_DATA")]
     data_dir: Option<PathBuf>,
-    /// Form a lone node in the directory of --data, which must not exist yet; later starts go without --new
+    /// Form a lone node in the directory of --data, which must be empty or missing; later starts go without --new
     #[arg(long, requires = "data_dir")]
     new: bool,
+    /// All members, as NAME=HOST:PORT separated by commas; without NAME=, the name is the host up to the first dot
+    #[arg(long, value_name = "LIST", env = "BLOCKRAFT_MEMBERS", requires_all = ["name", "secret_file", "data_dir"], conflicts_with = "new")]
+    members: Option<String>,
+    /// This member's name in --members
+    #[arg(long, env = "BLOCKRAFT_NAME", requires = "members")]
+    name: Option<String>,
+    /// The file that `blockraft secret` made, the same for all members
+    #[arg(long, alias = "secret", value_name = "FILE", env = "BLOCKRAFT_SECRET_FILE", requires = "members")]
+    secret_file: Option<PathBuf>,
     /// The settings file; by default blockraft.toml in the data directory, if present
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", env = "BLOCKRAFT_CONFIG")]
     config: Option<PathBuf>,
     /// The listen address, instead of the one in the settings; a host name is resolved at the start
     #[arg(long, value_name = "HOST:PORT", value_parser = address::parse_listen)]
@@ -45,15 +56,19 @@ pub(crate) struct ServeArguments {
 }
 
 pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let plan = plan(&arguments)?;
+    let has_plan = plan.is_some();
     let (data_dir, missing) = match arguments.data_dir {
         // A second start with --new must not hide that the first directory is gone, so --new never serves an old one.
-        Some(data_dir) if arguments.new && data_dir.symlink_metadata().is_ok() => {
+        Some(data_dir) if arguments.new && data_dir.symlink_metadata().is_ok() && !is_empty_folder(&data_dir) => {
             let message = format!("{} exists already; nothing was changed", data_dir.display());
             return Err(Failure { exit: Exit::Failed, message, hint: Some(SERVE_AGAIN.to_owned()) });
         }
         Some(data_dir) if arguments.new => (data_dir, WhenMissing::FormLoneNode),
         Some(data_dir) => (data_dir, WhenMissing::Refuse),
-        None => (PathBuf::from("blockraft-data"), WhenMissing::FormLoneNode),
+        // An empty folder may be a mount point without its disk.
+        None if is_empty_folder(DEFAULT_DIR.as_ref()) => (DEFAULT_DIR.into(), WhenMissing::Refuse),
+        None => (DEFAULT_DIR.into(), WhenMissing::FormLoneNode),
     };
     let attempt = format!("serving {}", data_dir.display());
     let options = ServeOptions {
@@ -63,20 +78,28 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
         listen: arguments.listen,
         block_bytes_max: arguments.block_bytes_max,
     };
+    let mut builder = options.builder().settings_from_env();
+    if let Some(plan) = plan {
+        builder = builder.member_of(plan);
+    }
     // The parent process may ignore the output: a closed pipe must not stop the node.
     let ready = |serving: &Serving| drop(announce(serving, output));
     let panicked = panics::first();
     let served = tokio::select! {
-        served = serve::run(options, ready) => served,
+        served = serve::run_server(builder, ready) => served,
         Ok(panicked) = panicked => Err(anyhow!("{panicked}, which is a bug; the node can't go on")),
     };
     let failed = |error: anyhow::Error| {
         let failure = Failure::failed(attempt, error.as_ref());
         if error.is::<Removed>() {
-            return Failure { exit: Exit::Removed, ..failure };
+            return Failure { exit: Exit::Removed, hint: has_plan.then(|| EMPTY_THE_VOLUME.to_owned()), ..failure };
         }
         if serve::is_rolled_back(&error) {
-            return Failure { exit: Exit::RolledBack, ..failure }.hint(REPLACE);
+            return Failure { exit: Exit::RolledBack, ..failure }.hint(if has_plan {
+                EMPTY_THE_VOLUME
+            } else {
+                REPLACE
+            });
         }
         if serve::is_missing(&error) {
             return failure.hint(FORM);
@@ -85,6 +108,17 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
     };
     served.map_err(failed)?;
     Ok(Exit::Done)
+}
+
+fn plan(arguments: &ServeArguments) -> Result<Option<ClusterPlan>, Failure> {
+    let ServeArguments { name: Some(name), members: Some(members), secret_file: Some(file), .. } = arguments else {
+        return Ok(None);
+    };
+    let secret = ClusterSecret::read(file);
+    let secret =
+        secret.map_err(|error| Failure::failed(format_args!("using the secret {}", file.display()), &error))?;
+    let plan = ClusterPlan::new(name, members, secret);
+    plan.map(Some).map_err(|error| Failure { exit: Exit::Usage, ..Failure::failed("--members", &error) })
 }
 
 fn announce(serving: &Serving, output: &mut Output) -> Result<(), Failure> {
@@ -106,8 +140,14 @@ fn announce(serving: &Serving, output: &mut Output) -> Result<(), Failure> {
     output.flush()
 }
 
+const DEFAULT_DIR: &str = "blockraft-data";
+
+const EMPTY_THE_VOLUME: &str = "\
+if `blockraft status` shows a leader among the other members, empty this volume and start again: the member then names the \
+command that admits it; without a leader, see `blockraft recover --help`";
+
 const FORM: &str = "\
-`blockraft serve --data DIR --new` makes a lone node in a directory that doesn't exist yet; `blockraft init` makes the \
+`blockraft serve --data DIR --new` makes a lone node in an empty or missing directory; `blockraft init` makes the \
 directories of a cluster's members";
 
 const SERVE_AGAIN: &str = "without --new, `blockraft serve` serves the node in an existing directory";
@@ -126,6 +166,13 @@ Examples:
   blockraft serve --data blockraft-data/node-1      a member of a cluster
   blockraft serve --data /srv/blocks --new          a lone node in a new directory
   blockraft serve --data /srv/blocks                the same node again
+
+A cluster from one secret. Each member starts and restarts with this command and its own name:
+  blockraft serve --data /srv/blockraft --secret-file cluster.secret \\
+      --name db-1 --members db-1:4001,db-2:4001,db-3:4001
+The cluster forms once all members have started. A member that lost its volume waits for `blockraft members admit`.
+
+Each setting of blockraft.toml has a variable, which takes precedence: BLOCKRAFT_HTTP_API for http_api, and so on.
 
 A node that was removed from its cluster ends with exit code 6, now and whenever it is started again: a supervisor should not
 restart it. The exit code is 1 if too few members are there to confirm the removal. A node whose data directory was restored

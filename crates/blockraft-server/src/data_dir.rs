@@ -9,6 +9,8 @@
 //!   witness         what the node has seen of the others; made by the first process that serves it
 //!   lost-keys       the keys that the node refuses, as its catalog last listed them; mostly there is no such file
 //!   rolled-back     why the directory isn't served any more, if others know more of its past than it holds
+//!   custom-parts    the stores that an embedding program has replaced, each with a folder such as log.custom/
+//!   newcomer        the incarnation that a member drew on an empty volume, until the member votes
 //!   LOCK            held while a process serves the directory
 //!   log/ catalog/ blocks/
 //!   log.damaged-1/ a damaged log that `blockraft recover` replaced; it can be deleted
@@ -20,6 +22,7 @@
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::net::SocketAddr;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
@@ -185,6 +188,16 @@ impl DataDir {
         reset_key: &[u8; 64],
     ) -> Result<(), DataDirError> {
         make_new(path)?;
+        Self::fill(path, identity, credentials, reset_key)
+    }
+
+    /// Writes the files of a new data directory into the existing folder `path`.
+    pub(crate) fn fill(
+        path: &Path,
+        identity: &NodeFile,
+        credentials: &Credentials,
+        reset_key: &[u8; 64],
+    ) -> Result<(), DataDirError> {
         let secret = |name: &str, bytes: &[u8]| {
             let path = path.join(name);
             write_secret(&path, bytes).map_err(|source| DataDirError::Io { attempt: "writing", path, source })
@@ -318,23 +331,37 @@ impl NodeFile {
     }
 }
 
-/// Makes a new folder that only the owner can read, and missing parent folders.
+/// Makes a new folder that only the owner can read, and missing parent folders. An empty folder is taken over.
 ///
 /// # Errors
-/// The folder exists, or can't be made.
+/// The folder has contents, or can't be made.
 pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
-    use std::os::unix::fs::DirBuilderExt;
     let failed = |source| DataDirError::Io { attempt: "making", path: path.to_owned(), source };
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let changed = folders_with_new_names(path);
     fs::create_dir_all(parent).map_err(failed)?;
-    fs::DirBuilder::new().mode(0o700).create(path).map_err(|source| match source.kind() {
-        io::ErrorKind::AlreadyExists => DataDirError::Exists { path: path.to_owned() },
-        _ => failed(source),
-    })?;
+    match fs::DirBuilder::new().mode(0o700).create(path) {
+        Ok(()) => {}
+        Err(source) if source.kind() != io::ErrorKind::AlreadyExists => return Err(failed(source)),
+        Err(_) if is_empty_folder(path) => {
+            let mode = fs::metadata(path).map_err(failed)?.permissions().mode();
+            // A mount point may belong to another user. The keys inside have permissions of their own.
+            let _if_ours = fs::set_permissions(path, fs::Permissions::from_mode(mode & !0o077));
+            // The parent of a mount point may be read-only, or unreadable.
+            return File::open(path).and_then(|folder| folder.sync_all()).map_err(failed);
+        }
+        Err(_) => return Err(DataDirError::Exists { path: path.to_owned() }),
+    }
     // Some file systems reorder writes: without these syncs, a power cut could lose the folder and all files written
     // below.
     changed.iter().try_for_each(|folder| File::open(folder)?.sync_all()).map_err(failed)
+}
+
+/// Whether `path` is a folder without contents. The root of a new file system, with `lost+found`, counts as empty.
+#[must_use]
+pub fn is_empty_folder(path: &Path) -> bool {
+    fs::read_dir(path)
+        .is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == LOST_AND_FOUND)))
 }
 
 /// The folders that get a new name when `path` is made: its missing parents, and the nearest folder that exists.
@@ -426,6 +453,9 @@ pub(crate) mod hex {
 
 /// The data directory format of this release.
 pub const FORMAT: u32 = 1;
+
+/// The folder that `mkfs` makes.
+const LOST_AND_FOUND: &str = "lost+found";
 
 /// The node's certificate.
 pub(crate) const NODE_CERTIFICATE: &str = "node.pem";

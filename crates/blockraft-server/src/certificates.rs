@@ -149,6 +149,10 @@ impl AuthorityFolder {
         &self.authority
     }
 
+    pub(crate) fn into_authority(self) -> Authority {
+        self.authority
+    }
+
     /// Replaces the authority by a successor, which signs all certificates from now on.
     ///
     /// Holders of a new certificate trust both authorities. Holders of an old certificate accept those of the
@@ -415,14 +419,14 @@ pub const WARNING_DAYS: i64 = 90;
 const ISSUED: &str = "issued";
 
 /// The folder of the client that `init` makes.
-const ADMIN_FOLDER: &str = "client";
+pub(crate) const ADMIN_FOLDER: &str = "client";
 
 /// The certificates of the trusted authorities; in the authority's folder and in the folder of each member and client.
-const AUTHORITY_CERTIFICATE: &str = "ca.pem";
-const AUTHORITY_KEY: &str = "ca.key";
+pub(crate) const AUTHORITY_CERTIFICATE: &str = "ca.pem";
+pub(crate) const AUTHORITY_KEY: &str = "ca.key";
 
 /// The file of the authority's folder that is never replaced, and therefore serves as the lock.
-const BIRTH: &str = "cluster.toml";
+pub(crate) const BIRTH: &str = "cluster.toml";
 
 const CLIENT_CERTIFICATE: &str = "client.pem";
 const CLIENT_KEY: &str = "client.key";

@@ -13,13 +13,44 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use crate::http_threads::HttpThreads;
 use crate::settings::Beside;
 
+/// The running HTTP server, which has threads if it has an address.
+pub(crate) struct Http {
+    pub(crate) api: Option<SocketAddr>,
+    pub(crate) gateway: Option<SocketAddr>,
+    pub(crate) threads: Option<HttpThreads>,
+}
+
+/// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
+pub(crate) async fn start(node: &Node, beside: &Beside, at_kubo_addresses: bool) -> Result<Http, anyhow::Error> {
+    let (server, certificate) = match at_kubo_addresses {
+        true => (bind_free(node, KUBO_ADDRESSES, kubo_version(beside)).await?, None),
+        false => bind(node, beside).await?,
+    };
+    let (api, gateway) = (server.api_address(), server.gateway_address());
+    let serving = async {
+        if let Some(certificate) = certificate {
+            tokio::spawn(certificate.keep());
+        }
+        server.run().await;
+    };
+    let threads =
+        api.or(gateway).map(|_| HttpThreads::run(serving)).transpose().context("starting the threads for HTTP")?;
+    Ok(Http { api, gateway, threads })
+}
+
+/// Checks the settings for HTTP, and the files that they name.
+pub(crate) fn check_settings(beside: &Beside) -> Result<(), anyhow::Error> {
+    check(beside, Certificate::of(beside)?.is_some())?;
+    denylist(beside).map(drop)
+}
+
 /// Binds the addresses for HTTP that the settings name.
-pub(crate) async fn bind(node: &Node, beside: &Beside) -> Result<(Server, Option<Certificate>), anyhow::Error> {
+async fn bind(node: &Node, beside: &Beside) -> Result<(Server, Option<Certificate>), anyhow::Error> {
     let mut config = HttpConfig::new(kubo_version(beside));
     let certificate = Certificate::of(beside)?;
-    check(beside, certificate.is_some())?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
     (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
     config.tokens_on_loopback = beside.http_tokens_on_loopback;
@@ -36,11 +67,6 @@ pub(crate) async fn bind(node: &Node, beside: &Beside) -> Result<(Server, Option
         }
     }
     Ok((server, certificate))
-}
-
-/// Serves a lone node at the default addresses, except at those that another program has.
-pub(crate) async fn bind_by_default(node: &Node, beside: &Beside) -> Result<Server, anyhow::Error> {
-    bind_free(node, KUBO_ADDRESSES, kubo_version(beside)).await
 }
 
 fn kubo_version(beside: &Beside) -> &str {
@@ -101,7 +127,7 @@ fn check(beside: &Beside, has_certificate: bool) -> Result<(), anyhow::Error> {
 
 /// The certificate for HTTPS, with its files.
 #[derive(Debug)]
-pub(crate) struct Certificate {
+struct Certificate {
     files: Files,
     shown: Texts,
     tls: Tls,
@@ -134,7 +160,7 @@ impl Certificate {
     }
 
     /// Shows new certificates to clients until the node ends.
-    pub(crate) async fn keep(mut self) {
+    async fn keep(mut self) {
         let mut failures = 0_u64;
         loop {
             sleep(LOOK_INTERVAL).await;

@@ -65,6 +65,18 @@ pub(crate) fn read(path: &Path) -> Result<Whereabouts, DataDirError> {
     Ok(told)
 }
 
+/// The address of each member of `membership`, as far as the data directory at `path` and the configuration know them.
+pub(crate) fn of_members(path: &Path, file: &NodeFile, membership: &Membership) -> Whereabouts {
+    let formatted = file.members.iter().cloned().chain(file.itself());
+    let formatted = formatted.filter(|member| !member.address.ip().is_unspecified());
+    let mut known: Whereabouts = formatted.map(|member| (member.node, member.address.into())).collect();
+    known.extend(membership.addresses.iter().filter_map(|(node, address)| Some((*node, address.parse().ok()?))));
+    // An unreadable file stops the start, and is reported there.
+    known.extend(read(path).unwrap_or_default());
+    known.retain(|node, _| membership.incarnation(*node).is_some());
+    known
+}
+
 pub(crate) fn write(path: &Path, told: &Whereabouts) -> Result<(), DataDirError> {
     let path = path.join(FILE);
     let member = |(node, address): (&NodeId, &PeerAddress)| MemberToml { node: *node, address: address.to_string() };

@@ -135,7 +135,7 @@ fn is_same(one: &Credentials, other: &Credentials) -> bool {
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How many days before the certificate's end a node begins a renewal. Operators have time to notice a failed renewal.
-const RENEWAL_DAYS: i64 = 2 * WARNING_DAYS;
+pub(crate) const RENEWAL_DAYS: i64 = 2 * WARNING_DAYS;
 
 /// How often a node checks whether its certificate ends soon.
 const CHECK_INTERVAL: Duration = Duration::from_secs(86_400);

@@ -24,7 +24,7 @@ use crate::whereabouts::{self, Whereabouts};
 pub struct InitOptions {
     /// The folder for all files of the cluster.
     ///
-    /// The folder must not exist yet.
+    /// The folder must be empty, or not exist yet.
     pub dir: PathBuf,
     /// The listen address of each member, for members and clients alike; the first address belongs to node 1.
     pub addresses: Vec<SocketAddr>,
@@ -168,7 +168,7 @@ pub fn form(dir: PathBuf, addresses: &[PeerAddress]) -> Result<Formed, InitError
 
 /// The validity of a member's first certificate. The ends are 30 days apart, so that a missed renewal stops a single
 /// node, and not the cluster.
-fn first_validity(node: NodeId) -> Validity {
+pub(crate) fn first_validity(node: NodeId) -> Validity {
     let earlier = u32::try_from(node.0).unwrap_or(0).saturating_mul(DAYS_BETWEEN_ENDS);
     Validity::starting_now(SUBJECT_DAYS.saturating_sub(earlier))
 }

@@ -4,6 +4,7 @@
 //! processes that run as the same node.
 
 use core::future::pending;
+use core::ops::RangeInclusive;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -163,6 +164,9 @@ pub(crate) enum Disowned {
         by: NodeId,
     },
 }
+
+/// The versions of a QUIC endpoint for clients alone: no member speaks version 0.
+pub(crate) const NO_PEERS: RangeInclusive<u16> = 0..=0;
 
 /// How long a node waits for a leader after a report of its removal. A running majority elects a leader earlier, even
 /// on slow disks.

@@ -48,12 +48,20 @@ fn an_existing_folder_is_left_as_it_is() {
     let again = run(InitOptions { dir: dir.clone(), addresses: addresses(1) });
     assert!(matches!(again, Err(InitError::Folder(DataDirError::Exists { path })) if path == dir));
     assert_eq!(fs::read(dir.join("ca.key")).expect("readable"), authority);
+}
 
-    let empty = parent.path().join("empty");
-    fs::create_dir(&empty).expect("made");
-    let into_empty = run(InitOptions { dir: empty.clone(), addresses: addresses(1) });
-    assert!(matches!(into_empty, Err(InitError::Folder(DataDirError::Exists { .. }))));
-    assert_eq!(fs::read_dir(&empty).expect("readable").count(), 0);
+#[test]
+fn an_empty_folder_or_mount_point_is_taken_and_a_folder_with_a_file_is_not() {
+    for (inside, is_taken) in [("", true), ("lost+found", true), ("photos", false)] {
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        fs::create_dir_all(folder.path().join(inside)).expect("made");
+        let formed = run(InitOptions { dir: folder.path().to_owned(), addresses: addresses(1) });
+        assert_eq!(
+            (formed.is_ok(), folder.path().join("ca.key").exists()),
+            (is_taken, is_taken),
+            "{inside}: {formed:?}"
+        );
+    }
 }
 
 #[test]

@@ -13,7 +13,8 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::BlockLimits;
 use blockraft_core::{Config, ConfigError, Options};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node::{CollectionMode, CollectionPolicy, NodeConfig};
+use blockraft_node::{CollectionMode, CollectionPolicy, Identity, NodeConfig};
+use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use thiserror::Error;
@@ -156,37 +157,42 @@ impl Settings {
     /// Reads the file at `path`, with the settings of later releases.
     pub(crate) fn read_all(path: &Path) -> Result<(Self, Beside), SettingsError> {
         let text = fs::read_to_string(path).map_err(|source| SettingsError::Io { path: path.to_owned(), source })?;
-        let malformed = |source| SettingsError::Malformed { path: path.to_owned(), source };
-        let mut table: toml::Table = toml::from_str(&text).map_err(malformed)?;
-        let mut later: toml::Table = BESIDE.iter().chain(&COLLECT).filter_map(|key| table.remove_entry(*key)).collect();
-        if later.is_empty() {
+        let parsed = Self::parse(&text, path.parent().unwrap_or(Path::new("")), toml::Table::new());
+        parsed.map_err(|source| SettingsError::Malformed { path: path.to_owned(), source })
+    }
+
+    /// Parses the text of a file in `folder`. The values in `overrides` take precedence.
+    pub(crate) fn parse(text: &str, folder: &Path, overrides: toml::Table) -> Result<(Self, Beside), toml::de::Error> {
+        let mut table: toml::Table = toml::from_str(text)?;
+        if overrides.is_empty() && !BESIDE.iter().chain(&COLLECT).any(|key| table.contains_key(*key)) {
             // Parses the text again instead of the table, so that an error names the line.
-            return Ok((toml::from_str(&text).map_err(malformed)?, Beside::default()));
+            return Ok((toml::from_str(text)?, Beside::default()));
         }
+        table.extend(overrides);
+        let mut later: toml::Table = BESIDE.iter().chain(&COLLECT).filter_map(|key| table.remove_entry(*key)).collect();
         let names_http = later.keys().any(|key| key.starts_with("http_") && key != HTTP_KUBO_VERSION);
         if later.contains_key(HTTP_DENYLIST) && !later.contains_key(HTTP_GATEWAY) {
             // Any setting for HTTP ends the default addresses of a lone node, so the list alone would end the gateway.
             let unused = "http_denylist needs http_gateway, for example http_gateway = \"127.0.0.1:8080\"";
-            return Err(malformed(toml::de::Error::custom(unused)));
+            return Err(toml::de::Error::custom(unused));
         }
         if later.contains_key(HTTP_TOKENS_ON_LOOPBACK)
             && !later.contains_key(HTTP_API)
             && !later.contains_key(HTTP_GATEWAY)
         {
             let unused = "http_tokens_on_loopback needs an address, for example http_api = \"127.0.0.1:5001\"";
-            return Err(malformed(toml::de::Error::custom(unused)));
+            return Err(toml::de::Error::custom(unused));
         }
         let mut take = |key: &str| later.remove(key);
-        let folder = path.parent().unwrap_or(Path::new(""));
         let beside_file = |value: Option<toml::Value>| {
-            let named: Option<PathBuf> = value.map(toml::Value::try_into).transpose().map_err(malformed)?;
-            Ok::<_, SettingsError>(named.map(|named| folder.join(named)))
+            let named: Option<PathBuf> = value.map(toml::Value::try_into).transpose()?;
+            Ok::<_, toml::de::Error>(named.map(|named| folder.join(named)))
         };
         let address = |value: Option<toml::Value>| match value {
             Some(toml::Value::String(text)) if text == OFF => Ok(None),
-            value => value.map(listen).transpose().map_err(malformed),
+            value => value.map(listen).transpose(),
         };
-        let flag = |value: Option<toml::Value>| value.map_or(Ok(false), toml::Value::try_into).map_err(malformed);
+        let flag = |value: Option<toml::Value>| value.map_or(Ok(false), toml::Value::try_into);
         let beside = Beside {
             renew_from: beside_file(take(RENEW_FROM))?,
             names_http,
@@ -198,15 +204,15 @@ impl Settings {
             http_insecure: flag(take(HTTP_INSECURE))?,
             http_tokens_on_loopback: flag(take(HTTP_TOKENS_ON_LOOPBACK))?,
             http_denylist: beside_file(take(HTTP_DENYLIST))?,
-            http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose().map_err(malformed)?,
+            http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose()?,
             inline_under_load: flag(take(INLINE_UNDER_LOAD))?,
-            collection: later.try_into().map(Collect::policy).map_err(malformed)?,
+            collection: later.try_into().map(Collect::policy)?,
         };
         if beside.http_tokens_on_loopback && beside.http_insecure {
             let both = "http_tokens_on_loopback demands tokens, and http_insecure does without: remove one";
-            return Err(malformed(toml::de::Error::custom(both)));
+            return Err(toml::de::Error::custom(both));
         }
-        Ok((table.try_into().map_err(malformed)?, beside))
+        Ok((table.try_into()?, beside))
     }
 
     /// Reads the file at `path` if the file exists.
@@ -214,14 +220,8 @@ impl Settings {
     /// # Errors
     /// As for [`read`](Self::read), except that a missing file is no error.
     pub fn read_if_present(path: &Path) -> Result<Self, SettingsError> {
-        Self::read_all_if_present(path).map(|(settings, _)| settings)
-    }
-
-    pub(crate) fn read_all_if_present(path: &Path) -> Result<(Self, Beside), SettingsError> {
-        match Self::read_all(path) {
-            Err(SettingsError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
-                Ok((Self::default(), Beside::default()))
-            }
+        match Self::read(path) {
+            Err(SettingsError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
             read => read,
         }
     }
@@ -257,6 +257,13 @@ impl Settings {
         config.driver.replica.core = self.times(config.driver.tick)?;
         config.driver.replica.compaction = self.compaction(config.driver.replica.compaction, config.driver.tick);
         Ok(())
+    }
+
+    /// Checks the ranges of the values, as [`apply`](Self::apply) does.
+    pub(crate) fn check(&self) -> Result<(), SettingsError> {
+        let (cluster, incarnation) = (ClusterId::from_bytes([0; 16]), Incarnation::from_bytes([0; 16]));
+        let any_node = Identity { cluster, node: NodeId(1), incarnation, boot: BootNonce(0) };
+        self.apply(&mut NodeConfig::new(any_node, Membership::default()))
     }
 
     /// The listen address of a node that members and clients expect at `expected`.
@@ -335,7 +342,7 @@ const HTTP_KUBO_VERSION: &str = "http_kubo_version";
 const INLINE_UNDER_LOAD: &str = "inline_under_load";
 
 /// The settings of [`Beside`].
-const BESIDE: [&str; 11] = [
+pub(crate) const BESIDE: [&str; 11] = [
     INLINE_UNDER_LOAD,
     RENEW_FROM,
     HTTP_API,
@@ -348,7 +355,7 @@ const BESIDE: [&str; 11] = [
     HTTP_DENYLIST,
     HTTP_KUBO_VERSION,
 ];
-const COLLECT: [&str; 3] = ["collect", "collect_after_seconds", "collect_blocks_per_second"];
+pub(crate) const COLLECT: [&str; 3] = ["collect", "collect_after_seconds", "collect_blocks_per_second"];
 
 /// The default limit of inline bytes, and the greatest allowed one.
 pub(crate) const INLINE_BYTES_MAX: u32 = 16 << 10;

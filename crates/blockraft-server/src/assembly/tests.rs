@@ -1,9 +1,9 @@
 //! Tests of nodes over QUIC on loopback: members serve, and strangers are refused.
 
 use std::fs;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_log::LogStore;
@@ -13,10 +13,10 @@ use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{GroupId, Incarnation};
 use tokio::time::timeout;
 
-use super::{Assembled, LONE_ADDRESS, assemble, free_port};
 use crate::data_dir::DataDir;
 use crate::init::{Formed, InitOptions, run};
-use crate::settings::Settings;
+use crate::location::{LONE_ADDRESS, free_port};
+use crate::{ErrorKind, Server};
 
 fn form(dir: &Path) -> Formed {
     let anywhere = SocketAddr::new(LONE_ADDRESS.ip(), 0);
@@ -24,25 +24,10 @@ fn form(dir: &Path) -> Formed {
     run(InitOptions { dir: dir.to_owned(), addresses }).expect("formed")
 }
 
-/// A running node, with its directory locked until the value is dropped.
-struct Running {
-    node: Node,
-    address: SocketAddr,
-    _directory: DataDir,
-}
-
-async fn serve(data_dir: &Path) -> Running {
-    let directory = DataDir::open(data_dir).expect("opened");
+async fn serve(data_dir: &Path) -> Server {
     // Timeouts so long that a busy machine causes no elections, and no reserved disk space, for small file systems.
-    let settings = Settings {
-        disk_reserve_bytes: Some(0),
-        election_min_ms: Some(400),
-        election_max_ms: Some(800),
-        ..Settings::default()
-    };
-    let Assembled { node, service: _service, address, .. } =
-        assemble(&directory, &settings, Instant::now()).await.expect("assembled");
-    Running { node, address, _directory: directory }
+    let builder = Server::builder(data_dir).set("election_min_ms", 400).set("election_max_ms", 800);
+    builder.set("disk_reserve_bytes", 0).start().await.expect("started")
 }
 
 /// Wipes the first member's data directory and makes another one under the same id, as with the authority's key but
@@ -83,17 +68,14 @@ async fn gets_nowhere(stranger: &Node, others: [&Node; 2]) {
 async fn a_node_whose_blocks_are_gone_is_refused_by_name_and_nothing_is_made_in_their_place() {
     let parent = tempfile::tempdir().expect("a temporary directory");
     let formed = form(&parent.path().join("cluster"));
-    let directory = DataDir::open(&formed.members[0].data_dir).expect("opened");
-    let blocks = directory.blocks();
+    let data_dir = &formed.members[0].data_dir;
+    let blocks = data_dir.join("blocks");
     for remains in ["no folder", "an empty folder"] {
-        let settings = Settings { disk_reserve_bytes: Some(0), ..Settings::default() };
         fs::remove_dir_all(&blocks).expect("formed with the directory");
         if remains == "an empty folder" {
             fs::create_dir(&blocks).expect("made");
         }
-        let Err(refused) = assemble(&directory, &settings, Instant::now()).await else {
-            panic!("served with {remains}")
-        };
+        let Err(refused) = Server::builder(data_dir).start().await else { panic!("served with {remains}") };
         assert!(format!("{refused:#}").contains(&blocks.display().to_string()), "{refused:#}");
         assert_eq!(fs::read_dir(&blocks).map_or(0, Iterator::count), 0, "{remains}");
         fs::create_dir_all(&blocks).expect("made");
@@ -111,7 +93,7 @@ async fn a_wiped_node_under_its_old_id_is_refused_by_its_cluster() {
         (serve(&first.data_dir).await, serve(&second.data_dir).await, serve(&third.data_dir).await);
     gets_nowhere(&wiped.node, [&second.node, &third.node]).await;
     for running in [wiped, second, third] {
-        running.node.shutdown().await;
+        running.shutdown().await.expect("stopped");
     }
 }
 
@@ -126,7 +108,7 @@ async fn a_node_of_another_cluster_at_a_members_address_is_refused() {
     let (second, third) = (serve(&ours.members[1].data_dir).await, serve(&ours.members[2].data_dir).await);
     gets_nowhere(&stranger.node, [&second.node, &third.node]).await;
     for running in [stranger, second, third] {
-        running.node.shutdown().await;
+        running.shutdown().await.expect("stopped");
     }
 }
 
@@ -159,10 +141,7 @@ async fn a_node_whose_write_ahead_log_was_cut_makes_that_good_and_its_vote_count
     until("the follower has all", || last <= unlucky.node.status().driver.core.durable_index).await;
     let data_dir = formed.members[usize::try_from(unlucky.node.status().node().0).expect("small") - 1].data_dir.clone();
     let log = data_dir.join("log");
-    let address = unlucky.address;
-    unlucky.node.shutdown().await;
-    drop(unlucky);
-    until("its port is free", || UdpSocket::bind(address).is_ok()).await;
+    unlucky.shutdown().await.expect("stopped");
     cut_write_ahead_log(&log);
     let cut = RocksLog::open_although(&log, RocksLogConfig::default(), |_, _| Ok(()))
         .expect("only its end is gone")
@@ -174,14 +153,14 @@ async fn a_node_whose_write_ahead_log_was_cut_makes_that_good_and_its_vote_count
     let unlucky = serve(&data_dir).await;
     until("its log is made good", || unlucky.node.status().driver.core.lost_tail.is_none()).await;
     // Without the repaired node's vote, no leader could be elected now.
-    leader.node.shutdown().await;
+    leader.shutdown().await.expect("stopped");
     other.node.put(Block::hash(HashCode::Blake3, vec![0xff; 300])).await.expect("two of three are a quorum");
     for block in &blocks {
         let read = unlucky.node.get(*block.multihash(), Consistency::Linearizable).await.expect("confirmed");
         assert_eq!(read.value.as_ref(), Some(block));
     }
     for running in [unlucky, other] {
-        running.node.shutdown().await;
+        running.shutdown().await.expect("stopped");
     }
 }
 
@@ -196,8 +175,7 @@ async fn a_lone_node_whose_write_ahead_log_was_cut_refuses_each_time_and_keeps_t
     for seed in 0..40 {
         lone.node.put(Block::hash(HashCode::Blake3, vec![seed; 300])).await.expect("put");
     }
-    lone.node.shutdown().await;
-    drop(lone);
+    lone.shutdown().await.expect("stopped");
     cut_write_ahead_log(&data_dir.join("log"));
     let files = || -> Vec<(PathBuf, Vec<u8>)> {
         let files =
@@ -210,10 +188,9 @@ async fn a_lone_node_whose_write_ahead_log_was_cut_refuses_each_time_and_keeps_t
     };
     let evidence = files();
     for _ in 0..2 {
-        let directory = DataDir::open(data_dir).expect("opened");
-        let settings = Settings { disk_reserve_bytes: Some(0), ..Settings::default() };
-        let Err(refused) = assemble(&directory, &settings, Instant::now()).await else { panic!("it started") };
-        assert!(matches!(refused.downcast_ref(), Some(OpenError::LostTail { .. })), "{refused:#}");
+        let Err(refused) = Server::builder(data_dir).start().await else { panic!("it started") };
+        assert_eq!(refused.kind(), ErrorKind::LogDamaged);
+        assert!(matches!(refused.find_cause(), Some(OpenError::LostTail { .. })), "{refused:#}");
         assert!(format!("{refused:#}").contains("no quorum"), "{refused:#}");
         assert!(evidence == files(), "somebody wrote to the log");
     }

@@ -61,9 +61,8 @@ fn the_folder_to_renew_from_is_relative_to_the_file() {
 
 #[test]
 fn the_manual_has_a_row_for_each_setting() {
-    let manual = fs::read_to_string("../../docs/operating.md").expect("the manual is beside the crates");
-    let section = manual.split("\n## ").find(|section| section.starts_with("Settings")).expect("a section on settings");
-    let rows = section.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
+    let manual = fs::read_to_string("../../docs/settings.md").expect("the manual is beside the crates");
+    let rows = manual.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     let documented: BTreeSet<&str> = rows.collect();
     // The parser lists the settings of the first release when it meets another word.
     let cause = read("x = 1").expect_err("no such setting").source().expect("toml says what").to_string();

@@ -5,6 +5,9 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
 
+use anyhow::Context;
+use serde::Serialize;
+
 /// Atomically replaces the contents of the file at `path`: after a power cut, the contents are either old or new.
 ///
 /// Owner and permissions stay the same, so that a node can read files that an administrator replaced. A new file belongs
@@ -28,8 +31,18 @@ pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     }
     file.write_all(bytes)?;
     file.sync_data()?;
-    fs::rename(&unfinished, path)?;
-    sync_folder_of(path)
+    rename(&unfinished, path)
+}
+
+/// As [`replace`], with `value` as TOML.
+pub(crate) fn replace_toml(path: &Path, value: &impl Serialize) -> Result<(), anyhow::Error> {
+    replace(path, toml::to_string(value)?.as_bytes()).with_context(|| format!("writing {}", path.display()))
+}
+
+/// Renames a file or folder within its folder, durably.
+pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    sync_folder_of(to)
 }
 
 /// Removes the file at `path` if it exists, durably: a power cut doesn't bring the file back.

@@ -1,0 +1,82 @@
+//! Three durable servers over a custom transport, which lose their leader and go on.
+//!
+//! ```sh
+//! cargo run -p blockraft-server --example own_transport
+//! ```
+#![expect(clippy::print_stdout, reason = "an example reports its steps")]
+
+#[path = "../../blockraft-transport/examples/tcp_transport.rs"]
+#[allow(unfulfilled_lint_expectations, unreachable_pub, reason = "the file is a library in its own crate")]
+mod tcp_transport;
+
+use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use blockraft_server::blocks::{Block, HashCode};
+use blockraft_server::init::{self, InitOptions};
+use blockraft_server::node::Consistency;
+use blockraft_server::{Server, ServerError};
+use futures::future::try_join_all;
+
+use crate::tcp_transport::Tcp;
+
+async fn start(data_dir: &Path) -> Result<Server, ServerError> {
+    Server::builder(data_dir)
+        .transport(async |context| Ok(Tcp::start(context.peer(), context.address().port()).await?.0))
+        .set("disk_reserve_bytes", 0)
+        .start()
+        .await
+}
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let formed = init::run(InitOptions { dir: folder.path().to_owned(), addresses: free_addresses(3) })?;
+    let start_all = || try_join_all(formed.members.iter().map(|member| start(&member.data_dir)));
+    let blocks = [1, 2].map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 100_000]));
+
+    let mut servers = start_all().await?;
+    put(&servers[0], &blocks[0]).await?;
+    let leader = servers[0].node().roles().wait_for(|role| role.leader.is_some()).await?.leader;
+    let leader = servers.remove(servers.iter().position(|server| Some(server.id()) == leader).context("no leader")?);
+    println!("stopping the leader, node {}", leader.id());
+    leader.shutdown().await?;
+    put(&servers[0], &blocks[1]).await?;
+
+    println!("restarting all servers from their disks");
+    try_join_all(servers.into_iter().map(Server::shutdown)).await?;
+    let servers = start_all().await?;
+    for server in &servers {
+        for block in &blocks {
+            let read = server.node().get(*block.multihash(), Consistency::Linearizable).await?;
+            ensure!(read.value.as_ref() == Some(block), "node {} lacks a block", server.id());
+        }
+        println!("node {} has both blocks", server.id());
+    }
+    try_join_all(servers.into_iter().map(Server::shutdown)).await?;
+    Ok(())
+}
+
+/// Puts a block exactly once, also across a change of leader.
+async fn put(server: &Server, block: &Block) -> Result<()> {
+    for written in server.node().put_many_once(vec![block.clone()]).await {
+        println!("put a block through node {}: {:?}", server.id(), written?.outcome);
+    }
+    Ok(())
+}
+
+/// Addresses that are free for TCP between members, and for QUIC from native clients.
+fn free_addresses(count: usize) -> Vec<SocketAddr> {
+    // Linux gives outgoing connections lower ports, so these stay free over a restart.
+    let addresses = (rand::random_range(61_000..65_000)..u16::MAX).map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+    addresses
+        .filter(|address| TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok())
+        .take(count)
+        .collect()
+}
+
+#[test]
+fn three_servers_over_tcp_survive_the_loss_of_their_leader() -> Result<()> {
+    main()
+}

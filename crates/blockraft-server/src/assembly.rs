@@ -1,0 +1,157 @@
+//! Assembles a node from a data directory, its stores and a transport.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use anyhow::Context;
+use blockraft_blocks::BlockStore;
+use blockraft_catalog::table::Table;
+use blockraft_node::{Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
+use blockraft_transport::{Peer, Transport};
+use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
+use blockraft_types::{BootNonce, NodeId};
+use rand::random;
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tracing::{info, warn};
+
+use crate::data_dir::DataDir;
+use crate::error::{ErrorKind, OrKind, Removed, ServerError};
+use crate::members::{KnownMembers, NO_PEERS};
+use crate::parts::custom::{CustomParts, TransportContext};
+use crate::parts::guarded::Guarded;
+use crate::parts::stores::Stores;
+use crate::settings::{INLINE_BYTES_MAX, Settings};
+use crate::whereabouts::Whereabouts;
+use crate::{lost_keys, whereabouts, witness_file};
+
+/// A started node and its surroundings.
+pub(crate) struct Assembled {
+    pub(crate) node: Node,
+    pub(crate) policy: Arc<KnownMembers>,
+    /// The endpoint for native clients, and for members unless the transport is custom.
+    pub(crate) quic: Arc<QuicTransport>,
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) blocks: Arc<dyn BlockStore>,
+    pub(crate) table: Arc<dyn Table>,
+    /// The first members that have IP addresses.
+    pub(crate) addresses: BTreeMap<NodeId, SocketAddr>,
+    /// The keys that the data directory listed as lost.
+    pub(crate) refused_keys: BTreeSet<KeyFingerprint>,
+}
+
+/// Starts the node of a data directory. After an error, no part stays open.
+pub(crate) async fn assemble(
+    directory: &Arc<DataDir>,
+    settings: &Settings,
+    custom: CustomParts,
+) -> Result<(Assembled, ClientListener), ServerError> {
+    let file = &directory.identity;
+    let config = node_config(directory, settings)?;
+    let Identity { cluster, node, incarnation, boot } = config.identity;
+    let Stores { log, blocks, table, record } =
+        Stores::open(directory, custom.stores, &config, settings.disk_reserve_bytes).await?;
+
+    // For a member with a host name, `node.toml` has only the port.
+    let reached = file.members.iter().filter(|member| !member.address.ip().is_unspecified());
+    let addresses: BTreeMap<NodeId, SocketAddr> = reached.map(|member| (member.node, member.address)).collect();
+    let mut peers: Whereabouts = addresses.iter().map(|(node, address)| (*node, (*address).into())).collect();
+    peers.extend(whereabouts::read(directory.path()).or_kind(ErrorKind::Storage)?);
+    peers.remove(&node);
+
+    let address = file.itself().context("the node is among its members").or_kind(ErrorKind::Storage)?.address;
+    let policy = Arc::new(KnownMembers::new(file.genesis()));
+    let bound = QuicTransport::bind(QuicConfig {
+        listen: listen_address(settings, address),
+        credentials: directory.credentials.clone(),
+        cluster,
+        node,
+        incarnation,
+        boot,
+        reset_key: directory.reset_key.clone(),
+        wire_versions: if custom.transport.is_some() { NO_PEERS } else { WIRE_VERSIONS },
+        policy: Arc::<KnownMembers>::clone(&policy),
+        limits: QuicLimits::default(),
+    });
+    let (quic, clients) = bound.or_kind(ErrorKind::Network)?;
+    let refused_keys = lost_keys::read(&directory.lost_keys());
+    quic.refuse_keys(refused_keys.clone());
+    let quic = Arc::new(quic);
+
+    let mut transport: Arc<dyn Transport> = Arc::<QuicTransport>::clone(&quic);
+    let starting = async {
+        if let Some(open) = custom.transport {
+            let (peer, credentials) = (Peer { node, incarnation, boot }, directory.credentials.clone());
+            let inner =
+                open(TransportContext { cluster, peer, address, credentials }).await.or_kind(ErrorKind::Network)?;
+            transport = Arc::new(Guarded::new(inner, Arc::<KnownMembers>::clone(&policy)));
+        }
+        for (node, address) in peers {
+            transport.set_peer(node, Some(address));
+        }
+        let parts =
+            Parts { log, transport: Arc::clone(&transport), blocks: Arc::clone(&blocks), table: Arc::clone(&table) };
+        let node = start_node(config, parts).await?;
+        if let Some(Err(error)) = record.map(|record| record.mark_used(directory)) {
+            node.shutdown().await;
+            return Err(error);
+        }
+        Ok(node)
+    };
+    match starting.await {
+        Ok(node) => {
+            policy.judge_starts_by(node.heard_starts());
+            Ok((Assembled { node, policy, quic, transport, blocks, table, addresses, refused_keys }, clients))
+        }
+        Err(error) => {
+            drop(clients);
+            tokio::join!(transport.close(), quic.close());
+            Err(error)
+        }
+    }
+}
+
+fn node_config(directory: &DataDir, settings: &Settings) -> Result<NodeConfig, ServerError> {
+    let file = &directory.identity;
+    let identity =
+        Identity { cluster: file.cluster, node: file.node, incarnation: file.incarnation, boot: BootNonce(random()) };
+    let mut config = NodeConfig::new(identity, file.genesis());
+    if file.joined.is_some() {
+        config.origin = Origin::Joiner;
+    }
+    config.limits.inline_bytes_max = INLINE_BYTES_MAX;
+    settings.apply(&mut config).or_kind(ErrorKind::Configuration)?;
+    config.witness = witness_file::read(&directory.witness());
+    Ok(config)
+}
+
+fn listen_address(settings: &Settings, expected: SocketAddr) -> SocketAddr {
+    let listen = settings.listen_for(expected);
+    let is_anywhere = listen.ip().is_unspecified() || expected.ip().is_unspecified();
+    let is_where_expected = listen.port() == expected.port() && (listen.ip() == expected.ip() || is_anywhere);
+    if !is_where_expected {
+        // Correct behind address translation; otherwise no member or client can find this node.
+        warn!(%listen, %expected, "listening_elsewhere_than_members_and_clients_were_told");
+    }
+    listen
+}
+
+/// Starts the node, with the form of the consensus loop that suits the runtime.
+async fn start_node(config: NodeConfig, parts: Parts) -> Result<Node, ServerError> {
+    let runtime = Handle::current();
+    let threads = runtime.metrics().num_workers();
+    let started = if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread {
+        info!(threads, consensus = "task", "chose_threads");
+        blockraft_node::start_with_loop_task(config, parts).await
+    } else {
+        info!(threads, consensus = "thread", "chose_threads");
+        blockraft_node::start(config, parts).await
+    };
+    match started {
+        Err(StartError::Removed { node, index }) => Err(ErrorKind::Removed.because(Removed::ByEntry { node, index })),
+        started => started.context("starting the node").or_kind(ErrorKind::Failed),
+    }
+}
+
+#[cfg(test)]
+mod tests;

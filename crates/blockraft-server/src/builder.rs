@@ -1,0 +1,236 @@
+//! The options of a server, and its start.
+
+use core::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::{Context, anyhow};
+use blockraft_blocks::{BlockStore, known_answers};
+use blockraft_catalog::table::Table;
+use blockraft_log::LogStore;
+use blockraft_transport::Transport;
+use tokio::sync::watch;
+use tracing::info;
+
+use crate::assembly::assemble;
+use crate::certificates::ADMIN_FOLDER;
+use crate::data_dir::{DataDir, DataDirError};
+use crate::error::{ErrorKind, OrKind, ServerError, blocking};
+use crate::formation::plan::ClusterPlan;
+use crate::formation::volume::Volume;
+use crate::formation::waiting;
+use crate::location::{self, LONE_ADDRESS};
+use crate::overrides::{Overrides, SettingsFile};
+use crate::parts::custom::{CustomParts, PartError, StoreContext, TransportContext, opener};
+use crate::server::Server;
+use crate::settings::{Beside, Settings};
+use crate::supervisor::Supervisor;
+use crate::{http_server, rollback_verdict};
+
+/// The options of a [`Server`].
+#[must_use = "a builder does nothing until `start` is awaited"]
+pub struct ServerBuilder {
+    dir: PathBuf,
+    creates: bool,
+    has_standard_ports: bool,
+    plan: Option<ClusterPlan>,
+    settings_file: Option<PathBuf>,
+    overrides: Overrides,
+    custom: CustomParts,
+}
+
+impl Server {
+    /// The builder of a server on `dir`: a data directory, or the folder in which an earlier start has created one.
+    pub fn builder(dir: impl Into<PathBuf>) -> ServerBuilder {
+        ServerBuilder {
+            dir: dir.into(),
+            creates: false,
+            has_standard_ports: false,
+            plan: None,
+            settings_file: None,
+            overrides: Overrides::default(),
+            custom: CustomParts::default(),
+        }
+    }
+}
+
+impl ServerBuilder {
+    /// Forms a cluster of one node if the folder is missing or empty.
+    ///
+    /// Without the setting `listen`, the node takes a free UDP port on loopback, and keeps the port over restarts.
+    pub const fn create_if_missing(mut self) -> Self {
+        self.creates = true;
+        self
+    }
+
+    /// Runs a member of the cluster that `plan` describes. The folder may be missing or empty.
+    ///
+    /// On an empty folder, [`start`](Self::start) waits until all members have started on empty folders too. If the
+    /// cluster exists already, the start waits for [`admit`](crate::admit).
+    pub fn member_of(mut self, plan: ClusterPlan) -> Self {
+        self.plan = Some(plan);
+        self
+    }
+
+    /// Gives a lone node the loopback ports of `blockraft serve`: 4001, and Kubo's 5001 and 8080 if those are free.
+    pub const fn standard_ports(mut self) -> Self {
+        self.has_standard_ports = true;
+        self
+    }
+
+    /// Reads the settings from `file`, instead of `blockraft.toml` in the folder.
+    pub fn settings_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.settings_file = Some(file.into());
+        self
+    }
+
+    /// Lets variables such as `BLOCKRAFT_HTTP_API` take precedence over the settings file.
+    pub fn settings_from_env(mut self) -> Self {
+        self.overrides.add_variables(std::env::vars_os());
+        self
+    }
+
+    /// Gives a setting of `blockraft.toml` a value, which takes precedence over file and environment.
+    ///
+    /// An unknown name or an invalid value fails the start.
+    pub fn set(mut self, setting: &str, value: impl fmt::Display) -> Self {
+        self.overrides.set(setting, value.to_string());
+        self
+    }
+
+    /// Replaces the log. All starts of a data directory must replace the same stores.
+    pub fn log<T: LogStore, F>(mut self, open: impl FnOnce(StoreContext) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = Result<T, PartError>> + Send + 'static,
+    {
+        self.custom.stores.log = Some(opener("log", open, |log| -> Box<dyn LogStore> { Box::new(log) }));
+        self
+    }
+
+    /// Replaces the block store. All starts of a data directory must replace the same stores.
+    pub fn block_store<T: BlockStore, F>(mut self, open: impl FnOnce(StoreContext) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = Result<T, PartError>> + Send + 'static,
+    {
+        self.custom.stores.blocks =
+            Some(opener("block store", open, |store| -> Arc<dyn BlockStore> { Arc::new(store) }));
+        self
+    }
+
+    /// Replaces the catalog's table. All starts of a data directory must replace the same stores.
+    pub fn table<T: Table + 'static, F>(mut self, open: impl FnOnce(StoreContext) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = Result<T, PartError>> + Send + 'static,
+    {
+        self.custom.stores.table = Some(opener("table", open, |table| -> Arc<dyn Table> { Arc::new(table) }));
+        self
+    }
+
+    /// Replaces the transport between members. All members must be servers with the same kind of transport.
+    ///
+    /// The transport has to prove the identity of peers. The server exchanges versions, and refuses removed members.
+    /// Native clients still use QUIC, on the member's address or on that of the setting `listen`.
+    pub fn transport<T: Transport, F>(mut self, open: impl FnOnce(TransportContext) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = Result<Arc<T>, PartError>> + Send + 'static,
+    {
+        self.custom.transport = Some(opener("transport", open, |transport| -> Arc<dyn Transport> { transport }));
+        self
+    }
+
+    /// Starts the server on the current tokio runtime, and resolves once the server listens.
+    ///
+    /// Requests wait for a leader by themselves. The start raises the process's soft limit of open files to the hard
+    /// limit. Dropping the future stops the server in the background.
+    ///
+    /// # Errors
+    ///
+    /// See [`ErrorKind`]. No part stays open.
+    pub async fn start(self) -> Result<Server, ServerError> {
+        known_answers::check().or_kind(ErrorKind::Failed)?;
+        let found = location::find(&self.dir).or_kind(ErrorKind::Configuration)?;
+        let (settings, beside) = self.settings(found.as_deref()).or_kind(ErrorKind::Configuration)?;
+        let path = match (found, &self.plan) {
+            (Some(path), _) => path,
+            (None, Some(plan)) => waiting::until_formatted(&self.dir, plan, &settings).await?,
+            (None, None) if self.creates => {
+                let address = settings.listen.or(self.has_standard_ports.then_some(LONE_ADDRESS));
+                let (dir, address) = (self.dir.clone(), address.unwrap_or_else(location::lasting_address));
+                blocking(move || location::form_lone(&dir, address).or_kind(ErrorKind::Storage)).await?
+            }
+            (None, None) => return Err(ErrorKind::Missing.because(DataDirError::Missing { path: self.dir })),
+        };
+        // In a task, so that a cancelled start leaves no node without a supervisor.
+        tokio::spawn(self.serve(path, settings, beside)).await.or_kind(ErrorKind::Failed)?
+    }
+
+    /// Reads and checks the settings, before anything is created.
+    fn settings(&self, data_dir: Option<&Path>) -> Result<(Settings, Beside), anyhow::Error> {
+        let default = location::settings_file(&self.dir, data_dir);
+        let file = self.settings_file.as_deref().map_or(SettingsFile::Optional(&default), SettingsFile::Required);
+        let (settings, beside) = self.overrides.over(file)?;
+        if self.custom.stores.blocks.is_some() && settings.disk_reserve_bytes.is_some() {
+            return Err(anyhow!("disk_reserve_bytes is a setting of the default block store: remove the setting"));
+        }
+        settings.check()?;
+        http_server::check_settings(&beside)?;
+        Ok((settings, beside))
+    }
+
+    async fn serve(self, path: PathBuf, settings: Settings, beside: Beside) -> Result<Server, ServerError> {
+        let started = Instant::now();
+        let (plan, opened) = (self.plan, path.clone());
+        let (directory, volume) = blocking(move || open(&opened, plan.as_ref())).await?;
+        let directory = Arc::new(directory);
+        let assembled = assemble(&directory, &settings, self.custom).await;
+        let assembled =
+            assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
+        let (node, address) = (assembled.0.node.clone(), assembled.0.quic.local_address());
+        node.set_collection_policy(beside.collection);
+        node.set_inline_under_load(beside.inline_under_load);
+
+        let file = directory.identity.clone();
+        let (cluster, id) = (file.cluster, file.node);
+        let renew_from = beside.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
+        let mut supervisor = Supervisor::new(directory, assembled, renew_from, started);
+        if let Some(volume) = volume {
+            supervisor.tasks.spawn(volume.keep_client(node.clone(), file));
+        }
+        let is_default =
+            self.has_standard_ports && !beside.names_http && address == LONE_ADDRESS && location::is_lone(&path);
+        let http = http_server::start(&node, &beside, is_default).await.or_kind(ErrorKind::Network);
+        let http = http.map(|http| {
+            supervisor.http = http.threads;
+            (http.api, http.gateway)
+        });
+        let (http_api, http_gateway) = http.as_ref().copied().unwrap_or_default();
+        let client_dir = path.parent().map(|parent| parent.join(ADMIN_FOLDER)).filter(|dir| dir.is_dir());
+        let (stops, has_stopped) = watch::channel(false);
+        let supervisor = tokio::spawn(supervisor.run(stops));
+        let server = Server { node, cluster, id, address, http_api, http_gateway, client_dir, has_stopped, supervisor };
+        if let Err(error) = http {
+            return server.shutdown().await.and(Err(error));
+        }
+        info!(node = id.0, %cluster, %address, "serving");
+        Ok(server)
+    }
+}
+
+/// Locks a data directory that may be served, and brings the volume around it up to date with the plan.
+fn open(path: &Path, plan: Option<&ClusterPlan>) -> Result<(DataDir, Option<Volume>), ServerError> {
+    let mut directory = DataDir::open(path).or_kind(ErrorKind::Storage)?;
+    let verdict = directory.rollback_verdict();
+    let kept = rollback_verdict::read(&verdict).with_context(|| format!("reading {}", verdict.display()));
+    if let Some(kept) = kept.or_kind(ErrorKind::Storage)? {
+        return Err(ErrorKind::RolledBack.because(kept));
+    }
+    let volume = plan.map(|plan| Volume::around(&mut directory, plan)).transpose()?;
+    Ok((directory, volume))
+}
+
+impl fmt::Debug for ServerBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ServerBuilder").field("dir", &self.dir).field("plan", &self.plan).finish_non_exhaustive()
+    }
+}

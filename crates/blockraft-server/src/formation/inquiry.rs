@@ -1,0 +1,144 @@
+//! The question "who are you?", which empty and running members answer on the lane for native clients.
+//!
+//! Answers are TOML, so that later releases can add fields.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use anyhow::{Context, anyhow};
+use blockraft_node::{InForce, Node, Standing};
+use blockraft_transport::PeerAddress;
+use blockraft_transport_quic::{ClientConnection, ConnectError, Credentials};
+use blockraft_types::{ClusterId, Incarnation, NodeId};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+
+use crate::data_dir::{DataDir, MemberEntry, hex};
+use crate::whereabouts::{self, Whereabouts};
+
+/// A member's answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Answer {
+    Empty(Empty),
+    Running(Running),
+}
+
+/// A member without a data directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Empty {
+    pub(crate) name: String,
+    #[serde(with = "hex")]
+    pub(crate) incarnation: Incarnation,
+    /// The addresses in the member's plan, by name.
+    pub(crate) listed: BTreeMap<String, String>,
+}
+
+/// A member with a data directory, and its configuration in force.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Running {
+    #[serde(with = "hex")]
+    pub(crate) incarnation: Incarnation,
+    /// The log index of the configuration.
+    pub(crate) index: u64,
+    pub(crate) is_committed: bool,
+    pub(crate) next_id: NodeId,
+    pub(crate) genesis: Vec<MemberEntry>,
+    pub(crate) members: Vec<Known>,
+}
+
+/// A member of a configuration.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Known {
+    pub(crate) node: NodeId,
+    #[serde(with = "hex")]
+    pub(crate) incarnation: Incarnation,
+    /// Whether the member votes, with no change of voters under way.
+    pub(crate) is_voter: bool,
+    pub(crate) address: Option<String>,
+}
+
+impl Running {
+    pub(crate) fn addresses(&self) -> Whereabouts {
+        self.members.iter().filter_map(|member| Some((member.node, member.address.as_ref()?.parse().ok()?))).collect()
+    }
+
+    /// The member with this incarnation, if the configuration is committed.
+    pub(crate) fn member(&self, incarnation: Incarnation) -> Option<&Known> {
+        self.members.iter().find(|member| self.is_committed && member.incarnation == incarnation)
+    }
+
+    /// The members that have `address`.
+    pub(crate) fn at(&self, address: &str) -> impl Iterator<Item = &Known> {
+        self.members
+            .iter()
+            .filter(move |member| member.address.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(address)))
+    }
+}
+
+impl Answer {
+    pub(crate) fn encode(&self) -> Option<Bytes> {
+        toml::to_string(self).ok().map(Bytes::from)
+    }
+
+    pub(crate) const fn running(&self) -> Option<&Running> {
+        match self {
+            Self::Running(running) => Some(running),
+            Self::Empty(_) => None,
+        }
+    }
+}
+
+/// Asks the member at `address`.
+pub(crate) async fn ask(
+    address: &PeerAddress,
+    credentials: &Credentials,
+    cluster: ClusterId,
+) -> Result<Answer, anyhow::Error> {
+    let asking = async {
+        let connection =
+            ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
+                ConnectError::Handshake { .. } => {
+                    anyhow!(error).context("no handshake; compare the secrets and the clocks")
+                }
+                _ => anyhow!(error),
+            })?;
+        let answered = connection.request(Bytes::from_static(QUESTION), Bytes::new()).await;
+        connection.close().await;
+        toml::from_slice(&answered?.0).ok().with_context(|| format!("{address} runs a release before 0.2.0"))
+    };
+    timeout(ANSWER_TIMEOUT, asking).await.ok().with_context(|| format!("no answer from {address} in time"))?
+}
+
+/// Answers for a running node, if the head of a request is the question.
+pub(crate) fn answerer(directory: &DataDir, node: &Node) -> impl Fn(&[u8]) -> Option<Bytes> + Send + use<> {
+    let (path, file, memberships) = (directory.path().to_owned(), directory.identity.clone(), node.memberships());
+    move |head| {
+        if head != QUESTION {
+            return None;
+        }
+        let InForce { membership, standing, index, .. } = memberships.borrow().clone();
+        let addresses = whereabouts::of_members(&path, &file, &membership);
+        let known = |(node, incarnation)| Known {
+            node,
+            incarnation,
+            is_voter: membership.is_voter(node) && !membership.is_joint(),
+            address: addresses.get(&node).map(ToString::to_string),
+        };
+        let running = Running {
+            incarnation: file.incarnation,
+            index: index.0,
+            is_committed: standing == Standing::Committed,
+            next_id: membership.next_id(),
+            genesis: file.members.clone(),
+            members: membership.members().map(known).collect(),
+        };
+        Answer::Running(running).encode()
+    }
+}
+
+/// The head of the request.
+pub(crate) const QUESTION: &[u8] = b"blockraft inquiry 1";
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);

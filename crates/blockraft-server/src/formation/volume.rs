@@ -1,0 +1,215 @@
+//! The files beside the data directory of a member that starts with a secret.
+//!
+//! ```text
+//! node/                          the data directory
+//! plan.toml                      the member's name and the list of members, as of the last start
+//! client/                        the folder of the client `admin`, which follows the membership
+//! ca.pem ca.key cluster.toml     the authority, as in the folder that `init` makes
+//! ```
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use anyhow::{Context, ensure};
+use blockraft_client::{ClientConfig, Member};
+use blockraft_node::Node;
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use crate::birth::Birth;
+use crate::certificates::{ADMIN_FOLDER, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, AuthorityFolder, BIRTH, leads_back};
+use crate::data_dir::{DataDir, FORMAT, NodeFile};
+use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::formation::plan::ClusterPlan;
+use crate::formation::secret::ClusterSecret;
+use crate::location::ON_VOLUME;
+use crate::shown_certificate::RENEWAL_DAYS;
+use crate::whereabouts::Whereabouts;
+use crate::{durable_file, whereabouts};
+
+/// The folder of a member.
+#[derive(Clone, Debug)]
+pub(crate) struct Volume(PathBuf);
+
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+struct PlanFile {
+    format: u32,
+    name: String,
+    members: BTreeMap<String, String>,
+}
+
+impl Volume {
+    pub(crate) fn at(path: &Path) -> Self {
+        Self(path.to_owned())
+    }
+
+    /// Checks that a data directory belongs to `plan`, and takes over a newer authority and changed addresses.
+    pub(crate) fn around(directory: &mut DataDir, plan: &ClusterPlan) -> Result<Self, ServerError> {
+        let parent = directory.path().parent().filter(|parent| !parent.as_os_str().is_empty());
+        let volume = Self::at(parent.unwrap_or(Path::new(".")));
+        let last = volume.last_plan().or_kind(ErrorKind::Storage)?;
+        check(directory, plan, last.as_ref()).or_kind(ErrorKind::Configuration)?;
+        volume.update(directory, plan, last).or_kind(ErrorKind::Storage)?;
+        Ok(volume)
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.0
+    }
+
+    fn last_plan(&self) -> Result<Option<PlanFile>, anyhow::Error> {
+        let path = self.0.join(PLAN);
+        let attempt = || format!("reading {}", path.display());
+        match fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            text => toml::from_str(&text.with_context(attempt)?).map(Some).with_context(attempt),
+        }
+    }
+
+    /// Forgets the name of a data directory that is gone.
+    pub(crate) fn forget_plan(&self) -> io::Result<()> {
+        durable_file::remove(&self.0.join(PLAN))
+    }
+
+    fn update(&self, directory: &mut DataDir, plan: &ClusterPlan, last: Option<PlanFile>) -> Result<(), anyhow::Error> {
+        let file = directory.identity.clone();
+        let secret = self.take_authority(&file, &plan.secret)?;
+        let mut addresses = match ClientConfig::load(&self.0.join(ADMIN_FOLDER)) {
+            Ok(client) if client.cluster == file.cluster => {
+                client.members.into_iter().map(|member| (member.node, member.address)).collect()
+            }
+            _ => whereabouts::of_members(directory.path(), &file, &file.genesis()),
+        };
+        let now = PlanFile { format: FORMAT, name: plan.name.clone(), members: plan.listed() };
+        if last.as_ref() != Some(&now) {
+            let mut moved = Whereabouts::new();
+            for (name, old) in last.iter().flat_map(|last| &last.members) {
+                let new = plan.members.get(name).filter(|new| new.as_str() != old);
+                let node = addresses.iter().rfind(|(_, address)| address.as_str() == old).map(|(node, _)| *node);
+                if let Some((node, new)) = node.zip(new) {
+                    info!(node = node.0, old, %new, "member_listed_at_new_address");
+                    moved.insert(node, new.clone());
+                }
+            }
+            moved.insert(file.node, plan.address.clone());
+            whereabouts::tell(directory.path(), &moved)?;
+            directory.identity = NodeFile::read(directory.path())?;
+            durable_file::replace_toml(&self.0.join(PLAN), &now)?;
+            addresses.extend(moved);
+        }
+        addresses.entry(file.node).or_insert_with(|| plan.address.clone());
+        self.write_client(&secret, &addresses)
+    }
+
+    /// Writes the authority of `secret` unless the volume has a later one, and returns the volume's authority.
+    fn take_authority(&self, file: &NodeFile, secret: &ClusterSecret) -> Result<ClusterSecret, anyhow::Error> {
+        let birth = Birth { format: FORMAT, cluster: file.cluster, members: file.members.clone() };
+        let kept = AuthorityFolder::open(&self.0).ok().filter(|kept| kept.birth.cluster == file.cluster);
+        if kept.as_ref().is_none_or(|kept| kept.birth != birth) {
+            durable_file::replace_toml(&self.0.join(BIRTH), &birth)?;
+        }
+        let offered = secret.authority.certificate_pem();
+        if let Some(kept) = kept.map(ClusterSecret::of) {
+            if kept.authority.certificate_pem() == offered {
+                return Ok(kept);
+            }
+            if leads_back(&kept.admin()?, offered)? {
+                let advice = format!("give all members the output of `blockraft secret --ca {}`", self.0.display());
+                warn!(advice, "secret_has_an_outdated_authority");
+                return Ok(kept);
+            }
+        }
+        for (name, text) in [(AUTHORITY_CERTIFICATE, offered), (AUTHORITY_KEY, &secret.authority.key_pem())] {
+            let path = self.0.join(name);
+            durable_file::replace(&path, text.as_bytes()).with_context(|| format!("writing {}", path.display()))?;
+        }
+        Ok(secret.clone())
+    }
+
+    /// Makes the client's folder, or updates its members.
+    pub(crate) fn write_client(&self, secret: &ClusterSecret, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
+        let path = self.0.join(ADMIN_FOLDER);
+        if ClientConfig::load(&path).is_ok_and(|client| client.cluster == secret.cluster()) {
+            return self.save_members(addresses);
+        }
+        ensure!(!path.exists(), "{} is no client folder of this cluster: remove the folder", path.display());
+        let unfinished = path.with_extension("new");
+        if unfinished.exists() {
+            fs::remove_dir_all(&unfinished).with_context(|| format!("removing {}", unfinished.display()))?;
+        }
+        ClientConfig::new(secret.cluster(), members(addresses), secret.admin()?).save(&unfinished)?;
+        durable_file::rename(&unfinished, &path).with_context(|| format!("making {}", path.display()))
+    }
+
+    fn save_members(&self, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
+        let path = self.0.join(ADMIN_FOLDER);
+        let (client, members) = (ClientConfig::load(&path)?, members(addresses));
+        if client.members != members {
+            client.save_members(&path, &members)?;
+        }
+        Ok(())
+    }
+
+    fn renew_client_if_due(&self) -> Result<(), anyhow::Error> {
+        let (path, folder) = (self.0.join(ADMIN_FOLDER), AuthorityFolder::open(&self.0)?);
+        let held = ClientConfig::load(&path)?.credentials;
+        if held.validity()?.days_left() < RENEWAL_DAYS || held.authority_pem != folder.authority().certificate_pem() {
+            folder.renew_client(&path)?;
+        }
+        Ok(())
+    }
+
+    /// Keeps the members and the certificate in the client's folder up to date, until the node stops.
+    pub(crate) async fn keep_client(self, node: Node, file: NodeFile) {
+        let mut memberships = node.memberships();
+        loop {
+            let (volume, file, membership) =
+                (self.clone(), file.clone(), memberships.borrow_and_update().membership.clone());
+            let updating = spawn_blocking(move || {
+                // A new member first replays the configurations from before its admission.
+                if membership.incarnation(file.node).is_some() {
+                    volume.save_members(&whereabouts::of_members(&volume.0.join(ON_VOLUME), &file, &membership))?;
+                }
+                volume.renew_client_if_due()
+            });
+            if let Ok(Err(error)) = updating.await {
+                warn!(error = format!("{error:#}"), "client_folder_not_updated");
+            }
+            if let Ok(Err(_stopped)) = timeout(RENEWAL_CHECK_INTERVAL, memberships.changed()).await {
+                return;
+            }
+        }
+    }
+}
+
+fn check(directory: &DataDir, plan: &ClusterPlan, last: Option<&PlanFile>) -> Result<(), anyhow::Error> {
+    let (path, found, wanted) = (directory.path().display(), directory.identity.cluster, plan.secret.cluster());
+    ensure!(
+        found == wanted,
+        "{path} belongs to cluster {found}, and the secret to cluster {wanted}: use the cluster's own secret, which \
+         `blockraft secret --ca DIR` prints from a folder with ca.key"
+    );
+    ensure!(
+        directory.path().ends_with(ON_VOLUME),
+        "{path} was not made with a secret: start without one, or move the directory to `{ON_VOLUME}` in a folder of its own"
+    );
+    if let Some(PlanFile { name, .. }) = last {
+        ensure!(
+            *name == plan.name,
+            "{path} belongs to the member {name}, not to {}: use that member's own volume, or delete {PLAN} to rename the member",
+            plan.name
+        );
+    }
+    Ok(())
+}
+
+fn members(addresses: &Whereabouts) -> Vec<Member> {
+    addresses.iter().map(|(node, address)| Member { node: *node, address: address.clone() }).collect()
+}
+
+const PLAN: &str = "plan.toml";
+const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(86_400);

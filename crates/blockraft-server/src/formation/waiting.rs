@@ -1,0 +1,166 @@
+//! An empty member asks and answers the others, until it has an identity.
+
+use core::time::Duration;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::anyhow;
+use blockraft_transport::Transport;
+use blockraft_transport_quic::{
+    AdmitAll, ClientListener, ClientRequest, Credentials, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject,
+};
+use blockraft_types::{BootNonce, Incarnation, NodeId};
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use rand::random;
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+use crate::address::listening_for;
+use crate::certificates::ADMIN_FOLDER;
+use crate::data_dir::NodeFile;
+use crate::error::{ErrorKind, OrKind, ServerError, blocking};
+use crate::formation::decision::{Decider, Round, Step};
+use crate::formation::inquiry::{self, Answer, Empty, QUESTION, Running};
+use crate::formation::newcomer::Unfinished;
+use crate::formation::plan::ClusterPlan;
+use crate::formation::volume::Volume;
+use crate::init::draw_reset_key;
+use crate::members::NO_PEERS;
+use crate::settings::Settings;
+use crate::whereabouts::Whereabouts;
+
+/// Waits for an identity, formats the data directory on the volume `dir`, and returns the directory's path.
+pub(crate) async fn until_formatted(
+    dir: &Path,
+    plan: &ClusterPlan,
+    settings: &Settings,
+) -> Result<PathBuf, ServerError> {
+    let (volume, opened) = (Volume::at(dir), dir.to_owned());
+    let unfinished = blocking(move || Unfinished::open(&opened).or_kind(ErrorKind::Storage)).await?;
+    let incarnation = unfinished.incarnation;
+    let (endpoint, questions) = listen(plan, incarnation, settings).or_kind(ErrorKind::Network)?;
+    info!(name = plan.name, address = %endpoint.local_address(), "started_on_empty_volume");
+    let own = Answer::Empty(Empty { name: plan.name.clone(), incarnation, listed: plan.listed() });
+    let decided = tokio::select! {
+        decided = ask_until_decided(&volume, plan, incarnation) => decided,
+        failed = endpoint.failed() => Err(ErrorKind::Network.because(failed)),
+        () = answer(questions, &own) => Err(ErrorKind::Network.because(anyhow!("the socket was closed"))),
+    };
+    endpoint.close().await;
+    let ((file, addresses), secret) = (decided?, plan.secret.clone());
+    info!(name = plan.name, node = file.node.0, "got_identity");
+    let format = move || {
+        volume.forget_plan()?;
+        volume.write_client(&secret, &addresses)?;
+        unfinished.finish(&file, &addresses, &secret)
+    };
+    blocking(move || format().or_kind(ErrorKind::Storage)).await
+}
+
+/// Listens on the member's address under the id 0, which no member has.
+fn listen(
+    plan: &ClusterPlan,
+    incarnation: Incarnation,
+    settings: &Settings,
+) -> Result<(QuicTransport, ClientListener), anyhow::Error> {
+    let (cluster, node) = (plan.secret.cluster(), NodeId(0));
+    Ok(QuicTransport::bind(QuicConfig {
+        listen: settings.listen_for(listening_for(&plan.address)),
+        credentials: plan.secret.authority.issue(&Subject::Node { cluster, node, incarnation })?,
+        cluster,
+        node,
+        incarnation,
+        boot: BootNonce(random()),
+        reset_key: ResetKey::from_bytes(draw_reset_key()),
+        wire_versions: NO_PEERS,
+        policy: Arc::new(AdmitAll),
+        limits: QuicLimits::default(),
+    })?)
+}
+
+async fn answer(questions: ClientListener, own: &Answer) {
+    while let Some(ClientRequest { header, responder, .. }) = questions.accept().await {
+        match own.encode().filter(|_| header == QUESTION) {
+            Some(head) => drop(responder.respond(head, Bytes::new()).await),
+            None => responder.refuse(),
+        }
+    }
+}
+
+async fn ask_until_decided(
+    volume: &Volume,
+    plan: &ClusterPlan,
+    incarnation: Incarnation,
+) -> Result<(NodeFile, Whereabouts), ServerError> {
+    let credentials = plan.secret.admin().or_kind(ErrorKind::Failed)?;
+    let mut decider = Decider::new(plan, incarnation);
+    let mut told: Option<(Step, Instant)> = None;
+    loop {
+        let round = ask_all(plan, &credentials, &decider).await;
+        let step = decider.decide(&round);
+        let is_told = told.as_ref().is_some_and(|(told, at)| *told == step && at.elapsed() < REMINDER_INTERVAL);
+        if !is_told {
+            told = Some((step.clone(), Instant::now()));
+        }
+        match step {
+            Step::Format(file, addresses) => return Ok((file, addresses)),
+            _ if is_told => {}
+            Step::AwaitMembers(obstacles) if obstacles.is_empty() => {
+                info!(first = plan.members.keys().next(), "waiting_for_first_member_to_form_the_cluster");
+            }
+            Step::AwaitMembers(obstacles) => warn!(obstacles, "waiting_for_members"),
+            Step::AwaitAdmission(running) => {
+                let (written, secret, addresses) = (volume.clone(), plan.secret.clone(), running.addresses());
+                blocking(move || written.write_client(&secret, &addresses).or_kind(ErrorKind::Storage)).await?;
+                warn!(advice = advice(volume, plan, &running, &round), "waiting_for_admission");
+            }
+        }
+        sleep(ROUND_PAUSE).await;
+    }
+}
+
+/// Asks all other members. An answer with this member's identity ends the round early.
+async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &Decider<'_>) -> Round {
+    let mut asking = FuturesUnordered::new();
+    for (name, address) in plan.members.iter().filter(|(name, _)| **name != plan.name) {
+        asking.push(async move { (name, inquiry::ask(address, credentials, plan.secret.cluster()).await) });
+    }
+    let mut round = Round::new();
+    while let Some((name, answer)) = asking.next().await {
+        let is_enough = matches!(&answer, Ok(Answer::Running(running)) if decider.identity_in(running).is_some());
+        round.insert(name.clone(), answer.map_err(|error| format!("{error:#}")));
+        if is_enough {
+            break;
+        }
+    }
+    round
+}
+
+fn advice(volume: &Volume, plan: &ClusterPlan, running: &Running, round: &Round) -> String {
+    let command =
+        format!("`blockraft members admit {} --client {}`", plan.address, volume.path().join(ADMIN_FOLDER).display());
+    let Some(old) = running.at(plan.address.as_str()).next() else {
+        return format!("the cluster exists without this member; to add the member, run {command}");
+    };
+    let is_empty = |name: &String| *name == plan.name || matches!(round.get(name), Some(Ok(Answer::Empty(_))));
+    let empty = plan.members.iter().filter(|(name, _)| is_empty(name));
+    let lost = empty.flat_map(|(_, address)| running.at(address.as_str())).filter(|member| member.is_voter).count();
+    let voters = running.members.iter().filter(|member| member.is_voter).count();
+    if 0 < lost && voters <= 2 * lost {
+        return format!(
+            "{lost} of {voters} voters have empty volumes, so the cluster has no majority. Mount their volumes. If those are \
+             lost, follow `blockraft recover --help` on a member with data, and then run {command}"
+        );
+    }
+    format!(
+        "this volume is empty, and node {} had this address. If its volume is lost, replace the node with {command}",
+        old.node
+    )
+}
+
+const ROUND_PAUSE: Duration = Duration::from_millis(500);
+
+/// How often an unchanged reason for waiting is traced.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(30);

@@ -1,0 +1,67 @@
+//! Finds the data directory in the folder that a user names, or forms a lone node there.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+use rand::random_range;
+use tracing::info;
+
+use crate::data_dir::DataDir;
+use crate::init::{self, InitOptions, lone_data_dir};
+
+/// The data directory: `folder` itself, or the only one inside.
+pub(crate) fn find(folder: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
+    let lone = lone_data_dir(folder);
+    let found =
+        [folder.to_owned(), lone.clone(), folder.join(ON_VOLUME)].into_iter().find(|path| DataDir::exists(path));
+    if found.as_ref() == Some(&lone) && !is_lone(&lone) {
+        bail!("{} holds several members; name one with --data", folder.display());
+    }
+    Ok(found)
+}
+
+/// Forms a cluster of one node in `folder`, and returns the data directory.
+pub(crate) fn form_lone(folder: &Path, address: SocketAddr) -> Result<PathBuf, anyhow::Error> {
+    init::run(InitOptions { dir: folder.to_owned(), addresses: vec![free_port(address)?] })
+        .with_context(|| format!("forming a cluster of one node in {}", folder.display()))?;
+    info!(dir = %folder.display(), "formed_lone_node");
+    Ok(lone_data_dir(folder))
+}
+
+/// The settings file of the data directory, or else the file in the folder that was named.
+pub(crate) fn settings_file(named: &Path, data_dir: Option<&Path>) -> PathBuf {
+    data_dir.map(|own| own.join(SETTINGS)).filter(|own| own.exists()).unwrap_or_else(|| named.join(SETTINGS))
+}
+
+/// Whether the directory was formed for a lone node.
+pub(crate) fn is_lone(path: &Path) -> bool {
+    path.parent().is_some_and(|folder| lone_data_dir(folder) == path && !folder.join("node-2").exists())
+}
+
+/// Returns `address`, with a free port in place of port 0.
+pub(crate) fn free_port(address: SocketAddr) -> Result<SocketAddr, anyhow::Error> {
+    if address.port() != 0 {
+        return Ok(address);
+    }
+    let socket = UdpSocket::bind(address).with_context(|| format!("finding a free port on {}", address.ip()))?;
+    Ok(socket.local_addr()?)
+}
+
+/// A free address on loopback that is likely to be free after a restart too.
+pub(crate) fn lasting_address() -> SocketAddr {
+    let at = |port| SocketAddr::new(LONE_ADDRESS.ip(), port);
+    (0..64).map(|_| at(random_range(LASTING_PORTS))).find(|address| UdpSocket::bind(address).is_ok()).unwrap_or(at(0))
+}
+
+/// The listen address of the program's lone node.
+pub(crate) const LONE_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4001);
+
+/// The data directory on the volume of a member that was started with a secret.
+pub(crate) const ON_VOLUME: &str = "node";
+
+pub(crate) const SETTINGS: &str = "blockraft.toml";
+
+/// Ports that Linux doesn't give to outgoing sockets.
+const LASTING_PORTS: Range<u16> = 61_000..u16::MAX;

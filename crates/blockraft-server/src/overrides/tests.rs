@@ -1,0 +1,63 @@
+//! Tests of settings from variables.
+
+use std::fs;
+
+use super::{Overrides, SettingsFile, kind_of};
+use crate::settings::{BESIDE, Beside, COLLECT, Settings};
+
+fn read(file: &str, variables: &[(&str, &str)]) -> Result<(Settings, Beside), String> {
+    let path = tempfile::NamedTempFile::new().expect("a temporary file");
+    fs::write(&path, file).expect("written");
+    let mut overrides = Overrides::default();
+    overrides.set("log_bytes_max", "3".to_owned());
+    overrides.add_variables(variables.iter().map(|(name, text)| (format!("BLOCKRAFT_{name}").into(), text.into())));
+    overrides.over(SettingsFile::Required(path.path())).map_err(|error| format!("{error:#}"))
+}
+
+#[test]
+fn every_setting_has_a_variable() {
+    let fields = format!("{:#?}", Settings::default());
+    let fields: Vec<&str> = fields.lines().filter_map(|line| Some(line.trim().split_once(':')?.0)).collect();
+    assert!(fields.contains(&"listen") && kind_of("no_such").is_none());
+    for setting in fields.iter().chain(&BESIDE).chain(&COLLECT) {
+        assert!(kind_of(setting).is_some(), "{setting}");
+    }
+}
+
+#[test]
+fn a_flag_beats_a_variable_which_beats_the_file_unless_empty() {
+    let file = "log_bytes_max = 1\nlog_entries_max = 1\nlog_seconds_max = 1\n";
+    let variables =
+        [("LOG_BYTES_MAX", "2"), ("LOG_ENTRIES_MAX", "2_000\r"), ("LOG_SECONDS_MAX", ""), ("PORT", "tcp://x")];
+    let (settings, _) = read(file, &variables).expect("valid");
+    assert_eq!([settings.log_bytes_max, settings.log_entries_max, settings.log_seconds_max], [3, 2_000, 1].map(Some));
+}
+
+#[test]
+fn variables_mean_the_same_as_lines_of_the_file() {
+    let file = "http_api = '127.0.0.1:1'\nhttp_gateway = 'off'\nhttp_insecure = true\ncollect = 'continuous'\nhttp_kubo_version = '1'";
+    let variables = [
+        ("HTTP_API", "localhost:1"),
+        ("HTTP_GATEWAY", "off"),
+        ("HTTP_INSECURE", "True"),
+        ("COLLECT", "\"continuous\""),
+        ("HTTP_KUBO_VERSION", "1"),
+    ];
+    assert_eq!(read("", &variables).expect("valid"), read(file, &[]).expect("valid"));
+    let (_, beside) = read("", &[("RENEW_FROM", "ca")]).expect("valid");
+    assert_eq!(beside.renew_from, std::path::absolute("ca").ok());
+}
+
+#[test]
+fn a_wrong_value_is_refused_with_the_name_of_its_variable() {
+    for wrong in [
+        ("HEARTBEAT_MS", "1s"),
+        ("HEARTBEAT_MS", "99999999999"),
+        ("HTTP_INSECURE", "maybe"),
+        ("LISTEN", "4001"),
+        ("COLLECT", "daily"),
+    ] {
+        let error = read("", &[wrong]).expect_err(wrong.1);
+        assert!(error.contains(wrong.0), "{error}");
+    }
+}

@@ -1,0 +1,6 @@
+//! The four parts of a node, default or custom, and the safety rules around custom parts.
+
+pub(crate) mod custom;
+pub(crate) mod guarded;
+pub(crate) mod record;
+pub(crate) mod stores;

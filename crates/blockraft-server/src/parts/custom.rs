@@ -1,0 +1,116 @@
+//! The functions with which a program opens its own parts, and their arguments.
+
+use std::error::Error;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use blockraft_blocks::BlockStore;
+use blockraft_catalog::table::Table;
+use blockraft_log::LogStore;
+use blockraft_transport::{Peer, Transport};
+use blockraft_transport_quic::Credentials;
+use blockraft_types::ClusterId;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use thiserror::Error;
+
+/// Why a custom part can't be opened.
+pub type PartError = Box<dyn Error + Send + Sync>;
+
+/// Where and how to open a custom log, block store or table.
+#[derive(Clone, Debug)]
+pub struct StoreContext {
+    pub(crate) path: PathBuf,
+    pub(crate) is_new: bool,
+}
+
+impl StoreContext {
+    /// A path inside the data directory that is reserved for this store. The server creates nothing there.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Whether the node has never started. Only then may a missing store be created; later, report an error.
+    ///
+    /// The store may exist all the same, after a first start that failed.
+    #[must_use]
+    pub const fn is_new(&self) -> bool {
+        self.is_new
+    }
+}
+
+/// The identity and address of a custom transport.
+#[derive(Clone, Debug)]
+pub struct TransportContext {
+    pub(crate) cluster: ClusterId,
+    pub(crate) peer: Peer,
+    pub(crate) address: SocketAddr,
+    pub(crate) credentials: Credentials,
+}
+
+impl TransportContext {
+    /// The cluster. Nodes of other clusters must not be reported as peers.
+    #[must_use]
+    pub const fn cluster(&self) -> ClusterId {
+        self.cluster
+    }
+
+    /// This node, as the transports of other members must report it.
+    #[must_use]
+    pub const fn peer(&self) -> Peer {
+        self.peer
+    }
+
+    /// The address at which other members expect this node; 0.0.0.0 with the port for a member with a host name.
+    #[must_use]
+    pub const fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// The node's certificate and key at this start, and the cluster's authority, for a transport with TLS.
+    #[must_use]
+    pub const fn credentials(&self) -> &Credentials {
+        &self.credentials
+    }
+}
+
+/// Opens a part.
+pub(crate) type Opener<C, T> = Box<dyn FnOnce(C) -> BoxFuture<'static, Result<T, OpenFailed>> + Send>;
+
+#[derive(Debug, Error)]
+#[error("opening the custom {part}")]
+pub(crate) struct OpenFailed {
+    part: &'static str,
+    source: PartError,
+}
+
+/// The stores that a program replaces.
+#[derive(Default)]
+pub(crate) struct CustomStores {
+    pub(crate) log: Option<Opener<StoreContext, Box<dyn LogStore>>>,
+    pub(crate) blocks: Option<Opener<StoreContext, Arc<dyn BlockStore>>>,
+    pub(crate) table: Option<Opener<StoreContext, Arc<dyn Table>>>,
+}
+
+/// The parts that a program replaces.
+#[derive(Default)]
+pub(crate) struct CustomParts {
+    pub(crate) stores: CustomStores,
+    pub(crate) transport: Option<Opener<TransportContext, Arc<dyn Transport>>>,
+}
+
+/// Boxes a program's function, whose part `erase` turns into a trait object.
+pub(crate) fn opener<C, T: 'static, U: 'static, F>(
+    part: &'static str,
+    open: impl FnOnce(C) -> F + Send + 'static,
+    erase: fn(T) -> U,
+) -> Opener<C, U>
+where
+    F: Future<Output = Result<T, PartError>> + Send + 'static,
+{
+    Box::new(move |context| {
+        open(context).map(move |opened| opened.map(erase).map_err(|source| OpenFailed { part, source })).boxed()
+    })
+}

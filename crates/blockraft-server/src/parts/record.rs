@@ -1,0 +1,92 @@
+//! The file `custom-parts`, which ties a data directory to the stores of its first start.
+//!
+//! With an empty store in place of the used one, a member would forget its votes or its blocks.
+
+use std::collections::BTreeSet;
+use std::{fs, io};
+
+use anyhow::{Context, anyhow};
+use blockraft_log::LogStore;
+use blockraft_log_rocksdb::RocksLog;
+use blockraft_types::GroupId;
+use serde::{Deserialize, Serialize};
+
+use crate::data_dir::DataDir;
+use crate::durable_file;
+use crate::error::{ErrorKind, OrKind, ServerError};
+
+/// The contents of the file. Without custom stores there is no file.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Record {
+    format: u32,
+    /// The replaced stores, by the folder of the default store.
+    custom: BTreeSet<String>,
+    /// Whether a node has started on the stores.
+    pub(crate) used: bool,
+}
+
+impl Record {
+    /// Checks that `custom` names the stores of the earlier starts, or records them for the first start.
+    pub(crate) fn settle(directory: &DataDir, custom: BTreeSet<String>) -> Result<Option<Self>, ServerError> {
+        let record = match Self::read(directory).or_kind(ErrorKind::Storage)? {
+            Some(record) if record.custom == custom => record,
+            Some(record) => return Err(mismatch(&record.custom, &custom)),
+            None if custom.is_empty() => return Ok(None),
+            None if has_run(directory).or_kind(ErrorKind::Storage)? => return Err(mismatch(&BTreeSet::new(), &custom)),
+            None => Self { format: FORMAT, custom, used: false },
+        };
+        if !record.used {
+            record.write(directory)?;
+            // Without the unused default stores, earlier releases and `blockraft recover` refuse the directory too.
+            for unused in record.custom.iter().map(|name| directory.path().join(name)).filter(|path| path.exists()) {
+                let removed = fs::remove_dir_all(&unused).with_context(|| format!("removing {}", unused.display()));
+                removed.or_kind(ErrorKind::Storage)?;
+            }
+        }
+        Ok(Some(record))
+    }
+
+    /// Records that the stores hold the state of a node.
+    pub(crate) fn mark_used(self, directory: &DataDir) -> Result<(), ServerError> {
+        if self.used { Ok(()) } else { Self { used: true, ..self }.write(directory) }
+    }
+
+    fn read(directory: &DataDir) -> Result<Option<Self>, anyhow::Error> {
+        let path = directory.path().join(FILE);
+        let attempt = || format!("reading {}", path.display());
+        let record: Self = match fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            text => toml::from_str(&text.with_context(attempt)?).with_context(attempt)?,
+        };
+        anyhow::ensure!(
+            record.format == FORMAT,
+            "{} has format {}: use a newer release",
+            path.display(),
+            record.format
+        );
+        Ok(Some(record))
+    }
+
+    fn write(&self, directory: &DataDir) -> Result<(), ServerError> {
+        durable_file::replace_toml(&directory.path().join(FILE), self).or_kind(ErrorKind::Storage)
+    }
+}
+
+fn has_run(directory: &DataDir) -> Result<bool, anyhow::Error> {
+    Ok(RocksLog::open(directory.log()).context("opening the log")?.load(GroupId(0))?.is_some())
+}
+
+fn mismatch(before: &BTreeSet<String>, now: &BTreeSet<String>) -> ServerError {
+    let [before, now] = [before, now].map(|names| match names.is_empty() {
+        true => "the default stores".to_owned(),
+        false => format!("custom stores for {}", Vec::from_iter(names.iter().map(String::as_str)).join(" and ")),
+    });
+    ErrorKind::Configuration.because(anyhow!(
+        "the data directory was first started with {before}, and now with {now}: use the first stores, or replace the \
+         member by a new one"
+    ))
+}
+
+const FILE: &str = "custom-parts";
+const FORMAT: u32 = 1;

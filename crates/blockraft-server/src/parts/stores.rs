@@ -1,0 +1,136 @@
+//! Opens the log, the catalog's table and the block store of a data directory.
+
+use std::sync::Arc;
+
+use anyhow::{Context, anyhow};
+use blockraft_blocks::BlockStore;
+use blockraft_blocks_segment::{Options as SegmentOptions, Recovered, SegmentStore};
+use blockraft_catalog::table::Table;
+use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
+use blockraft_log::{LogState, LogStore};
+use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
+use blockraft_node::{NodeConfig, lost_tail};
+use tracing::warn;
+
+use crate::data_dir::DataDir;
+use crate::error::{ErrorKind, OrKind, ServerError, blocking};
+use crate::open_files::OpenFiles;
+use crate::parts::custom::{CustomStores, Opener, StoreContext};
+use crate::parts::record::Record;
+use crate::recover;
+
+/// The opened stores.
+pub(crate) struct Stores {
+    pub(crate) log: Box<dyn LogStore>,
+    pub(crate) blocks: Arc<dyn BlockStore>,
+    pub(crate) table: Arc<dyn Table>,
+    /// To be marked as used once the node has started.
+    pub(crate) record: Option<Record>,
+}
+
+impl Stores {
+    pub(crate) async fn open(
+        directory: &Arc<DataDir>,
+        custom: CustomStores,
+        config: &NodeConfig,
+        reserve_bytes: Option<u64>,
+    ) -> Result<Self, ServerError> {
+        let CustomStores { log, blocks, table } = custom;
+        let replaced = [("log", log.is_some()), ("blocks", blocks.is_some()), ("catalog", table.is_some())];
+        let replaced =
+            replaced.iter().filter(|(_, is_custom)| *is_custom).map(|(name, _)| (*name).to_owned()).collect();
+        let locked = Arc::clone(directory);
+        let record = blocking(move || Record::settle(&locked, replaced)).await?;
+        let was_used = record.as_ref().is_some_and(|record| record.used);
+        let opening = Opening { directory, is_new: !was_used };
+        let files = OpenFiles::claim();
+
+        let table = opening.store("catalog", table, move |directory| open_table(directory, files)).await?;
+        let (judged, catalog) = (config.clone(), Arc::clone(&table));
+        let log = opening.store("log", log, move |directory| open_log(directory, files, &judged, &catalog)).await?;
+        if was_used && log.load(config.group).or_kind(ErrorKind::Storage)?.is_none() {
+            return Err(ErrorKind::LogDamaged.because(anyhow!(
+                "the log is empty, although the node has run: without its votes the node must not take part; open the \
+                 log of the earlier starts, or replace the member"
+            )));
+        }
+        let blocks =
+            opening.store("blocks", blocks, move |directory| open_blocks(directory, files, reserve_bytes)).await?;
+        Ok(Self { log, blocks, table, record })
+    }
+}
+
+struct Opening<'a> {
+    directory: &'a Arc<DataDir>,
+    is_new: bool,
+}
+
+impl Opening<'_> {
+    async fn store<T: Send + 'static>(
+        &self,
+        name: &str,
+        custom: Option<Opener<StoreContext, T>>,
+        default: impl FnOnce(&DataDir) -> Result<T, anyhow::Error> + Send + 'static,
+    ) -> Result<T, ServerError> {
+        let directory = Arc::clone(self.directory);
+        let Some(open) = custom else { return blocking(move || default(&directory).or_kind(ErrorKind::Storage)).await };
+        let path = directory.path().join(name).with_extension("custom");
+        open(StoreContext { path, is_new: self.is_new }).await.or_kind(ErrorKind::Storage)
+    }
+}
+
+fn open_table(directory: &DataDir, files: OpenFiles) -> Result<Arc<dyn Table>, anyhow::Error> {
+    let files = u32::try_from(files.database).unwrap_or(u32::MAX);
+    let table = RocksTable::open_bounded(&directory.catalog(), &RocksTableOptions::default(), files);
+    Ok(Arc::new(table.context("opening the catalog")?))
+}
+
+fn open_log(
+    directory: &DataDir,
+    files: OpenFiles,
+    config: &NodeConfig,
+    table: &Arc<dyn Table>,
+) -> Result<Box<dyn LogStore>, anyhow::Error> {
+    recover::put_in_place(directory)?;
+    // `judge` runs before RocksDB changes any file of a log that has lost its tail: if the node refuses to start, the
+    // files stay as evidence.
+    let may_go_on = |_, left: &LogState| lost_tail::judge(config, Arc::clone(table), left);
+    let log = RocksLog::open_bounded(directory.log(), RocksLogConfig::default(), files.database, may_go_on);
+    Ok(Box::new(log.context("opening the log")?))
+}
+
+fn open_blocks(
+    directory: &DataDir,
+    files: OpenFiles,
+    reserve_bytes: Option<u64>,
+) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
+    let defaults = SegmentOptions::default();
+    let options = SegmentOptions { reserve_bytes: reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
+    let blocks = SegmentStore::open_existing_bounded(directory.blocks(), options, files.store())
+        .context("opening the block store")?;
+    warn_of_damage(blocks.recovered());
+    Ok(Arc::new(blocks))
+}
+
+/// Reports damage in the block store.
+///
+/// Reads and the log let other members repair damaged blocks; a lone node has no other members.
+fn warn_of_damage(recovered: &Recovered) {
+    let Recovered { damaged, gaps, lost_segments, .. } = recovered;
+    for block in damaged.iter().take(DAMAGE_LINES_MAX) {
+        warn!(block = %block.multihash, segment = block.segment, "block_damaged");
+    }
+    for gap in gaps.iter().take(DAMAGE_LINES_MAX) {
+        warn!(segment = gap.segment, offset = gap.offset, bytes = gap.bytes, "segment_unreadable_in_part");
+    }
+    for segment in lost_segments.iter().take(DAMAGE_LINES_MAX) {
+        warn!(segment, "segment_lost");
+    }
+    if !damaged.is_empty() || !gaps.is_empty() || !lost_segments.is_empty() {
+        let (blocks, stretches, segments) = (damaged.len(), gaps.len(), lost_segments.len());
+        warn!(blocks, stretches, segments, "block_store_damaged");
+    }
+}
+
+/// How many damaged items of each kind are reported one by one.
+const DAMAGE_LINES_MAX: usize = 100;

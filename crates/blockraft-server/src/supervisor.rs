@@ -1,0 +1,179 @@
+//! Runs the tasks around a node until a stop, a failure or the node's removal, and then closes everything.
+
+use core::time::Duration;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::anyhow;
+use blockraft_node::{Node, Standing, StopReason};
+use blockraft_service::{About, Service};
+use blockraft_transport::Transport;
+use blockraft_transport_quic::ClientListener;
+use blockraft_types::{LogIndex, NodeId};
+use tokio::sync::watch;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+use crate::assembly::Assembled;
+use crate::data_dir::DataDir;
+use crate::error::{ErrorKind, Removed, ServerError};
+use crate::formation::{inquiry, newcomer};
+use crate::http_threads::HttpThreads;
+use crate::members::{Disowned, KnownMembers};
+use crate::whereabouts::Newcomer;
+use crate::{lost_keys, rollback_verdict, shown_certificate, upgrade, whereabouts, witness_file};
+
+/// The owner of a running node.
+pub(crate) struct Supervisor {
+    assembled: Assembled,
+    service: Service,
+    pub(crate) tasks: JoinSet<()>,
+    pub(crate) http: Option<HttpThreads>,
+    directory: Arc<DataDir>,
+}
+
+impl Supervisor {
+    /// Starts the tasks that every server has.
+    pub(crate) fn new(
+        directory: Arc<DataDir>,
+        (assembled, clients): (Assembled, ClientListener),
+        renew_from: Option<PathBuf>,
+        started: Instant,
+    ) -> Self {
+        let Assembled { node, quic, transport, addresses, refused_keys, .. } = &assembled;
+        let (path, file) = (directory.path(), &directory.identity);
+        let about = About { release: env!("CARGO_PKG_VERSION").to_owned(), started, addresses: addresses.clone() };
+        let service = Service::new(node.clone(), about);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(service.clone().run_with(clients, inquiry::answerer(&directory, node)));
+        tasks.spawn(upgrade::finish(node.clone()));
+        tasks.spawn(witness_file::keep(node.clone(), directory.witness()));
+        tasks.spawn(whereabouts::spread(Newcomer {
+            path: path.to_owned(),
+            node: node.clone(),
+            ourselves: (file.node, file.incarnation),
+            transport: Arc::downgrade(transport),
+        }));
+        tasks.spawn(lost_keys::follow(node.clone(), Arc::downgrade(quic), directory.lost_keys(), refused_keys.clone()));
+        tasks.spawn(shown_certificate::keep(
+            path.to_owned(),
+            renew_from,
+            Arc::downgrade(quic),
+            directory.credentials.clone(),
+        ));
+        tasks.spawn(newcomer::become_voter(node.clone(), file.node, path.to_owned()));
+        Self { assembled, service, tasks, http: None, directory }
+    }
+
+    /// Serves until the receivers of `has_stopped` are gone, or the node has to stop. The stores close once both holds.
+    pub(crate) async fn run(mut self, has_stopped: watch::Sender<bool>) -> Result<(), ServerError> {
+        let ended = self.serve(has_stopped.closed()).await;
+        if let Err(error) = &ended {
+            rollback_verdict::keep(&self.directory.rollback_verdict(), error.causes());
+        }
+        self.tasks.shutdown().await;
+        if let Some(http) = self.http.take() {
+            http.stop().await;
+        }
+        self.assembled.quic.close().await;
+        has_stopped.send_replace(true);
+        has_stopped.closed().await;
+        self.close_stores().await;
+        ended
+    }
+
+    async fn serve(&self, told_to_stop: impl Future<Output = ()>) -> Result<(), ServerError> {
+        let Assembled { node, policy, quic, .. } = &self.assembled;
+        let id = self.directory.identity.node;
+        let ended = tokio::select! {
+            biased;
+            Some(index) = follow_members(node, id, policy) => Err(ErrorKind::Removed.because(Removed::ByEntry { node: id, index })),
+            why = policy.disowned(node.roles()) => Err(ended_by_others(id, why)),
+            failed = quic.failed() => Err(ErrorKind::Network.because(failed)),
+            reason = node.stopped() => return report(reason),
+            () = told_to_stop => Ok(()),
+        };
+        info!(node = id.0, "stopping");
+        // Answers the pending requests before the node stops; from here on, clients ask other members.
+        tokio::join!(self.service.finish(LAST_ANSWERS_TIMEOUT), node.finish(LAST_ANSWERS_TIMEOUT));
+        let _late = tokio::join!(timeout(ANSWERS_ARRIVE_TIMEOUT, quic.answers_arrived()), sleep(FRAMES_LEAVE));
+        match timeout(STOP_TIMEOUT, node.shutdown()).await {
+            Ok(reason) => report(reason).and(ended),
+            Err(_) => Err(ErrorKind::Failed
+                .because(anyhow!("the node did not stop within {STOP_TIMEOUT:?} and is ended as it is"))),
+        }
+    }
+
+    /// Closes the stores after their last user, and then unlocks the data directory. Stops waiting for that in time.
+    async fn close_stores(self) {
+        let Self { assembled: Assembled { node, blocks, table, .. }, service, directory, .. } = self;
+        drop((node, service));
+        let closing = tokio::spawn(async move {
+            while 1 < Arc::strong_count(&blocks) || 1 < Arc::strong_count(&table) {
+                sleep(USERS_LOOK_INTERVAL).await;
+            }
+            // A store waits for its threads when dropped.
+            spawn_blocking(move || drop((blocks, table, directory))).await
+        });
+        if timeout(CLOSE_TIMEOUT, closing).await.is_err() {
+            warn!(advice = "a clone of the node is still in use, or a disk hangs", "stores_still_open");
+        }
+    }
+}
+
+fn ended_by_others(node: NodeId, why: Disowned) -> ServerError {
+    match why {
+        Disowned::Removed { by } => ErrorKind::Removed.because(Removed::AsPeerSays { node, by }),
+        Disowned::PerhapsRemoved { by } => ErrorKind::Failed.because(anyhow!(
+            "node {by} says that node {node} was removed from the cluster, and node {node} has heard no leader for 15 seconds. \
+             If `blockraft recover` was run by mistake while a majority was alive, start node {node} again. Before you delete \
+             its data directory, check that `blockraft members list` no longer names the node and that the cluster has your data"
+        )),
+        Disowned::Superseded { by } => ErrorKind::Superseded.because(anyhow!(
+            "node {by} refuses node {node}: another process already runs as node {node}. One of the two data directories is a \
+             copy of the other: delete the copy and never serve it"
+        )),
+    }
+}
+
+/// Tells the transport the members of each configuration, and returns the index of the entry that removed this node.
+///
+/// Returns `None` if the node stops before.
+async fn follow_members(node: &Node, ourselves: NodeId, policy: &KnownMembers) -> Option<LogIndex> {
+    let mut memberships = node.memberships();
+    loop {
+        let in_force = memberships.borrow_and_update().clone();
+        policy.learn(&in_force);
+        if in_force.standing == Standing::Committed && in_force.membership.is_removed(ourselves) {
+            return Some(in_force.index);
+        }
+        memberships.changed().await.ok()?;
+    }
+}
+
+fn report(reason: StopReason) -> Result<(), ServerError> {
+    match reason {
+        StopReason::Shutdown => Ok(()),
+        reason => Err(ErrorKind::Failed.because(anyhow::Error::new(reason).context("the node stopped on its own"))),
+    }
+}
+
+/// How long a stopping node waits for the answers to pending requests.
+const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long answers to other nodes have to leave QUIC's buffers.
+const FRAMES_LEAVE: Duration = Duration::from_millis(50);
+
+/// How long the last answers may take to arrive at clients. A client that died while an answer was on its way delays a
+/// stop by this time.
+const ANSWERS_ARRIVE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a stop may take. Acknowledged writes don't depend on a clean stop.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a shutdown waits until the stores are closed.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+const USERS_LOOK_INTERVAL: Duration = Duration::from_millis(20);

@@ -1,0 +1,6 @@
+//! Tests of servers through the public API.
+
+mod custom_stores;
+mod custom_transport;
+mod lifecycle;
+mod plans;

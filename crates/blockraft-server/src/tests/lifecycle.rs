@@ -1,0 +1,73 @@
+//! Starts, stops and restarts of a lone server, and the kinds of errors.
+
+use std::fs;
+use std::net::TcpListener;
+use std::path::Path;
+
+use blockraft_client::{Client, ClientConfig};
+
+use crate::{ErrorKind, Server, ServerBuilder};
+
+fn lone(dir: &Path) -> ServerBuilder {
+    Server::builder(dir).create_if_missing().set("disk_reserve_bytes", 0)
+}
+
+async fn a_folder_survives_restarts() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let [data, photos] = ["data", "photos"].map(|name| folder.path().join(name));
+    fs::create_dir_all(photos.join("may")).expect("made");
+    fs::write(photos.join("may/1.jpg"), vec![7; 300_000]).expect("written");
+    let mut server = lone(&data).start().await.expect("created");
+    assert_eq!((server.http_api(), server.http_gateway()), (None, None));
+    let (root, cluster) = (server.add(&photos).await.expect("added"), server.cluster());
+    for round in 0..3 {
+        let config = ClientConfig::load(server.client_dir().expect("made")).expect("readable");
+        let _connected_during_the_stop = Client::connect(config).await.expect("connected");
+        server.shutdown().await.expect("stopped");
+        server = lone(&data).set("http_api", "127.0.0.1:0").start().await.expect("opened at once");
+        assert_eq!((server.cluster(), server.http_api().is_some()), (cluster, true));
+        let copy = folder.path().join(format!("copy-{round}"));
+        server.restore(&root, &copy).await.expect("restored");
+        assert_eq!(fs::read(copy.join("may/1.jpg")).expect("readable"), vec![7; 300_000]);
+    }
+    server.shutdown().await.expect("stopped");
+}
+
+#[tokio::test]
+async fn a_folder_survives_restarts_on_one_thread() {
+    a_folder_survives_restarts().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_survives_restarts_in_a_spawned_task() {
+    tokio::spawn(a_folder_survives_restarts()).await.expect("no panic");
+}
+
+#[tokio::test]
+async fn a_refused_start_has_a_kind_and_leaves_nothing_behind() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let data = folder.path().join("data");
+    let kind = async |builder: ServerBuilder| builder.start().await.expect_err("refused").kind();
+    assert_eq!(kind(Server::builder(&data)).await, ErrorKind::Missing);
+    for (setting, value) in [("no_such", "1"), ("heartbeat_ms", "1s"), ("block_bytes_max", "0"), ("http_key", "absent")]
+    {
+        assert_eq!(kind(lone(&data).set(setting, value)).await, ErrorKind::Configuration, "{setting}");
+    }
+    assert!(!data.exists());
+
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    assert_eq!(kind(lone(&data).set("http_api", taken.local_addr().expect("bound"))).await, ErrorKind::Network);
+    let server = lone(&data).start().await.expect("the failed start has closed its parts");
+    assert_eq!(kind(lone(&data)).await, ErrorKind::Locked);
+    server.shutdown().await.expect("stopped");
+}
+
+#[tokio::test]
+async fn a_server_notices_the_end_of_its_node() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let server = lone(folder.path()).start().await.expect("created");
+    server.node().shutdown().await;
+    server.stopped().await;
+    server.shutdown().await.expect("a shutdown is no failure");
+    lone(folder.path()).start().await.expect("opened").shutdown().await.expect("stopped");
+}

@@ -1,0 +1,77 @@
+//! Secrets and lists of members as people type them, and volumes that don't fit a plan.
+
+use std::fs;
+
+use crate::data_dir::NodeFile;
+use crate::location::lasting_address;
+use crate::{ClusterPlan, ClusterSecret, ErrorKind, SecretError, Server};
+
+#[test]
+fn a_secret_survives_editors_and_shells_and_other_texts_are_refused_without_a_quote() {
+    let secret = ClusterSecret::generate().expect("made");
+    let text = secret.to_text();
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    let read = |bytes: Vec<u8>| {
+        fs::write(&file, bytes).expect("written");
+        ClusterSecret::read(&file)
+    };
+    let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let wide = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for variant in [text.trim_end().into(), text.replace('\n', "\n    ").into(), windows.into(), wide] {
+        assert_eq!(read(variant).expect("read").to_text(), text);
+    }
+    let other = ClusterSecret::generate().expect("made");
+    let mixed = text.replace(&secret.authority.key_pem(), &other.authority.key_pem());
+    for wrong in ["", "hunter2", &text[..text.len() - 40], &mixed] {
+        assert!(matches!(read(wrong.into()), Err(SecretError::Malformed)), "{wrong}");
+    }
+    assert!(!format!("{secret:?}").contains("KEY"));
+}
+
+#[test]
+fn spellings_of_a_list_give_one_plan_and_mistakes_are_named() {
+    let secret = ClusterSecret::generate().expect("made");
+    let plan = |name, members| ClusterPlan::new(name, members, secret.clone()).map(|plan| plan.listed());
+    let plain = plan("a", "a=a.example:1,b=b.example:1").expect("valid");
+    for spelling in ["b.example:1, a.example:1,", "A = A.example:1\r\nb=b.example:1\r\n", "\"a.example:1 b.example:1\""]
+    {
+        assert_eq!(plan("A\r", spelling).expect(spelling), plain);
+    }
+    for (members, said) in [
+        ("b:1,c:1", "not among the members (b, c)"),
+        ("a:1,a:2", "a is listed twice"),
+        ("a=h:1,b=h:1", "h:1 is listed twice"),
+        ("10.0.0.1:1", "needs a name"),
+        ("a=0.0.0.0:1", "can't reach"),
+        ("a=h", "\"a=h\""),
+    ] {
+        let error = plan("a", members).expect_err(members).to_string();
+        assert!(error.contains(said), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_volume_follows_its_address_and_refuses_another_name_or_secret() {
+    let volume = tempfile::tempdir().expect("a temporary directory");
+    let [secret, other] = [(); 2].map(|()| ClusterSecret::generate().expect("made"));
+    let start = |name: &str, address, secret: &ClusterSecret| {
+        let plan = ClusterPlan::new(name, &format!("{name}={address}"), secret.clone()).expect("valid");
+        Server::builder(volume.path()).member_of(plan).start()
+    };
+    for address in [lasting_address(), lasting_address()] {
+        let server = start("a", address, &secret).await.expect("started");
+        assert_eq!((server.cluster(), server.address()), (secret.cluster(), address));
+        server.shutdown().await.expect("stopped");
+    }
+    for (name, secret) in [("b", &secret), ("a", &other)] {
+        assert_eq!(start(name, lasting_address(), secret).await.expect_err("refused").kind(), ErrorKind::Configuration);
+    }
+
+    let data_dir = volume.path().join("node");
+    let first = NodeFile::read(&data_dir).expect("readable").incarnation;
+    fs::remove_file(data_dir.join("node.toml")).expect("removed");
+    assert_eq!(start("a", lasting_address(), &secret).await.expect_err("the stores stay").kind(), ErrorKind::Storage);
+    fs::remove_dir_all(&data_dir).expect("removed");
+    start("a", lasting_address(), &secret).await.expect("started").shutdown().await.expect("stopped");
+    assert_ne!(NodeFile::read(&data_dir).expect("readable").incarnation, first);
+}

@@ -1,0 +1,68 @@
+//! `blockraft members admit`.
+
+use blockraft_client::{ChangeMembersError, Member};
+use blockraft_server::{AdmitError, Admitted, address, admit};
+use blockraft_transport::PeerAddress;
+use clap::Args;
+use serde_json::json;
+
+use crate::connection::ConnectionArguments;
+use crate::exit::{Exit, Failure, of_unavailable};
+use crate::output::Output;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct AdmitArguments {
+    /// The address of the waiting member, as in `serve --members`
+    #[arg(value_name = "HOST:PORT", value_parser = address::parse)]
+    address: PeerAddress,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let AdmitArguments { address, connection } = arguments;
+    let admitted = admit(&connection.config()?, &address).await.map_err(|error| failure(&address, &error))?;
+    let Admitted { node, replaced, is_voter, .. } = admitted;
+    let state = if is_voter { "votes" } else { "is catching up, and then votes" };
+    let instead: Vec<String> = replaced.iter().map(|old| format!("; node {old} was removed")).collect();
+    output.line(
+        format_args!("node {node} at {address} {state}{}", instead.concat()),
+        || json!({ "node": node.0, "replaced": replaced, "votes": is_voter }),
+    )?;
+    let mut members = connection.saved_members();
+    if !members.iter().any(|member| member.node == node) {
+        members.retain(|member| member.address != address && !replaced.contains(&member.node));
+        members.push(Member { node, address });
+        if let Err(failure) = connection.save_members(&members) {
+            output.warn(failure.message);
+        }
+    }
+    output.remark("other client folders than this one and those on the members' volumes need `blockraft members save`");
+    Ok(Exit::Done)
+}
+
+fn failure(address: &PeerAddress, error: &AdmitError) -> Failure {
+    let failure = Failure::failed(format_args!("admitting {address}"), error);
+    match error {
+        AdmitError::Connect(error) => Failure::connect(error),
+        AdmitError::NoNewcomer(_) => failure.hint("start the member there first, with `blockraft serve --members`"),
+        AdmitError::Change(ChangeMembersError::Unknown { .. }) => {
+            Failure { exit: Exit::Unknown, ..failure }.hint(AGAIN)
+        }
+        AdmitError::Change(ChangeMembersError::Unavailable(why)) => {
+            Failure { exit: of_unavailable(why), ..failure }.hint(AGAIN)
+        }
+        AdmitError::TimedOut => failure.hint(AGAIN),
+        _ => failure,
+    }
+}
+
+const AGAIN: &str =
+    "repeating the command is safe; if a majority of the volumes is lost, see `blockraft recover --help`";
+
+const AFTER_HELP: &str = "\
+The member gets a new id, copies all data, and then votes. A member that had the same address is removed permanently.
+The command waits for the vote until --timeout; after that, the member goes on by itself.
+
+JSON: {\"node\", \"replaced\": the removed ids, \"votes\"}";

@@ -1,0 +1,55 @@
+//! `blockraft secret`.
+
+use std::path::PathBuf;
+
+use blockraft_server::ClusterSecret;
+use blockraft_server::certificates::AuthorityFolder;
+use blockraft_transport_quic::pki::files::write_secret;
+use clap::Args;
+use serde_json::json;
+
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+
+/// Make the secret with which members form a cluster on empty volumes.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct SecretArguments {
+    /// The new file, readable by its owner only; instead of standard output
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Give the secret of an existing cluster, from a member's volume or the folder that `init` made
+    #[arg(long, value_name = "DIR")]
+    ca: Option<PathBuf>,
+}
+
+pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let secret = match &arguments.ca {
+        Some(ca) => ClusterSecret::of(AuthorityFolder::open(ca).map_err(|error| Failure::certificate(&error))?),
+        None => ClusterSecret::generate().map_err(|error| Failure::failed("making a secret", &error))?,
+    };
+    let (cluster, text) = (secret.cluster().to_string(), secret.to_text());
+    match &arguments.out {
+        None => output.line(text.trim_end(), || json!({ "cluster": cluster, "secret": text }))?,
+        Some(out) => {
+            let file = out.display().to_string();
+            write_secret(out, text.as_bytes())
+                .map_err(|error| Failure::failed(format_args!("writing {file}"), &error))?;
+            output.line(
+                format_args!("wrote the secret of cluster {cluster} to {file}"),
+                || json!({ "cluster": cluster, "file": file }),
+            )?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+const AFTER_HELP: &str = "\
+Example, with the second command on each of the three hosts:
+  blockraft secret --out cluster.secret
+  blockraft serve --data /srv/blockraft --secret-file cluster.secret \\
+      --name db-1 --members db-1:4001,db-2:4001,db-3:4001
+
+The holder of the secret can read, change and delete all data. Each cluster needs its own secret.
+
+JSON: {\"cluster\", \"secret\"}, or {\"cluster\", \"file\"} with --out";

@@ -1,0 +1,203 @@
+//! Runs the containers of the files in `deploy` as processes: folders stand for mounts, and loopback ports for hosts.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use serde_json::Value;
+use tempfile::TempDir;
+use yaml_rust2::{Yaml, YamlLoader};
+
+use crate::harness::{PATIENCE, Run, program, run_in, wait_until};
+use crate::http_client::HttpClient;
+use crate::trio::free_addresses;
+
+/// A container as its file describes it.
+struct Container {
+    /// The host name in the network of the containers.
+    host: String,
+    arguments: Vec<String>,
+    variables: Vec<(String, String)>,
+    volume: String,
+    secret: String,
+    /// The paths of the health checks.
+    probes: Vec<String>,
+}
+
+/// Containers, numbered from 0. Their processes are killed when the value is dropped.
+pub(crate) struct Deployment {
+    folder: TempDir,
+    containers: Vec<Container>,
+    addresses: Vec<String>,
+    running: Vec<Option<Child>>,
+}
+
+impl Deployment {
+    pub(crate) fn compose() -> Self {
+        let file = load("compose.yaml");
+        let container = |(name, service): (&Yaml, &Yaml)| {
+            let field = |key: &str| if service[key].is_badvalue() { &service["<<"][key] } else { &service[key] };
+            let check = texts(&field("healthcheck")["test"]).pop().unwrap();
+            Container {
+                host: text(name),
+                arguments: texts(field("command")),
+                variables: field("environment")
+                    .as_hash()
+                    .unwrap()
+                    .iter()
+                    .map(|(name, value)| (text(name), text(value)))
+                    .collect(),
+                volume: text(&field("volumes")[0]).split_once(':').unwrap().1.to_owned(),
+                secret: format!("/run/secrets/{}", text(&field("secrets")[0])),
+                probes: vec![check.split_once(":5001").unwrap().1.to_owned()],
+            }
+        };
+        Self::of(file[0]["services"].as_hash().unwrap().iter().map(container).collect())
+    }
+
+    pub(crate) fn kubernetes() -> Self {
+        let set = load("kubernetes.yaml").remove(0);
+        let template = &set["spec"]["template"]["spec"]["containers"][0];
+        let container = |ordinal| {
+            let pod = format!("{}-{ordinal}", text(&set["metadata"]["name"]));
+            let variable = |entry: &Yaml| match entry["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
+                Some("metadata.name") => (text(&entry["name"]), pod.clone()),
+                _ => (text(&entry["name"]), text(&entry["value"])),
+            };
+            Container {
+                host: format!("{pod}.{}", text(&set["spec"]["serviceName"])),
+                arguments: texts(&template["args"]),
+                variables: template["env"].as_vec().unwrap().iter().map(variable).collect(),
+                volume: text(&template["volumeMounts"][0]["mountPath"]),
+                secret: text(&template["volumeMounts"][1]["mountPath"]) + "/cluster",
+                probes: ["startupProbe", "livenessProbe", "readinessProbe"]
+                    .map(|probe| text(&template[probe]["httpGet"]["path"]))
+                    .into(),
+            }
+        };
+        Self::of((0..set["spec"]["replicas"].as_i64().unwrap()).map(container).collect())
+    }
+
+    fn of(containers: Vec<Container>) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("secret"), run_in(folder.path(), &["secret"], b"").stdout).unwrap();
+        let (addresses, running) = (free_addresses(containers.len()), containers.iter().map(|_| None).collect());
+        Self { folder, containers, addresses, running }
+    }
+
+    /// The program with the environment of a container.
+    fn program(&self, number: usize) -> Command {
+        let Container { variables, volume, secret, .. } = &self.containers[number];
+        let mut command = program(self.folder.path());
+        for (name, value) in variables {
+            let mut value = value.replace(secret, "secret").replace(volume, &format!("volume-{number}"));
+            for (container, address) in self.containers.iter().zip(&self.addresses) {
+                value = value.replace(&format!("{}:4001", container.host), address);
+            }
+            assert!(
+                !value.starts_with('/') && !value.contains(":4001"),
+                "{name} leads outside of the deployment: {value}"
+            );
+            command.env(name, if value.starts_with("0.0.0.0:") { "127.0.0.1:0" } else { &value });
+        }
+        // Timeouts so long that a busy machine causes no elections, and no reserved disk space, for small file systems.
+        command.env("BLOCKRAFT_ELECTION_MIN_MS", "600").env("BLOCKRAFT_ELECTION_MAX_MS", "1200");
+        command.env("BLOCKRAFT_DISK_RESERVE_BYTES", "0").stdin(Stdio::null());
+        command
+    }
+
+    pub(crate) fn volume(&self, number: usize) -> PathBuf {
+        self.folder.path().join(format!("volume-{number}"))
+    }
+
+    /// Starts a container, and waits until its process listens.
+    pub(crate) fn start(&mut self, number: usize) {
+        fs::create_dir_all(self.volume(number).join("lost+found")).unwrap();
+        let log = fs::File::create(self.volume(number).with_extension("log")).unwrap();
+        let mut command = self.program(number);
+        self.running[number] =
+            Some(command.args(&self.containers[number].arguments).stdout(Stdio::null()).stderr(log).spawn().unwrap());
+        self.line_with(number, &format!("address={}", self.addresses[number]));
+    }
+
+    pub(crate) fn kill(&mut self, number: usize) {
+        if let Some(mut process) = self.running[number].take() {
+            process.kill().unwrap();
+            process.wait().unwrap();
+        }
+    }
+
+    pub(crate) fn wipe(&mut self, number: usize) {
+        self.kill(number);
+        fs::remove_dir_all(self.volume(number)).unwrap();
+    }
+
+    fn traces(&self, number: usize) -> String {
+        fs::read_to_string(self.volume(number).with_extension("log")).unwrap_or_default()
+    }
+
+    /// Waits for a line in the traces since the container's last start.
+    pub(crate) fn line_with(&self, number: usize, words: &str) -> String {
+        let found = || {
+            self.traces(number)
+                .split_inclusive('\n')
+                .find(|line| line.contains(words) && line.ends_with('\n'))
+                .map(str::to_owned)
+        };
+        wait_until(words, PATIENCE, || found().is_some());
+        found().unwrap()
+    }
+
+    /// Waits until all containers pass their health checks.
+    pub(crate) fn until_healthy(&self) {
+        for (number, container) in self.containers.iter().enumerate() {
+            self.line_with(number, " serving ");
+            let http = HttpClient::from_traces(&self.traces(number)).unwrap();
+            for probe in &container.probes {
+                wait_until(probe, PATIENCE, || http.request(&format!("GET {probe}"), None).status == 200);
+            }
+        }
+    }
+
+    /// Runs the program inside a container.
+    pub(crate) fn exec(&self, number: usize, arguments: &str) -> Run {
+        let ran = self.program(number).args(arguments.split(' ')).output().unwrap();
+        Run { code: ran.status.code().unwrap(), stdout: ran.stdout, stderr: String::from_utf8(ran.stderr).unwrap() }
+    }
+
+    /// Runs the program, which must succeed, and returns the printed JSON objects.
+    pub(crate) fn done(&self, number: usize, arguments: &str) -> Vec<Value> {
+        let run = self.exec(number, &format!("{arguments} --json"));
+        assert_eq!(run.code, 0, "{arguments}: {}{}", run.text(), run.stderr);
+        run.objects()
+    }
+
+    /// Puts `text` as a block, from a container.
+    pub(crate) fn put(&self, number: usize, text: &str, seconds: u32) -> Run {
+        fs::write(self.folder.path().join("block"), text).unwrap();
+        self.exec(number, &format!("put --quiet --timeout {seconds} block"))
+    }
+}
+
+impl Drop for Deployment {
+    #[expect(clippy::print_stderr, reason = "the output of a failed test")]
+    fn drop(&mut self) {
+        for number in 0..self.containers.len() {
+            self.kill(number);
+            eprintln!("container {number}:\n{}", self.traces(number));
+        }
+    }
+}
+
+fn load(name: &str) -> Vec<Yaml> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy").join(name);
+    YamlLoader::load_from_str(&fs::read_to_string(path).unwrap()).unwrap()
+}
+
+fn text(value: &Yaml) -> String {
+    value.as_str().unwrap().to_owned()
+}
+
+fn texts(list: &Yaml) -> Vec<String> {
+    list.as_vec().unwrap().iter().map(text).collect()
+}
