@@ -5,6 +5,7 @@
 //! on a ready machine.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool talks to its terminal")]
 
+mod api;
 mod arrows;
 mod bench;
 mod ci;
@@ -29,6 +30,8 @@ mod planting;
 mod process;
 mod seeded;
 mod source;
+mod suites;
+mod tool;
 mod workspace;
 
 use std::process::ExitCode;
@@ -74,10 +77,13 @@ commands! {
     Dist(dist::Dist),
     Clients(clients::Clients),
     Ci(ci::Ci),
+    Api(api::Api),
     Tidy(tidy::Tidy),
     Arrows(arrows::Arrows),
     #[command(hide = true)]
     Janitor(janitor::Janitor),
+    #[command(hide = true)]
+    Runner(suites::runner::Runner),
 }
 
 fn main() -> ExitCode {

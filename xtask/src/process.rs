@@ -29,7 +29,7 @@ pub(crate) fn run(command: &mut Command, limit: Duration) -> Result<()> {
     judge(command, wait(child, limit)?)
 }
 
-/// Like [`run`], and hands each line of standard output to `line` too.
+/// Like [`run`], but hands each line of standard output to `line` instead of printing it.
 pub(crate) fn run_lines(command: &mut Command, limit: Duration, mut line: impl FnMut(&str) + Send) -> Result<()> {
     eprintln!("$ {}", shown(command));
     let mut child =
@@ -38,7 +38,6 @@ pub(crate) fn run_lines(command: &mut Command, limit: Duration, mut line: impl F
     let status = thread::scope(|scope| {
         scope.spawn(move || {
             for text in BufReader::new(output).lines().map_while(Result::ok) {
-                println!("{text}");
                 line(&text);
             }
         });

@@ -2,10 +2,14 @@
 //!
 //! No source file contains a mistake. `tests/mistakes` lists them, and the build compiles a copy of the sources in
 //! which each mistake can be chosen at run time. For members of the workspace, cargo calls a script in front of
-//! `rustc`, and the script replaces the crate by its copy. Dependencies are shared with every other build.
+//! `rustc`, and the script replaces the crate by its copy. Dependencies are shared with every other build
+//! that selects the same packages. So that selecting the whole workspace costs little, the script replaces all crates
+//! that neither the simulator nor a test for mistakes needs by an empty file.
 
-mod sources;
+pub(crate) mod selection;
+pub(crate) mod sources;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
@@ -13,17 +17,24 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::workspace::Workspace;
+use crate::seeded::selection::Selection;
+use crate::workspace::{Member, Workspace};
 
 /// Makes `cargo` build with mistakes that can be switched on. The programs go to the returned folder, never to the
 /// folder of programs without mistakes.
 pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<PathBuf> {
     let target = workspace.root().join("target/seeded");
-    sources::copy(workspace, &target.join("sources"))?;
+    let (selection, members) = (Selection::find(workspace)?, workspace.members()?);
+    sources::copy(workspace, &selection, &target.join("sources"))?;
+    let mut tested = selection.packages();
+    tested.insert("blockraft-sim");
+    let [needed, tested] = [needed(&members, &tested), tested].map(|names| Vec::from_iter(names).join("|"));
+    // When the lists change, so does the file, and cargo compiles the emptied crates again.
+    sources::update(&target.join("empty.rs"), format!("// {needed}\n// {tested}\n").as_bytes())?;
     // Cargo tells builds apart by the script's name, not by its content: another way to build needs another name.
     let script = target.join("rustc-with-mistakes");
     let write = || {
-        fs::write(&script, IN_FRONT_OF_RUSTC)?;
+        fs::write(&script, IN_FRONT_OF_RUSTC.replace("NEEDED", &needed).replace("TESTED", &tested))?;
         fs::set_permissions(&script, fs::Permissions::from_mode(0o755))
     };
     write().with_context(|| format!("can't write {}", script.display()))?;
@@ -34,13 +45,35 @@ pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<P
     Ok(target)
 }
 
+/// The libraries that the tests of `tested` are built from.
+fn needed<'a>(members: &'a [Member], tested: &BTreeSet<&'a str>) -> BTreeSet<&'a str> {
+    let (mut needed, mut open) = (BTreeSet::new(), Vec::from_iter(tested.iter().copied()));
+    while let Some(name) = open.pop() {
+        if needed.insert(name)
+            && let Some(member) = members.iter().find(|member| member.name == name)
+        {
+            let for_tests = member.tests_need.iter().filter(|_| tested.contains(name));
+            open.extend(member.needs.iter().chain(for_tests).map(String::as_str));
+        }
+    }
+    needed
+}
+
 /// The arguments are a command line of `rustc`. Lints are capped, since wrong texts leave variables unused, and worse.
 const IN_FRONT_OF_RUSTC: &str = r#"#!/bin/sh
 sources=${0%/*}/sources
+empty=${0%/*}/empty.rs
+case $CARGO_PKG_NAME in
+    TESTED) empty= ;;
+    NEEDED) case " $* " in *" --test "*) ;; *) empty= ;; esac ;;
+esac
 for argument do
     shift
     case $argument in
-        crates/*/src/lib.rs) if [ -f "$sources/$argument" ]; then argument=$sources/$argument; fi ;;
+        */lib.rs)
+            if [ -n "$empty" ]; then argument=$empty
+            elif [ -f "$sources/$argument" ]; then argument=$sources/$argument
+            fi ;;
     esac
     set -- "$@" "$argument"
 done

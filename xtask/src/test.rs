@@ -1,12 +1,13 @@
 //! `cargo xtask test`: sets up the machine, runs every test and prints the totals.
 
+use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::Args;
 
-use crate::process;
 use crate::setup;
+use crate::suites;
 use crate::workspace::Workspace;
 
 /// Set up the machine if need be, then run every test
@@ -16,6 +17,14 @@ pub(crate) struct Test {
     #[arg(long, default_value_t = 40)]
     minutes: u64,
 
+    /// How many test binaries run at once; with 1, output appears without delay
+    #[arg(long, value_name = "N", default_value_t = suites::OVERLAP)]
+    overlap: NonZeroUsize,
+
+    /// Leave out the longest test binaries, and name them
+    #[arg(long)]
+    quick: bool,
+
     /// Arguments for `cargo test` in place of `--workspace`, for instance `-- -p blockraft-core`
     #[arg(last = true)]
     arguments: Vec<String>,
@@ -24,18 +33,24 @@ pub(crate) struct Test {
 impl Test {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         setup::ensure(workspace)?;
-        let mut cargo = workspace.cargo();
-        cargo.args(["test", "--locked"]);
+        let mut cargo = suites::cargo_test(workspace)?;
         if self.arguments.is_empty() {
             cargo.arg("--workspace");
         } else {
             cargo.args(&self.arguments);
         }
-        let started = Instant::now();
-        let mut tally = Tally::default();
-        let result = process::run_lines(&mut cargo, Duration::from_secs(self.minutes * 60), |line| tally.take(line));
+        let (started, limit) = (Instant::now(), Duration::from_secs(self.minutes.saturating_mul(60)));
+        let (mut tally, mut found) = (Tally::default(), Vec::new());
+        let doctests = suites::collect(&mut cargo, limit, &mut found, |line| tally.take(line));
+        found.retain(|suite| !(self.quick && NOT_QUICK.contains(&suite.name().as_str())));
+        found.sort_by_key(|suite| LONGEST.iter().position(|name| *name == suite.name()).unwrap_or(LONGEST.len()));
+        let others =
+            suites::run(&found, self.overlap, limit.saturating_sub(started.elapsed()), |line| tally.take(line));
         println!("\n{tally}, {} s", started.elapsed().as_secs());
-        result.context("not every test passed")
+        if self.quick {
+            println!("Left out: {}.", NOT_QUICK.join(", "));
+        }
+        others.and(doctests).context("not every test passed")
     }
 }
 
@@ -69,6 +84,21 @@ impl std::fmt::Display for Tally {
         write!(f, "{} tests passed, {} failed, in {} suites", self.passed, self.failed, self.suites)
     }
 }
+
+/// The suites that `--quick` leaves out.
+const NOT_QUICK: [&str; 2] = ["blockraft/cli", "blockraft-sim/blockraft_sim"];
+
+/// These suites start first, so that none runs alone at the end.
+const LONGEST: [&str; 8] = [
+    "blockraft/cli",
+    "blockraft-tests/cluster",
+    "blockraft-sim/blockraft_sim",
+    "blockraft-catalog/blockraft_catalog",
+    "blockraft-transport-quic/blockraft_transport_quic",
+    "blockraft-node/blockraft_node",
+    "blockraft-sim/core",
+    "xtask/xtask",
+];
 
 #[cfg(test)]
 mod tests {

@@ -13,8 +13,9 @@ use crate::workspace::Workspace;
 pub(crate) fn programs(workspace: &Workspace) -> Result<PathBuf> {
     let mut build = workspace.cargo();
     // With the tests' targets included, features are the same as in the step `test`, and hardly any crate is built
-    // again.
-    build.args(["build", "--workspace", "--bins", "--tests", "--locked"]);
+    // again. `--bins` would compile xtask with those features too, and replace the running program.
+    build.args(["build", "--workspace", "--tests", "--locked"]);
+    build.args(["--bin", "blockraft", "--bin", "blockraft-load", "--bin", "blockraft-sim"]);
     process::run(&mut build, Duration::from_secs(45 * 60))?;
     Ok(programs::target(workspace)?.join("debug"))
 }

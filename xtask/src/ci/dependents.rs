@@ -1,4 +1,7 @@
-//! Uses the repository as strangers do, through a git URL: installs the program, and compiles programs on single crates.
+//! Uses the repository as strangers do, through a git URL: installs the program, and builds programs on single crates.
+
+mod builds;
+mod readme;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,6 +10,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
+use crate::ci::dependents::builds::Builds;
+use crate::ci::dependents::readme::Example;
 use crate::live::programs;
 use crate::live::scratch::Scratch;
 use crate::process;
@@ -21,26 +26,31 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     process::capture(clone.arg(format!("file://{}", workspace.root().display())).arg(&repository))?;
     let _copies = CargosCopies;
     let url = format!("file://{}", repository.display());
-    // Compiled dependencies are shared with the workspace, where their versions and features are the same.
-    let target = programs::target(workspace)?;
+    let git =
+        |arguments: [&str; 2]| process::capture(Command::new("git").arg("--git-dir").arg(&repository).args(arguments));
+    let (commit, manifest) = (git(["rev-parse", "HEAD"])?, git(["show", "HEAD:Cargo.toml"])?);
+    let example = Example::of(&git(["show", "HEAD:README.md"])?, &url)?;
+    let builds = Builds::prepare(&manifest, programs::target(workspace)?, scratch.path(), commit.trim())?;
+    // Without the workspace's configuration, cargo would compile RocksDB again.
+    let config = workspace.root().join(".cargo/config.toml");
 
     let started = Instant::now();
     let installed = scratch.path().join("installed");
-    let mut install = workspace.cargo();
-    install.args(["install", "--locked", "--debug", "--git", &url, "--root"]).arg(&installed).arg("blockraft");
-    // `install --git` ignores the configuration of the current folder, and would compile RocksDB again.
-    install.arg("--config").arg(workspace.root().join(".cargo/config.toml"));
-    // The workspace optimises some of its crates for their tests. This program only has to start.
-    for member in workspace.members()?.iter().filter(|member| member.folder.starts_with("crates")) {
-        install.arg("--config").arg(format!("profile.dev.package.{}.opt-level=0", member.name));
-    }
-    process::run(install.env("CARGO_TARGET_DIR", &target), LIMIT)?;
+    let mut install = builds.cargo("install");
+    install.args(["--locked", "--debug", "--git", &url, "--root"]).arg(&installed).arg("blockraft");
+    process::run(install.arg("--config").arg(&config), LIMIT)?;
     let said = process::capture(Command::new(installed.join("bin/blockraft")).arg("--version"))?;
     println!("Installed {} in {} s.", said.trim(), started.elapsed().as_secs());
 
+    let started = Instant::now();
+    let folder = write_package(workspace, scratch.path(), EXAMPLE, &example)?;
+    process::run(builds.cargo("build").current_dir(folder).args(["--offline", "--config"]).arg(&config), LIMIT)?;
+    readme::run(&mut Command::new(builds.program(EXAMPLE)), &scratch.path().join("empty"))?;
+    println!("Built and ran the README's example in {} s.", started.elapsed().as_secs());
+
     for dependent in DEPENDENTS {
         let started = Instant::now();
-        dependent.check(workspace, &url, scratch.path(), &target)?;
+        dependent.check(workspace, &url, scratch.path(), &builds)?;
         println!("Checked a program on {} in {} s.", dependent.on, started.elapsed().as_secs());
     }
     Ok(())
@@ -55,28 +65,35 @@ struct Dependent {
 }
 
 impl Dependent {
-    fn check(&self, workspace: &Workspace, url: &str, scratch: &Path, target: &Path) -> Result<()> {
+    fn check(&self, workspace: &Workspace, url: &str, scratch: &Path, builds: &Builds) -> Result<()> {
         let Self { on, source, without } = self;
-        let folder = scratch.join(format!("on-{on}"));
-        fs::create_dir_all(folder.join("src"))?;
-        fs::write(folder.join("src/main.rs"), source)?;
-        let manifest = format!(
-            "[package]\nname = \"on-{on}\"\nversion = \"0.0.0\"\nedition = \"2024\"\n\n\
-             [dependencies]\n{on} = {{ git = \"{url}\" }}\n\n[workspace]\n"
-        );
-        fs::write(folder.join("Cargo.toml"), manifest)?;
-        // Cargo keeps the versions that fit, and these were fetched already.
-        let lock = folder.join("Cargo.lock");
-        fs::copy(workspace.root().join("Cargo.lock"), &lock).context("can't copy Cargo.lock")?;
-        let mut check = process::cargo();
-        check.current_dir(&folder).args(["check", "--offline"]).env("CARGO_TARGET_DIR", target);
+        let program = Example { source: (*source).to_owned(), dependencies: format!("{on} = {{ git = \"{url}\" }}") };
+        let folder = write_package(workspace, scratch, &format!("on-{on}"), &program)?;
+        let mut check = builds.cargo("check");
+        check.current_dir(&folder).arg("--offline");
         process::run(check.env_remove("ROCKSDB_LIB_DIR").env_remove("ROCKSDB_STATIC"), LIMIT)?;
-        let needed = fs::read_to_string(&lock).context("cargo left no Cargo.lock")?;
+        let needed = fs::read_to_string(folder.join("Cargo.lock")).context("cargo left no Cargo.lock")?;
         if let Some(heavy) = first_in(&needed, without) {
             bail!("a program that depends on {on} alone needs {heavy}");
         }
         Ok(())
     }
+}
+
+/// Writes a package outside of the workspace, and returns its folder.
+fn write_package(workspace: &Workspace, scratch: &Path, name: &str, program: &Example) -> Result<PathBuf> {
+    let Example { source, dependencies } = program;
+    let folder = scratch.join(name);
+    fs::create_dir_all(folder.join("src"))?;
+    fs::write(folder.join("src/main.rs"), source)?;
+    let manifest = format!(
+        "[package]\nname = \"{name}\"\nversion = \"0.0.0\"\nedition = \"2024\"\n\n\
+         [dependencies]\n{dependencies}\n\n[workspace]\n"
+    );
+    fs::write(folder.join("Cargo.toml"), manifest)?;
+    // Cargo keeps the versions that fit, and these were fetched already.
+    fs::copy(workspace.root().join("Cargo.lock"), folder.join("Cargo.lock")).context("can't copy Cargo.lock")?;
+    Ok(folder)
 }
 
 fn first_in<'a>(lock: &str, packages: &[&'a str]) -> Option<&'a str> {
@@ -114,6 +131,8 @@ const DEPENDENTS: &[Dependent] = &[
         without: &["rocksdb", "librocksdb-sys"],
     },
 ];
+
+const EXAMPLE: &str = "blockraft-readme";
 
 /// A name that no other repository has, since cargo's copies are named after it.
 const REPOSITORY: &str = "blockraft-of-xtask-dependents";

@@ -1,38 +1,92 @@
 //! Runs tests and simulated clusters against known bugs, to prove that the checks find them.
 
+use std::fs;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
+use crate::live::scratch::Scratch;
+use crate::mistakes::Mistake;
 use crate::process;
 use crate::seeded;
+use crate::seeded::selection::Selection;
+use crate::seeded::sources::{self, RECORD};
+use crate::suites;
 use crate::workspace::Workspace;
 
-/// Runs the tests, and then the simulator, in a build with bugs that can be switched on.
+/// Runs the tests for mistakes, and then the simulator, in a build with bugs that can be switched on.
 pub(crate) fn check(workspace: &Workspace) -> Result<()> {
-    let mut tests = workspace.cargo();
-    tests.args(["test", "--locked"]);
-    for package in PACKAGES {
-        tests.args(["--package", package]);
+    let selection = Selection::find(workspace)?;
+    let records = Scratch::claim(None, "seeded")?;
+    // With the whole workspace and a test target, dependencies have the features of the step `test`, and are built.
+    let mut targets = vec!["--workspace"];
+    targets.extend(selection.integration_targets().into_iter().flat_map(|target| ["--test", target]));
+
+    let (mut tests, mut found) = (suites::cargo_test(workspace)?, Vec::new());
+    tests.arg("--lib").args(&targets).arg("--").args(selection.names());
+    seeded::build_with(&mut tests, workspace)?;
+    suites::collect(&mut tests, LIMIT, &mut found, |_| {})?;
+    found.retain(|suite| selection.packages().contains(suite.package.as_str()));
+    for suite in &mut found {
+        suite.environment.push((RECORD.into(), records.path().join(&suite.package).into()));
     }
-    let target = seeded::build_with(&mut tests, workspace)?;
-    process::run(&mut tests, Duration::from_secs(30 * 60))?;
-    // Each mistake gets a minute; most need a tenth of a second.
-    // The tests have built the simulator. Building that package alone would compile its crates with other features.
+    let mut output = String::new();
+    suites::run(&found, suites::OVERLAP, LIMIT, |line| output.push_str(line))?;
+    for name in selection.names() {
+        ensure!(output.contains(&format!("{name} ")), "the test `{name}` is for mistakes, but did not run");
+    }
+
+    let mut build = workspace.cargo();
+    build.args(["build", "--locked", "--bin", "blockraft-sim"]).args(&targets);
+    let target = seeded::build_with(&mut build, workspace)?;
+    process::run(&mut build, LIMIT)?;
     let mut worlds = Command::new(target.join("debug/blockraft-sim"));
-    process::run(worlds.args(["--seeded-bugs", "--seconds", "60"]), Duration::from_secs(15 * 60))
+    // Each mistake gets a minute; most need a tenth of a second.
+    worlds.args(["--seeded-bugs", "--seconds", "60"]).env(RECORD, records.path().join("worlds"));
+    process::run(&mut worlds, Duration::from_secs(15 * 60))?;
+
+    let known = sources::known(workspace)?;
+    all_were_made(&known, records.path())?;
+    println!("All {} mistakes were made, in {} tests and the simulator.", known.len(), selection.names().count());
+    Ok(())
 }
 
-/// The packages with tests that must find mistakes.
-const PACKAGES: [&str; 9] = [
-    "blockraft-blocks",
-    "blockraft-blocks-segment",
-    "blockraft-catalog",
-    "blockraft-core",
-    "blockraft-driver",
-    "blockraft-exchange",
-    "blockraft-log-rocksdb",
-    "blockraft-sim",
-    "blockraft-wire",
-];
+/// Fails unless a wrong text of each mistake ran under the check that has to notice the mistake.
+fn all_were_made(known: &[Mistake], records: &Path) -> Result<()> {
+    let mut left_out = Vec::new();
+    for Mistake { name, noticed_by, .. } in known {
+        if !fs::read_to_string(records.join(noticed_by)).is_ok_and(|made| made.lines().any(|line| line == name)) {
+            left_out.push(format!("{name} (by {noticed_by})"));
+        }
+    }
+    ensure!(
+        left_out.is_empty(),
+        "these mistakes were never made: {}\n  Fix: choose each in a test under `#[cfg(seeded_bugs)]`, or correct \
+         `noticed_by`.",
+        left_out.join(", ")
+    );
+    Ok(())
+}
+
+const LIMIT: Duration = Duration::from_secs(30 * 60);
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::{Mistake, all_were_made};
+
+    #[test]
+    fn a_mistake_counts_only_if_the_named_check_made_it() {
+        let text = "name = 'Lost'\ndoes = ''\nsource = ''\nnoticed_by = 'core'\nplace = []";
+        let known: [Mistake; 1] = [toml::from_str(text).unwrap()];
+        let records = tempfile::tempdir().unwrap();
+        for (check, made) in [("worlds", "Lost\n"), ("core", "LostTail\n"), ("core", "LostTail\nLost\n")] {
+            assert!(all_were_made(&known, records.path()).unwrap_err().to_string().contains("Lost (by core)"));
+            fs::write(records.path().join(check), made).unwrap();
+        }
+        all_were_made(&known, records.path()).unwrap();
+    }
+}

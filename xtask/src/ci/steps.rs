@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::ci::{bare, built, clients, cluster, deny, dependents, seeded};
+use crate::ci::{bare, built, clients, cluster, deny, dependents, doc, seeded};
 use crate::process;
 use crate::workspace::Workspace;
 
@@ -29,14 +29,15 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "deny", about: "licences, banned crates and sources of all dependencies", run: deny::check },
     Step { name: "lock", about: "the lock file of tests/other-rafts fits our crates", run: lock },
     Step { name: "clippy", about: "no warning in any target", run: clippy },
-    Step { name: "doc", about: "the documentation builds without a warning", run: doc },
+    Step { name: "doc", about: "the documentation builds without a warning", run: doc::check },
     Step { name: "test", about: "the README's test command", run: test },
     Step { name: "package", about: "every crate can be packed for a registry", run: package },
     Step {
         name: "dependents",
-        about: "the program installs from a git URL, and core and client build alone",
+        about: "from a git URL, the program installs, the README's example runs, core and client build alone",
         run: dependents::check,
     },
+    Step { name: "sim", about: "2,000 simulated clusters break no law and meet every situation", run: sim },
     Step {
         name: "cluster",
         about: "processes under kills, pauses and changes of members keep every promise",
@@ -47,9 +48,27 @@ pub(crate) const STEPS: &[Step] = &[
         about: "unmodified IPFS clients get right answers, also while the leader is killed",
         run: clients::check,
     },
-    Step { name: "sim", about: "2,000 simulated clusters break no law and meet every situation", run: sim },
     Step { name: "seeded", about: "tests and simulated clusters notice every known mistake", run: seeded::check },
 ];
+
+/// The steps that `--quick` runs in full.
+pub(crate) const QUICK: [&str; 6] = ["fmt", "tidy", "arrows", "bare", "lock", "clippy"];
+
+/// The steps that `--quick` runs in part.
+pub(crate) const SHORTENED: &[Step] = &[
+    Step {
+        name: "test",
+        about: "without the tests of the command line and the simulator's unit tests",
+        run: quick_test,
+    },
+    Step { name: "sim", about: "only 200 simulated clusters, which needn't meet every situation", run: quick_sim },
+];
+
+/// The step that needs only processor time, and runs at the lowest priority beside the steps of [`WAITING`].
+pub(crate) const BACKGROUND: &str = "sim";
+
+/// The steps that spend much of their time on timers and downloads.
+pub(crate) const WAITING: [&str; 2] = ["cluster", "clients"];
 
 fn fmt(workspace: &Workspace) -> Result<()> {
     process::run(workspace.cargo().args(["fmt", "--all", "--check"]), minutes(2))
@@ -78,15 +97,13 @@ fn clippy(workspace: &Workspace) -> Result<()> {
     )
 }
 
-fn doc(workspace: &Workspace) -> Result<()> {
-    let mut cargo = workspace.cargo();
-    cargo.args(["doc", "--workspace", "--no-deps", "--locked"]).env("RUSTDOCFLAGS", "-D warnings");
-    process::run(&mut cargo, minutes(15))
-}
-
 /// Uses the command line, and so tests exactly what users type.
 fn test(workspace: &Workspace) -> Result<()> {
     process::run_quoted(workspace.cargo().args(["xtask", "test"]), minutes(45))
+}
+
+fn quick_test(workspace: &Workspace) -> Result<()> {
+    process::run_quoted(workspace.cargo().args(["xtask", "test", "--quick"]), minutes(45))
 }
 
 /// Packs without building, which would compile every crate once more.
@@ -98,8 +115,14 @@ fn package(workspace: &Workspace) -> Result<()> {
 
 /// The same number of seeds everywhere, however fast the machine: the same seeds lead to the same situations.
 fn sim(workspace: &Workspace) -> Result<()> {
+    let mut simulator = Command::new("nice");
+    simulator.args(["-n", "19"]).arg(built::programs(workspace)?.join("blockraft-sim"));
+    process::run_quoted(simulator.args(["--seeds", "2000", "--all-marks"]), minutes(30))
+}
+
+fn quick_sim(workspace: &Workspace) -> Result<()> {
     let mut simulator = Command::new(built::programs(workspace)?.join("blockraft-sim"));
-    process::run(simulator.args(["--seeds", "2000", "--all-marks"]), minutes(15))
+    process::run(simulator.args(["--seeds", "200"]), minutes(5))
 }
 
 const fn minutes(minutes: u64) -> Duration {

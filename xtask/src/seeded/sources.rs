@@ -8,34 +8,44 @@ use anyhow::{Context, Result, anyhow};
 
 use crate::mistakes::{self, Mistake};
 use crate::planting::{Change, plant};
+use crate::seeded::selection::Selection;
 use crate::workspace::Workspace;
 
-/// Brings the copies below `target` up to date. Files with the right content stay untouched, so that cargo compiles
-/// only changed files.
-pub(crate) fn copy(workspace: &Workspace, target: &Path) -> Result<()> {
-    let files = workspace.files()?;
-    let read =
-        |path: &Path| fs::read(workspace.root().join(path)).with_context(|| format!("can't read {}", path.display()));
-    let mut lists = Vec::new();
-    for path in files.iter().filter_map(|path| path.to_str()).filter(|path| mistakes::is_listed(path)) {
-        lists.push((path, String::from_utf8(read(Path::new(path))?).with_context(|| format!("{path} isn't text"))?));
-    }
-    let known = mistakes::parse(lists.iter().map(|(path, text)| (*path, text.as_str())))?;
+/// Brings the copies below `target` up to date.
+pub(crate) fn copy(workspace: &Workspace, selection: &Selection, target: &Path) -> Result<()> {
+    let known = known(workspace)?;
     let crates = Crates::of(&known)?;
     let mut copied = BTreeSet::new();
-    for path in files.iter().filter(|path| crates.have(path)) {
-        let bytes = crates.with_mistakes(path, read(path)?)?;
-        let copy = target.join(path);
-        if fs::read(&copy).ok().as_ref() != Some(&bytes) {
-            let write = || {
-                copy.parent().map_or(Ok(()), fs::create_dir_all)?;
-                fs::write(&copy, &bytes)
-            };
-            write().with_context(|| format!("can't write {}", copy.display()))?;
+    for path in workspace.files()?.iter().filter(|path| crates.have(path)) {
+        let mut bytes =
+            fs::read(workspace.root().join(path)).with_context(|| format!("can't read {}", path.display()))?;
+        if path.extension().is_some_and(|extension| extension == "rs") {
+            bytes = selection.without_others(path, &String::from_utf8_lossy(&bytes)).into_bytes();
         }
+        let copy = target.join(path);
+        update(&copy, &crates.with_mistakes(path, bytes)?)?;
         copied.insert(copy);
     }
     remove_others(target, &copied).with_context(|| format!("can't tidy up {}", target.display()))
+}
+
+/// All mistakes of the list.
+pub(crate) fn known(workspace: &Workspace) -> Result<Vec<Mistake>> {
+    let (files, mut lists) = (workspace.files()?, Vec::new());
+    for path in files.iter().filter_map(|path| path.to_str()).filter(|path| mistakes::is_listed(path)) {
+        let text = fs::read_to_string(workspace.root().join(path)).with_context(|| format!("can't read {path}"))?;
+        lists.push((path, text));
+    }
+    mistakes::parse(lists.iter().map(|(path, text)| (*path, text.as_str())))
+}
+
+/// Writes a file. A file with the right content stays untouched, so that cargo compiles only changed files.
+pub(crate) fn update(path: &Path, bytes: &[u8]) -> Result<()> {
+    if fs::read(path).is_ok_and(|present| present == bytes) {
+        return Ok(());
+    }
+    let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, bytes));
+    written.with_context(|| format!("can't write {}", path.display()))
 }
 
 /// The mistakes by the folder of the changed crate, such as `crates/blockraft-core`.
@@ -102,7 +112,7 @@ fn folder_of(path: &Path) -> Option<String> {
 /// crate's declarations.
 fn switch(made: &[&Mistake], others: &str) -> String {
     let names: Vec<String> = made.iter().map(|mistake| format!("{:?}", mistake.name)).collect();
-    SWITCH.replace("/* names */", &names.join(", ")).replace("/* others */", others)
+    SWITCH.replace("/* names */", &names.join(", ")).replace("/* others */", others).replace("/* record */", RECORD)
 }
 
 /// Every mistake, with the source and the tests that must notice it.
@@ -125,6 +135,9 @@ fn remove_others(folder: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()>
     Ok(())
 }
 
+/// The variable that names a file. A process appends the name of each mistake when a wrong text first runs.
+pub(crate) const RECORD: &str = "XTASK_MISTAKES_MADE";
+
 /// The simulator reports how long each mistake goes unnoticed, so it needs the whole list.
 const SIMULATOR: &str = "crates/blockraft-sim";
 
@@ -143,7 +156,20 @@ const SWITCH: &str = r#"
 
     #[inline]
     pub fn is_made(number: usize) -> bool {
-        CHOSEN.get() == number
+        CHOSEN.get() == number && record(number)
+    }
+
+    #[cold]
+    fn record(number: usize) -> bool {
+        static RECORDED: [std::sync::Once; ALL.len()] = [const { std::sync::Once::new() }; ALL.len()];
+        RECORDED[number].call_once(|| {
+            let Some(path) = std::env::var_os("/* record */") else { return };
+            // A panic would count as noticing the mistake. A missing line fails the step.
+            if let Ok(mut file) = std::fs::File::options().create(true).append(true).open(path) {
+                let _ = std::io::Write::write_all(&mut file, std::format!("{}\n", ALL[number]).as_bytes());
+            }
+        });
+        true
     }
 
     std::thread_local! {

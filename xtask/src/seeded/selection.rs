@@ -1,0 +1,119 @@
+//! The tests that exist only under `#[cfg(seeded_bugs)]`. The step `test` runs all others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+
+use crate::workspace::Workspace;
+
+/// The selected tests: for each file, their names by the line of the attribute.
+#[derive(Debug)]
+pub(crate) struct Selection(BTreeMap<PathBuf, BTreeMap<usize, String>>);
+
+impl Selection {
+    pub(crate) fn find(workspace: &Workspace) -> Result<Self> {
+        let mut files = Vec::new();
+        for path in workspace.files()? {
+            if path.starts_with("crates") && path.extension().is_some_and(|extension| extension == "rs") {
+                let text = fs::read_to_string(workspace.root().join(&path));
+                files.push((path.clone(), text.with_context(|| format!("can't read {}", path.display()))?));
+            }
+        }
+        Ok(Self::of(&files))
+    }
+
+    fn of(files: &[(PathBuf, String)]) -> Self {
+        let mut modules = Vec::new();
+        for (path, text) in files {
+            let is_root = ["lib.rs", "main.rs", "mod.rs"].iter().any(|root| path.ends_with(root));
+            let folder = if is_root { path.with_file_name("") } else { path.with_extension("") };
+            let seeded = items(text).into_iter().filter(|item| item.is_seeded);
+            modules.extend(seeded.filter_map(|item| Some(folder.join(item.name_after("mod")?))));
+        }
+        let mut selected = BTreeMap::<PathBuf, BTreeMap<usize, String>>::new();
+        for (path, text) in files {
+            let is_seeded = modules.iter().any(|module| path.with_extension("").starts_with(module));
+            for item in items(text).into_iter().filter(|item| is_seeded || item.is_seeded) {
+                if let Some((line, name)) = item.test.zip(item.name_after("fn")) {
+                    selected.entry(path.clone()).or_default().insert(line, name.to_owned());
+                }
+            }
+        }
+        Self(selected)
+    }
+
+    /// The names of the test functions.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        self.0.values().flat_map(BTreeMap::values)
+    }
+
+    /// The packages with selected tests.
+    pub(crate) fn packages(&self) -> BTreeSet<&str> {
+        self.0.keys().filter_map(|path| path.iter().nth(1)?.to_str()).collect()
+    }
+
+    /// The integration test targets with selected tests.
+    pub(crate) fn integration_targets(&self) -> BTreeSet<&str> {
+        let paths = self.0.keys().filter(|path| path.iter().nth(2).is_some_and(|folder| folder == "tests"));
+        paths.filter_map(|path| Some(path.iter().nth(3)?.to_str()?.trim_end_matches(".rs"))).collect()
+    }
+
+    /// Turns the other tests of a file into plain functions, for which no code is generated unless they are called.
+    pub(crate) fn without_others(&self, path: &Path, text: &str) -> String {
+        let is_selected = |number| self.0.get(path).is_some_and(|tests| tests.contains_key(&number));
+        let lines = text.split_inclusive('\n').enumerate();
+        lines.map(|(number, line)| if line.trim() == "#[test]" && !is_selected(number) { "\n" } else { line }).collect()
+    }
+}
+
+/// A line of code, with the attributes above.
+#[derive(Default)]
+struct Item<'a> {
+    code: &'a str,
+    is_seeded: bool,
+    /// The line of the test attribute.
+    test: Option<usize>,
+}
+
+impl<'a> Item<'a> {
+    fn name_after(&self, keyword: &str) -> Option<&'a str> {
+        self.code.split([' ', '(', ';']).skip_while(|word| *word != keyword).nth(1)
+    }
+}
+
+fn items(text: &str) -> Vec<Item<'_>> {
+    let (mut items, mut item) = (Vec::new(), Item::default());
+    for (number, code) in text.lines().map(str::trim).enumerate() {
+        if code.starts_with("#[cfg(") && code.contains("seeded_bugs") && !code.contains("not(seeded_bugs") {
+            item.is_seeded = true;
+        } else if code == "#[test]" || code.starts_with("#[tokio::test") {
+            item.test = Some(number);
+        } else if !code.starts_with("#[") && !code.starts_with("//") {
+            items.push(Item { code, ..std::mem::take(&mut item) });
+        }
+    }
+    items
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Selection;
+
+    #[test]
+    fn only_tests_under_the_attribute_or_in_a_module_under_it_stay_tests() {
+        let mixed = "#[test]\r\nfn plain() {}\n#[test]\n#[cfg(seeded_bugs)]\nfn marked() {}\n";
+        let files = [
+            ("crates/a/src/lib.rs", "#[cfg(seeded_bugs)]\npub mod known;\nmod other;\n"),
+            ("crates/a/src/known/tests.rs", "#[test]\nfn below() {}\n"),
+            ("crates/b/tests/wire/hostile.rs", mixed),
+            ("crates/c/src/known.rs", "#[cfg(not(seeded_bugs))]\n#[test]\nfn never() {}\n"),
+        ];
+        let selection = Selection::of(&files.map(|(path, text)| (path.into(), text.to_owned())));
+        assert!(selection.names().eq(["below", "marked"]));
+        assert_eq!(selection.packages(), ["a", "b"].into());
+        assert_eq!(selection.integration_targets(), ["wire"].into());
+        assert_eq!(selection.without_others(files[2].0.as_ref(), mixed), mixed.replace("#[test]\r", ""));
+    }
+}

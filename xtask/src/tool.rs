@@ -1,0 +1,54 @@
+//! Cargo's third-party subcommands in pinned versions, installed once per machine.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+
+use crate::cache;
+use crate::process;
+
+/// A program with the name of its crate.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tool {
+    pub(crate) name: &'static str,
+    pub(crate) version: &'static str,
+}
+
+impl Tool {
+    /// The program from the `PATH`, from an earlier run, prebuilt from conda-forge, or else compiled.
+    pub(crate) fn find_or_install(self) -> Result<PathBuf> {
+        let Self { name, version } = self;
+        let _lock = cache::lock(name)?;
+        let (prefix, root) = (cache::folder()?.join(format!("{name}-{version}")), cache::folder()?.join("tools"));
+        let [prebuilt, compiled] = [&prefix, &root].map(|folder| folder.join("bin").join(name));
+        if let Some(found) = [Path::new(name), &prebuilt, &compiled].into_iter().find(|path| self.is_at(path)) {
+            return Ok(found.to_owned());
+        }
+        if process::exists("micromamba") {
+            let mut create = Command::new("micromamba");
+            create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"]);
+            create.arg(&prefix).arg(format!("{name}={version}"));
+            if process::run(&mut create, DOWNLOAD_TIME_MAX).is_ok() && self.is_at(&prebuilt) {
+                return Ok(prebuilt);
+            }
+            eprintln!("{name} {version} is not available prebuilt: compiling it.");
+        }
+        let mut cargo = process::cargo();
+        cargo.args(["install", "--locked", "--debug", "--force", "--root"]).arg(&root).arg(format!("{name}@{version}"));
+        // Some tools optimise all their dependencies even in debug builds.
+        cargo.args(["--config", "profile.dev.package.'*'.opt-level=0", "--config", "profile.dev.debug=false"]);
+        process::run(&mut cargo, BUILD_TIME_MAX)
+            .with_context(|| format!("{name} could not be installed; try: cargo install --locked {name}@{version}"))?;
+        Ok(compiled)
+    }
+
+    fn is_at(self, program: &Path) -> bool {
+        process::capture(Command::new(program).arg("--version"))
+            .is_ok_and(|said| said.split_whitespace().nth(1) == Some(self.version))
+    }
+}
+
+const DOWNLOAD_TIME_MAX: Duration = Duration::from_secs(5 * 60);
+const BUILD_TIME_MAX: Duration = Duration::from_secs(45 * 60);
