@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use blockraft_blocks::cid::ParseCidError;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, Member};
 use blockraft_graph::path::{ContentPath, ParsePathError};
@@ -21,7 +22,7 @@ pub(crate) struct ConnectionArguments {
     /// The node to ask first; any node can serve any request
     #[arg(long, value_name = "ID")]
     node: Option<u64>,
-    /// How many seconds one request may take, including all attempts; longer while blocks move over a narrow line
+    /// How many seconds one request may take, including all attempts; longer while blocks move over a slow link
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     timeout: u64,
 }
@@ -135,6 +136,12 @@ pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
         ParsePathError::Cid { text, .. } if text.starts_with("qm") && text.len() == CIDV0_LENGTH => {
             "a CID that begins with Qm, in lower case: the case of its letters matters, and is lost here".to_owned()
         }
+        // Some words are valid multibase, and fail only as bytes.
+        ParsePathError::Cid {
+            source: source @ (ParseCidError::Text | ParseCidError::Varint | ParseCidError::Version { .. }),
+            ..
+        } => format!("{source}; {REFERENCE_HINT}"),
+        ParsePathError::Mutable => format!("{error}; {REFERENCE_HINT}"),
         ParsePathError::Cid { source, .. } => causes(&source),
         error => causes(&error),
     })
@@ -151,6 +158,8 @@ fn trimmed(text: &str) -> &str {
     let line = text.trim_end_matches(['\r', '\n']);
     if line.ends_with('/') { line } else { text }
 }
+
+const REFERENCE_HINT: &str = "if this is a reference, `blockraft ref get NAME` prints its CID";
 
 /// The length of a CIDv0 in characters, always a SHA-256 multihash in base58btc.
 const CIDV0_LENGTH: usize = 46;

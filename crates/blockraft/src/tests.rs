@@ -54,3 +54,32 @@ fn an_address_that_is_none_is_answered_with_what_is_expected() {
         assert!(refused.contains("[::1]:4001"), "{refused}");
     }
 }
+
+#[test]
+fn a_name_in_place_of_a_cid_is_answered_with_ref_get() {
+    for name in ["site", "site/index.html", "blog/index.html", "face", "/ipns/site"] {
+        for command in ["cat", "get", "files", "export", "stat"] {
+            let refused = refused(&["blockraft", command, name]);
+            assert!(refused.contains("`blockraft ref get NAME`"), "{refused}");
+        }
+    }
+    let sha1 = format!("f01551114{}", "00".repeat(20));
+    assert!(!refused(&["blockraft", "cat", &sha1]).contains("ref get"));
+}
+
+#[test]
+fn no_help_names_a_release_by_its_commit() {
+    let is_commit = |word: &str| {
+        word.len() == 7 && word.chars().all(|digit| digit.is_ascii_hexdigit()) && word.parse::<u32>().is_err()
+    };
+    let names_a_commit = |text: &str| text.split(|letter: char| !letter.is_alphanumeric()).any(is_commit);
+    assert!(names_a_commit("Commit 868a06d, which"));
+    let mut commands = vec![Cli::command()];
+    while let Some(mut command) = commands.pop() {
+        commands.extend(command.get_subcommands().cloned());
+        // The values of variables are the user's.
+        command = command.mut_args(|argument| argument.hide_env(true));
+        let help = command.render_long_help().to_string();
+        assert!(!names_a_commit(&help), "{help}");
+    }
+}

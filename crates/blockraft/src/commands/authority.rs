@@ -142,7 +142,7 @@ the certificate that it started with. Then drop the old authority:
 The command changes nothing if a member doesn't answer, or if a member or client still needs the old authority. Afterwards renew
 each member and each client once more, and replace copies of the authority's folder again.
 
-Upgrade all members and clients first. Commit 868a06d, which also calls itself 0.1.0, doesn't send the certificate in which
+Upgrade all members and clients first. The 0.1.0 preview, whose --version also says 0.1.0, doesn't send the certificate in which
 the old authority vouches for the new one, so whoever trusts only the old authority refuses it.
 
 JSON of renew: {\"authority_days\": how many days the new authority lasts}

@@ -76,7 +76,7 @@ pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<
         (true, false) => get_content(paths, to, &arguments, output).await,
         (false, false) => {
             let hint = "a CID alone is a block; write CID/ for the file or folder";
-            Err(Failure::usage("blocks and paths can't be got by one command").hint(hint))
+            Err(Failure::usage("one command can't get both blocks and paths").hint(hint))
         }
     }
 }

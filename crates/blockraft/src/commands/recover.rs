@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 
-/// Go on with one stopped node when a majority of the voters is lost for ever; without --accept-data-loss, only compare
+/// Go on with one stopped node when a majority of the voters is permanently lost; without --accept-data-loss, only compare
 /// data directories.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
@@ -175,7 +175,7 @@ fn shown(ids: &[u64]) -> String {
 }
 
 const AFTER_HELP: &str = "\
-Only when so many voters are lost for ever that the others are no majority. As long as they are, replace the lost ones with
+Only when so many voters are permanently lost that the others are no majority. As long as they are, replace the lost ones with
 `blockraft members replace`.
   1. Stop all nodes that are left, and see which one is furthest, by its log or its catalog:
        blockraft recover --data node-1 --data node-4
@@ -187,7 +187,7 @@ Only when so many voters are lost for ever that the others are no majority. As l
 
 What the lost nodes had committed and the survivor hadn't got is gone, although it was acknowledged. All that stands in the
 survivor's log is kept, also what was never committed: a put or rm that seemed to fail may turn out to be done.
-All other members are removed for ever, and end when the survivor tells them. If a majority of the old voters ever runs again,
+All other members are permanently removed, and end when the survivor tells them. If a majority of the old voters ever runs again,
 it goes on as a cluster of its own and takes what clients send it: destroy their disks. Clients that ran meanwhile may wait for
 entries that are gone: start them anew.
 A node that has its disk but can't vote any more counts as lost: name it too. Its log lost its end, or its `serve` ends with

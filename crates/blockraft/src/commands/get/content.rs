@@ -35,14 +35,15 @@ pub(super) async fn write(
     existing: Existing,
     output: &mut Output,
 ) -> Result<(), Failure> {
-    let to = to.map_or_else(|| last_name(&path), Path::to_owned);
+    let name = last_name(&path);
+    let to = to.unwrap_or(&name);
     let shown = path.to_string();
     let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     let progress = Progress::new(None, output.format());
-    let restored = restore(access, root, &to, existing, &|bytes| progress.advance(bytes)).await;
+    let restored = restore(access, root, to, existing, &|bytes| progress.advance(bytes)).await;
     progress.finish();
-    let Restored { files, bytes, has_skipped_metadata, .. } = restored.map_err(|error| failure(&to, &error))?;
+    let Restored { files, bytes, has_skipped_metadata, .. } = restored.map_err(|error| failure(to, &name, &error))?;
     let to = to.display().to_string();
     let noun = if files == 1 { "file" } else { "files" };
     output.remark(format_args!("{}: {} in {files} {noun}", escaped(&to), size::human(bytes)));
@@ -55,12 +56,16 @@ pub(super) async fn write(
     }
 }
 
-fn failure(target: &Path, error: &RestoreError) -> Failure {
+/// The failure to write the file or folder `name` as `target`.
+fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
     let attempt = |path: &Path| format!("writing {}", escaped(path.display()));
     let failure = Failure::failed(attempt(target), error);
     match error {
         RestoreError::FileExists => failure.hint("replace it with --force, or name another place with --output"),
-        RestoreError::FolderExists => failure.hint("remove the folder, or name another place with --output"),
+        RestoreError::FolderExists => failure.hint(format!(
+            "a folder is never replaced: name a new path with --output, such as {}",
+            escaped(target.join(name).display())
+        )),
         RestoreError::TooManyEntries => failure.hint("get the folders below one by one"),
         RestoreError::Read { path, source } => file_failure(attempt(path), &**source),
         RestoreError::Write { path, source } => Failure::failed(attempt(path), source),
@@ -73,4 +78,17 @@ pub(super) fn last_name(path: &ContentPath) -> PathBuf {
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt;
     path.names.last().map_or_else(|| path.root.to_string().into(), |name| OsStr::from_bytes(name).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use blockraft_files::disk::RestoreError;
+
+    use super::failure;
+
+    #[test]
+    fn an_existing_folder_is_answered_with_a_path_inside() {
+        let hint = failure("Documents".as_ref(), "may.txt".as_ref(), &RestoreError::FolderExists).hint.unwrap();
+        assert!(hint.contains("Documents/may.txt") && !hint.contains("remove"), "{hint}");
+    }
 }
