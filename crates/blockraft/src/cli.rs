@@ -1,5 +1,6 @@
 //! The arguments and commands of the command line.
 
+use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
@@ -35,11 +36,14 @@ use crate::commands::serve::ServeArguments;
 use crate::commands::stat::StatArguments;
 use crate::commands::status::StatusArguments;
 use crate::commands::token::TokenCommand;
+use crate::help_groups::{HELP_COLUMNS_MAX, with_groups};
+use crate::ipfs_habits;
 use crate::output::Format;
 
 /// A replicated, content-addressed block store: every node of a cluster keeps every block, named by its CID.
 #[derive(Debug, Parser)]
-#[command(name = "blockraft", version, max_term_width = 100, after_help = AFTER_HELP, after_long_help = AFTER_LONG_HELP)]
+#[command(name = "blockraft", version, max_term_width = HELP_COLUMNS_MAX)]
+#[command(after_help = AFTER_HELP, after_long_help = AFTER_LONG_HELP)]
 pub(crate) struct Cli {
     /// Print one JSON object per line instead of text
     #[arg(long, global = true)]
@@ -116,7 +120,7 @@ pub(crate) enum Command {
     Authority(AuthorityCommand),
     /// Make the data directory of an invited node, for `serve`
     Join(JoinArguments),
-    /// Go on with one stopped node when a majority of the voters is lost for ever; may lose data
+    /// Go on with one stopped node when a majority of the voters is permanently lost; may lose data
     Recover(RecoverArguments),
 }
 
@@ -131,18 +135,25 @@ pub(crate) enum Asked {
 
 impl Asked {
     /// Parses the command line, and ends the process if the arguments are invalid.
+    pub(crate) fn read() -> Self {
+        Self::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|error| error.exit())
+    }
+
+    /// Parses `line`, which begins with the program's name. Help and version come as errors, as from clap.
     ///
     /// The command `write-manual` is no part of [`Cli`], so neither man pages nor completions mention the command.
-    pub(crate) fn read() -> Self {
+    pub(crate) fn parse(line: &[OsString]) -> Result<Self, clap::Error> {
         let folder = Arg::new("DIR").required(true).value_parser(clap::value_parser!(PathBuf));
         let manual = clap::Command::new(WRITE_MANUAL).hide(true).arg(folder);
-        let matches = without_empty_variables(Cli::command().subcommand(manual)).get_matches();
+        let mut program = without_empty_variables(with_groups(Cli::command()).subcommand(manual));
+        let matches = program.try_get_matches_from_mut(line);
+        let matches = matches.map_err(|refusal| ipfs_habits::explain(&program, line, &refusal).unwrap_or(refusal))?;
         if let Some((WRITE_MANUAL, arguments)) = matches.subcommand()
             && let Some(folder) = arguments.get_one::<PathBuf>("DIR")
         {
-            return Self::Manual(folder.clone());
+            return Ok(Self::Manual(folder.clone()));
         }
-        Self::Command(Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
+        Cli::from_arg_matches(&matches).map(Self::Command)
     }
 }
 
@@ -206,7 +217,8 @@ Examples:
   blockraft serve                        a lone node, in ./blockraft-data
   echo hello | blockraft put             put standard input as a block, print its CID
   blockraft get bafkrei… > hello.txt     get it back
-  blockraft status                       how the cluster is doing";
+  blockraft status                       how the cluster is doing
+  blockraft help add                     the options of a command";
 
 const AFTER_LONG_HELP: &str = "\
 Examples:
@@ -219,6 +231,7 @@ Examples:
   blockraft put --chunk 1MiB movie.mkv   a long file, cut into blocks
   blockraft ls --json                    all blocks, an object per line
   blockraft status                       how the cluster is doing
+  blockraft help add                     the options of a command
 
 A cluster of three on one machine:
   blockraft init --dir cluster
@@ -231,10 +244,10 @@ Exit codes:
   1    failed: nothing was done, or not all of it
   2    the command line can't be understood
   3    absent: at least one block that the command needs is missing
-  4    outcome unknown: a change was sent, and not answered in time by any node; it may have been done, or be done yet
+  4    outcome unknown: no node answered a change in time; the change may take effect, or already has
   5    no member of the cluster can be reached, or the client's own certificate isn't valid now
-  6    serve: the node was removed from its cluster, for ever
-  7    serve: other members have seen the node further than its data directory is, which isn't served again: replace the node
+  6    serve: the node was permanently removed from its cluster
+  7    serve: the data directory was rolled back, as by restoring an old copy; replace the node
   141  whoever read the output has gone away
 Of several, the first of 4, 5, 1, 3 counts.
 

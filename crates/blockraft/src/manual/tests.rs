@@ -10,7 +10,9 @@ fn every_command_has_a_page_that_keeps_the_lines_of_its_examples() {
     let parent = tempfile::tempdir().unwrap();
     let folder = parent.path().join("manual");
     write(&Cli::command(), &folder).unwrap();
-    for page in ["blockraft", "blockraft-serve", "blockraft-members-invite"] {
+    let mut pages = vec!["blockraft".to_owned(), "blockraft-members-invite".to_owned()];
+    pages.extend(Cli::command().get_subcommands().map(|command| format!("blockraft-{command}")));
+    for page in pages {
         let text = fs::read_to_string(folder.join(format!("man1/{page}.1"))).unwrap();
         assert!(text.contains(".SH NAME") && !text.contains("write\\-manual"), "{text}");
     }

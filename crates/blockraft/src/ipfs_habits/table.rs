@@ -1,0 +1,153 @@
+//! The commands and options of Kubo 0.40.1 that this program lacks, with advice.
+//!
+//! Backticks enclose whole command lines, which the tests parse.
+
+/// Commands of `ipfs`, separated by commas, and the advice. A row also covers subcommands without a row of their own.
+pub(super) const COMMANDS: &[(&str, &str)] = &[
+    ("block", "use `blockraft put FILE`, `blockraft get CID`, `blockraft stat CID` or `blockraft rm CID`"),
+    ("block get", "use `blockraft get CID`"),
+    ("block put", "use `blockraft put FILE`, or `blockraft put --codec dag-cbor --hash blake3 FILE`"),
+    ("block rm", "use `blockraft rm CID`"),
+    ("block stat", "use `blockraft stat CID`"),
+    ("cid, multibase", "there is no counterpart; all commands take CIDs of both versions, in any multibase"),
+    ("commands", "use `blockraft --help`"),
+    ("commands completion", "the packages of blockraft include completions for bash, zsh and fish"),
+    ("config", "edit blockraft.toml in the data directory, or use `blockraft serve --config FILE`"),
+    ("daemon", "use `blockraft serve`"),
+    ("shutdown", "send SIGTERM to the process of `blockraft serve`, or press Ctrl-C there"),
+    ("dag export", "use `blockraft export CID`"),
+    ("dag import", "use `blockraft import FILE`"),
+    ("dag resolve, resolve", "`blockraft files CID` shows the CIDs in a folder, and `blockraft dag get CID` any links"),
+    (
+        "dag stat, files stat, object stat",
+        "`blockraft stat CID` measures a block, and `blockraft files CID` lists a folder",
+    ),
+    ("files ls", "use `blockraft files CID`"),
+    ("files read", "use `blockraft cat CID/name`"),
+    (
+        "files chcid, files chmod, files chroot, files cp, files flush, files mkdir, files mv, files rm, files touch, \
+         files write, object patch",
+        "there is no mutable file system; change the folder on the disk, then use `blockraft add --ref NAME DIR`",
+    ),
+    ("filestore", NO_FILESTORE),
+    ("id, diag, ping, stats, repo stat", "use `blockraft status`"),
+    ("key", "there is no IPNS, and references need no key: `blockraft ref set NAME CID`"),
+    ("name", "there is no IPNS; references are names within the cluster: `blockraft ref ls`"),
+    ("name publish, name put", "there is no IPNS; for a name within the cluster, use `blockraft ref set NAME CID`"),
+    ("name resolve, name get", "there is no IPNS; for a name within the cluster, use `blockraft ref get NAME`"),
+    ("log", "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
+    ("mount", "nothing can be mounted; `blockraft get CID/` writes a file or folder to the disk"),
+    ("object", "use `blockraft dag get CID` or `blockraft dag put FILE`"),
+    ("pin remote", "`blockraft pin add CID` pins on all members; to reach another pinning service, use ipfs"),
+    ("pin update", "use `blockraft pin add CID` with the new root, then `blockraft pin rm CID` with the old root"),
+    (
+        "pin verify",
+        "`blockraft pin ls` marks incomplete pins, and `blockraft export CID` verifies each block of a graph",
+    ),
+    ("refs", "`blockraft dag get CID` shows the links of a block; `blockraft ref ls` lists named references"),
+    ("refs local, repo ls", "use `blockraft ls`"),
+    ("repo", "use `blockraft status`, `blockraft ls` or `blockraft gc`"),
+    ("repo gc", "use `blockraft gc --remove`; `blockraft gc` only counts"),
+    ("repo migrate, update", "install the new release, and restart `blockraft serve` on one member after the other"),
+    (
+        "repo verify",
+        "nodes check their blocks in the background; `blockraft export CID` verifies each block of a graph",
+    ),
+    ("version, repo version", "use `blockraft --version`"),
+    ("bootstrap, swarm", "the peers of a node are the members of its cluster: `blockraft members list`"),
+    (
+        "bitswap, dht, provide, routing",
+        "nodes don't join the public IPFS network; `blockraft has CID` asks the cluster for a block",
+    ),
+    ("p2p, pubsub", "there is no counterpart: nodes don't speak libp2p"),
+];
+
+/// A command of both programs (empty for any), options of `ipfs` separated by spaces, and the advice.
+pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
+    ("add", "--pin", "pinning is the default; for --pin=false, use `blockraft add --no-pin FILE`"),
+    ("add", "--pin-name", "add first, then use `blockraft pin add --name NAME CID`"),
+    ("add", "--to-files", "there is no mutable file system; to name the CID, use `blockraft add --ref NAME FILE`"),
+    (
+        "add",
+        "--chunker -s --hash --inline --inline-limit --max-directory-links --max-file-links --max-hamt-fanout --trickle -t",
+        "a profile fixes the layout, as in `blockraft add --profile unixfs-v1-2025 FILE`; for other layouts, export a \
+         CAR file from ipfs and use `blockraft import FILE`",
+    ),
+    ("add", "--raw-leaves", "raw leaves are the default; `blockraft add --cid-version 0 FILE` makes none"),
+    (
+        "add",
+        "--mode --mtime --mtime-nsecs --preserve-mode --preserve-mtime",
+        "modes and times aren't added; to keep them, export a CAR file from ipfs and use `blockraft import FILE`",
+    ),
+    (
+        "add",
+        "--ignore --ignore-rules-path",
+        "there are no ignore rules; name the wanted paths: `blockraft add --wrap-with-directory FILE DIR`",
+    ),
+    ("add", "--dereference-args --dereference-symlinks", "there is no counterpart; add a copy made with cp -RL"),
+    ("add", "--empty-dirs -E", "empty folders are always added; leave the option out"),
+    ("add", "--nocopy --fscache", NO_FILESTORE),
+    ("add", "--fast-provide-root --fast-provide-wait", NO_NETWORK),
+    ("add", "--silent", "`blockraft add --quiet FILE` prints only the last CID"),
+    ("add", "--stdin-name", "save the input under that name, then use `blockraft add --wrap-with-directory FILE`"),
+    ("add", "--progress -p", PROGRESS),
+    ("cat", "-l", "use `blockraft cat --length 100 CID`"),
+    ("cat", "-o", "use `blockraft cat --offset 100 CID`; `blockraft get CID/ --output FILE` writes to a file"),
+    ("cat", "--progress -p", "leave the option out; `blockraft get CID/` shows progress on a terminal"),
+    ("cat", SURPLUS, "run `blockraft cat CID` once for each file"),
+    ("dag get", "--output-codec", "the output is always dag-json; `blockraft get CID` gives the stored bytes"),
+    ("dag put", "--pin", "put first, then use `blockraft pin add CID`"),
+    (
+        "dag put",
+        "--hash",
+        "for another hash, put the encoded block: `blockraft put --codec dag-cbor --hash blake3 FILE`",
+    ),
+    ("dag put", "--allow-big-block", "the nodes set the limit: `blockraft serve --block-max 4MiB`"),
+    ("dag put", SURPLUS, "run `blockraft dag put FILE` once for each file"),
+    ("files", "--flush -f", "there is no mutable file system; `blockraft files CID` lists a folder"),
+    (
+        "get",
+        "--archive -a --compress -C --compression-level -l",
+        "there is no tar; `blockraft export CID` writes a CAR file",
+    ),
+    ("get", "--progress -p", PROGRESS),
+    ("init", "--algorithm -a --bits -b", "the kind of key is fixed; leave the option out"),
+    ("init", "--empty-repo -e", "a new cluster is always empty; leave the option out"),
+    (
+        "init",
+        "--profile -p",
+        "there are no profiles; edit blockraft.toml in each data directory after `blockraft init`",
+    ),
+    ("ls", SURPLUS, FOLDER),
+    ("ls", "--headers --long -l --resolve-type --size --stream -s", FOLDER),
+    ("pin add", "--recursive -r", "`blockraft pin add CID` is recursive; `blockraft pin add --direct CID` is not"),
+    ("pin add", "-n", "use `blockraft pin add --name NAME CID`"),
+    ("pin add", "--progress", "leave the option out: `blockraft pin add CID`"),
+    ("pin ls", "-n", "use `blockraft pin ls --name NAME`"),
+    ("pin ls", "--names --stream -s", "leave the option out: `blockraft pin ls` lists the pins with their names"),
+    (
+        "pin ls",
+        "--type -t",
+        "`blockraft pin ls` shows the type of each pin; for indirect pins, use `blockraft pin ls CID`",
+    ),
+    ("pin rm", "--recursive -r", "use `blockraft pin rm CID`; for --recursive=false, `blockraft pin rm --direct CID`"),
+    (
+        "",
+        "--api --api-auth --repo-dir",
+        "a client folder names the cluster, as in `blockraft status --client DIR`; for a node, use `blockraft serve --data DIR`",
+    ),
+    ("", "--config-file", "only a node has a settings file: `blockraft serve --config FILE`"),
+    ("", "--encoding --enc", "for JSON, use --json, as in `blockraft status --json`"),
+    ("", "--debug -D", "use --verbose, as in `blockraft status --verbose`"),
+    ("", "--offline --local -L", NO_NETWORK),
+    ("", "--cid-base --upgrade-cidv0-in-output", "a CIDv1 is always printed in base32, and a CIDv0 in base58btc"),
+    ("", "--timeout", "commands that ask the cluster take seconds after their name: `blockraft status --timeout 30`"),
+];
+
+/// Stands in [`OPTIONS`] for a surplus argument that is no option.
+pub(super) const SURPLUS: &str = "ARGUMENT";
+
+const FOLDER: &str = "`blockraft files CID` lists a folder; `blockraft ls` lists all blocks";
+const NO_FILESTORE: &str = "there is no filestore: `blockraft add FILE` copies the bytes to every member";
+const NO_NETWORK: &str = "nodes don't join the public IPFS network; leave the option out";
+const PROGRESS: &str = "a terminal shows the progress of files and folders by default; leave the option out";
