@@ -303,7 +303,7 @@ pub const CID_BYTES_MAX: usize = 256;
 pub const INLINE_BYTES_MAX: usize = 128;
 
 /// The multicodec number of the identity "hash".
-const IDENTITY: u64 = 0;
+pub(crate) const IDENTITY: u64 = 0;
 
 /// [`CID_BYTES_MAX`] bytes in base 2, the longest multibase, and the prefix.
 const TEXT_CHARACTERS_MAX: usize = 1 + 8 * CID_BYTES_MAX;

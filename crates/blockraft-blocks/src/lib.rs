@@ -2,7 +2,8 @@
 //!
 //! A [`Block`] exists only if its bytes hash to its [`Multihash`], so a block needs no further check. A [`BlockStore`]
 //! keeps blocks by multihash: CIDv0, CIDv1 and every codec of the same bytes lead to one block. Text and binary
-//! [`Cid`]s from outside are parsed strictly, by the same rules everywhere.
+//! [`Cid`]s from outside are parsed strictly, by the same rules everywhere. For the types of the crates `cid`
+//! and `multihash`, see [`convert`].
 //!
 //! ```text
 //!   bytes from a client                    a CID from a client
@@ -48,6 +49,7 @@
 
 pub mod block;
 pub mod cid;
+pub mod convert;
 pub mod fault;
 pub mod hash;
 pub mod known_answers;

@@ -1,4 +1,5 @@
 mod cid;
+mod convert;
 mod fault;
 mod memory;
 mod multihash;

@@ -38,7 +38,7 @@ impl ClusterBlockstore {
 impl Blockstore for ClusterBlockstore {
     async fn get<const S: usize>(&self, cid: &CidGeneric<S>) -> Result<Option<Vec<u8>>> {
         // Nothing is stored under a hash that the cluster doesn't know.
-        let Ok(cid) = known(cid) else { return Ok(None) };
+        let Ok(cid) = Cid::try_from(cid) else { return Ok(None) };
         let found = self.client.get(&cid, Consistency::Confirmed).await;
         Ok(found.map_err(|error| failed(&error))?.map(|block| block.into_bytes().into()))
     }
@@ -51,7 +51,7 @@ impl Blockstore for ClusterBlockstore {
     }
 
     async fn remove<const S: usize>(&self, cid: &CidGeneric<S>) -> Result<()> {
-        let Ok(cid) = known(cid) else { return Ok(()) };
+        let Ok(cid) = Cid::try_from(cid) else { return Ok(()) };
         match self.client.delete(&cid).await {
             // Nothing is stored for an identity CID.
             Ok(_) | Err(DeleteError::Inline) => Ok(()),
@@ -60,7 +60,7 @@ impl Blockstore for ClusterBlockstore {
     }
 
     async fn has<const S: usize>(&self, cid: &CidGeneric<S>) -> Result<bool> {
-        let Ok(cid) = known(cid) else { return Ok(false) };
+        let Ok(cid) = Cid::try_from(cid) else { return Ok(false) };
         self.client.has(&cid, Consistency::Confirmed).await.map_err(|error| failed(&error))
     }
 
@@ -93,13 +93,9 @@ impl Blockstore for ClusterBlockstore {
 
 /// The block of `data`, if `cid` names those bytes; `None` for an identity CID.
 fn checked<const S: usize>(cid: &CidGeneric<S>, data: &[u8]) -> Result<Option<Block>> {
-    let cid = known(cid)?;
+    let cid = Cid::try_from(cid).map_err(|error| invalid(&error))?;
     let block = Block::for_cid(&cid, data.to_vec()).map_err(|error| invalid(&error))?;
     Ok(matches!(cid.target(), CidTarget::Stored(_)).then_some(block))
-}
-
-fn known<const S: usize>(cid: &CidGeneric<S>) -> Result<Cid> {
-    Cid::from_bytes(&cid.to_bytes()).map_err(|error| invalid(&error))
 }
 
 fn invalid(error: &(dyn StdError + 'static)) -> Error {

@@ -68,7 +68,7 @@ impl Cluster {
 
 fn cid(bytes: &[u8]) -> cid::Cid {
     let cid = Block::hash(HashCode::Sha2_256, bytes.to_vec()).cid(Codec::RAW);
-    cid::Cid::try_from(cid.to_bytes()).unwrap()
+    cid::Cid::try_from(cid).unwrap()
 }
 
 #[tokio::test]
