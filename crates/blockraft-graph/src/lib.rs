@@ -7,6 +7,7 @@
 
 pub mod car;
 pub mod codec;
+pub mod convert;
 pub mod dag_cbor;
 pub mod dag_json;
 pub mod dag_pb;

@@ -1,5 +1,6 @@
 mod car;
 mod codec;
+mod convert;
 mod dag_cbor;
 mod dag_json;
 mod dag_pb;
