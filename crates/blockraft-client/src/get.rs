@@ -16,7 +16,7 @@ use crate::unavailable::{Trouble, Unavailable};
 #[non_exhaustive]
 pub enum GetError {
     /// No member could answer or had a readable copy. Try again later.
-    #[error("the block could not be got")]
+    #[error("no node was available to read the block")]
     Unavailable(#[source] Unavailable),
     /// The cluster refuses the request for good.
     #[error("node {node} refuses the get: {reason}")]

@@ -24,7 +24,7 @@ pub struct ListPage {
 #[non_exhaustive]
 pub enum ListError {
     /// No member could answer. Try again later, from the same cursor.
-    #[error("the blocks could not be listed")]
+    #[error("no node was available to list the blocks")]
     Unavailable(#[source] Unavailable),
     /// The cluster refuses the request for good.
     #[error("node {node} refuses the listing: {reason}")]

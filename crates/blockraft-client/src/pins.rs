@@ -32,10 +32,10 @@ pub struct Collected {
 #[non_exhaustive]
 pub enum GraphError {
     /// No member could answer, and nothing was done. Try again later.
-    #[error("no node could carry out the request")]
+    #[error("no node was available to carry out the request")]
     Unavailable(#[source] Unavailable),
     /// No attempt was answered. The request may have been carried out, or may be yet.
-    #[error("whether it was done is unknown: node {node} took the request, and no outcome came back")]
+    #[error("whether the change took effect is unknown: node {node} took the request, and no outcome came back")]
     Unknown {
         /// The member asked.
         node: NodeId,
@@ -73,13 +73,13 @@ pub enum GraphError {
         bytes: usize,
     },
     /// Nothing was done, since a member isn't known to run a release with these requests.
-    #[error("node {node} isn't known to run a release that can do it: upgrade the node, or start it")]
+    #[error("node {node} isn't known to run a release that supports the request: upgrade the node, or start it")]
     MemberTooOld {
         /// The member.
         node: NodeId,
     },
     /// The node runs a release without these requests.
-    #[error("node {node} runs a release that can't do it: upgrade the node")]
+    #[error("node {node} runs a release that doesn't support the request: upgrade the node")]
     TooOld {
         /// The member asked.
         node: NodeId,

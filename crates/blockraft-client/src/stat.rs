@@ -17,7 +17,7 @@ use crate::unavailable::Unavailable;
 #[non_exhaustive]
 pub enum StatError {
     /// No member could answer. Try again later.
-    #[error("whether the block is there could not be found out")]
+    #[error("no node was available to look up the block")]
     Unavailable(#[source] Unavailable),
     /// The cluster refuses the request for good.
     #[error("node {node} refuses the stat: {reason}")]
