@@ -23,15 +23,14 @@
 //! # Where it stands
 //!
 //! Floor 5: the client speaks the protocol of `blockraft-wire` over `blockraft-transport-quic` and knows nothing of a
-//! node's internals.
+//! node's internals. The module [`types`] re-exports what callers need of the crates below.
 //!
 //! # Example
 //!
 //! ```no_run
 //! use std::path::Path;
 //!
-//! use blockraft_blocks::{Block, Codec, HashCode};
-//! use blockraft_client::{Client, ClientConfig, Consistency};
+//! use blockraft_client::{Block, Client, ClientConfig, Codec, Consistency, HashCode};
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -60,7 +59,7 @@
 //!    well as with a silent connection. A put without a session ends as `Unknown`: in the same time if the port is
 //!    closed, otherwise after [`silence_max`](ClientOptions::silence_max).
 //! 5. *Bounded time.* Every call, or every batch of a `…_many`, ends within
-//!    [`request_time_max`](ClientOptions::request_time_max), unless its blocks are still moving over a narrow line.
+//!    [`request_time_max`](ClientOptions::request_time_max), unless its blocks are still moving over a slow link.
 //!
 //! Any call may be cancelled. A cancelled read has no effect. A cancelled write may still be carried out, until a later
 //! write of the same block is done.
@@ -115,6 +114,7 @@ mod slot;
 pub mod stat;
 pub mod status;
 pub mod target;
+pub mod types;
 pub mod unavailable;
 mod write;
 
@@ -143,6 +143,7 @@ pub use scoped_import::ScopedImport;
 pub use stat::StatError;
 pub use status::StatusError;
 pub use target::Target;
+pub use types::{Block, Cid, Codec, HashCode, Multihash, NodeId};
 pub use unavailable::Unavailable;
 
 #[cfg(test)]

@@ -22,8 +22,7 @@ use crate::scoped_import::ScopedImport;
 ///
 /// # Examples
 /// ```
-/// use blockraft_blocks::Cid;
-/// use blockraft_client::{Client, GraphError, PinOptions, UnpinOptions};
+/// use blockraft_client::{Cid, Client, GraphError, PinOptions, UnpinOptions};
 ///
 /// async fn rename(client: &Client, root: &Cid) -> Result<(), GraphError> {
 ///     let pins = client.pin_set();

@@ -1,6 +1,7 @@
 //! A client against scripted nodes on a paused clock, and against QUIC.
 
 mod duplicates;
+mod exports;
 mod failover;
 mod folder;
 mod gathering;

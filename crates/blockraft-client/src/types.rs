@@ -1,0 +1,32 @@
+//! The types of other crates that occur in the client's arguments, results and errors.
+//!
+//! A caller needs no further blockraft dependency. The most common types are also at the crate's root.
+
+pub use blockraft_blocks::block::VerifyError;
+pub use blockraft_blocks::cid::{CidVersion, NoV0, ParseCidError, ParseCodecError};
+pub use blockraft_blocks::convert::DigestTooLong;
+pub use blockraft_blocks::hash::UnsupportedHash;
+pub use blockraft_blocks::multihash::ParseMultihashError;
+pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
+pub use blockraft_files::{AccessError, BlockAccess, Keeper};
+pub use blockraft_transport::PeerAddress;
+pub use blockraft_transport::address::ParseAddressError;
+pub use blockraft_transport_quic::pki::authority::Validity;
+pub use blockraft_transport_quic::pki::credentials::CredentialsError;
+pub use blockraft_transport_quic::pki::files::ReadSecretError;
+pub use blockraft_transport_quic::subject::SubjectError;
+pub use blockraft_transport_quic::{
+    ClientName, ConnectError as QuicConnectError, Credentials, KeyFingerprint, Refusal as QuicRefusal, Subject,
+};
+pub use blockraft_types::id::ParseIdError;
+pub use blockraft_types::{
+    ChangeRefusal, ClusterId, GroupId, ImportId, Incarnation, LogIndex, LostTail, MembershipChange, NodeId, Position,
+    Role, Term,
+};
+pub use blockraft_wire::EncodeError;
+pub use blockraft_wire::client::graph::{Note, Vertex};
+pub use blockraft_wire::client::{
+    Connection, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal, Reserve,
+    RetryElsewhereReason, RetryLaterReason,
+};
+pub use bytes::Bytes;
