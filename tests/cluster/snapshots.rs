@@ -5,7 +5,7 @@ use blockraft_driver::config::CompactionPolicy;
 use blockraft_exchange::Config;
 use blockraft_node::{Consistency, Node, NodeConfig};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
 use blockraft_types::NodeId;
 
 /// Logs of a few entries, chunks of a few rows, and few fetches at a time.
@@ -134,5 +134,22 @@ async fn a_transfer_survives_the_death_of_the_leader_that_gave_it() {
         let read = cluster.node(late).get(*block(number).multihash(), Consistency::Local).await.expect("get");
         assert_eq!(read.value, Some(block(number)));
     }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_cluster_takes_in_a_node_with_room() {
+    let mut cluster = Cluster::start_tuned(3, unhurried).await;
+    put_all(&cluster, 0..60).await;
+    cluster.level().await;
+    compacted(&cluster).await;
+    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::Full));
+    for node in cluster.running() {
+        node.put(block(60)).await.expect_err("no room");
+    }
+    let new = cluster.join().await;
+    cluster.node(cluster.leader().await).add_member(cluster.newcomer(new)).await.expect("a change needs no room");
+    cluster.level().await;
+    assert_eq!(cluster.member(new).blocks.count().await.expect("count"), 60);
     cluster.stop().await;
 }

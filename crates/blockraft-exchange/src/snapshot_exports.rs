@@ -6,8 +6,8 @@
 //! a log compacted faster than the receiver reads would require one snapshot after another.
 //!
 //! An export is closed when the receiver is silent for too long (dead or stuck) or when the kept part of the log grows
-//! too large. All exports are closed when space is short. The receiver then asks for a newer snapshot and keeps its
-//! payloads.
+//! too large. When space is short, an export is also closed if it keeps deleted blocks from being reclaimed. The receiver
+//! then asks for a newer snapshot and keeps its payloads.
 
 use std::collections::BTreeMap;
 
@@ -188,10 +188,11 @@ impl SnapshotExports {
         over.into_iter().for_each(|ticket| self.close(ticket, out));
     }
 
-    /// Closes all exports, because the kept space is needed.
-    pub(crate) fn close_all<P>(&mut self, out: &mut Vec<Effect<P>>) {
-        let all: Vec<ExportTicket> = self.open.keys().copied().collect();
-        all.into_iter().for_each(|ticket| self.close(ticket, out));
+    /// Closes the exports that keep the entry at `index` in the log.
+    pub(crate) fn close_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<Effect<P>>) {
+        let keeping: Vec<ExportTicket> =
+            self.open.iter().filter(|(_, export)| export.pinned < index).map(|(ticket, _)| *ticket).collect();
+        keeping.into_iter().for_each(|ticket| self.close(ticket, out));
     }
 
     /// The highest index the log may be compacted to.

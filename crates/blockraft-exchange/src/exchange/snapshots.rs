@@ -66,8 +66,11 @@ impl<P: Payload> Exchange<P> {
     }
 
     pub(super) fn tick_snapshots(&mut self) {
-        if self.ledger.is_short() {
-            self.exports.close_all(&mut self.out);
+        if self.ledger.is_short()
+            && let Some((delete, _)) = self.ledger.held_back()
+            && delete <= self.inlines.floor()
+        {
+            self.exports.close_keeping(delete, &mut self.out);
         }
         // Count only applied entries: others stay in the log anyway, and may be waiting for the very member receiving
         // the snapshot.

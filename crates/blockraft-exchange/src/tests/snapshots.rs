@@ -5,6 +5,7 @@ use blockraft_types::{ChainDigest, LogIndex, Membership, NodeId, RemoteTicket};
 use bytes::Bytes;
 
 use super::desk::{B, C, Desk, ME, at, block, config, fetches, stores, ticket_of, voters};
+use crate::input::StoreFailure;
 use crate::message::{ChunkWanted, ExportNeeded, ExportOpened, Message, Missing, MissingReason, SnapshotWanted};
 use crate::ticket::ExportTicket;
 use crate::{BulkHeader, Chunk, Config, Effect, Input, Manifest, ManifestRow, Named, Rest, Sealed};
@@ -437,4 +438,22 @@ fn the_log_is_kept_for_a_receiver_that_gets_on_until_its_own_is_level() {
     let (mut desk, ..) = giving(config());
     desk.ticks(config().export_ticks_max);
     assert_eq!(desk.exchange.compaction_floor(), LogIndex(u64::MAX), "who says nothing is dead or stuck");
+}
+
+#[test]
+fn a_full_store_ends_only_an_export_that_keeps_deleted_blocks() {
+    let (mut desk, export, _) = giving(config());
+    desk.pushed(C, block(1), 1);
+    desk.step(Input::Stored { name: block(1).name, result: Err(StoreFailure::Full) });
+    let is_closed = |desk: &mut Desk| {
+        desk.ticks(2);
+        desk.effects().contains(&Effect::CloseExport { export })
+    };
+    assert!(!is_closed(&mut desk), "no block is deleted");
+    desk.applied(8, &[], &[block(2)]);
+    assert!(!is_closed(&mut desk), "the snapshot includes the delete");
+    desk.compacted(8);
+    desk.applied(9, &[], &[block(3)]);
+    assert!(is_closed(&mut desk));
+    assert_eq!(desk.exchange.compaction_floor(), LogIndex(u64::MAX));
 }
