@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
+use blockraft_exchange::status::StoreStatus;
 use blockraft_node::{Consistency, NodeConfig, Obstacle, StopReason, WriteError};
 use blockraft_tests::tuning::{STALL, calm, impatient};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
@@ -91,7 +92,8 @@ async fn a_follower_without_room_takes_small_puts_under_any_load() {
     cluster.stop().await;
 }
 
-/// A store counts as full for a second after a refusal. Puts that retried for so long would go into its reserve.
+/// A leader refuses small puts for a second after a failed write. Puts that retried for so long would go into
+/// the reserve.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_leader_refuses_small_puts_under_load_without_retries() {
     let cluster = Cluster::start_tuned(1, calm).await;
@@ -128,6 +130,35 @@ async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers
         cluster.member(id).store.set(Trouble::None);
     }
     cluster.node(follower).put(block(100, 60_000)).await.expect("there is room again");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn full_stores_keep_their_leader_and_find_new_room_without_a_put() {
+    let cluster = Cluster::start_tuned(3, calm).await;
+    let leader = cluster.leader().await;
+    cluster.level().await;
+    let terms = cluster.terms();
+    let all_are = |state| cluster.running().all(|node| node.status().exchange.store == state).then_some(());
+    // One follower fills up earlier, so that its notice precedes the leader's refusal on a slow machine too.
+    let first = cluster.follower().await;
+    cluster.member(first).store.set(Trouble::Full);
+    put_all(&cluster, leader, &[block(0, 60_000)]).await;
+    cluster.level().await;
+    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::Full));
+    cluster.node(leader).put(block(1, 60_000)).await.expect_err("no room");
+    eventually("all stores are full", PATIENCE, || all_are(StoreStatus::Full)).await;
+    let has_ended = || all_are(StoreStatus::Full).is_none().then_some(());
+    let ended = timeout(Duration::from_secs(2), eventually("a store works", PATIENCE, has_ended)).await;
+    assert!(ended.is_err(), "no space was freed");
+
+    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::None));
+    eventually("all stores work", PATIENCE, || all_are(StoreStatus::Working)).await;
+    for id in cluster.ids() {
+        let count = || futures::executor::block_on(cluster.member(id).blocks.count()).ok();
+        eventually("the probe is gone", PATIENCE, || (count()? == 1).then_some(())).await;
+    }
+    assert_eq!(cluster.terms(), terms);
     cluster.stop().await;
 }
 

@@ -39,7 +39,8 @@ pub struct Config {
     pub reclaims_max: usize,
     /// Deleted blocks that still wait for log compaction; beyond the limit, compaction is requested.
     pub deleted_blocks_max: usize,
-    /// How long the store counts as full after a write failed for lack of space.
+    /// How long proposals of new blocks are refused after a write failed for lack of space. Also the interval of the
+    /// probes for room.
     pub full_ticks: u64,
     /// The store counts as stalled when payload writes are in progress and none has ended for this many ticks.
     pub stall_ticks: u64,

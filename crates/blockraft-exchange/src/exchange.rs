@@ -2,6 +2,7 @@
 
 mod questions;
 mod repairs;
+mod shortage;
 mod snapshots;
 
 use blockraft_blocks::Multihash;
@@ -25,6 +26,7 @@ use crate::payload::{EntryNames, Named, Payload};
 use crate::proposal::{Proposals, Settled};
 use crate::reclamation::Reclamation;
 use crate::repair::Repairs;
+use crate::room_watch::{NOTICE_COUNTER, RoomWatch};
 use crate::serve::Serves;
 use crate::snapshot_exports::SnapshotExports;
 use crate::snapshot_import::SnapshotImport;
@@ -48,6 +50,7 @@ pub struct Exchange<P> {
     pub(crate) fetches: Fetches,
     serves: Serves,
     repairs: Repairs,
+    room_watch: RoomWatch<P>,
     inlines: Inlines<P>,
     reclamation: Reclamation,
     exports: SnapshotExports,
@@ -87,6 +90,7 @@ impl<P: Payload> Exchange<P> {
             fetches: Fetches::default(),
             serves: Serves::default(),
             repairs: Repairs::default(),
+            room_watch: RoomWatch::new(config.full_ticks),
             inlines: Inlines::new(),
             reclamation: Reclamation::new(),
             exports: SnapshotExports::default(),
@@ -366,6 +370,9 @@ impl<P: Payload> Exchange<P> {
                 let deadline = self.now.saturating_add(self.config.fetch_ticks_max);
                 self.arrivals.announce(push, from, deadline, self.config.announced_max);
             }
+            Message::Receipt(notice) if notice.ticket.counter == NOTICE_COUNTER => {
+                self.room_watch.noticed(from, self.now);
+            }
             Message::Receipt(receipt) => {
                 if let Some(counter) = self.tickets.own(receipt.ticket) {
                     let answer = (receipt.name, receipt.verdict);
@@ -515,6 +522,7 @@ impl<P: Payload> Exchange<P> {
                 }
                 Err(_) => self.inlines.failed(place),
             },
+            Waiter::Probe => self.room_watch.end_probe(&result),
             Waiter::Fetch => {}
         }
     }

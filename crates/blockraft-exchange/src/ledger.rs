@@ -4,6 +4,7 @@
 //! operation is in progress: a put of a block being written joins the write, and a put of a block being reclaimed
 //! waits, then writes the block again. Durable, visible and unused names are forgotten, because the store knows them.
 
+mod outcomes;
 pub(crate) mod record;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,6 +18,7 @@ use crate::effect::{Effect, Space, StoreIntent};
 use crate::input::StoreFailure;
 use crate::ledger::record::{Grace, Holder, Record, Row, State, Waiter, count};
 use crate::payload::{Named, Payload};
+use crate::room::Room;
 use crate::status::LeaseCounts;
 use crate::ticket::CheckTicket;
 
@@ -65,12 +67,8 @@ pub(crate) struct Ledger<P> {
     reclaiming: usize,
     reclaimed: u64,
     poisoned: bool,
-    /// The tick until which the store counts as full.
-    full_until: u64,
-    full_ticks: u64,
+    room: Room,
     stall_ticks: u64,
-    /// Whether a write failed for lack of space, and none has succeeded in the common space since.
-    is_short: bool,
     now: u64,
     grace_ticks: u64,
     evict_ticks_min: u64,
@@ -96,10 +94,8 @@ impl<P: Payload> Ledger<P> {
             reclaiming: 0,
             reclaimed: 0,
             poisoned: false,
-            full_until: 0,
-            full_ticks: config.full_ticks,
+            room: Room::new(config.full_ticks),
             stall_ticks: config.stall_ticks,
-            is_short: false,
             now: 0,
             grace_ticks: config.grace_ticks,
             evict_ticks_min: config.evict_ticks_min,
@@ -240,11 +236,15 @@ impl<P: Payload> Ledger<P> {
         };
         record.is_suspected = result.is_err();
         let named = Named { name, length: record.length };
+        let is_probe = matches!(record.waiters[..], [Waiter::Probe]);
         for waiter in core::mem::take(&mut record.waiters) {
             self.completed.push_back(Completed { named, waiter, result });
         }
-        self.note_failure(result);
-        self.is_short &= result.is_err() || space == Space::Reserve;
+        if is_probe {
+            self.note_probe(named, result);
+        } else {
+            self.note_write(named.length, space, result);
+        }
         self.changed.push_back(name);
         self.settle(name);
     }
@@ -279,7 +279,7 @@ impl<P: Payload> Ledger<P> {
             record.row = Row::Absent;
             record.staged_since = Some(self.now);
         }
-        self.note_failure(result);
+        self.note_failure(0, result);
         self.store_again(name, out);
         self.changed.push_back(name);
         self.settle(name);
@@ -455,11 +455,15 @@ impl<P: Payload> Ledger<P> {
     }
 
     pub(crate) const fn is_short(&self) -> bool {
-        self.is_short
+        self.room.is_short()
+    }
+
+    pub(crate) const fn refused(&self) -> Option<u32> {
+        self.room.refused()
     }
 
     pub(crate) const fn is_full(&self) -> bool {
-        self.now < self.full_until
+        self.room.is_full(self.now)
     }
 
     pub(crate) const fn is_stalled(&self) -> bool {
@@ -488,17 +492,6 @@ impl<P: Payload> Ledger<P> {
 
     pub(crate) fn len(&self) -> usize {
         self.records.len()
-    }
-
-    const fn note_failure(&mut self, result: Result<(), StoreFailure>) {
-        match result {
-            Ok(()) => {}
-            Err(StoreFailure::Full) => {
-                self.full_until = self.now.saturating_add(self.full_ticks);
-                self.is_short = true;
-            }
-            Err(StoreFailure::Poisoned) => self.poisoned = true,
-        }
     }
 
     const fn write_begins(&mut self) {

@@ -114,6 +114,8 @@ mod log_names;
 mod proposal;
 mod reclamation;
 mod repair;
+mod room;
+mod room_watch;
 mod seeded_map;
 mod serve;
 mod snapshot_exports;

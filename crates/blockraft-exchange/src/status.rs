@@ -139,7 +139,7 @@ pub enum SweepStatus {
 pub enum StoreStatus {
     /// The store accepts writes.
     Working,
-    /// A recent write failed for lack of space.
+    /// A write failed for lack of space, and the store still [lacks room](crate::Exchange::lacks_room).
     Full,
     /// Writes are in progress, but none has ended for a while.
     Stalled,

@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use blockraft_blocks::{Block, HashCode, VouchedBlock};
 use blockraft_core::{LogPoint, ProposalTicket, Snapshot};
 use blockraft_driver::gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent};
 use blockraft_exchange::effect::ProposalRefusal;
@@ -39,7 +40,9 @@ pub struct NodeGate<P = BlockPayload> {
     /// separate and possibly faster channel.
     told: LogIndex,
     ticks: u64,
-    /// The tick until which the store counts as full, if it was full.
+    /// The tick since which the store lacks room.
+    full_since: Option<u64>,
+    /// The tick at which the trace reports room again, if the store was full.
     full_until: Option<u64>,
     /// Whether entries wait because the store has no room for their inlined blocks.
     holds_inlined: bool,
@@ -66,6 +69,7 @@ impl<P: MemberPayload> NodeGate<P> {
             pending,
             told: applied,
             ticks: 0,
+            full_since: None,
             full_until: None,
             holds_inlined: false,
             bodies,
@@ -125,9 +129,11 @@ impl<P: MemberPayload> NodeGate<P> {
 
     /// Logs once when the store becomes full, and once when it has room again. Then waiting entries are checked again.
     fn watch_room(&mut self) {
-        let is_full = self.exchange.is_full();
-        self.inline.set_store_full(is_full);
-        if is_full {
+        self.exchange.watch_room(|bytes| P::try_from(VouchedBlock::from(Block::hash(HashCode::Blake3, bytes))).ok());
+        self.drain();
+        self.inline.set_store_full(self.exchange.is_full());
+        self.full_since = self.exchange.lacks_room().then_some(self.full_since.unwrap_or(self.ticks));
+        if self.full_since.is_some() {
             if self.full_until.is_none() {
                 warn!("block_store_full");
             }
@@ -144,6 +150,11 @@ impl<P: MemberPayload> NodeGate<P> {
     /// An entry waits for these blocks. An earlier entry may have inlined one, whose write to the store is held back.
     fn want_inlined(&self, names: &[Named]) {
         names.iter().for_each(|named| self.inline.want(&named.name));
+    }
+
+    /// Whether the store has only just become full. The same put may have filled the peers, whose notices are under way.
+    fn awaits_notices(&self) -> bool {
+        self.full_since.is_none_or(|since| self.ticks < since + NOTICE_TICKS)
     }
 
     fn lacks_room_for_inline(&self) -> bool {
@@ -186,6 +197,11 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         }
         // Every member has to store the blocks of committed entries. Deletes make room.
         if self.exchange.is_full() && body.has_inlined() {
+            if self.awaits_notices() && self.exchange.peers_have_room() {
+                return Admission::Refuse(GateRefusal::Later(
+                    "the block store is full, and another member may take over",
+                ));
+            }
             return Admission::Refuse(GateRefusal::NoRoom);
         }
         let names: Vec<Named> = body.beside().collect();
@@ -272,7 +288,9 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     }
 
     fn is_obstructed(&self) -> bool {
-        self.exchange.is_full() || self.exchange.is_stalled()
+        // Without a quorum that has room, no other leader could take puts either.
+        let gives_way = self.exchange.is_full() && !self.awaits_notices() && self.exchange.peers_have_room();
+        gives_way || self.exchange.is_stalled()
     }
 }
 
@@ -313,7 +331,10 @@ fn refusal(reason: ProposalRefusal) -> GateRefusal {
 /// Ticks between two status reports of the data plane.
 const STATUS_TICKS: u64 = 10;
 
-/// Ticks without a refusal until the store counts as having room again.
+/// Ticks that a newly full leader waits before it hands over.
+const NOTICE_TICKS: u64 = 20;
+
+/// Ticks with room until the trace reports room again.
 const ROOM_TICKS: u64 = 1_000;
 
 #[cfg(test)]

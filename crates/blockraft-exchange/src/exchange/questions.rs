@@ -128,7 +128,7 @@ impl<P: Payload> Exchange<P> {
                 StoreStatus::Poisoned
             } else if self.is_stalled() {
                 StoreStatus::Stalled
-            } else if self.is_full() {
+            } else if self.lacks_room() {
                 StoreStatus::Full
             } else {
                 StoreStatus::Working

@@ -32,6 +32,8 @@ pub(crate) enum Waiter {
     Inline(InlinePlace),
     /// A fetch or a repair.
     Fetch,
+    /// A write that only tests for room.
+    Probe,
 }
 
 #[derive(Debug)]

@@ -1,3 +1,5 @@
+mod full_stores;
+
 use core::pin::pin;
 use core::task::{Context, Waker};
 

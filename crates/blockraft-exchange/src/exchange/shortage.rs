@@ -1,0 +1,39 @@
+//! A lack of room, in this node's store and in the stores of its peers.
+
+use crate::effect::{Effect, Space};
+use crate::exchange::Exchange;
+use crate::ledger::record::Waiter;
+use crate::payload::Payload;
+
+impl<P: Payload> Exchange<P> {
+    /// Follows up a write that failed for lack of space; to be called after each tick.
+    ///
+    /// Every `full_ticks`, the exchange tells its peers that the store is full, and tries to store a probe as long as
+    /// the refused block, up to 2 MiB. A stored probe ends the shortage, and is reclaimed at once. `hash` makes a
+    /// payload of the probe's bytes.
+    pub fn watch_room(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
+        let Some(refused) = self.ledger.refused() else { return self.room_watch.end_shortage() };
+        let Some(notice) = self.room_watch.next_notice(self.now, &self.tickets) else { return };
+        self.out.extend(self.view.targets().iter().map(|&to| Effect::Send { to, message: notice.clone() }));
+        if !self.is_full()
+            && let Some(probe) = self.room_watch.begin_probe(refused, &mut self.tickets, hash)
+        {
+            self.ledger.store(probe, Waiter::Probe, Space::Common, &mut self.out);
+            self.draw_consequences();
+        }
+    }
+
+    /// Whether a write failed for lack of space, and no probe has found room since.
+    ///
+    /// Without calls of [`watch_room`](Self::watch_room), the same as [`is_full`](Self::is_full).
+    #[must_use]
+    pub const fn lacks_room(&self) -> bool {
+        self.is_full() || self.room_watch.has_shortage()
+    }
+
+    /// Whether a quorum remains without this node and without the peers that report a full store.
+    #[must_use]
+    pub fn peers_have_room(&self) -> bool {
+        self.view.is_quorum(|node| node != self.view.me() && !self.room_watch.is_full(node, self.now))
+    }
+}

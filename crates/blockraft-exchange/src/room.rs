@@ -1,0 +1,53 @@
+//! What the results of writes say about the room in the local store.
+
+#[derive(Debug)]
+pub(crate) struct Room {
+    /// The tick until which the last refusal is recent.
+    full_until: u64,
+    full_ticks: u64,
+    /// Whether a write failed for lack of space, and none has succeeded in the common space since.
+    is_short: bool,
+    /// The longest block refused since the last successful probe.
+    refused: Option<u32>,
+}
+
+impl Room {
+    pub(crate) const fn new(full_ticks: u64) -> Self {
+        Self { full_until: 0, full_ticks, is_short: false, refused: None }
+    }
+
+    pub(crate) fn refuse(&mut self, length: u32, now: u64) {
+        self.full_until = now.saturating_add(self.full_ticks);
+        self.is_short = true;
+        self.refused = self.refused.max(Some(length));
+    }
+
+    /// A write succeeded in the common space. The block may have been short, or present already.
+    pub(crate) const fn accept(&mut self) {
+        self.is_short = false;
+    }
+
+    /// A failed probe is no recent refusal: shorter blocks may fit, and an idle leader obstructs no put.
+    pub(crate) const fn probe_failed(&mut self) {
+        self.is_short = true;
+    }
+
+    pub(crate) const fn probe_succeeded(&mut self, now: u64) {
+        if !self.is_full(now) {
+            self.is_short = false;
+            self.refused = None;
+        }
+    }
+
+    pub(crate) const fn is_full(&self, now: u64) -> bool {
+        now < self.full_until
+    }
+
+    pub(crate) const fn is_short(&self) -> bool {
+        self.is_short
+    }
+
+    pub(crate) const fn refused(&self) -> Option<u32> {
+        self.refused
+    }
+}
