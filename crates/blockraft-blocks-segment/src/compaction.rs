@@ -3,8 +3,9 @@
 //! The live records of a segment are copied to the active segment. Once the copies and the index are durable, the old
 //! file is removed.
 //!
-//! A tombstone is live as long as an older segment exists that may hold a record of the deleted block. A live tombstone
-//! is copied too.
+//! A tombstone is live as long as an older segment may hold a record of the deleted block. A live tombstone is copied
+//! too. The block's grave in the index lists these segments. Compaction takes a segment out of the graves before its
+//! file goes, and so marks the segment in the same batch: behind a marked segment, all tombstones are live.
 //!
 //! A segment with unreadable data is kept: a disk that recovers may still return the data.
 
@@ -16,15 +17,16 @@ use bytes::Bytes;
 use tracing::warn;
 
 use crate::active::file_name;
+use crate::batch::Batch;
 use crate::disk::{DiskFile, are_too_many_open};
 use crate::emptying::Emptying;
 use crate::ends::{read_header, read_table};
 use crate::failure::Failure;
 use crate::format::segment::RECORDS_FROM;
 use crate::format::{FooterEntry, RecordKind};
-use crate::index::{Covered, Location, Usage};
+use crate::index::{Covered, Location, Tracking};
 use crate::scan::{Found, header_at, read_or_zero, scan};
-use crate::segments::{Flushed, IndexChanges, MoreFiles, Segments};
+use crate::segments::{Flushed, MoreFiles, Segments};
 
 /// How much dead space makes a segment worth compacting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +47,7 @@ impl Segments {
         may_begin && (self.compaction.is_some() || self.worth_emptying(thoroughness).is_some())
     }
 
-    /// Does one bounded step of compaction: at most about `compaction_step_bytes` of copies, 1,024 examined records,
+    /// Does one bounded step of compaction: at most about `compaction_step_bytes` of copies, 1,024 index look-ups,
     /// and one sync.
     ///
     /// # Errors
@@ -66,7 +68,8 @@ impl Segments {
             None => self.next_to_empty(thoroughness)?,
         };
         let Some(mut emptied) = emptied else { return Ok(()) };
-        let mut batch = IndexChanges::default();
+        let mut batch = Batch::new(&self.index);
+        batch.set_tracking(emptied.segment, Tracking::Emptying);
         let mut copied = 0;
         let mut records = 0;
         let mut unreadable = None;
@@ -119,7 +122,7 @@ impl Segments {
     fn hold(&mut self, segment: u64, damaged: Option<Multihash>) {
         let block = damaged.map(tracing::field::display);
         warn!(segment, block, "segment_not_compacted_for_damage");
-        self.held.insert(segment, damaged);
+        self.space.hold(segment, damaged);
     }
 
     /// The segment with the largest share of dead bytes, if the share is large enough.
@@ -130,23 +133,7 @@ impl Segments {
         };
         let active = (thoroughness == Thoroughness::Thorough && self.active.records() > 0)
             .then(|| (self.active.number(), self.active.record_bytes()));
-        let candidates = self.sealed.iter().map(|(segment, bytes)| (*segment, *bytes)).chain(active);
-        candidates
-            .filter(|(segment, _)| !self.held.contains_key(segment))
-            .map(|(segment, bytes)| (self.dead_bytes(segment, bytes) * 100 / bytes.max(1), segment, bytes))
-            .filter(|(percent, _, bytes)| *percent >= least_percent || *bytes == 0)
-            .max_by_key(|(percent, segment, _)| (*percent, u64::MAX - segment))
-            .map(|(_, segment, _)| segment)
-    }
-
-    fn dead_bytes(&self, segment: u64, bytes: u64) -> u64 {
-        let usage = self.usages.get(&segment).copied().unwrap_or_default();
-        let tombstone_bytes = if self.is_oldest(segment) { 0 } else { usage.tombstone_bytes };
-        bytes.saturating_sub(usage.live_bytes + tombstone_bytes)
-    }
-
-    fn is_oldest(&self, segment: u64) -> bool {
-        self.sealed.range(..segment).next().is_none()
+        self.space.worth_emptying(least_percent, active)
     }
 
     /// Lists the records of a sealed segment. `None` if a part can't be read: the part might hold a live tombstone, and
@@ -158,7 +145,7 @@ impl Segments {
         if let Some(table) = read_table(&*file, mark).map_err(Failure::to(read))? {
             return Ok(Some(Emptying { segment, mark, file, left: table.entries.into() }));
         }
-        let records_end = self.sealed.get(&segment).map_or(u64::MAX, |bytes| RECORDS_FROM + bytes);
+        let records_end = self.space.sealed().get(&segment).map_or(u64::MAX, |bytes| RECORDS_FROM + bytes);
         let mut left = VecDeque::new();
         for found in scan(&*file, mark, u64::MAX).map_err(Failure::to(read))?.found {
             match found {
@@ -172,11 +159,11 @@ impl Segments {
     }
 
     /// Copies a record if it is live and readable.
-    fn carry(&mut self, batch: &mut IndexChanges, from: &Emptying, entry: FooterEntry) -> Result<Carried, Failure> {
+    fn carry(&mut self, batch: &mut Batch, from: &Emptying, entry: FooterEntry) -> Result<Carried, Failure> {
         match entry.kind {
             RecordKind::Void => Ok(Carried::Meaningless),
             RecordKind::Tombstone(multihash) => {
-                if self.is_oldest(from.segment) || self.locate(batch, &multihash)?.is_some() {
+                if !self.is_tombstone_live(batch, &multihash, from.segment)? {
                     return Ok(Carried::Meaningless);
                 }
                 self.bury(batch, &multihash)?;
@@ -184,7 +171,8 @@ impl Segments {
             }
             RecordKind::Block(multihash) => {
                 let here = Location { segment: from.segment, offset: entry.offset, length: entry.length };
-                if self.locate(batch, &multihash)? != Some(here) {
+                if batch.locate(&multihash)? != Some(here) {
+                    batch.forget_dead(&multihash, from.segment)?;
                     return Ok(Carried::Meaningless);
                 }
                 let Some((body, body_crc)) = self.read_sound(from, &multihash, &here)? else {
@@ -192,10 +180,18 @@ impl Segments {
                     return Ok(Carried::Unreadable(multihash));
                 };
                 let location = self.append(entry.kind, &body, body_crc)?;
-                batch.set(multihash, Some(location));
+                batch.add_copy(&multihash, location)?;
                 Ok(Carried::Copied { bytes: entry.kind.record_bytes(entry.length) })
             }
         }
+    }
+
+    /// Whether a rebuild of the index might bring the block back without its tombstone in `segment`.
+    fn is_tombstone_live(&self, batch: &mut Batch, multihash: &Multihash, segment: u64) -> Result<bool, Failure> {
+        let grave = batch.grave(multihash)?;
+        let may_have_records = !grave.segments.is_empty() || self.space.follows_untracked(segment);
+        let is_latest = grave.tombstone.is_none_or(|latest| latest <= segment);
+        Ok(may_have_records && is_latest && batch.locate(multihash)?.is_none())
     }
 
     /// A verified body and its checksum. The checksum in the record's header proves the body. If the header is lost, or
@@ -231,7 +227,7 @@ impl Segments {
 
     /// Removes a segment without live records, once the index is durable. The copies are synced already.
     fn conclude(&mut self, segment: u64) -> Result<Flushed, Failure> {
-        if self.usages.get(&segment).is_some_and(|usage| usage.live_bytes > 0) {
+        if self.space.usage(segment).is_some_and(|usage| usage.live_bytes > 0) {
             // According to the index, the segment still has blocks, though neither footer nor scan found them. The
             // blocks stay damaged, not absent.
             self.hold(segment, None);
@@ -244,12 +240,10 @@ impl Segments {
         self.disk.remove(&file_name(segment)).map_err(Failure::to(remove))?;
         self.disk.sync_directory().map_err(Failure::to(remove))?;
         self.reader.files().remove(segment);
-        self.sealed.remove(&segment);
-        self.usages.remove(&segment);
+        self.space.remove(segment);
         self.status.segments_removed += 1;
         let covered = Covered { up_to: self.active.tail(), blocks: self.blocks };
-        let forgotten: [(u64, Option<Usage>); 1] = [(segment, None)];
-        self.index.write([], forgotten, covered).map_err(Failure::to(|| "write the block index"))?;
+        self.index.write([], [], [(segment, None)], covered).map_err(Failure::of_index("write"))?;
         Ok(Flushed::Now)
     }
 }
@@ -264,8 +258,8 @@ enum Carried {
     Unreadable(Multihash),
 }
 
-/// So many records are examined before waiting writes go first. Each costs a look-up in the index, even if dead.
-const STEP_RECORDS_MAX: usize = 1_024;
+/// So many records are examined before waiting writes go first. Each costs up to two look-ups in the index, even if dead.
+const STEP_RECORDS_MAX: usize = 512;
 /// How often compaction tries to read a body.
 const READS_MAX: usize = 2;
 

@@ -17,6 +17,11 @@ impl Failure {
     pub(crate) fn to<S: Into<String>>(attempt: impl FnOnce() -> S) -> impl FnOnce(io::Error) -> Self {
         move |source| Self { attempt: attempt().into(), source }
     }
+
+    /// For `map_err`: names what was to be done with the index.
+    pub(crate) fn of_index(verb: &'static str) -> impl FnOnce(io::Error) -> Self {
+        Self::to(move || format!("{verb} the block index"))
+    }
 }
 
 impl From<Failure> for WriteError {

@@ -2,6 +2,8 @@
 //!
 //! A row is written only for a durable record. The same batch also records how far the table covers the segments, so
 //! that after a crash exactly the records behind that place are read again.
+//!
+//! A block with dead records has a second row, its [`Grave`], which tells how long its tombstone is needed.
 
 use std::io;
 use std::sync::Arc;
@@ -11,6 +13,7 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_table::key_list::KeyList;
 use blockraft_table::table::Pair;
 use blockraft_table::{Change, KeyRange, Table, WriteBatch};
+use smallvec::SmallVec;
 
 use crate::table::{io_error, next_key};
 
@@ -47,6 +50,29 @@ pub(crate) struct Usage {
     pub(crate) live_bytes: u64,
     /// Bytes of tombstones.
     pub(crate) tombstone_bytes: u64,
+    /// Bytes of the tombstones to which a grave points.
+    pub(crate) needed_tombstone_bytes: u64,
+    pub(crate) tracking: Tracking,
+}
+
+/// Whether graves list all dead block records of a segment. If not, any tombstone in a later segment may be needed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Tracking {
+    #[default]
+    Complete = 0,
+    /// Compaction has begun. No grave lists the records that it has examined.
+    Emptying = 1,
+    /// A part was unreadable when the index learned of the segment, and may be readable for the next rebuild.
+    Gaps = 2,
+}
+
+/// The dead records of a block, which a rebuild would take for live without a later record.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Grave {
+    /// The segments with dead records. Without any, the grave has no row.
+    pub(crate) segments: SmallVec<[u64; 2]>,
+    /// The segment that got the block's latest tombstone. `None` if `segments` is empty.
+    pub(crate) tombstone: Option<u64>,
 }
 
 /// The index over its table. Clones share the table.
@@ -72,6 +98,11 @@ impl Index {
         let values = self.table.view().get_many(&keys.as_slices()).map_err(|error| io_error(error.source))?;
         let decode = |value: Vec<u8>| decode_location(&value).ok_or_else(|| damaged("row"));
         values.into_iter().map(|value| value.map(decode).transpose()).collect()
+    }
+
+    pub(crate) fn grave(&self, multihash: &Multihash) -> io::Result<Grave> {
+        let value = self.table.get(&grave_key(multihash)).map_err(|error| io_error(error.source))?;
+        value.map_or_else(|| Ok(Grave::default()), |value| decode_grave(&value).ok_or_else(|| damaged("grave")))
     }
 
     /// Blocks behind `after`, in order.
@@ -106,18 +137,17 @@ impl Index {
     pub(crate) fn write(
         &self,
         rows: impl IntoIterator<Item = (Multihash, Option<Location>)>,
+        graves: impl IntoIterator<Item = (Multihash, Grave)>,
         usages: impl IntoIterator<Item = (u64, Option<Usage>)>,
         covered: Covered,
     ) -> io::Result<()> {
         let rows = rows.into_iter().map(|(multihash, location)| {
             change(row_key(&multihash), location.map(|location| encode_location(&location)))
         });
-        let usages = usages.into_iter().map(|(segment, usage)| {
-            let value = |usage: Usage| [usage.live_bytes.to_le_bytes(), usage.tombstone_bytes.to_le_bytes()].concat();
-            change(usage_key(segment), usage.map(value))
-        });
+        let graves = graves.into_iter().map(|(multihash, grave)| change(grave_key(&multihash), encode_grave(&grave)));
+        let usages = usages.into_iter().map(|(segment, usage)| change(usage_key(segment), usage.map(encode_usage)));
         let covered = Change::Set { key: vec![COVERED], value: encode_covered(&covered) };
-        self.change(rows.chain(usages).chain([covered]))
+        self.change(rows.chain(graves).chain(usages).chain([covered]))
     }
 
     pub(crate) fn flush(&self) -> io::Result<()> {
@@ -142,6 +172,10 @@ fn change(key: Vec<u8>, value: Option<Vec<u8>>) -> Change {
 
 fn row_key(multihash: &Multihash) -> Vec<u8> {
     [&[ROW], multihash.as_bytes()].concat()
+}
+
+fn grave_key(multihash: &Multihash) -> Vec<u8> {
+    [&[GRAVE], multihash.as_bytes()].concat()
 }
 
 fn usage_key(segment: u64) -> Vec<u8> {
@@ -171,11 +205,30 @@ fn decode_row(key: &[u8], value: &[u8]) -> Option<(Multihash, Location)> {
     Some((Multihash::from_bytes(key.get(1..)?).ok()?, decode_location(value)?))
 }
 
+/// Segments are numbered from 1, so 0 stands for no tombstone.
+fn encode_grave(grave: &Grave) -> Option<Vec<u8>> {
+    let numbers = [grave.tombstone.unwrap_or(0)].into_iter().chain(grave.segments.iter().copied());
+    (!grave.segments.is_empty()).then(|| numbers.flat_map(u64::to_le_bytes).collect())
+}
+
+fn decode_grave(value: &[u8]) -> Option<Grave> {
+    let ([tombstone, segments @ ..], []) = value.as_chunks::<8>() else { return None };
+    let tombstone = Some(u64::from_le_bytes(*tombstone)).filter(|segment| *segment != 0);
+    Some(Grave { segments: segments.iter().copied().map(u64::from_le_bytes).collect(), tombstone })
+}
+
+fn encode_usage(usage: Usage) -> Vec<u8> {
+    let sizes = [usage.live_bytes, usage.tombstone_bytes, usage.needed_tombstone_bytes].map(u64::to_le_bytes);
+    [sizes.as_flattened(), &[usage.tracking as u8]].concat()
+}
+
 fn decode_usage(key: &[u8], value: &[u8]) -> Option<(u64, Usage)> {
     let segment = u64::from_be_bytes(key.get(1..)?.try_into().ok()?);
-    let (live, tombstones) = value.split_first_chunk()?;
-    let tombstone_bytes = u64::from_le_bytes(tombstones.try_into().ok()?);
-    Some((segment, Usage { live_bytes: u64::from_le_bytes(*live), tombstone_bytes }))
+    let (&[live, tombstones, needed], &[code]) = value.as_chunks::<8>() else { return None };
+    let [live_bytes, tombstone_bytes, needed_tombstone_bytes] = [live, tombstones, needed].map(u64::from_le_bytes);
+    let tracking =
+        [Tracking::Complete, Tracking::Emptying, Tracking::Gaps].into_iter().find(|one| *one as u8 == code)?;
+    Some((segment, Usage { live_bytes, tombstone_bytes, needed_tombstone_bytes, tracking }))
 }
 
 fn encode_covered(covered: &Covered) -> Vec<u8> {
@@ -200,9 +253,10 @@ fn damaged(what: &str) -> io::Error {
 }
 
 /// Another version is not read but rebuilt.
-const VERSION: u16 = 1;
+const VERSION: u16 = 2;
 
 // The first byte of a key. Keys of one kind stand together.
 const COVERED: u8 = b'c';
+const GRAVE: u8 = b'g';
 const ROW: u8 = b'm';
 const USAGE: u8 = b'u';

@@ -63,6 +63,7 @@
 //! ```
 
 mod active;
+mod batch;
 mod compaction;
 pub mod disk;
 mod emptying;
@@ -77,6 +78,7 @@ pub mod recovered;
 pub mod recovery;
 mod scan;
 pub mod segments;
+mod space;
 mod staged;
 pub mod status;
 pub mod store;

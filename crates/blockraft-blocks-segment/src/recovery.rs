@@ -15,7 +15,6 @@
 //! disk, recovery takes the damage for a torn tail. An application that must not miss such a loss needs a list of
 //! multihashes of its own.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -23,6 +22,7 @@ use blockraft_blocks::Multihash;
 use thiserror::Error;
 
 use crate::active::{Active, file_name, segment_of};
+use crate::batch::Batch;
 use crate::disk::{Disk, DiskFile};
 use crate::ends::{read_any_header, read_table};
 use crate::failure::Failure;
@@ -30,12 +30,13 @@ use crate::files::SegmentFiles;
 use crate::format::record::FIXED_BYTES;
 use crate::format::segment::{HeaderFound, RECORDS_FROM, VERSION};
 use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader};
-use crate::index::{Covered, Index, Location, Place, Usage};
+use crate::index::{Covered, Index, Location, Place, Tracking};
 use crate::options::{InvalidOption, OpenFiles, Options};
 use crate::reader::Reader;
 use crate::recovered::{DamagedBlock, Gap, Recovered};
 use crate::scan::{Body, Found, scan};
 use crate::segments::{Parts, Segments};
+use crate::space::Space;
 use crate::table::{Adapted, Table};
 
 /// Why a store didn't open.
@@ -111,8 +112,7 @@ struct Opening {
     reader: Arc<Reader>,
     options: Options,
     covered: Covered,
-    usages: BTreeMap<u64, Usage>,
-    sealed: BTreeMap<u64, u64>,
+    space: Space,
     /// Records with damaged bodies, live or dead.
     damaged: Vec<(Multihash, Location)>,
     recovered: Recovered,
@@ -133,22 +133,22 @@ impl Opening {
         files: OpenFiles,
     ) -> Result<Self, OpenError> {
         let index = Index::new(table);
-        let covered = index.covered().map_err(Failure::to(|| "read the block index"))?;
+        let covered = index.covered().map_err(Failure::of_index("read"))?;
         let covered = match covered {
             Some(covered) => covered,
             None => {
-                index.clear().map_err(Failure::to(|| "clear the block index"))?;
+                index.clear().map_err(Failure::of_index("clear"))?;
                 Covered { up_to: Place { segment: 0, offset: 0 }, blocks: 0 }
             }
         };
-        let usages = index.usages().map_err(Failure::to(|| "read the block index"))?.into_iter().collect();
         let reader = Arc::new(Reader::new(index.clone(), SegmentFiles::new(disk.clone(), files.segments)));
-        let (sealed, damaged, recovered) = (BTreeMap::new(), Vec::new(), Recovered::default());
-        Ok(Self { disk, index, reader, options, covered, usages, sealed, damaged, recovered })
+        let (space, damaged, recovered) = (Space::default(), Vec::new(), Recovered::default());
+        Ok(Self { disk, index, reader, options, covered, space, damaged, recovered })
     }
 
     fn run(mut self) -> Result<Segments, OpenError> {
         let segments = self.read_headers()?;
+        self.read_usages()?;
         let highest = self.highest(&segments);
         let mut active = None;
         for (number, mark) in segments {
@@ -158,14 +158,14 @@ impl Opening {
             let table = read_table(&*segment.file, segment.mark).map_err(Failure::to(|| reading(segment.number)))?;
             match table {
                 Some(table) => {
-                    self.sealed.insert(segment.number, table.tail.saturating_sub(RECORDS_FROM));
+                    self.space.seal(segment.number, table.tail.saturating_sub(RECORDS_FROM));
                     self.replay(segment.number, &table.entries, table.tail)?;
                 }
                 None if segment.number == highest => active = Some(self.resume(segment)?),
                 None => self.replay_without_footer(&segment)?,
             }
         }
-        self.report_damage().map_err(Failure::to(|| "read the block index"))?;
+        self.report_damage().map_err(Failure::of_index("read"))?;
         self.note_lost_segments();
         let active = match active {
             Some(active) => active,
@@ -175,9 +175,9 @@ impl Opening {
                 active
             }
         };
-        let Self { disk, index, reader, options, covered, usages, sealed, recovered, .. } = self;
+        let Self { disk, index, reader, options, covered, space, recovered, .. } = self;
         let blocks = covered.blocks;
-        Ok(Segments::from_parts(Parts { disk, index, reader, options, active, sealed, usages, blocks, recovered }))
+        Ok(Segments::from_parts(Parts { disk, index, reader, options, active, space, blocks, recovered }))
     }
 
     /// The numbers and marks of all segments with a readable header, in order.
@@ -216,10 +216,33 @@ impl Opening {
         Ok(segments)
     }
 
+    /// Takes the accounts of the segments from the index, once the headers are read.
+    fn read_usages(&mut self) -> Result<(), Failure> {
+        let unreadable = self.recovered.lost_segments.clone();
+        for (segment, mut usage) in self.index.usages().map_err(Failure::of_index("read"))? {
+            if !self.reader.files().contains(segment) && !unreadable.contains(&segment) {
+                // The row of a removed segment may outlive a crash.
+                usage.tracking = Tracking::Complete;
+            }
+            self.space.set_usage(segment, usage);
+        }
+        unreadable.into_iter().try_for_each(|segment| self.note_unread(Place { segment, offset: u64::MAX }))
+    }
+
+    /// Marks a segment with an unreadable stretch before `end`, unless the index knows the records there.
+    fn note_unread(&mut self, end: Place) -> Result<(), Failure> {
+        if end <= self.covered.up_to {
+            return Ok(());
+        }
+        let mut batch = Batch::new(&self.index);
+        batch.set_tracking(end.segment, Tracking::Gaps);
+        batch.write(&mut self.space, &mut self.covered.blocks, self.covered.up_to).map(drop)
+    }
+
     /// The highest segment number ever used, according to files and index. Numbers are never reused.
     fn highest(&self, segments: &[(u64, Mark)]) -> u64 {
         let listed = segments.iter().map(|(number, _)| *number).chain(self.recovered.lost_segments.iter().copied());
-        let indexed = self.usages.keys().copied().chain([self.covered.up_to.segment]);
+        let indexed = self.space.usages().keys().copied().chain([self.covered.up_to.segment]);
         listed.chain(indexed).max().unwrap_or_default()
     }
 
@@ -236,7 +259,7 @@ impl Opening {
             }
         }
         let tail = entries.last().map_or(RECORDS_FROM, |entry| entry.offset + entry.kind.record_bytes(entry.length));
-        self.sealed.insert(segment.number, tail - RECORDS_FROM);
+        self.space.seal(segment.number, tail - RECORDS_FROM);
         self.replay(segment.number, &entries, tail)
     }
 
@@ -308,6 +331,9 @@ impl Opening {
 
     /// Adds the records that the index lacks. The segment's records are all durable, and end at `tail`.
     fn replay(&mut self, segment: u64, entries: &[FooterEntry], tail: u64) -> Result<(), OpenError> {
+        if let Some(gap) = self.recovered.gaps.last().filter(|gap| gap.segment == segment) {
+            self.note_unread(Place { segment, offset: gap.offset + gap.bytes })?;
+        }
         let unknown = |entry: &&FooterEntry| Place { segment, offset: entry.offset } >= self.covered.up_to;
         let entries: Vec<FooterEntry> = entries.iter().filter(unknown).copied().collect();
         let mut entries = entries.as_slice();
@@ -315,46 +341,23 @@ impl Opening {
             let (some, rest) = entries.split_at(entries.len().min(REPLAY_RECORDS));
             entries = rest;
             let up_to = rest.first().map_or(tail, |next| next.offset);
-            self.replay_some(segment, some, up_to).map_err(Failure::to(|| "write the block index"))?;
+            self.replay_some(segment, some, up_to)?;
         }
         Ok(())
     }
 
-    fn replay_some(&mut self, segment: u64, entries: &[FooterEntry], up_to: u64) -> io::Result<()> {
-        let mut rows: BTreeMap<Multihash, Option<Location>> = BTreeMap::new();
-        let mut touched = BTreeMap::new();
-        for entry in entries {
-            let Some(multihash) = entry.kind.multihash().copied() else { continue };
-            let after = match entry.kind {
-                RecordKind::Block(_) => Some(Location { segment, offset: entry.offset, length: entry.length }),
-                RecordKind::Tombstone(_) | RecordKind::Void => None,
-            };
-            let before = match rows.get(&multihash) {
-                Some(before) => *before,
-                None => self.index.get(&multihash)?,
-            };
-            let bytes = |location: &Location| RecordKind::Block(multihash).record_bytes(location.length);
-            if let Some(before) = before {
-                let usage = self.usages.entry(before.segment).or_default();
-                usage.live_bytes = usage.live_bytes.saturating_sub(bytes(&before));
-                touched.insert(before.segment, ());
-                self.covered.blocks = self.covered.blocks.saturating_sub(1);
+    fn replay_some(&mut self, segment: u64, entries: &[FooterEntry], up_to: u64) -> Result<(), Failure> {
+        let mut batch = Batch::new(&self.index);
+        for &FooterEntry { kind, offset, length } in entries {
+            match kind {
+                RecordKind::Block(multihash) => batch.add_block(&multihash, Location { segment, offset, length })?,
+                RecordKind::Tombstone(multihash) => batch.add_tombstone(&multihash, segment)?,
+                RecordKind::Void => {}
             }
-            let usage = self.usages.entry(segment).or_default();
-            match &after {
-                Some(after) => {
-                    usage.live_bytes += bytes(after);
-                    self.covered.blocks += 1;
-                }
-                None => usage.tombstone_bytes += entry.kind.record_bytes(0),
-            }
-            touched.insert(segment, ());
-            rows.insert(multihash, after);
         }
         self.recovered.replayed_records += entries.len() as u64;
         self.covered.up_to = self.covered.up_to.max(Place { segment, offset: up_to });
-        let usages = touched.keys().map(|segment| (*segment, self.usages.get(segment).copied()));
-        self.index.write(rows, usages.collect::<Vec<_>>(), self.covered)
+        batch.write(&mut self.space, &mut self.covered.blocks, self.covered.up_to).map(drop)
     }
 
     /// Reports damaged records that the index points to. The blocks of the others were put again or deleted since.
@@ -370,7 +373,7 @@ impl Opening {
 
     fn note_lost_segments(&mut self) {
         let lost = &mut self.recovered.lost_segments;
-        for (segment, usage) in &self.usages {
+        for (segment, usage) in self.space.usages() {
             if usage.live_bytes > 0 && !self.reader.files().contains(*segment) && !lost.contains(segment) {
                 lost.push(*segment);
             }

@@ -7,26 +7,25 @@
 //! then does the index learn of them. So a put never reports "already present" for bytes that a power cut could still
 //! take.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::limits::{BlockTooLarge, check_storable_bytes};
 use blockraft_blocks::{Block, Multihash, VouchedBlock, WriteError};
 use bytes::Bytes;
-use foldhash::fast::RandomState;
-use indexmap::IndexMap;
 use tracing::warn;
 
 use crate::active::{Active, room_for};
+use crate::batch::Batch;
 use crate::disk::{Disk, are_too_many_open};
 use crate::emptying::Emptying;
 use crate::failure::Failure;
 use crate::format::RecordKind;
 use crate::format::segment::RECORDS_FROM;
-use crate::index::{Covered, Index, Location, Usage};
+use crate::index::{Index, Location};
 use crate::options::Options;
 use crate::reader::Reader;
 use crate::recovered::Recovered;
+use crate::space::Space;
 use crate::status::Status;
 
 /// A write in a batch.
@@ -94,13 +93,9 @@ pub struct Segments {
     pub(crate) reader: Arc<Reader>,
     pub(crate) options: Options,
     pub(crate) active: Active,
-    /// The number of record bytes in each sealed segment.
-    pub(crate) sealed: BTreeMap<u64, u64>,
-    pub(crate) usages: BTreeMap<u64, Usage>,
+    pub(crate) space: Space,
     pub(crate) blocks: u64,
     pub(crate) compaction: Option<Emptying>,
-    /// Segments that compaction keeps since a part can't be read: the given block, or an unknown part.
-    pub(crate) held: BTreeMap<u64, Option<Multihash>>,
     pub(crate) recovered: Recovered,
     pub(crate) status: Status,
     pub(crate) more_files: MoreFiles,
@@ -120,15 +115,6 @@ pub(crate) enum MoreFiles {
     Doubtful,
 }
 
-/// The changes that a group commit makes to the index.
-#[derive(Debug, Default)]
-pub(crate) struct IndexChanges {
-    /// For each block, its location in the index before and after the commit.
-    changes: IndexMap<Multihash, (Option<Location>, Option<Location>), RandomState>,
-    /// Bytes of appended tombstones, by segment.
-    tombstone_bytes: BTreeMap<u64, u64>,
-}
-
 /// The parts from which opening a store makes [`Segments`].
 pub(crate) struct Parts {
     pub(crate) disk: Arc<dyn Disk>,
@@ -136,26 +122,23 @@ pub(crate) struct Parts {
     pub(crate) reader: Arc<Reader>,
     pub(crate) options: Options,
     pub(crate) active: Active,
-    pub(crate) sealed: BTreeMap<u64, u64>,
-    pub(crate) usages: BTreeMap<u64, Usage>,
+    pub(crate) space: Space,
     pub(crate) blocks: u64,
     pub(crate) recovered: Recovered,
 }
 
 impl Segments {
     pub(crate) fn from_parts(parts: Parts) -> Self {
-        let Parts { disk, index, reader, options, active, sealed, usages, blocks, recovered } = parts;
+        let Parts { disk, index, reader, options, active, space, blocks, recovered } = parts;
         Self {
             disk,
             index,
             reader,
             options,
             active,
-            sealed,
-            usages,
+            space,
             blocks,
             compaction: None,
-            held: BTreeMap::new(),
             recovered,
             status: Status::default(),
             more_files: MoreFiles::Allowed,
@@ -224,15 +207,15 @@ impl Segments {
     /// Counters and sizes.
     #[must_use]
     pub fn status(&self) -> Status {
-        let live_bytes = self.usages.values().map(|usage| usage.live_bytes).sum();
-        let record_bytes = self.sealed.values().sum::<u64>() + self.active.record_bytes();
+        let live_bytes = self.space.live_bytes();
+        let record_bytes = self.space.sealed_bytes() + self.active.record_bytes();
         Status {
             blocks: self.blocks,
             live_bytes,
             dead_bytes: record_bytes.saturating_sub(live_bytes),
-            segments: self.sealed.len() as u64 + 1,
+            segments: self.space.sealed().len() as u64 + 1,
             damaged_blocks: self.reader.damaged_blocks() as u64,
-            segments_held: self.held.len() as u64,
+            segments_held: self.space.segments_held() as u64,
             poisoned_by: self.poisoned_by.clone(),
             ..self.status.clone()
         }
@@ -280,24 +263,21 @@ impl Segments {
     }
 
     /// Begins a batch for `writes`. The blocks of many writes are located with one look-up.
-    fn locate_together(&self, writes: &[VouchedWrite]) -> Result<IndexChanges, Failure> {
+    fn locate_together(&self, writes: &[VouchedWrite]) -> Result<Batch, Failure> {
         if writes.len() < LOCATED_TOGETHER_MIN {
-            return Ok(IndexChanges::default());
+            return Ok(Batch::new(&self.index));
         }
         let name = |write: &VouchedWrite| match write {
             VouchedWrite::Put(block) | VouchedWrite::PutReserved(block) => *block.multihash(),
             VouchedWrite::Delete(multihash) => *multihash,
         };
-        let names: Vec<Multihash> = writes.iter().map(name).collect();
-        let found = self.index.get_many(&names).map_err(Failure::to(|| "read the block index"))?;
-        let changes = names.into_iter().zip(found).map(|(name, location)| (name, (location, location))).collect();
-        Ok(IndexChanges { changes, ..IndexChanges::default() })
+        Batch::locating(&self.index, writes.iter().map(name).collect())
     }
 
     /// Stores a block if afterwards at least `kept_bytes` of `room` are left.
     fn put(
         &mut self,
-        batch: &mut IndexChanges,
+        batch: &mut Batch,
         block: &VouchedBlock,
         (free_bytes, kept_bytes): (u64, u64),
         room: &mut u64,
@@ -306,7 +286,7 @@ impl Segments {
             return Ok(Written::TooLarge(too_large));
         }
         let multihash = *block.multihash();
-        if let Some(location) = self.locate(batch, &multihash)?
+        if let Some(location) = batch.locate(&multihash)?
             && !self.reader.is_damaged(&multihash, &location)
             && (batch.is_changed(&multihash) || self.reader.has_intact(block))
         {
@@ -324,35 +304,23 @@ impl Segments {
         }
         *room = left;
         let location = self.append(kind, block.bytes(), block.checksum())?;
-        batch.set(multihash, Some(location));
+        batch.add_block(&multihash, location)?;
         Ok(Written::Created)
     }
 
-    fn delete(&mut self, batch: &mut IndexChanges, multihash: &Multihash) -> Result<Written, Failure> {
-        if self.locate(batch, multihash)?.is_none() {
+    fn delete(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<Written, Failure> {
+        if batch.locate(multihash)?.is_none() {
             return Ok(Written::Absent);
         }
         self.bury(batch, multihash)?;
-        batch.set(*multihash, None);
         Ok(Written::Deleted)
     }
 
     /// Appends a tombstone.
-    pub(crate) fn bury(&mut self, batch: &mut IndexChanges, multihash: &Multihash) -> Result<(), Failure> {
+    pub(crate) fn bury(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<(), Failure> {
         let kind = RecordKind::Tombstone(*multihash);
         let location = self.append(kind, &Bytes::new(), 0)?;
-        *batch.tombstone_bytes.entry(location.segment).or_default() += kind.record_bytes(0);
-        Ok(())
-    }
-
-    /// The location of a block, with the changes of the batch.
-    pub(crate) fn locate(&self, batch: &mut IndexChanges, multihash: &Multihash) -> Result<Option<Location>, Failure> {
-        if let Some((_, after)) = batch.changes.get(multihash) {
-            return Ok(*after);
-        }
-        let before = self.index.get(multihash).map_err(Failure::to(|| "read the block index"))?;
-        batch.changes.insert(*multihash, (before, before));
-        Ok(before)
+        batch.add_tombstone(multihash, location.segment)
     }
 
     /// Appends a record to the active segment, or to a new segment if the active one is full. While too many files are
@@ -398,7 +366,7 @@ impl Segments {
         };
         self.more_files = MoreFiles::Allowed;
         self.status.bytes_written += self.active.seal()?;
-        self.sealed.insert(last, self.active.record_bytes());
+        self.space.seal(last, self.active.record_bytes());
         self.active = Active::begin(&*self.disk, next, file)?;
         self.status.bytes_written += RECORDS_FROM;
         self.status.syncs += 3;
@@ -416,44 +384,15 @@ impl Segments {
     }
 
     /// Syncs the appended records, then updates the index.
-    pub(crate) fn commit(&mut self, batch: IndexChanges) -> Result<(), Failure> {
+    pub(crate) fn commit(&mut self, batch: Batch) -> Result<(), Failure> {
         if self.active.is_dirty() {
             self.active.pad(self.options.segment_bytes_max);
             self.status.bytes_written += self.active.sync()?;
             self.status.syncs += 1;
         }
-        let mut changes = batch.changes;
-        changes.retain(|_, (before, after)| before != after);
-        if changes.is_empty() && batch.tombstone_bytes.is_empty() {
-            return Ok(());
-        }
-        let mut touched = BTreeMap::new();
-        for (multihash, (before, after)) in &changes {
-            let bytes = |location: &Location| RecordKind::Block(*multihash).record_bytes(location.length);
-            if let Some(before) = before {
-                let usage = self.usages.entry(before.segment).or_default();
-                usage.live_bytes = usage.live_bytes.saturating_sub(bytes(before));
-                touched.insert(before.segment, Some(*usage));
-                self.blocks = self.blocks.saturating_sub(1);
-            }
-            if let Some(after) = after {
-                let usage = self.usages.entry(after.segment).or_default();
-                usage.live_bytes += bytes(after);
-                touched.insert(after.segment, Some(*usage));
-                self.blocks += 1;
-            }
-        }
-        for (segment, bytes) in batch.tombstone_bytes {
-            let usage = self.usages.entry(segment).or_default();
-            usage.tombstone_bytes += bytes;
-            touched.insert(segment, Some(*usage));
-        }
-        let covered = Covered { up_to: self.active.tail(), blocks: self.blocks };
-        let rows = changes.iter().map(|(multihash, (_, after))| (*multihash, *after));
-        self.index.write(rows, touched, covered).map_err(Failure::to(|| "write the block index"))?;
-        for (multihash, (_, after)) in &changes {
-            self.reader.moved(multihash, after.as_ref());
-            self.held.retain(|_, damaged| damaged.as_ref() != Some(multihash));
+        for (multihash, location) in batch.write(&mut self.space, &mut self.blocks, self.active.tail())? {
+            self.reader.moved(&multihash, location.as_ref());
+            self.space.release(&multihash);
         }
         if self.flush_due && self.more_files != MoreFiles::Refused {
             self.flush_index()?;
@@ -469,7 +408,7 @@ impl Segments {
             self.put_off_files();
             return Ok(Flushed::Later);
         }
-        self.index.flush().map_err(Failure::to(|| "flush the block index"))?;
+        self.index.flush().map_err(Failure::of_index("flush"))?;
         self.flush_due = false;
         Ok(Flushed::Now)
     }
@@ -481,18 +420,6 @@ pub(crate) enum Flushed {
     Now,
     /// Once fewer files are open.
     Later,
-}
-
-impl IndexChanges {
-    /// Whether the batch has changed the location of a block. Readers don't see the change yet.
-    fn is_changed(&self, multihash: &Multihash) -> bool {
-        self.changes.get(multihash).is_some_and(|(before, after)| before != after)
-    }
-
-    /// Sets the new location of a block. The batch must have located the block before.
-    pub(crate) fn set(&mut self, multihash: Multihash, location: Option<Location>) {
-        self.changes.entry(multihash).or_default().1 = location;
-    }
 }
 
 /// Fewer blocks are looked up one by one, which needs no view of the index.

@@ -8,6 +8,7 @@ mod power;
 mod stale;
 mod store;
 mod suite;
+mod tombstones;
 
 use std::sync::Arc;
 

@@ -1,0 +1,184 @@
+//! The changes that a group commit, or a replay of records, makes to the index.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use blockraft_blocks::Multihash;
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
+use indexmap::map::Entry;
+
+use crate::failure::Failure;
+use crate::format::RecordKind;
+use crate::index::{Covered, Grave, Index, Location, Place, Tracking, Usage};
+use crate::space::Space;
+
+/// Changes that reach the index together. Look-ups through the batch see them at once.
+#[derive(Debug)]
+pub(crate) struct Batch {
+    index: Index,
+    locations: Rows<Option<Location>>,
+    graves: Rows<Grave>,
+    /// Bytes of appended tombstones, by segment.
+    tombstone_bytes: BTreeMap<u64, u64>,
+    tracking: Option<(u64, Tracking)>,
+}
+
+/// For each block, its row before and after the batch.
+type Rows<T> = IndexMap<Multihash, (T, T), RandomState>;
+
+impl Batch {
+    pub(crate) fn new(index: &Index) -> Self {
+        let (locations, graves) = (Rows::default(), Rows::default());
+        Self { index: index.clone(), locations, graves, tombstone_bytes: BTreeMap::new(), tracking: None }
+    }
+
+    /// A batch that has located `names` with one look-up.
+    pub(crate) fn locating(index: &Index, names: Vec<Multihash>) -> Result<Self, Failure> {
+        let found = index.get_many(&names).map_err(Failure::of_index("read"))?;
+        let locations = names.into_iter().zip(found).map(|(name, location)| (name, (location, location))).collect();
+        Ok(Self { locations, ..Self::new(index) })
+    }
+
+    pub(crate) fn locate(&mut self, multihash: &Multihash) -> Result<Option<Location>, Failure> {
+        self.location_mut(multihash).copied()
+    }
+
+    pub(crate) fn grave(&mut self, multihash: &Multihash) -> Result<&Grave, Failure> {
+        Ok(self.grave_mut(multihash)?)
+    }
+
+    /// Whether the batch has changed the location of a block. Readers don't see the change yet.
+    pub(crate) fn is_changed(&self, multihash: &Multihash) -> bool {
+        self.locations.get(multihash).is_some_and(|(before, after)| before != after)
+    }
+
+    /// Notes a new record of a block. The record before, if any, is dead.
+    pub(crate) fn add_block(&mut self, multihash: &Multihash, at: Location) -> Result<(), Failure> {
+        self.supersede(multihash, Some(at))
+    }
+
+    /// Notes a new tombstone in `segment`.
+    pub(crate) fn add_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
+        self.supersede(multihash, None)?;
+        *self.tombstone_bytes.entry(segment).or_default() += RecordKind::Tombstone(*multihash).record_bytes(0);
+        let grave = self.grave_mut(multihash)?;
+        grave.tombstone = (!grave.segments.is_empty()).then_some(segment);
+        Ok(())
+    }
+
+    /// Notes the copy of a live record from a segment that is [`Tracking::Emptying`].
+    pub(crate) fn add_copy(&mut self, multihash: &Multihash, at: Location) -> Result<(), Failure> {
+        *self.location_mut(multihash)? = Some(at);
+        Ok(())
+    }
+
+    /// Takes a segment that is [`Tracking::Emptying`] out of the grave of a block.
+    pub(crate) fn forget_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
+        let grave = self.grave_mut(multihash)?;
+        grave.segments.retain(|listed| *listed != segment);
+        if grave.segments.is_empty() {
+            grave.tombstone = None;
+        }
+        Ok(())
+    }
+
+    /// Sets the tracking of one segment.
+    pub(crate) fn set_tracking(&mut self, segment: u64, tracking: Tracking) {
+        self.tracking = Some((segment, tracking));
+    }
+
+    /// Updates `space`, the number of `blocks` and the index. All records before `up_to` must be durable. Returns the
+    /// changed locations.
+    pub(crate) fn write(
+        mut self,
+        space: &mut Space,
+        blocks: &mut u64,
+        up_to: Place,
+    ) -> Result<impl Iterator<Item = (Multihash, Option<Location>)> + use<>, Failure> {
+        self.locations.retain(|_, (before, after)| before != after);
+        self.graves.retain(|_, (before, after)| before != after);
+        for (before, after) in self.locations.values() {
+            *blocks = (*blocks + u64::from(after.is_some())).saturating_sub(before.is_some().into());
+        }
+        let usages = self.usages(space);
+        if !usages.is_empty() || !self.graves.is_empty() {
+            usages.iter().for_each(|(segment, usage)| space.set_usage(*segment, *usage));
+            let rows = self.locations.iter().map(|(multihash, (_, after))| (*multihash, *after));
+            let graves = self.graves.into_iter().map(|(multihash, (_, after))| (multihash, after));
+            let usages = usages.into_iter().map(|(segment, usage)| (segment, Some(usage)));
+            let covered = Covered { up_to, blocks: *blocks };
+            self.index.write(rows, graves, usages, covered).map_err(Failure::of_index("write"))?;
+        }
+        Ok(self.locations.into_iter().map(|(multihash, (_, after))| (multihash, after)))
+    }
+
+    /// The new usage of each segment that the batch touches.
+    fn usages(&self, space: &Space) -> BTreeMap<u64, Usage> {
+        let mut usages = BTreeMap::new();
+        let mut change = |segment: Option<u64>, change: &dyn Fn(&mut Usage)| {
+            if let Some(segment) = segment {
+                change(usages.entry(segment).or_insert_with(|| space.usage(segment).unwrap_or_default()));
+            }
+        };
+        for (multihash, (before, after)) in &self.locations {
+            let bytes =
+                |at: &Option<Location>| at.map_or(0, |at| RecordKind::Block(*multihash).record_bytes(at.length));
+            change(before.map(|at| at.segment), &|usage| {
+                usage.live_bytes = usage.live_bytes.saturating_sub(bytes(before))
+            });
+            change(after.map(|at| at.segment), &|usage| usage.live_bytes += bytes(after));
+        }
+        for (multihash, (before, after)) in &self.graves {
+            if before.tombstone != after.tombstone {
+                let bytes = RecordKind::Tombstone(*multihash).record_bytes(0);
+                // After a second put of the block, the tombstone may have gone with its segment.
+                change(before.tombstone.filter(|segment| space.usage(*segment).is_some()), &|usage| {
+                    usage.needed_tombstone_bytes = usage.needed_tombstone_bytes.saturating_sub(bytes);
+                });
+                change(after.tombstone, &|usage| usage.needed_tombstone_bytes += bytes);
+            }
+        }
+        for (segment, bytes) in &self.tombstone_bytes {
+            change(Some(*segment), &|usage| usage.tombstone_bytes += bytes);
+        }
+        if let Some((segment, tracking)) = self.tracking {
+            change(Some(segment), &|usage| usage.tracking = tracking);
+        }
+        usages
+    }
+
+    fn supersede(&mut self, multihash: &Multihash, by: Option<Location>) -> Result<(), Failure> {
+        if let Some(dead) = core::mem::replace(self.location_mut(multihash)?, by) {
+            let grave = self.grave_mut(multihash)?;
+            if !grave.segments.contains(&dead.segment) {
+                grave.segments.push(dead.segment);
+            }
+        }
+        Ok(())
+    }
+
+    fn location_mut(&mut self, multihash: &Multihash) -> Result<&mut Option<Location>, Failure> {
+        row(&mut self.locations, multihash, || self.index.get(multihash))
+    }
+
+    fn grave_mut(&mut self, multihash: &Multihash) -> Result<&mut Grave, Failure> {
+        row(&mut self.graves, multihash, || self.index.grave(multihash))
+    }
+}
+
+/// The row of a block after the batch, read from the index at its first use.
+fn row<'a, T: Clone>(
+    rows: &'a mut Rows<T>,
+    multihash: &Multihash,
+    read: impl FnOnce() -> io::Result<T>,
+) -> Result<&'a mut T, Failure> {
+    let (_, after) = match rows.entry(*multihash) {
+        Entry::Occupied(known) => known.into_mut(),
+        Entry::Vacant(unknown) => {
+            let before = read().map_err(Failure::of_index("read"))?;
+            unknown.insert((before.clone(), before))
+        }
+    };
+    Ok(after)
+}

@@ -1,0 +1,166 @@
+//! A tombstone stays as long as a record of its block, and no longer.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use blockraft_blocks::Lookup;
+
+use super::{Chance, block, open, small};
+use crate::active::file_name;
+use crate::format::segment::RECORDS_FROM;
+use crate::table::Change;
+use crate::{MemoryDisk, MemoryTable, Options, Segments, Table, Thoroughness, Write};
+
+fn put(segments: &mut Segments, keys: Range<u64>) {
+    segments.write(&keys.map(|n| Write::Put(block(n))).collect::<Vec<_>>()).unwrap();
+}
+
+fn delete(segments: &mut Segments, keys: Range<u64>) {
+    segments.write(&keys.map(|n| Write::Delete(*block(n).multihash())).collect::<Vec<_>>()).unwrap();
+}
+
+/// Puts and deletes 64 other blocks, and compacts as in the background.
+fn churn(segments: &mut Segments, round: u64) {
+    let keys = 1_000 + 64 * round..1_064 + 64 * round;
+    put(segments, keys.clone());
+    delete(segments, keys);
+    for _ in 0..1_000 {
+        if !segments.has_compaction_due(Thoroughness::Lazy) {
+            return;
+        }
+        segments.compact(Thoroughness::Lazy).unwrap();
+    }
+    panic!("compaction doesn't end");
+}
+
+/// A store with blocks 0 to 15 in its first segment.
+fn cold() -> (MemoryDisk, MemoryTable, Segments) {
+    let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+    let mut segments = open(&disk, &table).unwrap();
+    put(&mut segments, 0..16);
+    (disk, table, segments)
+}
+
+fn blocks_after_rebuild(disk: &MemoryDisk) -> u64 {
+    open(disk, &MemoryTable::new()).unwrap().status().blocks
+}
+
+fn damage(disk: &MemoryDisk, n: u64) {
+    let (bytes, body) = (disk.bytes_of(&file_name(1)).unwrap(), block(n).bytes().to_vec());
+    let at = bytes.windows(body.len()).position(|window| window == body).unwrap();
+    assert!(disk.flip_bit(&file_name(1), at as u64 + 100, 0));
+}
+
+#[test]
+fn space_returns_after_deletes_behind_a_segment_that_stays() {
+    let (disk, mut table, mut segments) = cold();
+    delete(&mut segments, 0..1);
+    for round in 0..9 {
+        churn(&mut segments, round);
+        assert!(segments.status().segments <= 3, "round {round}: {:?}", segments.status());
+        assert!(table.scan(&[], &[u8::MAX], 1_000).unwrap().len() < 40, "rows stay in the index");
+        match round % 3 {
+            0 => table.power_cycle(0),
+            1 => table = MemoryTable::new(),
+            _ => {}
+        }
+        segments = open(&disk, &table).unwrap();
+    }
+    assert!(disk.bytes_of(&file_name(1)).is_some());
+    assert_eq!(blocks_after_rebuild(&disk), 15);
+}
+
+#[test]
+fn a_tombstone_covers_the_records_from_before_a_second_put_or_a_repair() {
+    let (disk, _, mut segments) = cold();
+    delete(&mut segments, 0..1);
+    damage(&disk, 1);
+    put(&mut segments, 0..2);
+    churn(&mut segments, 0);
+    delete(&mut segments, 0..2);
+    (1..4).for_each(|round| churn(&mut segments, round));
+    assert_eq!(blocks_after_rebuild(&disk), 14);
+}
+
+#[test]
+fn tombstones_stay_behind_a_half_emptied_segment_and_go_with_it() {
+    let (disk, table, mut segments) = cold();
+    damage(&disk, 15);
+    delete(&mut segments, 1..15);
+    churn(&mut segments, 0);
+    assert_eq!(segments.status().segments_held, 1);
+    // Block 0 has a second record by now.
+    delete(&mut segments, 0..1);
+    let mut segments = open(&disk, &table).unwrap();
+    (1..4).for_each(|round| churn(&mut segments, round));
+    assert_eq!(blocks_after_rebuild(&disk), 1);
+    put(&mut segments, 15..16);
+    churn(&mut segments, 4);
+    assert!(segments.status().segments <= 3, "{:?}", segments.status());
+    assert_eq!(blocks_after_rebuild(&disk), 1);
+}
+
+#[test]
+fn tombstones_stay_behind_records_that_a_rebuild_could_not_read() {
+    for unreadable in [0, RECORDS_FROM] {
+        let (disk, _, mut segments) = cold();
+        delete(&mut segments, 0..1);
+        let last = disk.bytes_of(&file_name(1)).unwrap().len() as u64 - 1;
+        assert!(disk.fail_reads(&file_name(1), unreadable, 1));
+        assert!(disk.fail_reads(&file_name(1), last, 1));
+        let mut segments = open(&disk, &MemoryTable::new()).unwrap();
+        (0..3).for_each(|round| churn(&mut segments, round));
+        assert_eq!(blocks_after_rebuild(&disk), 15, "byte {unreadable}");
+    }
+}
+
+#[test]
+fn an_index_of_version_1_is_rebuilt() {
+    let (disk, table, mut segments) = cold();
+    delete(&mut segments, 0..1);
+    let rows = table.scan(&[], &[u8::MAX], 1_000).unwrap();
+    let older = rows.into_iter().map(|(key, value)| match key[0] {
+        b'c' => Change { key, value: Some([&[1, 0], &value[2..]].concat()) },
+        b'u' => Change { key, value: Some(value[..16].to_vec()) },
+        b'm' => Change { key, value: Some(value) },
+        _ => Change { key, value: None },
+    });
+    table.write(older.collect()).unwrap();
+    let mut segments = open(&disk, &table).unwrap();
+    (0..3).for_each(|round| churn(&mut segments, round));
+    assert_eq!(blocks_after_rebuild(&disk), 15);
+}
+
+#[test]
+fn after_power_cuts_amid_compactions_a_rebuild_finds_the_same_blocks() {
+    let options = Options { compaction_step_bytes: 2_000, ..small() };
+    let blocks: Vec<_> = (0..80).map(block).collect();
+    for seed in 0..20 {
+        let ((disk, table, _), mut chance) = (cold(), Chance::new(seed));
+        for life in 0..20 {
+            let shared = (Arc::new(disk.clone()), Arc::new(table.clone()));
+            let mut segments = Segments::open(shared.0, shared.1, options).unwrap();
+            disk.cut_power_after(chance.below(200));
+            while !segments.is_poisoned() {
+                // A few blocks change often, the others seldom.
+                let first = [0, 74, 74, 74][chance.below(4) as usize];
+                let block = &blocks[(first + chance.below(80 - first)) as usize];
+                let (put, delete) = (Write::Put(block.clone()), Write::Delete(*block.multihash()));
+                let _ = match chance.below(20) {
+                    0 => segments.compact(Thoroughness::Thorough),
+                    1..6 => segments.compact(Thoroughness::Lazy),
+                    6..8 => segments.write(&[put, delete]).map(drop),
+                    8..12 => segments.write(&[delete]).map(drop),
+                    _ => segments.write(&[put]).map(drop),
+                };
+            }
+            disk.power_cycle();
+            table.power_cycle(chance.below(table.unflushed_batches() as u64 + 1) as usize);
+            let [kept, rebuilt] = [&table, &MemoryTable::new()].map(|table| open(&disk, table).unwrap().reader());
+            for name in blocks.iter().map(|block| block.multihash()) {
+                let found = kept.get(name).unwrap();
+                assert!(found != Lookup::Damaged && found == rebuilt.get(name).unwrap(), "seed {seed}, life {life}");
+            }
+        }
+    }
+}
