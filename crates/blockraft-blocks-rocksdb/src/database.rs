@@ -71,6 +71,7 @@ impl Database {
         options.create_missing_column_families(true);
         options.set_paranoid_checks(true);
         options.set_keep_log_file_num(2);
+        options.set_max_log_file_size(TEXT_LOG_BYTES_MAX);
         options.set_max_open_files(512);
         let families = [
             ColumnFamilyDescriptor::new(BLOCKS, block_options()),
@@ -294,3 +295,5 @@ const AGE_CUTOFF_MOSTLY: &str = "0.25";
 /// Smaller blocks are stored beside their keys.
 const BLOB_BYTES_MIN: u64 = 1 << 10;
 const MEMTABLE_BYTES: usize = 64 << 20;
+/// The size at which RocksDB begins a new text log. Two are kept.
+const TEXT_LOG_BYTES_MAX: usize = 4 << 20;

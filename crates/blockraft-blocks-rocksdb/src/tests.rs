@@ -1,3 +1,4 @@
+use std::fs;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -41,6 +42,16 @@ fn a_directory_that_is_open_is_refused() {
     let directory = tempfile::tempdir().unwrap();
     let _store = RocksStore::open(directory.path()).unwrap();
     assert!(matches!(RocksStore::open(directory.path()), Err(OpenError::Database(_))));
+}
+
+#[test]
+fn text_logs_are_bounded() {
+    let folder = tempfile::tempdir().unwrap();
+    RocksStore::open(folder.path()).unwrap();
+    let files = fs::read_dir(folder.path()).unwrap().map(Result::unwrap);
+    let options = files.filter(|file| file.file_name().to_string_lossy().starts_with("OPTIONS"));
+    let options = fs::read_to_string(options.map(|file| file.path()).max().unwrap()).unwrap();
+    assert!(options.contains("max_log_file_size=4194304\n"));
 }
 
 /// The directory of a store with other bytes in place of the block.
@@ -104,7 +115,7 @@ fn most_blocks_are_deleted_and_their_space_is_free_soon() {
 }
 
 fn blob_bytes(directory: &TempDir) -> u64 {
-    let files = std::fs::read_dir(directory.path()).unwrap().flatten();
+    let files = fs::read_dir(directory.path()).unwrap().flatten();
     let blobs = files.filter(|file| file.path().extension().is_some_and(|ending| ending == "blob"));
     // A file may go while the folder is read.
     blobs.filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum()

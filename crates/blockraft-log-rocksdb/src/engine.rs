@@ -58,6 +58,7 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
     options.set_max_open_files(i32::try_from(open_files_max).unwrap_or(-1));
     options.set_log_level(LogLevel::Warn);
     options.set_keep_log_file_num(2);
+    options.set_max_log_file_size(TEXT_LOG_BYTES_MAX);
     options.set_stats_dump_period_sec(0);
     Ok(options)
 }
@@ -71,3 +72,5 @@ const MEMTABLES_MAX: i32 = 3;
 const TABLES_MERGED: i32 = 40;
 const CACHE_BYTES: usize = 4 << 20;
 const WALS_RECYCLED: usize = 4;
+/// The size at which RocksDB begins a new text log. Two are kept.
+const TEXT_LOG_BYTES_MAX: usize = 4 << 20;

@@ -61,6 +61,8 @@ impl Options {
         // Values are short and mostly digests: nothing to compress.
         rocksdb.set_compression_type(DBCompressionType::None);
         rocksdb.set_keep_log_file_num(2);
+        rocksdb.set_max_log_file_size(TEXT_LOG_BYTES_MAX);
+        rocksdb.set_max_compaction_bytes(COMPACTION_BYTES_MAX);
         rocksdb.set_max_open_files(self.open_files_max.try_into().unwrap_or(i32::MAX));
         // Each shard of RocksDB's table cache holds at least one open file. The default of 64 shards could exceed the
         // limit.
@@ -107,3 +109,10 @@ const CACHE_SHARDS_MAX: usize = 64;
 
 /// 30 days.
 const FILE_SECONDS_MAX: u64 = 30 * 24 * 60 * 60;
+
+/// The size at which RocksDB begins a new text log. Two are kept.
+const TEXT_LOG_BYTES_MAX: usize = 4 << 20;
+
+/// A compaction writes its output before it removes its input, and on a full disk has only the block store's reserve.
+/// RocksDB takes the size as a target: a compaction of level 0 may exceed it.
+const COMPACTION_BYTES_MAX: u64 = 128 << 20;

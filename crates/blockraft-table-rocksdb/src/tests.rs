@@ -80,6 +80,17 @@ fn no_more_files_are_open_than_asked_for() {
     assert!((1..=20).contains(&open.count()));
 }
 
+#[test]
+fn text_logs_and_compactions_are_bounded() {
+    let folder = tempfile::tempdir().unwrap();
+    RocksTable::open(folder.path(), &Options::default(), Missing::Made).unwrap();
+    let files = fs::read_dir(folder.path()).unwrap().map(Result::unwrap);
+    let options = files.filter(|file| file.file_name().to_string_lossy().starts_with("OPTIONS"));
+    let options = fs::read_to_string(options.map(|file| file.path()).max().unwrap()).unwrap();
+    assert!(options.contains("max_log_file_size=4194304\n"));
+    assert!(options.contains("max_compaction_bytes=134217728\n"));
+}
+
 fn assert_filters_stay(table: &RocksTable) {
     bytes_read_for_absent(table, 0..10_000);
     let bytes = bytes_read_for_absent(table, 10_000..20_000);

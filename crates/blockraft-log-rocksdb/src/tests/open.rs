@@ -105,3 +105,13 @@ fn write_ahead_logs_are_recycled() {
     drop(log);
     assert!(scribe.is_kept_by(&RocksLog::open(folder.path()).expect("closed well")));
 }
+
+#[test]
+fn text_logs_are_bounded() {
+    let folder = tempfile::tempdir().unwrap();
+    RocksLog::format(folder.path()).unwrap();
+    let files = fs::read_dir(folder.path().join("db")).unwrap().map(Result::unwrap);
+    let options = files.filter(|file| file.file_name().to_string_lossy().starts_with("OPTIONS"));
+    let options = fs::read_to_string(options.map(|file| file.path()).max().unwrap()).unwrap();
+    assert!(options.contains("max_log_file_size=4194304\n"));
+}
