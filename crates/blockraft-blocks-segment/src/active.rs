@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, is_full};
 use crate::failure::Failure;
-use crate::format::footer::Footer;
+use crate::format::footer::{Footer, TRAILER_BYTES};
 use crate::format::segment::RECORDS_FROM;
 use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader, aligned};
 use crate::index::{Location, Place};
@@ -95,15 +95,29 @@ impl Active {
         self.allocated.saturating_sub(self.tail)
     }
 
-    /// Reserves space for the next `bytes`, but at least `extent_bytes` at once. A failed reservation is no error: if
-    /// space is lacking, the write itself fails.
-    pub(crate) fn reserve(&mut self, bytes: u64, extent_bytes: u64) {
-        if self.tail + bytes > self.allocated {
-            let more = extent_bytes.max(self.tail + bytes - self.allocated);
-            if self.file.allocate(self.allocated, more).is_ok() {
-                self.allocated += more;
+    /// The space for sealing the segment after one more record, and for beginning the next.
+    pub(crate) fn rolling_bytes(&self) -> u64 {
+        (self.records() as u64 + 1) * FOOTER_LINE_BYTES_MAX + TRAILER_BYTES as u64 + RECORDS_FROM
+    }
+
+    /// Reserves space for the next `bytes`, but at least `extent_bytes` at once.
+    pub(crate) fn reserve(&mut self, bytes: u64, extent_bytes: u64) -> Result<Room, Failure> {
+        let more = extent_bytes.max((self.tail + bytes).saturating_sub(self.allocated));
+        match self.file.allocate(self.allocated, more) {
+            Ok(()) => self.allocated += more,
+            Err(error) if is_full(&error) => {
+                // A failed reservation may keep all the space that it found, which other writers need.
+                let end = self.staged_from;
+                self.file.truncate(end).map_err(Failure::to(|| format!("release space of segment {}", self.number)))?;
+                if self.allocated <= end || self.file.allocate(end, self.allocated - end).is_err() {
+                    self.allocated = end;
+                }
+                return Ok(Room::Refused);
             }
+            // Some file systems can't reserve space. If space is lacking, the write itself fails.
+            Err(_) => {}
         }
+        Ok(Room::Expected)
     }
 
     /// Appends a record. Returns its location, and how many bytes the call wrote to the file; the rest stays staged.
@@ -121,7 +135,7 @@ impl Active {
     }
 
     /// Ends a long batch at a page boundary with a void record, if the file prefers whole pages. The void takes only
-    /// reserved space before `end_max`.
+    /// spare reserved space before `end_max`.
     pub(crate) fn pad(&mut self, end_max: u64) {
         let Some(page_bytes) = self.file.preferred_page_bytes().map(|bytes| aligned(bytes.get().into())) else {
             return;
@@ -129,7 +143,8 @@ impl Active {
         let void_bytes_min = RecordKind::Void.header_bytes();
         let end = (self.tail + void_bytes_min).next_multiple_of(page_bytes);
         let is_long = BATCH_PER_PADDING_MIN * (page_bytes + void_bytes_min) <= self.tail - self.synced;
-        if is_long && !self.tail.is_multiple_of(page_bytes) && end <= end_max.min(self.allocated) {
+        let spare_end = self.allocated.saturating_sub(self.rolling_bytes());
+        if is_long && !self.tail.is_multiple_of(page_bytes) && end <= end_max.min(spare_end) {
             let header = RecordHeader::void(end - self.tail, self.synced);
             self.staged.encode(|bytes| header.encode(self.mark, self.tail, bytes));
             self.staged.pad_to((end - self.staged_from) as usize);
@@ -178,6 +193,13 @@ impl Active {
         self.staged.clear();
         Ok(written)
     }
+}
+
+/// Whether the file system has space for a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Room {
+    Expected,
+    Refused,
 }
 
 /// The name of a segment's file.

@@ -16,7 +16,7 @@ use blockraft_blocks::{Block, Multihash, WriteError};
 use bytes::Bytes;
 use tracing::warn;
 
-use crate::active::file_name;
+use crate::active::{Room, file_name};
 use crate::batch::Batch;
 use crate::disk::{DiskFile, are_too_many_open};
 use crate::emptying::Emptying;
@@ -40,10 +40,12 @@ pub enum Thoroughness {
 impl Segments {
     /// Whether [`compact`](Self::compact) has work to do.
     ///
-    /// While too many files are open, compaction is put off until the next [`write`](Self::write).
+    /// While too many files are open, or its copies find no room, compaction is put off until the next
+    /// [`write`](Self::write).
     #[must_use]
     pub fn has_compaction_due(&self, thoroughness: Thoroughness) -> bool {
-        let may_begin = !self.is_poisoned() && self.more_files != MoreFiles::Refused;
+        let may_begin =
+            !self.is_poisoned() && self.more_files != MoreFiles::Refused && self.room_to_compact == Room::Expected;
         may_begin && (self.compaction.is_some() || self.worth_emptying(thoroughness).is_some())
     }
 
@@ -58,7 +60,9 @@ impl Segments {
     }
 
     fn try_compact(&mut self, thoroughness: Thoroughness) -> Result<(), Failure> {
-        self.roll_if_outgrown(0)?;
+        if self.is_outgrown(0) && self.reserve(0)? == Room::Expected {
+            self.roll_if_outgrown(0)?;
+        }
         if self.more_files == MoreFiles::Refused {
             // The copies would make the active segment outgrow its bounds further.
             return Ok(());
@@ -82,6 +86,10 @@ impl Segments {
             match self.carry(&mut batch, &emptied, entry)? {
                 Carried::Copied { bytes } => copied += bytes,
                 Carried::Meaningless => {}
+                Carried::NoRoom => {
+                    emptied.left.push_front(entry);
+                    break;
+                }
                 Carried::Unreadable(multihash) => unreadable = Some(multihash),
             }
         }
@@ -98,7 +106,13 @@ impl Segments {
     /// Chooses a segment and lists its records. If the list can't be read, the segment is held instead.
     fn next_to_empty(&mut self, thoroughness: Thoroughness) -> Result<Option<Emptying>, Failure> {
         let Some(segment) = self.worth_emptying(thoroughness) else { return Ok(None) };
-        if segment == self.active.number() {
+        // A compaction that stops halfway would keep wholly dead segments waiting.
+        let live_bytes = self.space.usage(segment).map_or(0, |usage| usage.live_bytes);
+        let is_active = segment == self.active.number();
+        if (is_active || 0 < live_bytes) && !self.find_room(live_bytes.min(self.options.extent_bytes))? {
+            return Ok(None);
+        }
+        if is_active {
             self.roll()?;
             if self.more_files == MoreFiles::Refused {
                 return Ok(None);
@@ -116,6 +130,12 @@ impl Segments {
             self.hold(segment, None);
         }
         Ok(emptied)
+    }
+
+    /// Reserves space for copies of `bytes`. If refused, puts compaction off and returns false.
+    fn find_room(&mut self, bytes: u64) -> Result<bool, Failure> {
+        self.room_to_compact = self.reserve(bytes)?;
+        Ok(self.room_to_compact == Room::Expected)
     }
 
     /// Excludes a segment from compaction, because of the damaged block, or of damage in unknown blocks.
@@ -160,14 +180,18 @@ impl Segments {
 
     /// Copies a record if it is live and readable.
     fn carry(&mut self, batch: &mut Batch, from: &Emptying, entry: FooterEntry) -> Result<Carried, Failure> {
+        let bytes = entry.kind.record_bytes(entry.length);
         match entry.kind {
             RecordKind::Void => Ok(Carried::Meaningless),
             RecordKind::Tombstone(multihash) => {
                 if !self.is_tombstone_live(batch, &multihash, from.segment)? {
                     return Ok(Carried::Meaningless);
                 }
+                if !self.find_room(bytes)? {
+                    return Ok(Carried::NoRoom);
+                }
                 self.bury(batch, &multihash)?;
-                Ok(Carried::Copied { bytes: entry.kind.record_bytes(0) })
+                Ok(Carried::Copied { bytes })
             }
             RecordKind::Block(multihash) => {
                 let here = Location { segment: from.segment, offset: entry.offset, length: entry.length };
@@ -175,13 +199,16 @@ impl Segments {
                     batch.forget_dead(&multihash, from.segment)?;
                     return Ok(Carried::Meaningless);
                 }
+                if !self.find_room(bytes)? {
+                    return Ok(Carried::NoRoom);
+                }
                 let Some((body, body_crc)) = self.read_sound(from, &multihash, &here)? else {
                     self.reader.remember_damaged(multihash, here);
                     return Ok(Carried::Unreadable(multihash));
                 };
                 let location = self.append(entry.kind, &body, body_crc)?;
                 batch.add_copy(&multihash, location)?;
-                Ok(Carried::Copied { bytes: entry.kind.record_bytes(entry.length) })
+                Ok(Carried::Copied { bytes })
             }
         }
     }
@@ -254,6 +281,8 @@ enum Carried {
         bytes: u64,
     },
     Meaningless,
+    /// The record is live, and the file system refuses the space for its copy.
+    NoRoom,
     /// The block's bytes are wrong or can't be read.
     Unreadable(Multihash),
 }

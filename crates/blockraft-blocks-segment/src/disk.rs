@@ -11,5 +11,5 @@ mod streaming;
 
 pub use directory::DirectoryDisk;
 pub use memory::{DiskCounters, MemoryDisk, Syncs};
-pub(crate) use seam::are_too_many_open;
 pub use seam::{Disk, DiskFile};
+pub(crate) use seam::{are_too_many_open, is_full};

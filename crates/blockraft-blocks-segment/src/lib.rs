@@ -22,7 +22,8 @@
 //!   repaired by a put. A segment with a damaged block in use is not compacted, and the block is never reported as
 //!   absent.
 //! - A failed write or sync poisons the store for good. A full disk doesn't: while less than a reserve is free, puts
-//!   are refused, but deletes and compaction go on.
+//!   are refused, but deletes and compaction go on. Puts are refused in the same way if a quota leaves no room for the
+//!   next extent; the reserve is then not kept, unless the reported free space shows the quota.
 //! - The number of open files is bounded for any number of segments: see [`OpenFiles`]. While the process is at its
 //!   limit of open files, puts that need a new segment are refused; later they succeed again.
 //! - The index can be deleted at any time while the store is closed: the next opening rebuilds it from the segments.

@@ -14,7 +14,7 @@ use blockraft_blocks::{Block, Multihash, VouchedBlock, WriteError};
 use bytes::Bytes;
 use tracing::warn;
 
-use crate::active::{Active, room_for};
+use crate::active::{Active, Room, room_for};
 use crate::batch::Batch;
 use crate::disk::{Disk, are_too_many_open};
 use crate::emptying::Emptying;
@@ -99,6 +99,8 @@ pub struct Segments {
     pub(crate) recovered: Recovered,
     pub(crate) status: Status,
     pub(crate) more_files: MoreFiles,
+    /// After a refusal, compaction is put off until the next write.
+    pub(crate) room_to_compact: Room,
     flush_due: bool,
     tight: bool,
     poisoned_by: Option<String>,
@@ -142,6 +144,7 @@ impl Segments {
             recovered,
             status: Status::default(),
             more_files: MoreFiles::Allowed,
+            room_to_compact: Room::Expected,
             flush_due: false,
             tight: false,
             poisoned_by: None,
@@ -236,6 +239,7 @@ impl Segments {
         if self.more_files == MoreFiles::Refused {
             self.more_files = MoreFiles::Doubtful;
         }
+        self.room_to_compact = Room::Expected;
         let free_bytes = self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))?;
         let reserve_bytes = self.options.reserve_bytes;
         let mut room = free_bytes + self.active.reserved_bytes();
@@ -295,9 +299,14 @@ impl Segments {
         let kind = RecordKind::Block(multihash);
         let left = room.checked_sub(room_for(kind, block.bytes().len() as u32));
         let Some(left) = left.filter(|left| kept_bytes <= *left) else {
-            return Ok(Written::Full { free_bytes });
+            return Ok(Written::Full { free_bytes: free_bytes.min(*room) });
         };
         let bytes = kind.record_bytes(block.bytes().len() as u32);
+        if self.reserve(bytes)? == Room::Refused {
+            // The free space doesn't show a quota. The rest of the group commit doesn't ask again.
+            *room = 0;
+            return Ok(Written::Full { free_bytes: 0 });
+        }
         self.roll_if_outgrown(bytes)?;
         if self.is_outgrown(bytes) {
             return Ok(Written::TooManyFiles);
@@ -330,18 +339,28 @@ impl Segments {
         let bytes = kind.record_bytes(body.len() as u32);
         self.roll_if_outgrown(bytes)?;
         if self.active.reserved_bytes() < bytes {
-            let free_bytes = self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))?;
-            // Extents must not eat into the reserve, though the record itself may.
-            let spare = free_bytes.saturating_sub(self.options.reserve_bytes);
-            self.active.reserve(bytes, self.options.extent_bytes.min(spare));
+            // Even if the extent is refused, the record may fit.
+            self.reserve(bytes)?;
         }
         let (location, written) = self.active.append(kind, body, body_crc)?;
         self.status.bytes_written += written;
         Ok(location)
     }
 
+    /// Reserves space for records of `bytes`, and for the change to a new segment.
+    pub(crate) fn reserve(&mut self, bytes: u64) -> Result<Room, Failure> {
+        let bytes = bytes + self.active.rolling_bytes();
+        if bytes <= self.active.reserved_bytes() {
+            return Ok(Room::Expected);
+        }
+        let free_bytes = self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))?;
+        // Extents must not eat into the reserve, though the record itself may.
+        let spare = free_bytes.saturating_sub(self.options.reserve_bytes);
+        self.active.reserve(bytes, self.options.extent_bytes.min(spare))
+    }
+
     /// Whether the active segment, not being empty, has no room for a record of `bytes`.
-    fn is_outgrown(&self, bytes: u64) -> bool {
+    pub(crate) fn is_outgrown(&self, bytes: u64) -> bool {
         let is_too_long = self.active.record_bytes() + RECORDS_FROM + bytes > self.options.segment_bytes_max;
         self.active.records() > 0 && (is_too_long || self.active.records() >= self.options.segment_records_max)
     }

@@ -5,6 +5,7 @@ mod format;
 mod padding;
 mod poison;
 mod power;
+mod quota;
 mod stale;
 mod store;
 mod suite;

@@ -43,6 +43,7 @@ struct State {
     chance: SplitMix64,
     syncs: Syncs,
     capacity_bytes: u64,
+    quota_bytes: u64,
     files: BTreeMap<FileId, FileState>,
     names: BTreeMap<String, FileId>,
     durable_names: BTreeMap<String, FileId>,
@@ -105,6 +106,7 @@ impl MemoryDisk {
                 chance: SplitMix64::seed_from_u64(seed),
                 syncs: Syncs::Honest,
                 capacity_bytes: u64::MAX,
+                quota_bytes: u64::MAX,
                 files: BTreeMap::new(),
                 names: BTreeMap::new(),
                 durable_names: BTreeMap::new(),
@@ -130,6 +132,12 @@ impl MemoryDisk {
     /// Bounds the bytes in all files together.
     pub fn set_capacity_bytes(&self, capacity_bytes: u64) {
         self.state.lock().capacity_bytes = capacity_bytes;
+    }
+
+    /// Bounds the bytes in all files together, without an effect on the reported free space.
+    #[cfg(test)]
+    pub(crate) fn set_quota_bytes(&self, quota_bytes: u64) {
+        self.state.lock().quota_bytes = quota_bytes;
     }
 
     /// Bounds how many files may be open at once, as a process's limit does.
@@ -426,9 +434,13 @@ impl State {
 
     /// Refuses to let the file reach up to `to` if the disk has too little space.
     fn make_room(&mut self, file: FileId, to: usize) -> io::Result<()> {
-        let free_bytes = self.capacity_bytes.saturating_sub(self.used_bytes());
+        let used_bytes = self.used_bytes();
+        let free_bytes = self.capacity_bytes.saturating_sub(used_bytes);
         let file = self.file(file)?;
         let more = to.saturating_sub(file.current.len().max(file.allocated));
+        if more as u64 > self.quota_bytes.saturating_sub(used_bytes) {
+            return Err(Errno::DQUOT.into());
+        }
         if more as u64 > free_bytes { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
 }
