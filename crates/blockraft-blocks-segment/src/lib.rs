@@ -84,6 +84,7 @@ mod staged;
 pub mod status;
 pub mod store;
 pub mod table;
+mod writer;
 
 pub use compaction::Thoroughness;
 pub use disk::{DirectoryDisk, Disk, DiskFile, MemoryDisk};

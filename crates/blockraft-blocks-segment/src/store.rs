@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
+use std::sync::mpsc::{self, Sender};
 use std::thread::{self, JoinHandle};
 
 use async_trait::async_trait;
@@ -14,10 +14,9 @@ use blockraft_blocks::{
     WriteError,
 };
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc as bounded, oneshot};
+use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
 
 use crate::active::segment_of;
-use crate::compaction::Thoroughness;
 use crate::disk::{DirectoryDisk, Disk};
 use crate::options::{OpenFiles, Options};
 use crate::reader::Reader;
@@ -26,6 +25,7 @@ use crate::recovery::OpenError;
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::status::Status;
 use crate::table::{RocksTable, Table};
+use crate::writer::{Reply, Request, Writer};
 
 /// Blocks in append-only segment files.
 ///
@@ -59,25 +59,6 @@ enum ReadJob {
     Intact { multihash: Multihash, reply: oneshot::Sender<Result<bool, ReadError>> },
     FreeBytes { reply: oneshot::Sender<io::Result<u64>> },
 }
-
-enum Request {
-    Write {
-        writes: Vec<VouchedWrite>,
-        _room: OwnedSemaphorePermit,
-        reply: oneshot::Sender<Result<Vec<Written>, WriteError>>,
-    },
-    Flush {
-        reply: Reply,
-    },
-    Reclaim {
-        reply: Reply,
-    },
-    Close {
-        reply: Reply,
-    },
-}
-
-type Reply = oneshot::Sender<Result<(), WriteError>>;
 
 impl SegmentStore {
     /// Opens the store in a directory, or creates one.
@@ -160,7 +141,7 @@ impl SegmentStore {
         let (reader, recovered) = (segments.reader(), segments.recovered().clone());
         let status = Arc::new(Mutex::new(segments.status()));
         let (requests, received) = mpsc::channel();
-        let writer = Writer { segments, received, status: status.clone(), reclaiming: Vec::new(), yields_left: 0 };
+        let writer = Writer::new(segments, received, status.clone());
         let spawn = |name: String, body: Box<dyn FnOnce() + Send>| {
             let thread = thread::Builder::new().name(name.clone()).spawn(body);
             thread.map_err(|source| OpenError::Failed { attempt: format!("start thread {name}"), source })
@@ -396,143 +377,6 @@ impl Drop for SegmentStore {
     }
 }
 
-/// The thread `blocks-write`: writes all waiting requests with one sync, and compacts in between.
-struct Writer {
-    segments: Segments,
-    received: Receiver<Request>,
-    status: Arc<Mutex<Status>>,
-    reclaiming: Vec<Reply>,
-    /// How many further batches begin with a yield.
-    yields_left: u8,
-}
-
-impl Writer {
-    fn run(mut self) {
-        loop {
-            let first = if self.segments.has_compaction_due(self.thoroughness()) {
-                match self.received.try_recv() {
-                    Ok(request) => Some(request),
-                    Err(TryRecvError::Empty) => None,
-                    Err(TryRecvError::Disconnected) => return,
-                }
-            } else {
-                self.end_reclaiming();
-                match self.received.recv() {
-                    Ok(request) => Some(request),
-                    Err(_) => return,
-                }
-            };
-            let requests = self.gather(first);
-            if let Some(closing) = self.serve(requests) {
-                let flushed = self.segments.flush();
-                let Self { segments, received, .. } = self;
-                // The readers have the directory open too. They end later, and the closing call waits for them.
-                drop(segments);
-                drop(received);
-                let _ = closing.send(flushed);
-                return;
-            }
-            if self.segments.has_compaction_due(self.thoroughness()) {
-                // A failure poisons the store, and the next write reports it.
-                let _ = self.segments.compact(self.thoroughness());
-            }
-            self.publish();
-        }
-    }
-
-    /// The requests of the next batch.
-    ///
-    /// Every sync costs processor time. So with concurrent callers, this thread first yields its core to waiting threads,
-    /// which may add requests. If no thread waits, the batch begins at once.
-    fn gather(&mut self, first: Option<Request>) -> Vec<Request> {
-        if 0 < self.yields_left {
-            thread::yield_now();
-        }
-        let requests: Vec<Request> = first.into_iter().chain(self.received.try_iter()).collect();
-        self.yields_left = if 1 < requests.len() { YIELDS_MAX } else { self.yields_left.saturating_sub(1) };
-        requests
-    }
-
-    /// Answers requests in order. At a close, returns early with the channel for the close's answer.
-    fn serve(&mut self, requests: Vec<Request>) -> Option<Reply> {
-        let mut writes = Vec::new();
-        let mut waiting = Vec::new();
-        for request in requests {
-            match request {
-                Request::Write { writes: more, _room: room, reply } => {
-                    waiting.push((more.len(), room, reply));
-                    if writes.is_empty() { writes = more } else { writes.extend(more) }
-                }
-                Request::Flush { reply } => {
-                    self.commit(&mut writes, &mut waiting);
-                    if self.segments.is_tight() && !self.segments.is_poisoned() {
-                        self.reclaiming.push(reply);
-                    } else {
-                        let _ = reply.send(self.segments.flush());
-                    }
-                }
-                Request::Reclaim { reply } => {
-                    self.commit(&mut writes, &mut waiting);
-                    self.reclaiming.push(reply);
-                }
-                Request::Close { reply } => {
-                    self.commit(&mut writes, &mut waiting);
-                    return Some(reply);
-                }
-            }
-        }
-        self.commit(&mut writes, &mut waiting);
-        None
-    }
-
-    fn commit(&mut self, writes: &mut Vec<VouchedWrite>, waiting: &mut Vec<WaitingWrite>) {
-        if writes.is_empty() {
-            return;
-        }
-        let written = self.segments.write_vouched(writes);
-        writes.clear();
-        self.publish();
-        match written {
-            Ok(written) => {
-                let mut written = written.into_iter();
-                for (count, _room, reply) in waiting.drain(..) {
-                    // The caller may have stopped waiting.
-                    let _ = reply.send(Ok(written.by_ref().take(count).collect()));
-                }
-            }
-            Err(error) => {
-                for (_, _room, reply) in waiting.drain(..) {
-                    let _ = reply.send(Err(error.clone()));
-                }
-            }
-        }
-    }
-
-    fn thoroughness(&self) -> Thoroughness {
-        if self.segments.is_tight() || !self.reclaiming.is_empty() {
-            Thoroughness::Thorough
-        } else {
-            Thoroughness::Lazy
-        }
-    }
-
-    fn end_reclaiming(&mut self) {
-        if !self.reclaiming.is_empty() {
-            let flushed = self.segments.flush();
-            self.publish();
-            for reply in self.reclaiming.drain(..) {
-                let _ = reply.send(flushed.clone());
-            }
-        }
-    }
-
-    fn publish(&self) {
-        *self.status.lock() = self.segments.status();
-    }
-}
-
-type WaitingWrite = (usize, OwnedSemaphorePermit, oneshot::Sender<Result<Vec<Written>, WriteError>>);
-
 /// The threads `blocks-read-0` and so on, which take one job at a time.
 fn read_jobs(reader: &Reader, received: &Mutex<bounded::Receiver<ReadJob>>) {
     loop {
@@ -581,8 +425,6 @@ const CHUNK_BYTES_MAX: u32 = 4 << 20;
 /// A piece has room for so many writes from the start.
 const USUAL_WRITES_MAX: usize = 512;
 const WRITE_OVERHEAD_BYTES: u32 = 256;
-/// After so many batches of one request, the callers no longer count as concurrent.
-const YIELDS_MAX: u8 = 8;
 const READ_THREADS: usize = 4;
 const READ_JOBS_MAX: usize = 64;
 /// How many blocks a thread reads before another may help.

@@ -1,0 +1,176 @@
+//! The thread that owns the segments of a store, and its requests.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, TryRecvError};
+use std::thread;
+
+use blockraft_blocks::WriteError;
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+
+use crate::compaction::Thoroughness;
+use crate::segments::{Segments, VouchedWrite, Written};
+use crate::status::Status;
+
+pub(crate) enum Request {
+    Write {
+        writes: Vec<VouchedWrite>,
+        _room: OwnedSemaphorePermit,
+        reply: oneshot::Sender<Result<Vec<Written>, WriteError>>,
+    },
+    Flush {
+        reply: Reply,
+    },
+    Reclaim {
+        reply: Reply,
+    },
+    Close {
+        reply: Reply,
+    },
+}
+
+pub(crate) type Reply = oneshot::Sender<Result<(), WriteError>>;
+
+/// The thread `blocks-write`: writes all waiting requests with one sync, and compacts in between.
+pub(crate) struct Writer {
+    segments: Segments,
+    received: Receiver<Request>,
+    status: Arc<Mutex<Status>>,
+    reclaiming: Vec<Reply>,
+    /// How many further batches begin with a yield.
+    yields_left: u8,
+}
+
+impl Writer {
+    pub(crate) fn new(segments: Segments, received: Receiver<Request>, status: Arc<Mutex<Status>>) -> Self {
+        Self { segments, received, status, reclaiming: Vec::new(), yields_left: 0 }
+    }
+
+    pub(crate) fn run(mut self) {
+        loop {
+            let first = if self.segments.has_compaction_due(self.thoroughness()) {
+                match self.received.try_recv() {
+                    Ok(request) => Some(request),
+                    Err(TryRecvError::Empty) => None,
+                    Err(TryRecvError::Disconnected) => return,
+                }
+            } else {
+                self.end_reclaiming();
+                match self.received.recv() {
+                    Ok(request) => Some(request),
+                    Err(_) => return,
+                }
+            };
+            let requests = self.gather(first);
+            if let Some(closing) = self.serve(requests) {
+                let flushed = self.segments.flush();
+                let Self { segments, received, .. } = self;
+                // The readers have the directory open too. They end later, and the closing call waits for them.
+                drop(segments);
+                drop(received);
+                let _ = closing.send(flushed);
+                return;
+            }
+            if self.segments.has_compaction_due(self.thoroughness()) {
+                // A failure poisons the store, and the next write reports it.
+                let _ = self.segments.compact(self.thoroughness());
+            }
+            self.publish();
+        }
+    }
+
+    /// The requests of the next batch.
+    ///
+    /// Every sync costs processor time. So with concurrent callers, this thread first yields its core to waiting threads,
+    /// which may add requests. If no thread waits, the batch begins at once.
+    fn gather(&mut self, first: Option<Request>) -> Vec<Request> {
+        if 0 < self.yields_left {
+            thread::yield_now();
+        }
+        let requests: Vec<Request> = first.into_iter().chain(self.received.try_iter()).collect();
+        self.yields_left = if 1 < requests.len() { YIELDS_MAX } else { self.yields_left.saturating_sub(1) };
+        requests
+    }
+
+    /// Answers requests in order. At a close, returns early with the channel for the close's answer.
+    fn serve(&mut self, requests: Vec<Request>) -> Option<Reply> {
+        let mut writes = Vec::new();
+        let mut waiting = Vec::new();
+        for request in requests {
+            match request {
+                Request::Write { writes: more, _room: room, reply } => {
+                    waiting.push((more.len(), room, reply));
+                    if writes.is_empty() { writes = more } else { writes.extend(more) }
+                }
+                Request::Flush { reply } => {
+                    self.commit(&mut writes, &mut waiting);
+                    if self.segments.is_tight() && !self.segments.is_poisoned() {
+                        self.reclaiming.push(reply);
+                    } else {
+                        let _ = reply.send(self.segments.flush());
+                    }
+                }
+                Request::Reclaim { reply } => {
+                    self.commit(&mut writes, &mut waiting);
+                    self.reclaiming.push(reply);
+                }
+                Request::Close { reply } => {
+                    self.commit(&mut writes, &mut waiting);
+                    return Some(reply);
+                }
+            }
+        }
+        self.commit(&mut writes, &mut waiting);
+        None
+    }
+
+    fn commit(&mut self, writes: &mut Vec<VouchedWrite>, waiting: &mut Vec<WaitingWrite>) {
+        if writes.is_empty() {
+            return;
+        }
+        let written = self.segments.write_vouched(writes);
+        writes.clear();
+        self.publish();
+        match written {
+            Ok(written) => {
+                let mut written = written.into_iter();
+                for (count, _room, reply) in waiting.drain(..) {
+                    // The caller may have stopped waiting.
+                    let _ = reply.send(Ok(written.by_ref().take(count).collect()));
+                }
+            }
+            Err(error) => {
+                for (_, _room, reply) in waiting.drain(..) {
+                    let _ = reply.send(Err(error.clone()));
+                }
+            }
+        }
+    }
+
+    fn thoroughness(&self) -> Thoroughness {
+        if self.segments.is_tight() || !self.reclaiming.is_empty() {
+            Thoroughness::Thorough
+        } else {
+            Thoroughness::Lazy
+        }
+    }
+
+    fn end_reclaiming(&mut self) {
+        if !self.reclaiming.is_empty() {
+            let flushed = self.segments.flush();
+            self.publish();
+            for reply in self.reclaiming.drain(..) {
+                let _ = reply.send(flushed.clone());
+            }
+        }
+    }
+
+    fn publish(&self) {
+        *self.status.lock() = self.segments.status();
+    }
+}
+
+type WaitingWrite = (usize, OwnedSemaphorePermit, oneshot::Sender<Result<Vec<Written>, WriteError>>);
+
+/// After so many batches of one request, the callers no longer count as concurrent.
+const YIELDS_MAX: u8 = 8;
