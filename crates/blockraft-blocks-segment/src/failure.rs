@@ -10,17 +10,19 @@ use blockraft_blocks::WriteError;
 pub(crate) struct Failure {
     pub(crate) attempt: String,
     pub(crate) source: io::Error,
+    /// Whether the index failed, and not a segment.
+    pub(crate) is_of_index: bool,
 }
 
 impl Failure {
     /// For `map_err`: names the attempt.
     pub(crate) fn to<S: Into<String>>(attempt: impl FnOnce() -> S) -> impl FnOnce(io::Error) -> Self {
-        move |source| Self { attempt: attempt().into(), source }
+        move |source| Self { attempt: attempt().into(), source, is_of_index: false }
     }
 
     /// For `map_err`: names what was to be done with the index.
     pub(crate) fn of_index(verb: &'static str) -> impl FnOnce(io::Error) -> Self {
-        Self::to(move || format!("{verb} the block index"))
+        move |source| Self { attempt: format!("{verb} the block index"), source, is_of_index: true }
     }
 }
 

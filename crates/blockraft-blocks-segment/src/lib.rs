@@ -27,7 +27,8 @@
 //! - The number of open files is bounded for any number of segments: see [`OpenFiles`]. While the process is at its
 //!   limit of open files, puts that need a new segment are refused; later they succeed again.
 //! - The index can be deleted at any time while the store is closed: the next opening rebuilds it from the segments.
-//!   The same happens to an index that turned out to be unreadable.
+//!   In a store that was opened by its path, a damaged index is rebuilt as soon as a call meets the damage. Calls wait
+//!   meanwhile; a write that is repeated after the rebuild may report "already present" or "absent".
 //!
 //! # Threads
 //!
@@ -75,6 +76,7 @@ pub mod format;
 mod index;
 pub mod options;
 pub mod reader;
+mod rebuilder;
 pub mod recovered;
 pub mod recovery;
 mod scan;

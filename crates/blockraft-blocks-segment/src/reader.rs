@@ -165,6 +165,11 @@ impl Reader {
         self.damaged.lock().len()
     }
 
+    /// Hands over the damaged copies, for another reader of the same segments.
+    pub(crate) fn take_damaged(&self) -> HashMap<Multihash, Location> {
+        core::mem::take(&mut self.damaged.lock())
+    }
+
     /// Remembers a damaged copy, and returns whether the damage is news.
     pub(crate) fn remember_damaged(&self, multihash: Multihash, location: Location) -> bool {
         let mut damaged = self.damaged.lock();

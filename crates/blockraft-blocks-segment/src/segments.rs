@@ -103,7 +103,9 @@ pub struct Segments {
     pub(crate) room_to_compact: Room,
     flush_due: bool,
     tight: bool,
-    poisoned_by: Option<String>,
+    pub(crate) poisoned_by: Option<String>,
+    /// Whether the store is poisoned by a failure that no new index cures.
+    pub(crate) is_poisoned_for_good: bool,
 }
 
 /// Whether the process may open more files.
@@ -148,6 +150,7 @@ impl Segments {
             flush_due: false,
             tight: false,
             poisoned_by: None,
+            is_poisoned_for_good: false,
         }
     }
 
@@ -231,6 +234,7 @@ impl Segments {
         }
         work(self).map_err(|failure| {
             self.poisoned_by = Some(failure.attempt.clone());
+            self.is_poisoned_for_good = !failure.is_of_index;
             failure.into()
         })
     }

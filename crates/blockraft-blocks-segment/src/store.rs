@@ -20,11 +20,12 @@ use crate::active::segment_of;
 use crate::disk::{DirectoryDisk, Disk};
 use crate::options::{OpenFiles, Options};
 use crate::reader::Reader;
+use crate::rebuilder::{CurrentReader, Rebuilder};
 use crate::recovered::Recovered;
 use crate::recovery::OpenError;
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::status::Status;
-use crate::table::{RocksTable, Table};
+use crate::table::Table;
 use crate::writer::{Reply, Request, Writer};
 
 /// Blocks in append-only segment files.
@@ -39,6 +40,7 @@ pub struct SegmentStore {
     status: Arc<Mutex<Status>>,
     recovered: Recovered,
     reserve_bytes: u64,
+    can_rebuild: bool,
     writer: Mutex<Option<JoinHandle<()>>>,
     readers: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -49,7 +51,7 @@ impl RefUnwindSafe for SegmentStore {}
 
 #[derive(Debug)]
 struct Reads {
-    reader: Arc<Reader>,
+    reader: CurrentReader,
     jobs: bounded::Sender<ReadJob>,
 }
 
@@ -57,7 +59,7 @@ enum ReadJob {
     Hashed { multihashes: Vec<Multihash>, reply: oneshot::Sender<Result<Vec<Lookup>, ReadError>> },
     Vouched { multihash: Multihash, reply: oneshot::Sender<Result<Option<VouchedBlock>, ReadError>> },
     Intact { multihash: Multihash, reply: oneshot::Sender<Result<bool, ReadError>> },
-    FreeBytes { reply: oneshot::Sender<io::Result<u64>> },
+    FreeBytes { reply: oneshot::Sender<Result<Option<u64>, ReadError>> },
 }
 
 impl SegmentStore {
@@ -90,9 +92,8 @@ impl SegmentStore {
             io::ErrorKind::WouldBlock => OpenError::Locked { path: path.display().to_string() },
             _ => failed("open the directory", error),
         })?;
-        let table = RocksTable::open_bounded(&path.join(INDEX), u32::try_from(files.index).unwrap_or(u32::MAX))
-            .map_err(|error| failed("open the block index of", error))?;
-        Self::run(Segments::open_bounded(Arc::new(disk), Arc::new(table), options, files)?)
+        let rebuilder = Rebuilder::new(Arc::new(disk), &path.join(INDEX), options, files);
+        Self::run(rebuilder.open()?, Some(rebuilder))
     }
 
     /// Opens the existing store in a directory, and never creates one.
@@ -132,16 +133,17 @@ impl SegmentStore {
     ///
     /// [`OpenError`].
     pub fn open_on(disk: Arc<dyn Disk>, table: Arc<dyn Table>, options: Options) -> Result<Self, OpenError> {
-        Self::run(Segments::open(disk, table, options)?)
+        Self::run(Segments::open(disk, table, options)?, None)
     }
 
     /// Starts the threads of a store.
-    fn run(segments: Segments) -> Result<Self, OpenError> {
+    pub(crate) fn run(segments: Segments, rebuilder: Option<Rebuilder>) -> Result<Self, OpenError> {
+        let can_rebuild = rebuilder.is_some();
         let reserve_bytes = segments.options.reserve_bytes;
-        let (reader, recovered) = (segments.reader(), segments.recovered().clone());
+        let (reader, recovered) = (CurrentReader::new(segments.reader()), segments.recovered().clone());
         let status = Arc::new(Mutex::new(segments.status()));
         let (requests, received) = mpsc::channel();
-        let writer = Writer::new(segments, received, status.clone());
+        let writer = Writer::new(segments, reader.clone(), rebuilder, received, status.clone());
         let spawn = |name: String, body: Box<dyn FnOnce() + Send>| {
             let thread = thread::Builder::new().name(name.clone()).spawn(body);
             thread.map_err(|source| OpenError::Failed { attempt: format!("start thread {name}"), source })
@@ -161,6 +163,7 @@ impl SegmentStore {
             status,
             recovered,
             reserve_bytes,
+            can_rebuild,
             writer: Mutex::new(Some(writer)),
             readers: Mutex::new(readers),
         })
@@ -247,9 +250,51 @@ impl SegmentStore {
         written.into_iter().map(outcome).collect()
     }
 
-    fn with_reader<T>(&self, read: impl FnOnce(&Reader) -> Result<T, ReadError>) -> Result<T, ReadError> {
-        let reads = self.reads.read();
-        read(&reads.as_ref().ok_or(ReadError::Closed)?.reader)
+    /// Runs `read`. If it fails, waits for the rebuild of a damaged index, and runs it once more.
+    async fn with_sound_index<T, F: Future<Output = Result<T, ReadError>>>(
+        &self,
+        read: impl Fn() -> F,
+    ) -> Result<T, ReadError> {
+        match read().await {
+            Err(ReadError::Failed { .. }) if self.can_rebuild => {}
+            result => return result,
+        }
+        self.ask(|reply| Request::Rebuild { reply }).await.map_err(|_| ReadError::Closed)?;
+        read().await
+    }
+
+    /// Reads on the caller's thread.
+    async fn with_reader<T>(&self, read: impl Fn(&Reader) -> Result<T, ReadError>) -> Result<T, ReadError> {
+        let once = || self.reads.read().as_ref().ok_or(ReadError::Closed)?.reader.with(&read);
+        self.with_sound_index(|| core::future::ready(once())).await
+    }
+
+    /// Reads on a reader thread.
+    async fn read<T>(
+        &self,
+        job: impl FnOnce(oneshot::Sender<Result<T, ReadError>>) -> ReadJob,
+    ) -> Result<T, ReadError> {
+        let (reply, answer) = oneshot::channel();
+        self.read_jobs()?.send(job(reply)).await.map_err(|_| ReadError::Closed)?;
+        answer.await.map_err(|_| ReadError::Closed)?
+    }
+
+    /// Reads on all reader threads.
+    async fn read_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
+        let jobs = self.read_jobs()?;
+        let mut answers = Vec::new();
+        for some in multihashes.chunks(READ_BATCH) {
+            let (reply, answer) = oneshot::channel();
+            let job = ReadJob::Hashed { multihashes: some.to_vec(), reply };
+            jobs.send(job).await.map_err(|_| ReadError::Closed)?;
+            answers.push(answer);
+        }
+        drop(jobs);
+        let mut lookups = Vec::with_capacity(multihashes.len());
+        for answer in answers {
+            lookups.extend(answer.await.map_err(|_| ReadError::Closed)??);
+        }
+        Ok(lookups)
     }
 
     fn read_jobs(&self) -> Result<bounded::Sender<ReadJob>, ReadError> {
@@ -289,24 +334,11 @@ impl BlockStore for SegmentStore {
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
-        let jobs = self.read_jobs()?;
-        let mut answers = Vec::new();
-        for some in multihashes.chunks(READ_BATCH) {
-            let (reply, answer) = oneshot::channel();
-            let job = ReadJob::Hashed { multihashes: some.to_vec(), reply };
-            jobs.send(job).await.map_err(|_| ReadError::Closed)?;
-            answers.push(answer);
-        }
-        drop(jobs);
-        let mut lookups = Vec::with_capacity(multihashes.len());
-        for answer in answers {
-            lookups.extend(answer.await.map_err(|_| ReadError::Closed)??);
-        }
-        Ok(lookups)
+        self.with_sound_index(|| self.read_many(multihashes)).await
     }
 
     async fn stat_many(&self, multihashes: &[Multihash]) -> Result<Vec<Option<u32>>, ReadError> {
-        self.with_reader(|reader| multihashes.iter().map(|multihash| reader.stat(multihash)).collect())
+        self.with_reader(|reader| multihashes.iter().map(|multihash| reader.stat(multihash)).collect()).await
     }
 
     async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
@@ -319,17 +351,15 @@ impl BlockStore for SegmentStore {
     }
 
     async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
-        self.with_reader(|reader| reader.list(after, limit))
+        self.with_reader(|reader| reader.list(after, limit)).await
     }
 
     async fn count(&self) -> Result<u64, ReadError> {
-        self.with_reader(|_| Ok(self.status().blocks))
+        self.reads.read().as_ref().map(|_| self.status().blocks).ok_or(ReadError::Closed)
     }
 
     async fn free_bytes(&self) -> Option<u64> {
-        let (reply, answer) = oneshot::channel();
-        self.read_jobs().ok()?.send(ReadJob::FreeBytes { reply }).await.ok()?;
-        answer.await.ok()?.ok()
+        self.read(|reply| ReadJob::FreeBytes { reply }).await.ok()?
     }
 
     async fn flush(&self) -> Result<(), WriteError> {
@@ -358,16 +388,11 @@ impl VouchedStore for SegmentStore {
     }
 
     async fn get_vouched(&self, multihash: Multihash) -> Result<Option<VouchedBlock>, ReadError> {
-        let (reply, answer) = oneshot::channel();
-        let job = ReadJob::Vouched { multihash, reply };
-        self.read_jobs()?.send(job).await.map_err(|_| ReadError::Closed)?;
-        answer.await.map_err(|_| ReadError::Closed)?
+        self.with_sound_index(|| self.read(move |reply| ReadJob::Vouched { multihash, reply })).await
     }
 
     async fn is_intact(&self, multihash: Multihash) -> Result<bool, ReadError> {
-        let (reply, answer) = oneshot::channel();
-        self.read_jobs()?.send(ReadJob::Intact { multihash, reply }).await.map_err(|_| ReadError::Closed)?;
-        answer.await.map_err(|_| ReadError::Closed)?
+        self.with_sound_index(|| self.read(move |reply| ReadJob::Intact { multihash, reply })).await
     }
 }
 
@@ -378,18 +403,28 @@ impl Drop for SegmentStore {
 }
 
 /// The threads `blocks-read-0` and so on, which take one job at a time.
-fn read_jobs(reader: &Reader, received: &Mutex<bounded::Receiver<ReadJob>>) {
+fn read_jobs(reader: &CurrentReader, received: &Mutex<bounded::Receiver<ReadJob>>) {
     loop {
         let job = received.lock().blocking_recv();
         let Some(job) = job else { return };
         // The caller may have stopped waiting.
         match job {
             ReadJob::Hashed { multihashes, reply } => {
-                drop(reply.send(multihashes.iter().map(|multihash| reader.get(multihash)).collect()));
+                drop(
+                    reply.send(
+                        multihashes.iter().map(|multihash| reader.with(|reader| reader.get(multihash))).collect(),
+                    ),
+                );
             }
-            ReadJob::Vouched { multihash, reply } => drop(reply.send(reader.get_vouched(&multihash))),
-            ReadJob::Intact { multihash, reply } => drop(reply.send(reader.is_intact(&multihash))),
-            ReadJob::FreeBytes { reply } => drop(reply.send(reader.files().free_bytes())),
+            ReadJob::Vouched { multihash, reply } => {
+                drop(reply.send(reader.with(|reader| reader.get_vouched(&multihash))))
+            }
+            ReadJob::Intact { multihash, reply } => {
+                drop(reply.send(reader.with(|reader| reader.is_intact(&multihash))))
+            }
+            ReadJob::FreeBytes { reply } => {
+                drop(reply.send(reader.with(|reader| Ok(reader.files().free_bytes().ok()))))
+            }
         }
     }
 }

@@ -6,6 +6,7 @@ mod padding;
 mod poison;
 mod power;
 mod quota;
+mod rebuild;
 mod stale;
 mod store;
 mod suite;

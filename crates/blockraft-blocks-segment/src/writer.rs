@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::compaction::Thoroughness;
+use crate::rebuilder::{CurrentReader, Rebuilder};
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::status::Status;
 
@@ -24,6 +25,10 @@ pub(crate) enum Request {
     Reclaim {
         reply: Reply,
     },
+    /// Rebuilds the index if it is damaged.
+    Rebuild {
+        reply: Reply,
+    },
     Close {
         reply: Reply,
     },
@@ -34,6 +39,9 @@ pub(crate) type Reply = oneshot::Sender<Result<(), WriteError>>;
 /// The thread `blocks-write`: writes all waiting requests with one sync, and compacts in between.
 pub(crate) struct Writer {
     segments: Segments,
+    reader: CurrentReader,
+    /// `None` if the index is in a table of the caller.
+    rebuilder: Option<Rebuilder>,
     received: Receiver<Request>,
     status: Arc<Mutex<Status>>,
     reclaiming: Vec<Reply>,
@@ -42,8 +50,14 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    pub(crate) fn new(segments: Segments, received: Receiver<Request>, status: Arc<Mutex<Status>>) -> Self {
-        Self { segments, received, status, reclaiming: Vec::new(), yields_left: 0 }
+    pub(crate) fn new(
+        segments: Segments,
+        reader: CurrentReader,
+        rebuilder: Option<Rebuilder>,
+        received: Receiver<Request>,
+        status: Arc<Mutex<Status>>,
+    ) -> Self {
+        Self { segments, reader, rebuilder, received, status, reclaiming: Vec::new(), yields_left: 0 }
     }
 
     pub(crate) fn run(mut self) {
@@ -64,16 +78,15 @@ impl Writer {
             let requests = self.gather(first);
             if let Some(closing) = self.serve(requests) {
                 let flushed = self.segments.flush();
-                let Self { segments, received, .. } = self;
                 // The readers have the directory open too. They end later, and the closing call waits for them.
-                drop(segments);
-                drop(received);
+                drop(self);
                 let _ = closing.send(flushed);
                 return;
             }
             if self.segments.has_compaction_due(self.thoroughness()) {
                 // A failure poisons the store, and the next write reports it.
-                let _ = self.segments.compact(self.thoroughness());
+                let thoroughness = self.thoroughness();
+                let _ = self.with_sound_index(|segments| segments.compact(thoroughness));
             }
             self.publish();
         }
@@ -107,12 +120,17 @@ impl Writer {
                     if self.segments.is_tight() && !self.segments.is_poisoned() {
                         self.reclaiming.push(reply);
                     } else {
-                        let _ = reply.send(self.segments.flush());
+                        let _ = reply.send(self.with_sound_index(Segments::flush));
                     }
                 }
                 Request::Reclaim { reply } => {
                     self.commit(&mut writes, &mut waiting);
                     self.reclaiming.push(reply);
+                }
+                Request::Rebuild { reply } => {
+                    self.rebuild();
+                    self.publish();
+                    let _ = reply.send(Ok(()));
                 }
                 Request::Close { reply } => {
                     self.commit(&mut writes, &mut waiting);
@@ -128,7 +146,7 @@ impl Writer {
         if writes.is_empty() {
             return;
         }
-        let written = self.segments.write_vouched(writes);
+        let written = self.with_sound_index(|segments| segments.write_vouched(writes));
         writes.clear();
         self.publish();
         match written {
@@ -147,6 +165,15 @@ impl Writer {
         }
     }
 
+    /// Runs `work`, and once more with a new index if the old index was damaged.
+    fn with_sound_index<T>(&mut self, work: impl Fn(&mut Segments) -> Result<T, WriteError>) -> Result<T, WriteError> {
+        work(&mut self.segments).or_else(|error| if self.rebuild() { work(&mut self.segments) } else { Err(error) })
+    }
+
+    fn rebuild(&mut self) -> bool {
+        self.rebuilder.as_mut().is_some_and(|rebuilder| rebuilder.rebuild(&mut self.segments, &self.reader))
+    }
+
     fn thoroughness(&self) -> Thoroughness {
         if self.segments.is_tight() || !self.reclaiming.is_empty() {
             Thoroughness::Thorough
@@ -157,7 +184,7 @@ impl Writer {
 
     fn end_reclaiming(&mut self) {
         if !self.reclaiming.is_empty() {
-            let flushed = self.segments.flush();
+            let flushed = self.with_sound_index(Segments::flush);
             self.publish();
             for reply in self.reclaiming.drain(..) {
                 let _ = reply.send(flushed.clone());

@@ -96,7 +96,7 @@ fn an_index_that_is_gone_or_garbage_is_rebuilt() {
 }
 
 #[test]
-fn an_index_that_cannot_be_read_is_rebuilt_by_the_next_opening() {
+fn an_index_that_cannot_be_read_is_rebuilt() {
     let directory = tempfile::tempdir().unwrap();
     let index = directory.path().join("index");
     let store = SegmentStore::open(directory.path(), small()).unwrap();
@@ -118,12 +118,6 @@ fn an_index_that_cannot_be_read_is_rebuilt_by_the_next_opening() {
         }
     }
     assert_ne!(tables, 0);
-    let multihashes: Vec<_> = (0..400).map(|n| *block(n).multihash()).collect();
-    let unreadable = SegmentStore::open(directory.path(), small()).map(|store| {
-        block_on(store.stat_many(&multihashes)).unwrap_err();
-    });
-    // Whether the damage is met depends on how RocksDB has merged its tables.
-    drop(unreadable);
     let store = SegmentStore::open(directory.path(), small()).unwrap();
     assert_eq!(store.status().blocks, 400);
     for n in 0..400 {

@@ -1,0 +1,106 @@
+//! Replaces a damaged index, at the opening or while the store runs.
+//!
+//! A rebuild is an opening without an index, as after a crash of the process. The directory stays locked meanwhile.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use blockraft_blocks::ReadError;
+use parking_lot::RwLock;
+use tracing::{error, warn};
+
+use crate::disk::Disk;
+use crate::files::SegmentFiles;
+use crate::index::Index;
+use crate::options::{OpenFiles, Options};
+use crate::reader::{Reader, index_failed};
+use crate::recovery::OpenError;
+use crate::segments::Segments;
+use crate::table::{Health, MemoryTable, RocksTable};
+
+/// Opens the segments of a disk with their index in RocksDB.
+pub(crate) struct Rebuilder {
+    disk: Arc<dyn Disk>,
+    health: Arc<Health>,
+    options: Options,
+    files: OpenFiles,
+    rebuilds_left: u32,
+}
+
+impl Rebuilder {
+    pub(crate) fn new(disk: Arc<dyn Disk>, index: &Path, options: Options, files: OpenFiles) -> Self {
+        Self { disk, health: Arc::new(Health::of(index)), options, files, rebuilds_left: REBUILDS_MAX }
+    }
+
+    pub(crate) fn open(&self) -> Result<Segments, OpenError> {
+        match self.open_once() {
+            Err(_) if self.health.is_damaged() => self.open_once(),
+            opened => opened,
+        }
+    }
+
+    /// Opens `segments` anew if their index is damaged, and returns whether they have a new index. A failed rebuild
+    /// poisons the store.
+    pub(crate) fn rebuild(&mut self, segments: &mut Segments, reader: &CurrentReader) -> bool {
+        if !self.health.is_damaged() || segments.is_poisoned_for_good {
+            return false;
+        }
+        segments.poisoned_by = Some("rebuild the block index".to_owned());
+        segments.is_poisoned_for_good = true;
+        let Some(rebuilds_left) = self.rebuilds_left.checked_sub(1) else {
+            error!(rebuilds = REBUILDS_MAX, "block_index_damaged_too_often");
+            return false;
+        };
+        self.rebuilds_left = rebuilds_left;
+        // The database closes with its last user. Poisoned segments never use the placeholders.
+        *reader.0.write() = None;
+        let damaged = segments.reader.take_damaged();
+        segments.index = Index::new(Arc::new(MemoryTable::new()));
+        segments.reader = Arc::new(Reader::new(segments.index.clone(), SegmentFiles::new(self.disk.clone(), 0)));
+        let Ok(mut rebuilt) = self.open_once().inspect_err(|cause| error!(?cause, "block_index_not_rebuilt")) else {
+            return false;
+        };
+        let (lost_segments, gaps) = (rebuilt.recovered.lost_segments.len(), rebuilt.recovered.gaps.len());
+        warn!(blocks = rebuilt.blocks, blocks_before = segments.blocks, lost_segments, gaps, "block_index_rebuilt");
+        for (multihash, location) in damaged {
+            if rebuilt.index.get(&multihash).is_ok_and(|found| found == Some(location)) {
+                rebuilt.reader.remember_damaged(multihash, location);
+            }
+        }
+        rebuilt.status = segments.status.clone();
+        *segments = rebuilt;
+        *reader.0.write() = Some(segments.reader());
+        true
+    }
+
+    fn open_once(&self) -> Result<Segments, OpenError> {
+        let attempt =
+            || format!("open the block index of {}", self.health.path().parent().unwrap_or(Path::new("")).display());
+        let table = RocksTable::open_watched(self.health.clone(), u32::try_from(self.files.index).unwrap_or(u32::MAX))
+            .map_err(|source| OpenError::Failed { attempt: attempt(), source })?;
+        Segments::open_bounded(self.disk.clone(), Arc::new(table), self.options, self.files)
+    }
+}
+
+/// The reader of a store. There is none during a rebuild, so that no read sees a half-built index.
+#[derive(Clone, Debug)]
+pub(crate) struct CurrentReader(Arc<RwLock<Option<Arc<Reader>>>>);
+
+impl CurrentReader {
+    pub(crate) fn new(reader: Arc<Reader>) -> Self {
+        Self(Arc::new(RwLock::new(Some(reader))))
+    }
+
+    pub(crate) fn with<T>(&self, read: impl FnOnce(&Reader) -> Result<T, ReadError>) -> Result<T, ReadError> {
+        let reader = self.0.read();
+        read(
+            reader
+                .as_deref()
+                .ok_or_else(|| index_failed(io::Error::other("the index is damaged, and not rebuilt yet")))?,
+        )
+    }
+}
+
+/// Further damage poisons the store until it is opened anew: a failing disk must not keep it rebuilding for ever.
+const REBUILDS_MAX: u32 = 8;

@@ -1,0 +1,106 @@
+//! Tells damage of the index's database from errors that pass.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use blockraft_table::table::{Cause, ReadError};
+use rocksdb::ErrorKind;
+use rustix::io::Errno;
+use tracing::warn;
+
+/// Whether a database was found damaged. A file beside its folder keeps the finding for the next process.
+#[derive(Debug)]
+pub(crate) struct Health {
+    path: PathBuf,
+    is_damaged: AtomicBool,
+}
+
+impl Health {
+    pub(crate) fn of(path: &Path) -> Self {
+        Self { path: path.to_owned(), is_damaged: path.with_extension(MARKER).exists().into() }
+    }
+
+    /// The folder of the database.
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Ordering::Acquire)
+    }
+
+    /// Runs `read`, and repeats it after an error of the device. The error is damage only if it stays while the disk
+    /// works otherwise: during an outage of the whole disk, a rebuild would take sound segments for lost.
+    pub(crate) fn read<T>(&self, read: impl Fn() -> Result<T, ReadError>) -> Result<T, ReadError> {
+        let mut repeats = 0;
+        loop {
+            match read() {
+                Err(error) if is_of_device(&error.source) && self.does_disk_work() => {
+                    if repeats == REPEATS_MAX {
+                        self.condemn();
+                        return Err(error);
+                    }
+                    repeats += 1;
+                }
+                result => return result.inspect_err(|error| self.note(&error.source)),
+            }
+        }
+    }
+
+    /// Notes a failure. Wrong contents and missing files are damage.
+    pub(crate) fn note(&self, cause: &Cause) {
+        let kind = cause.downcast_ref::<rocksdb::Error>().map(rocksdb::Error::kind);
+        let is_wrong =
+            matches!(kind, Some(ErrorKind::Corruption | ErrorKind::InvalidArgument | ErrorKind::NotSupported));
+        if is_wrong || names(cause, Errno::NOENT) {
+            self.condemn();
+        }
+    }
+
+    /// Removes the database, which must be closed, if it is damaged.
+    pub(crate) fn wipe_if_damaged(&self) -> io::Result<()> {
+        if self.is_damaged() {
+            warn!(path = %self.path.display(), "damaged_block_index_wiped");
+            let unless_gone =
+                |error: io::Error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) };
+            fs::remove_dir_all(&self.path).or_else(unless_gone)?;
+            fs::remove_file(self.path.with_extension(MARKER)).or_else(unless_gone)?;
+            self.is_damaged.store(false, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    fn condemn(&self) {
+        // Without the file, the next process finds the damage again.
+        let _ = File::create(self.path.with_extension(MARKER));
+        self.is_damaged.store(true, Ordering::Release);
+    }
+
+    fn does_disk_work(&self) -> bool {
+        let probe = self.path.with_extension("probe");
+        let synced = File::create(&probe).and_then(|file| file.sync_all());
+        // A file that stays is empty, and serves the next probe.
+        let _ = fs::remove_file(probe);
+        synced.is_ok()
+    }
+}
+
+/// File systems with checksums report a mismatch as either error.
+fn is_of_device(cause: &Cause) -> bool {
+    names(cause, Errno::IO) || names(cause, Errno::BADMSG)
+}
+
+/// RocksDB passes on only the text of the system's error.
+fn names(cause: &Cause, errno: Errno) -> bool {
+    let text = io::Error::from(errno).to_string();
+    cause.to_string().contains(text.split_once(" (").map_or(text.as_str(), |(words, _)| words))
+}
+
+/// The extension of the file that marks a database as damaged.
+const MARKER: &str = "damaged";
+const REPEATS_MAX: usize = 3;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,30 @@
+//! Which read errors condemn the index.
+
+use std::cell::Cell;
+use std::io;
+use std::path::Path;
+
+use blockraft_table::table::ReadError;
+use rustix::io::Errno;
+
+use super::Health;
+
+/// Reads through so many failures. Returns whether the read succeeded, and whether the index is condemned.
+fn read(folder: &Path, errno: Errno, failures: u32) -> (bool, bool) {
+    let (health, reads) = (Health::of(&folder.join("index")), Cell::new(0));
+    let failure = || ReadError { source: format!("IO error: While pread: {}", io::Error::from(errno)).into() };
+    let read = health.read(|| if reads.replace(reads.get() + 1) < failures { Err(failure()) } else { Ok(()) });
+    assert_eq!(Health::of(health.path()).is_damaged(), health.is_damaged(), "the next process disagrees");
+    (read.is_ok(), health.is_damaged())
+}
+
+#[test]
+fn a_bad_sector_condemns_the_index_and_a_passing_error_does_not() {
+    let folder = tempfile::tempdir().unwrap();
+    assert_eq!(read(folder.path(), Errno::IO, 2), (true, false));
+    for errno in [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::ACCESS] {
+        assert_eq!(read(folder.path(), errno, u32::MAX), (false, false), "{errno}");
+    }
+    assert_eq!(read(&folder.path().join("a disk that is gone"), Errno::IO, u32::MAX), (false, false));
+    assert_eq!(read(folder.path(), Errno::IO, u32::MAX), (false, true));
+}

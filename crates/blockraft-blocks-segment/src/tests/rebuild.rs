@@ -1,0 +1,119 @@
+//! Damage in the files of the index, which no caller notices.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, BlockStore, DeleteOutcome, HashCode, Lookup, Multihash, VouchedStore};
+use futures::executor::block_on;
+use tempfile::TempDir;
+
+use crate::rebuilder::Rebuilder;
+use crate::{MemoryDisk, OpenFiles, Options, SegmentStore};
+
+fn open(directory: &TempDir) -> SegmentStore {
+    let options = Options { reserve_bytes: 0, extent_bytes: 4 << 10, ..Options::default() };
+    SegmentStore::open(directory.path(), options).unwrap()
+}
+
+fn blocks() -> Vec<Block> {
+    (0..600u32).map(|n| Block::hash(HashCode::Blake3, n.to_le_bytes().to_vec())).collect()
+}
+
+fn names() -> Vec<Multihash> {
+    blocks().iter().map(|block| *block.multihash()).collect()
+}
+
+/// A closed store of 600 blocks, with the first 100 deleted.
+fn filled() -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory);
+    block_on(store.put_many(&blocks())).unwrap();
+    block_on(store.delete_many(&names()[..100])).unwrap();
+    block_on(store.close()).unwrap();
+    directory
+}
+
+fn index_file(directory: &TempDir, part: &str) -> PathBuf {
+    let files = fs::read_dir(directory.path().join("index")).unwrap().map(Result::unwrap);
+    files.filter(|file| file.file_name().to_string_lossy().contains(part)).map(|file| file.path()).max().unwrap()
+}
+
+fn flip(path: &Path, percent: usize) {
+    let mut bytes = fs::read(path).unwrap();
+    let at = bytes.len() * percent / 100;
+    bytes[at] ^= 1;
+    fs::write(path, bytes).unwrap();
+}
+
+fn assert_whole(store: &SegmentStore) {
+    let mut expected: Vec<Lookup> = blocks().into_iter().map(Lookup::Present).collect();
+    expected[..100].fill(Lookup::Absent);
+    assert!(block_on(store.get_many(&names())).unwrap() == expected);
+    assert_eq!((store.status().blocks, store.status().poisoned_by), (500, None));
+}
+
+#[test]
+fn any_call_that_meets_damage_in_the_index_succeeds_after_a_rebuild() {
+    let calls: [fn(&SegmentStore); 9] = [
+        assert_whole,
+        |store| std::thread::scope(|scope| (0..4).for_each(|_| drop(scope.spawn(|| assert_whole(store))))),
+        |store| assert_eq!(block_on(store.stat_many(&names())).unwrap().iter().flatten().count(), 500),
+        |store| assert_eq!(block_on(store.list(None, 1_000)).unwrap().entries.len(), 500),
+        |store| assert!(names()[100..].iter().all(|name| block_on(store.is_intact(*name)).unwrap())),
+        |store| assert!(names()[100..].iter().all(|name| block_on(store.get_vouched(*name)).unwrap().is_some())),
+        |store| drop(block_on(store.put_many(&blocks()[100..])).unwrap()),
+        |store| block_on(store.reclaim()).unwrap(),
+        |store| {
+            assert_eq!(block_on(store.delete_many(&names()[100..])).unwrap(), [DeleteOutcome::Deleted; 500]);
+            block_on(store.put_many(&blocks()[100..])).unwrap();
+        },
+    ];
+    for call in calls {
+        let directory = filled();
+        flip(&index_file(&directory, ".sst"), 50);
+        let store = open(&directory);
+        assert_eq!(store.recovered().replayed_records, 0, "the opening met the damage");
+        call(&store);
+        assert_whole(&store);
+        block_on(store.close()).unwrap();
+        assert_eq!(open(&directory).recovered().replayed_records, 0, "the rebuilt index wasn't kept");
+    }
+}
+
+#[test]
+fn a_store_opens_whole_with_any_file_of_its_index_flipped_cut_or_removed() {
+    let damages: [fn(&Path); 4] = [
+        |path| flip(path, 1),
+        |path| flip(path, 95),
+        |path| fs::File::options().write(true).open(path).unwrap().set_len(10).unwrap(),
+        |path| fs::remove_file(path).unwrap(),
+    ];
+    for part in [".sst", "MANIFEST", "CURRENT"] {
+        for damage in damages {
+            let directory = filled();
+            damage(&index_file(&directory, part));
+            assert_whole(&open(&directory));
+        }
+    }
+}
+
+#[test]
+fn no_rebuild_revives_a_store_whose_disk_has_failed() {
+    let (directory, disk) = (tempfile::tempdir().unwrap(), MemoryDisk::new(1));
+    let open = || {
+        let index = directory.path().join("index");
+        let rebuilder = Rebuilder::new(Arc::new(disk.clone()), &index, Options::default(), OpenFiles::default());
+        SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
+    };
+    block_on(open().put_many(&blocks())).unwrap();
+    flip(&index_file(&directory, ".sst"), 50);
+    let store = open();
+    // The first step reserves an extent.
+    disk.fail_after(1);
+    block_on(store.put(super::block(1))).unwrap_err();
+    block_on(store.stat_many(&names())).unwrap_err();
+    block_on(store.put(super::block(1))).unwrap_err();
+    drop(store);
+    assert_eq!(block_on(open().stat_many(&names())).unwrap().iter().flatten().count(), 600);
+}
