@@ -287,7 +287,7 @@ enum Carried {
     Unreadable(Multihash),
 }
 
-/// So many records are examined before waiting writes go first. Each costs up to two look-ups in the index, even if dead.
+/// So many records are examined before waiting writes go first. Each costs up to two index look-ups, even if dead.
 const STEP_RECORDS_MAX: usize = 512;
 /// How often compaction tries to read a body.
 const READS_MAX: usize = 2;

@@ -1,4 +1,6 @@
 //! The live and dead space of all segments, and the choice of the next segment to compact.
+//!
+//! Sums and ranking follow each change. Only damage, or its repair, has all segments ranked anew.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +19,14 @@ pub(crate) struct Space {
     held: BTreeMap<u64, Option<Multihash>>,
     /// Segments with a file whose tracking is not complete.
     untracked: BTreeSet<u64>,
+    /// The [lastingly untracked](Self::lastingly_untracked) segment that the ranking assumes.
+    tombstones_kept_behind: Option<u64>,
+    /// The rank of each sealed segment that is not held.
+    ranking: BTreeSet<Rank>,
+    live_bytes: u64,
+    sealed_bytes: u64,
+    #[cfg(test)]
+    pub(crate) ranks_computed: parking_lot::Mutex<u64>,
 }
 
 /// The percentage of dead bytes, and the segment. The highest rank is compacted first.
@@ -40,11 +50,11 @@ impl Space {
     }
 
     pub(crate) fn live_bytes(&self) -> u64 {
-        self.usages.values().map(|usage| usage.live_bytes).sum()
+        self.live_bytes
     }
 
     pub(crate) fn sealed_bytes(&self) -> u64 {
-        self.sealed.values().sum()
+        self.sealed_bytes
     }
 
     /// Whether an older segment may have dead records that no grave lists.
@@ -53,45 +63,77 @@ impl Space {
     }
 
     pub(crate) fn set_usage(&mut self, segment: u64, usage: Usage) {
-        self.usages.insert(segment, usage);
-        match usage.tracking {
-            Tracking::Complete => self.untracked.remove(&segment),
-            Tracking::Emptying | Tracking::Gaps => self.untracked.insert(segment),
-        };
+        self.change(segment, |space| {
+            space.usages.insert(segment, usage);
+            match usage.tracking {
+                Tracking::Complete => space.untracked.remove(&segment),
+                Tracking::Emptying | Tracking::Gaps => space.untracked.insert(segment),
+            }
+        });
     }
 
     pub(crate) fn seal(&mut self, segment: u64, record_bytes: u64) {
-        self.sealed.insert(segment, record_bytes);
+        self.change(segment, |space| space.sealed.insert(segment, record_bytes));
     }
 
     pub(crate) fn remove(&mut self, segment: u64) {
-        self.sealed.remove(&segment);
-        self.usages.remove(&segment);
-        self.untracked.remove(&segment);
+        self.change(segment, |space| {
+            space.sealed.remove(&segment);
+            space.usages.remove(&segment);
+            space.untracked.remove(&segment);
+        });
     }
 
     /// Excludes a segment from compaction, because of the damaged block, or of damage in unknown blocks.
     pub(crate) fn hold(&mut self, segment: u64, damaged: Option<Multihash>) {
-        self.held.insert(segment, damaged);
+        self.change(segment, |space| space.held.insert(segment, damaged));
     }
 
     /// Ends the hold for a block that was put again or deleted.
     pub(crate) fn release(&mut self, multihash: &Multihash) {
-        self.held.retain(|_, damaged| damaged.as_ref() != Some(multihash));
+        while let Some((&segment, _)) = self.held.iter().find(|(_, damaged)| damaged.as_ref() == Some(multihash)) {
+            self.change(segment, |space| space.held.remove(&segment));
+        }
     }
 
-    /// The segment with the largest share of dead bytes, if at least `least_percent`. The `active` segment competes with
+    /// The segment with the largest share of dead bytes, if at least `least_percent`. The `active` one competes with
     /// its number and record bytes.
     pub(crate) fn worth_emptying(&self, least_percent: u64, active: Option<(u64, u64)>) -> Option<u64> {
-        let candidates = self.sealed.iter().map(|(segment, bytes)| (*segment, *bytes)).chain(active);
-        let (percent, Reverse(segment)) = candidates.filter_map(|(segment, bytes)| self.rank(segment, bytes)).max()?;
+        let active = active.and_then(|(segment, bytes)| self.rank(segment, bytes));
+        let (percent, Reverse(segment)) = self.ranking.last().copied().max(active)?;
         (least_percent <= percent).then_some(segment)
+    }
+
+    /// Changes the entries of one segment, and brings sums and ranking up to date.
+    fn change<T>(&mut self, segment: u64, change: impl FnOnce(&mut Self) -> T) {
+        let live_bytes = |space: &Self| space.usage(segment).map_or(0, |usage| usage.live_bytes);
+        let sealed_bytes = |space: &Self| space.sealed.get(&segment).copied().unwrap_or(0);
+        let rank = |space: &Self| space.rank(segment, *space.sealed.get(&segment)?);
+        self.live_bytes -= live_bytes(self);
+        self.sealed_bytes -= sealed_bytes(self);
+        if let Some(rank) = rank(self) {
+            self.ranking.remove(&rank);
+        }
+        change(self);
+        self.live_bytes += live_bytes(self);
+        self.sealed_bytes += sealed_bytes(self);
+        let untracked = self.lastingly_untracked();
+        if untracked == self.tombstones_kept_behind {
+            self.ranking.extend(rank(self));
+        } else {
+            self.tombstones_kept_behind = untracked;
+            self.ranking = self.sealed.iter().filter_map(|(segment, bytes)| self.rank(*segment, *bytes)).collect();
+        }
     }
 
     /// `None` for a held segment.
     fn rank(&self, segment: u64, bytes: u64) -> Option<Rank> {
+        #[cfg(test)]
+        {
+            *self.ranks_computed.lock() += 1;
+        }
         let usage = self.usage(segment).unwrap_or_default();
-        let keeps_all = self.lastingly_untracked().is_some_and(|untracked| untracked < segment);
+        let keeps_all = self.tombstones_kept_behind.is_some_and(|untracked| untracked < segment);
         let tombstone_bytes = if keeps_all { usage.tombstone_bytes } else { usage.needed_tombstone_bytes };
         let dead_bytes = bytes.saturating_sub(usage.live_bytes + tombstone_bytes);
         let percent = match usage.tracking {

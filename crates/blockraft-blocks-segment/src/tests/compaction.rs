@@ -65,3 +65,25 @@ fn a_put_waits_for_a_thousand_records_at_most_while_a_dead_segment_is_compacted(
         assert_eq!(segments.reader().get(kept.multihash()).unwrap(), Lookup::Present(kept));
     }
 }
+
+#[test]
+fn the_work_of_batches_and_steps_does_not_grow_with_the_number_of_segments() {
+    let ranks_computed = |sealed: u32| {
+        let mut segments = super::open(&MemoryDisk::new(1), &MemoryTable::new()).unwrap();
+        let block = |n: u32| Block::hash(HashCode::Blake3, n.to_le_bytes().to_vec());
+        segments.write(&(0..16 * sealed).map(|n| Write::Put(block(n))).collect::<Vec<_>>()).unwrap();
+        *segments.space.ranks_computed.lock() = 0;
+        for n in 0..48 {
+            segments.write(&[Write::Delete(*block(n).multihash())]).unwrap();
+            segments.compact(Thoroughness::Lazy).unwrap();
+        }
+        assert!(3 <= segments.status().segments_removed);
+        assert_eq!(
+            segments.status().live_bytes,
+            segments.space.usages().values().map(|usage| usage.live_bytes).sum::<u64>()
+        );
+        assert_eq!(segments.space.sealed_bytes(), segments.space.sealed().values().sum::<u64>());
+        *segments.space.ranks_computed.lock()
+    };
+    assert_eq!(ranks_computed(200), ranks_computed(10));
+}
