@@ -78,6 +78,15 @@ pub(crate) fn endpoint(
     Ok((endpoint, released))
 }
 
+/// Moves a closed endpoint to a spare port. QUIC keeps closed connections for three timeouts, which are seconds after an
+/// unanswered handshake.
+pub(crate) fn leave_port(endpoint: &Endpoint) {
+    // quinn also keeps the previous socket.
+    for _ in 0..2 {
+        let _freed_later_otherwise = std::net::UdpSocket::bind("127.0.0.1:0").and_then(|spare| endpoint.rebind(spare));
+    }
+}
+
 pub(crate) fn server_config(
     tls: rustls::ServerConfig,
     listen: IpAddr,

@@ -305,7 +305,9 @@ impl Transport for QuicTransport {
             endpoint.close(quinn::VarInt::from_u32(Refusal::Closing.code()), Refusal::Closing.name().as_bytes());
             shared.tasks.end();
             shared.pairing.close();
-            let _late = timeout(CLOSE_TIME_MAX, endpoint.wait_idle()).await;
+            if timeout(CLOSE_TIME_MAX, endpoint.wait_idle()).await.is_err() {
+                endpoint::leave_port(&endpoint);
+            }
         }
         let _late = timeout(CLOSE_TIME_MAX, shared.released.clone().wait()).await;
     }

@@ -53,10 +53,9 @@ impl Tcp {
 
     async fn dial(&self, node: NodeId, address: &PeerAddress) -> io::Result<()> {
         let mut stream = TcpStream::connect(address.as_str()).await?;
-        self.say_hello(&mut stream, b'C').await?;
+        self.say_hello(&mut stream, b'C').await.and(stream.write_u64(node.0).await)?;
         let (_, peer, bulk) = hear_hello(&mut stream).await?;
-        let expected = (peer.node == node).then_some(peer).ok_or(Error::other("another node lives there"))?;
-        carry(stream, self.connections.open(expected, self.me.node, bulk).map_err(Error::other)?).await
+        carry(stream, self.connections.open(peer, self.me.node, bulk).map_err(Error::other)?).await
     }
 
     async fn serve(self: Arc<Self>, mut stream: TcpStream) -> io::Result<()> {
@@ -64,6 +63,7 @@ impl Tcp {
         if lane == b'B' {
             return self.take(stream, peer).await;
         }
+        (stream.read_u64().await? == self.me.node.0).then_some(()).ok_or(Error::other("dialled another node"))?;
         let connection = self.connections.open(peer, peer.node, bulk).map_err(Error::other)?;
         self.say_hello(&mut stream, b'C').await?;
         carry(stream, connection).await

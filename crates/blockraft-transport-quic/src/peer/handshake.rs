@@ -65,6 +65,10 @@ impl Ourselves {
         (lane, dial): (Lane, u64),
     ) -> Result<Half, DialError> {
         let greeting = async {
+            // Another node may have the address by now. Our Hello would replace the live connection to that node.
+            if matches!(subject(&connection), Ok(Subject::Node { node: found, .. }) if found != node) {
+                return Err(Refusal::UnexpectedNode);
+            }
             let (mut send, mut receive) = connection.open_bi().await.map_err(|_| Refusal::MalformedHello)?;
             self.say(&mut send, lane, dial).await?;
             let hello = hear(&mut receive).await?;
