@@ -357,11 +357,12 @@ pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
     changed.iter().try_for_each(|folder| File::open(folder)?.sync_all()).map_err(failed)
 }
 
-/// Whether `path` is a folder without contents. The root of a new file system, with `lost+found`, counts as empty.
+/// Whether `path` is a folder that holds nothing but `lost+found` and `blockraft.toml`.
 #[must_use]
 pub fn is_empty_folder(path: &Path) -> bool {
-    fs::read_dir(path)
-        .is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == LOST_AND_FOUND)))
+    fs::read_dir(path).is_ok_and(|mut entries| {
+        entries.all(|entry| entry.is_ok_and(|entry| NO_CONTENTS.iter().any(|name| entry.file_name() == *name)))
+    })
 }
 
 /// The folders that get a new name when `path` is made: its missing parents, and the nearest folder that exists.
@@ -454,8 +455,8 @@ pub(crate) mod hex {
 /// The data directory format of this release.
 pub const FORMAT: u32 = 1;
 
-/// The folder that `mkfs` makes.
-const LOST_AND_FOUND: &str = "lost+found";
+/// The folder that `mkfs` makes, and settings for the first start.
+const NO_CONTENTS: [&str; 2] = ["lost+found", "blockraft.toml"];
 
 /// The node's certificate.
 pub(crate) const NODE_CERTIFICATE: &str = "node.pem";

@@ -11,7 +11,7 @@ use serde::Serialize;
 /// Atomically replaces the contents of the file at `path`: after a power cut, the contents are either old or new.
 ///
 /// Owner and permissions stay the same, so that a node can read files that an administrator replaced. A new file belongs
-/// to the owner of the folder, who alone can read and write the file.
+/// to the owner of the folder if this process may give files away, and only its owner can read and write the file.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let unfinished = path.with_extension("new");
     remove(&unfinished)?;
@@ -20,7 +20,11 @@ pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if let Some(owner) = replaced.clone().or_else(|| path.parent().and_then(|folder| fs::metadata(folder).ok())) {
         let made = file.metadata()?;
         if made.uid() != owner.uid() {
-            fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
+            match fchown(&file, Some(owner.uid()), Some(owner.gid())) {
+                // The volume of a container often belongs to root.
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied && replaced.is_none() => {}
+                given => given?,
+            }
         } else if made.gid() != owner.gid() {
             // This fails if the owner doesn't belong to the group, but the owner can read the file all the same.
             let _kept_if_allowed = fchown(&file, None, Some(owner.gid()));
@@ -63,8 +67,23 @@ fn sync_folder_of(path: &Path) -> io::Result<()> {
 mod tests {
     use std::fs;
     use std::os::unix::fs::{MetadataExt, chown};
+    use std::os::unix::process::CommandExt;
+    use std::process::Command;
 
     use super::replace;
+
+    #[test]
+    fn a_user_writes_into_a_folder_of_root() {
+        if rustix::process::geteuid().is_root() {
+            let mut as_user = Command::new("/proc/self/exe");
+            let ran = as_user.uid(65_534).arg("a_user_writes_into_a_folder_of_root").output().unwrap();
+            return assert!(String::from_utf8_lossy(&ran.stdout).contains("ok. 1 passed"), "{ran:?}");
+        }
+        let file = tempfile::NamedTempFile::new_in("/tmp").unwrap().into_temp_path();
+        fs::remove_file(&file).unwrap();
+        replace(&file, b"first").and_then(|()| replace(&file, b"second")).unwrap();
+        assert_eq!(fs::read(&file).unwrap(), b"second");
+    }
 
     #[test]
     fn a_new_file_belongs_to_the_owner_of_its_folder() {

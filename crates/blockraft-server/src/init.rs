@@ -128,6 +128,10 @@ pub fn form(dir: PathBuf, addresses: &[PeerAddress]) -> Result<Formed, InitError
         })
         .collect();
 
+    if 1 < members.len() && dir.join("blockraft.toml").exists() {
+        // Only a lone node reads the settings beside its data directory.
+        return Err(DataDirError::Exists { path: dir.join("blockraft.toml") }.into());
+    }
     make_new(&dir)?;
     let authority = Authority::generate(cluster)?;
     let secret = |path: PathBuf, bytes: &[u8]| {

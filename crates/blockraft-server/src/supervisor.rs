@@ -77,7 +77,7 @@ impl Supervisor {
         if let Some(http) = self.http.take() {
             http.stop().await;
         }
-        self.assembled.quic.close().await;
+        tokio::join!(self.assembled.transport.close(), self.assembled.quic.close());
         has_stopped.send_replace(true);
         has_stopped.closed().await;
         self.close_stores().await;

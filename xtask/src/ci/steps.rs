@@ -117,7 +117,7 @@ fn package(workspace: &Workspace) -> Result<()> {
 fn sim(workspace: &Workspace) -> Result<()> {
     let mut simulator = Command::new("nice");
     simulator.args(["-n", "19"]).arg(built::programs(workspace)?.join("blockraft-sim"));
-    process::run_quoted(simulator.args(["--seeds", "2000", "--all-marks"]), minutes(30))
+    process::run_quoted(simulator.args(["--seeds", "2000", "--all-marks"]), minutes(15))
 }
 
 fn quick_sim(workspace: &Workspace) -> Result<()> {

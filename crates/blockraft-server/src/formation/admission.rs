@@ -38,6 +38,9 @@ pub enum AdmitError {
     /// The node at the address has a data directory, and is no member.
     #[error("the node at this address is no member, and its volume isn't empty")]
     NotEmpty,
+    /// The member doesn't wait at the address that its list gives for its name.
+    #[error("the new member's name stands for {0}, but the member doesn't answer there: check its name and its list")]
+    NotAtItsAddress(String),
     /// The cluster can't be reached.
     #[error("connecting to the cluster")]
     Connect(#[from] ConnectError),
@@ -65,6 +68,9 @@ pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<Admit
         Answer::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
         Answer::Running(running) => (running.incarnation, None),
     };
+    if let Some(address) = &address {
+        check_holder(config, address, incarnation).await?;
+    }
     let client = Client::connect(config.clone()).await?;
     let admitted = change_members(&client, config, incarnation, address).await;
     client.close().await;
@@ -93,6 +99,10 @@ async fn change_members(
         } else if admitted.is_none() {
             let address = address.as_ref().ok_or(AdmitError::NotEmpty)?;
             let remove: BTreeSet<NodeId> = running.at(address).map(|member| member.node).collect();
+            if !remove.is_empty() {
+                // The former holder's volume may have been mounted again meanwhile.
+                check_holder(config, address, incarnation).await?;
+            }
             replaced.extend(&remove);
             let change = match remove.is_empty() {
                 true => {
@@ -116,9 +126,19 @@ async fn change_members(
     admitted.map(|node| Admitted { node, replaced, is_voter: false }).ok_or(AdmitError::TimedOut)
 }
 
+/// Checks that the volume with `incarnation` answers at `address`, so that no former holder of the address runs there.
+async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarnation) -> Result<(), AdmitError> {
+    let elsewhere = || AdmitError::NotAtItsAddress(address.to_owned());
+    match ask(&address.parse().map_err(|_| elsewhere())?, &config.credentials, config.cluster).await {
+        Ok(Answer::Empty(empty)) if empty.incarnation == incarnation => Ok(()),
+        Ok(Answer::Running(running)) if running.incarnation == incarnation => Ok(()),
+        _ => Err(elsewhere()),
+    }
+}
+
 /// The newest committed configuration that a member reports.
 ///
-/// An outdated configuration does no harm: the leader refuses its next id unless that id is still free.
+/// The configuration may be outdated. The leader then refuses its next id, unless that id is still free.
 async fn newest(client: &Client, config: &ClientConfig) -> Option<Running> {
     let members = client.members();
     let answers =

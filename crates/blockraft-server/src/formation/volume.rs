@@ -102,7 +102,8 @@ impl Volume {
             addresses.extend(moved);
         }
         addresses.entry(file.node).or_insert_with(|| plan.address.clone());
-        self.write_client(&secret, &addresses)
+        self.provide_client(&secret, &addresses);
+        Ok(())
     }
 
     /// Writes the authority of `secret` unless the volume has a later one, and returns the volume's authority.
@@ -130,13 +131,20 @@ impl Volume {
         Ok(secret.clone())
     }
 
-    /// Makes the client's folder, or updates its members.
-    pub(crate) fn write_client(&self, secret: &ClusterSecret, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
+    /// Makes the client's folder, or updates its members. A member runs without the folder too.
+    pub(crate) fn provide_client(&self, secret: &ClusterSecret, addresses: &Whereabouts) {
+        if let Err(error) = self.write_client(secret, addresses) {
+            warn!(error = format!("{error:#}"), "client_folder_not_updated");
+        }
+    }
+
+    fn write_client(&self, secret: &ClusterSecret, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
         let path = self.0.join(ADMIN_FOLDER);
-        if ClientConfig::load(&path).is_ok_and(|client| client.cluster == secret.cluster()) {
+        if path.exists() {
+            let is_ours = ClientConfig::load(&path)?.cluster == secret.cluster();
+            ensure!(is_ours, "{} belongs to another cluster: remove the folder, and restart", path.display());
             return self.save_members(addresses);
         }
-        ensure!(!path.exists(), "{} is no client folder of this cluster: remove the folder", path.display());
         let unfinished = path.with_extension("new");
         if unfinished.exists() {
             fs::remove_dir_all(&unfinished).with_context(|| format!("removing {}", unfinished.display()))?;
@@ -163,6 +171,18 @@ impl Volume {
         Ok(())
     }
 
+    /// After the loss of all listed volumes, a new cluster would form beside the members that aren't listed.
+    fn warn_of_unlisted(&self, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
+        let listed: Vec<String> = self.last_plan()?.into_iter().flat_map(|plan| plan.members.into_values()).collect();
+        for (node, address) in
+            addresses.iter().filter(|(_, address)| !listed.contains(&address.as_str().to_lowercase()))
+        {
+            let advice = format!("add the member to --members, or run `blockraft members remove {node}` if it is lost");
+            warn!(node = node.0, %address, advice, "member_not_listed");
+        }
+        Ok(())
+    }
+
     /// Keeps the members and the certificate in the client's folder up to date, until the node stops.
     pub(crate) async fn keep_client(self, node: Node, file: NodeFile) {
         let mut memberships = node.memberships();
@@ -172,7 +192,9 @@ impl Volume {
             let updating = spawn_blocking(move || {
                 // A new member first replays the configurations from before its admission.
                 if membership.incarnation(file.node).is_some() {
-                    volume.save_members(&whereabouts::of_members(&volume.0.join(ON_VOLUME), &file, &membership))?;
+                    let addresses = whereabouts::of_members(&volume.0.join(ON_VOLUME), &file, &membership);
+                    volume.warn_of_unlisted(&addresses)?;
+                    volume.save_members(&addresses)?;
                 }
                 volume.renew_client_if_due()
             });

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use rand::random;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -53,7 +54,7 @@ pub(crate) async fn until_formatted(
     info!(name = plan.name, node = file.node.0, "got_identity");
     let format = move || {
         volume.forget_plan()?;
-        volume.write_client(&secret, &addresses)?;
+        volume.provide_client(&secret, &addresses);
         unfinished.finish(&file, &addresses, &secret)
     };
     blocking(move || format().or_kind(ErrorKind::Storage)).await
@@ -113,7 +114,7 @@ async fn ask_until_decided(
             Step::AwaitMembers(obstacles) => warn!(obstacles, "waiting_for_members"),
             Step::AwaitAdmission(running) => {
                 let (written, secret, addresses) = (volume.clone(), plan.secret.clone(), running.addresses());
-                blocking(move || written.write_client(&secret, &addresses).or_kind(ErrorKind::Storage)).await?;
+                spawn_blocking(move || written.provide_client(&secret, &addresses)).await.or_kind(ErrorKind::Failed)?;
                 warn!(advice = advice(volume, plan, &running, &round), "waiting_for_admission");
             }
         }
@@ -142,7 +143,13 @@ fn advice(volume: &Volume, plan: &ClusterPlan, running: &Running, round: &Round)
     let command =
         format!("`blockraft members admit {} --client {}`", plan.address, volume.path().join(ADMIN_FOLDER).display());
     let Some(old) = running.at(plan.address.as_str()).next() else {
-        return format!("the cluster exists without this member; to add the member, run {command}");
+        let mut unlisted = running.addresses();
+        unlisted.retain(|_, address| !plan.members.values().any(|listed| listed == address));
+        let removal = |(node, address)| {
+            format!("If node {node} at {address} is lost, first run `blockraft members remove {node}`. ")
+        };
+        let removals: String = unlisted.into_iter().map(removal).collect();
+        return format!("the cluster exists without this member. {removals}To add this member, run {command}");
     };
     let is_empty = |name: &String| *name == plan.name || matches!(round.get(name), Some(Ok(Answer::Empty(_))));
     let empty = plan.members.iter().filter(|(name, _)| is_empty(name));

@@ -65,7 +65,9 @@ async fn a_refused_start_has_a_kind_and_leaves_nothing_behind() {
 #[tokio::test]
 async fn a_server_notices_the_end_of_its_node() {
     let folder = tempfile::tempdir().expect("a temporary directory");
-    let server = lone(folder.path()).start().await.expect("created");
+    fs::write(folder.path().join("blockraft.toml"), "http_gateway = '127.0.0.1:0'").expect("written");
+    let server = lone(folder.path()).start().await.expect("created beside its settings");
+    assert!(server.http_gateway().is_some());
     server.node().shutdown().await;
     server.stopped().await;
     server.shutdown().await.expect("a shutdown is no failure");

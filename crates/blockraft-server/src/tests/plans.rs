@@ -67,6 +67,9 @@ async fn a_volume_follows_its_address_and_refuses_another_name_or_secret() {
         assert_eq!(start(name, lasting_address(), secret).await.expect_err("refused").kind(), ErrorKind::Configuration);
     }
 
+    fs::write(volume.path().join("client/client.toml"), "damaged").expect("written");
+    start("a", lasting_address(), &secret).await.expect("needs no client folder").shutdown().await.expect("stopped");
+
     let data_dir = volume.path().join("node");
     let first = NodeFile::read(&data_dir).expect("readable").incarnation;
     fs::remove_file(data_dir.join("node.toml")).expect("removed");

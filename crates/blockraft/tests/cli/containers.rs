@@ -99,3 +99,13 @@ fn two_wiped_members_of_three_acknowledge_no_write_until_a_forced_recovery() {
     }
     is_one_cluster(&deployment, [4, 5, 3], &cid);
 }
+
+#[test]
+fn an_empty_member_with_the_name_of_a_running_one_replaces_nobody() {
+    let (mut deployment, _) = formed(Deployment::compose(), [0, 1, 2]);
+    let address = deployment.start_namesake(2);
+    let refused = deployment.exec(0, &format!("members admit {address}"));
+    assert!(refused.code == 1 && refused.stderr.contains("check its name"), "{}", refused.stderr);
+    let members = deployment.done(0, "members list");
+    assert_eq!(members.iter().map(|member| member["node"].as_u64().unwrap()).collect::<Vec<_>>(), [1, 2, 3]);
+}

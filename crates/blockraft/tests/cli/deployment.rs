@@ -13,6 +13,7 @@ use crate::http_client::HttpClient;
 use crate::trio::free_addresses;
 
 /// A container as its file describes it.
+#[derive(Clone)]
 struct Container {
     /// The host name in the network of the containers.
     host: String,
@@ -120,6 +121,17 @@ impl Deployment {
         self.line_with(number, &format!("address={}", self.addresses[number]));
     }
 
+    /// Starts a further container with the name of `original`, on another address and an empty volume. Returns the address.
+    pub(crate) fn start_namesake(&mut self, original: usize) -> String {
+        let (mut namesake, address) = (self.containers[original].clone(), free_addresses(1).remove(0));
+        namesake.variables.push(("BLOCKRAFT_LISTEN".to_owned(), address.clone()));
+        self.containers.push(namesake);
+        self.addresses.push(address.clone());
+        self.running.push(None);
+        self.start(self.containers.len() - 1);
+        address
+    }
+
     pub(crate) fn kill(&mut self, number: usize) {
         if let Some(mut process) = self.running[number].take() {
             process.kill().unwrap();
@@ -151,7 +163,7 @@ impl Deployment {
     /// Waits until all containers pass their health checks.
     pub(crate) fn until_healthy(&self) {
         for (number, container) in self.containers.iter().enumerate() {
-            self.line_with(number, " serving ");
+            self.line_with(number, " serving node=");
             let http = HttpClient::from_traces(&self.traces(number)).unwrap();
             for probe in &container.probes {
                 wait_until(probe, PATIENCE, || http.request(&format!("GET {probe}"), None).status == 200);
