@@ -5,8 +5,7 @@
 pub struct RocksLogConfig {
     /// Size of a memtable in bytes, at least 64 KiB; RocksDB keeps at most three memtables.
     ///
-    /// A write-ahead log is reused once its memtable is full. So a large memtable means many growing files, whose
-    /// growth adds file system metadata to each sync, and a small memtable means many table files.
+    /// A large memtable means a long replay at a start, and a small memtable means many table files.
     pub memtable_bytes: usize,
 }
 

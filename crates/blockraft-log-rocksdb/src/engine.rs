@@ -25,7 +25,7 @@ pub(crate) fn open_untouched(path: &Path, open_files_max: usize) -> Result<DB, E
     DB::open_for_read_only(&options(RocksLogConfig::default(), open_files_max)?, path, false)
 }
 
-/// The options of every write. With recycled write-ahead logs, RocksDB has no other way to make data durable.
+/// The options of every write.
 pub(crate) fn synced() -> WriteOptions {
     let mut options = WriteOptions::default();
     options.set_sync(true);
@@ -39,9 +39,9 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
     options.set_track_and_verify_wals_in_manifest(true);
     // RocksDB's default, which survives an ordinary torn tail; the watermark notices dropped records.
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
-    // A recycled file is overwritten in place, so a sync writes no file system metadata. Files are recycled when a
-    // memtable is full, so the memtable is small.
-    options.set_recycle_log_file_num(WALS_RECYCLED);
+    // Recycled files would sync faster. But a replay reads the rest of their earlier contents as records or as damage,
+    // and then drops acknowledged writes, or fails.
+    options.set_recycle_log_file_num(0);
     options.set_write_buffer_size(config.memtable_bytes);
     options.set_max_write_buffer_number(MEMTABLES_MAX);
     // Merging tables would write entries a second and a third time, only to drop them after the log's compaction. So
@@ -63,14 +63,51 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
     Ok(options)
 }
 
-/// A background error must remain an error (no silent resume), a missing write-ahead log must be noticed, and data in
-/// memory and in table files carries checksums.
-const UNSET: &str = "max_bgerror_resume_count=0;track_and_verify_wals=true;verify_sst_unique_id_in_manifest=true;\
+/// A background error must remain an error (no silent resume), and data in memory and in table files carries checksums.
+///
+/// `track_and_verify_wals` must stay off. That check compares the bytes written to a file with the file's length, which
+/// is greater for a file that release 0.1.0 recycled, and then drops all later files. The manifest, the
+/// audit and the watermark notice a missing file.
+const UNSET: &str = "max_bgerror_resume_count=0;verify_sst_unique_id_in_manifest=true;\
                      memtable_protection_bytes_per_key=8;block_protection_bytes_per_key=8;paranoid_file_checks=true";
 const MEMTABLES_MAX: i32 = 3;
 /// With memtables of 8 MiB, these tables hold more than the 256 MiB at which a log is compacted by default.
 const TABLES_MERGED: i32 = 40;
 const CACHE_BYTES: usize = 4 << 20;
-const WALS_RECYCLED: usize = 4;
 /// The size at which RocksDB begins a new text log. Two are kept.
 const TEXT_LOG_BYTES_MAX: usize = 4 << 20;
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, File};
+
+    use rocksdb::{DB, IteratorMode};
+
+    use super::{OPEN_FILES_MAX, RocksLogConfig, open, open_untouched, options, synced};
+
+    #[test]
+    fn zeros_from_the_earlier_use_of_a_recycled_file_cost_no_later_writes() {
+        // The second writer is that of release 0.1.0.
+        for writer in ["", "track_and_verify_wals=true;recycle_log_file_num=4"] {
+            let folder = tempfile::tempdir().unwrap();
+            let config = RocksLogConfig { memtable_bytes: 1 << 20 };
+            let mut unflushed = options(config, OPEN_FILES_MAX).unwrap().get_options_from_string(writer).unwrap();
+            unflushed.create_if_missing(true);
+            // The first memtable stays unflushed, as at a crash soon after the change of files.
+            unflushed.set_min_write_buffer_number_to_merge(2);
+            let db = DB::open(&unflushed, &folder).unwrap();
+            (0..15_u8).for_each(|key| db.put_opt([key], vec![key; 100_000], &synced()).unwrap());
+            drop(db);
+
+            let files = fs::read_dir(&folder).unwrap().map(|file| file.unwrap().path());
+            let logs: Vec<_> = files.filter(|path| path.extension().is_some_and(|ending| ending == "log")).collect();
+            assert_eq!(logs.len(), 2);
+            let first = File::options().write(true).open(logs.iter().min().unwrap()).unwrap();
+            first.set_len(first.metadata().unwrap().len() + 100).unwrap();
+
+            let keys = |db: DB| db.iterator(IteratorMode::Start).count();
+            assert_eq!(keys(open_untouched(folder.path(), OPEN_FILES_MAX).unwrap()), 15, "{writer}");
+            assert_eq!(keys(open(folder.path(), config, OPEN_FILES_MAX).unwrap()), 15, "{writer}");
+        }
+    }
+}

@@ -26,7 +26,7 @@
 //! # What it promises
 //!
 //! 1. A receipt means that the batch is on the device: hard state, truncation and entries of a call are one write to
-//!    RocksDB's write-ahead log. The file is synced before the call returns, and overwritten in place when reused.
+//!    RocksDB's write-ahead log. The file is synced before the call returns.
 //! 2. A failed write or sync is final. From then on the store and its readers answer `Poisoned`, and RocksDB is told
 //!    not to resume by itself.
 //! 3. Damage is reported, never taken for the end of the log. Each value carries a checksum over key and value, each

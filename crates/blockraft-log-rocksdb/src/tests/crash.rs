@@ -136,7 +136,7 @@ fn rounds(count: u64, honesty: Honesty) -> Option<String> {
         live_and_die(folder.path(), honesty, seed, &mut acknowledged);
         let log = match RocksLog::open(folder.path()) {
             Ok(log) => log,
-            Err(error) => return Some(format!("round {seed}: {error}")),
+            Err(error) => return Some(format!("round {seed}: {error} ({error:?})")),
         };
         if let Some(missing) = acknowledged.missing(&log) {
             return Some(format!("round {seed}: {missing}"));

@@ -82,12 +82,13 @@ fn a_group_whose_creation_was_cut_short_can_be_made_again() {
 }
 
 #[test]
-fn write_ahead_logs_are_recycled() {
+fn write_ahead_logs_are_not_recycled() {
     let (folder, log) = scribe::born();
     drop(log);
     let mut log = RocksLog::open_with(folder.path(), SMALL).expect("closed well");
     let mut scribe = Scribe::new();
-    let mut seen = std::collections::BTreeSet::new();
+    // The files stay open, so that the file system reuses no inode.
+    let mut seen = std::collections::BTreeMap::new();
     let mut inodes = std::collections::BTreeSet::new();
     for _ in 0..60 {
         log.persist(vec![scribe.entries(1, 1, 10_000)]).expect("persisted");
@@ -95,13 +96,13 @@ fn write_ahead_logs_are_recycled() {
             let path = entry.expect("readable").path();
             if path.extension().is_some_and(|extension| extension == "log") {
                 // A file that RocksDB removes between the two calls was seen before.
-                let Ok(metadata) = fs::metadata(&path) else { continue };
-                inodes.insert(std::os::unix::fs::MetadataExt::ino(&metadata));
-                seen.insert(path);
+                let Ok(file) = fs::File::open(&path) else { continue };
+                inodes.insert(std::os::unix::fs::MetadataExt::ino(&file.metadata().expect("open")));
+                seen.insert(path, file);
             }
         }
     }
-    assert!(inodes.len() < seen.len(), "{} names on {} files", seen.len(), inodes.len());
+    assert!(5 < seen.len() && inodes.len() == seen.len(), "{} names on {} files", seen.len(), inodes.len());
     drop(log);
     assert!(scribe.is_kept_by(&RocksLog::open(folder.path()).expect("closed well")));
 }
