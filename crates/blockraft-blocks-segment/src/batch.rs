@@ -125,7 +125,7 @@ impl Batch {
             let bytes =
                 |at: &Option<Location>| at.map_or(0, |at| RecordKind::Block(*multihash).record_bytes(at.length));
             change(before.map(|at| at.segment), &|usage| {
-                usage.live_bytes = usage.live_bytes.saturating_sub(bytes(before))
+                usage.live_bytes = usage.live_bytes.saturating_sub(bytes(before));
             });
             change(after.map(|at| at.segment), &|usage| usage.live_bytes += bytes(after));
         }

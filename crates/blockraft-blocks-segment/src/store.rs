@@ -417,13 +417,13 @@ fn read_jobs(reader: &CurrentReader, received: &Mutex<bounded::Receiver<ReadJob>
                 );
             }
             ReadJob::Vouched { multihash, reply } => {
-                drop(reply.send(reader.with(|reader| reader.get_vouched(&multihash))))
+                drop(reply.send(reader.with(|reader| reader.get_vouched(&multihash))));
             }
             ReadJob::Intact { multihash, reply } => {
-                drop(reply.send(reader.with(|reader| reader.is_intact(&multihash))))
+                drop(reply.send(reader.with(|reader| reader.is_intact(&multihash))));
             }
             ReadJob::FreeBytes { reply } => {
-                drop(reply.send(reader.with(|reader| Ok(reader.files().free_bytes().ok()))))
+                drop(reply.send(reader.with(|reader| Ok(reader.files().free_bytes().ok()))));
             }
         }
     }

@@ -98,11 +98,7 @@ pub use formation::secret::{ClusterSecret, SecretError};
 pub use parts::custom::{PartError, StoreContext, TransportContext};
 pub use server::Server;
 
+#[cfg(doctest)]
+mod manual;
 #[cfg(test)]
 mod tests;
-
-/// The examples of the manual.
-#[cfg(doctest)]
-#[doc = include_str!("../../../docs/embedding.md")]
-#[doc = include_str!("../../../docs/transports.md")]
-struct Manual;

@@ -76,7 +76,7 @@ async fn a_closed_transport_has_given_its_port_back() {
 #[tokio::test]
 async fn an_unanswered_dial_does_not_keep_the_port_of_a_closed_transport() {
     let node = Cluster::new().start(peer(1, 1));
-    let silent = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let silent = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     node.transport.set_peer(NodeId(2), Some(silent.local_addr().unwrap().into()));
     soon("the dial", silent.recv(&mut [0; 16])).await.unwrap();
     node.transport.close().await;
