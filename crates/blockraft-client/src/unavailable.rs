@@ -41,7 +41,7 @@ pub enum Trouble {
     #[error("no connection yet")]
     Connecting,
     /// Another node answers at the address.
-    #[error("node {found} answers there")]
+    #[error("{}", who_answers(*found))]
     OtherNode {
         /// The node that answered.
         found: NodeId,
@@ -142,4 +142,12 @@ fn chain(error: &dyn std::error::Error) -> String {
         source = cause.source();
     }
     text
+}
+
+/// A member on an empty volume has the id 0 until its admission.
+fn who_answers(found: NodeId) -> String {
+    match found {
+        NodeId(0) => "a member waits there on an empty volume; see `blockraft members admit --help`".to_owned(),
+        _ => format!("node {found} answers there"),
+    }
 }

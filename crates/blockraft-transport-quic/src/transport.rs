@@ -388,7 +388,10 @@ impl Shared {
         };
         if let Err(refusal) = greeted {
             refusal.close(&connection);
-            self.refusals.note(refusal, remote, &handshake::subject(&connection).ok());
+            // An endpoint with the id 0 holds the address of a member, whose peers keep dialling. That is no fault.
+            if self.ourselves.peer.node != NodeId(0) {
+                self.refusals.note(refusal, remote, &handshake::subject(&connection).ok());
+            }
         }
     }
 

@@ -244,14 +244,14 @@ Exit codes:
   1    failed: nothing was done, or not all of it
   2    the command line can't be understood
   3    absent: at least one block that the command needs is missing
-  4    outcome unknown: no node answered a change in time; the change may take effect, or already has
+  4    outcome unknown: a change got no answer in time, and may take effect or have done so
   5    no member of the cluster can be reached, or the client's own certificate isn't valid now
   6    serve: the node was permanently removed from its cluster
   7    serve: the data directory was rolled back, as by restoring an old copy; replace the node
   141  whoever read the output has gone away
 Of several, the first of 4, 5, 1, 3 counts.
 
-With --json, each line of standard output is one object with the fields that each command's --help names. Fields may
+With --json, each line of standard output is one object with the fields that each command's --help names. Fields may \
 be added; none will change its meaning. Errors go to standard error, as text.";
 
 #[cfg(test)]

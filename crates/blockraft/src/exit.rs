@@ -64,7 +64,7 @@ impl Failure {
         let failure = Self::failed("finding the cluster", error);
         match error {
             LoadError::NotAClientFolder { .. } => failure.hint(
-                "name the folder with --client or BLOCKRAFT_CLIENT; `blockraft init` makes one, and so does `blockraft serve` for a lone node",
+                "name the folder with --client or BLOCKRAFT_CLIENT; `blockraft init` makes one, and so does `blockraft serve`: for a lone node, or with --members once all members have started",
             ),
             _ => failure,
         }

@@ -39,7 +39,9 @@ pub enum AdmitError {
     #[error("the node at this address is no member, and its volume isn't empty")]
     NotEmpty,
     /// The member doesn't wait at the address that its list gives for its name.
-    #[error("the new member's name stands for {0}, but the member doesn't answer there: check its name and its list")]
+    #[error(
+        "the new member's name stands for {0}, but the member doesn't answer there: check its name and its list, or try again if the member was restarting"
+    )]
     NotAtItsAddress(String),
     /// The cluster can't be reached.
     #[error("connecting to the cluster")]

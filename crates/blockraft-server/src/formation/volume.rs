@@ -22,7 +22,7 @@ use tracing::{info, warn};
 
 use crate::birth::Birth;
 use crate::certificates::{ADMIN_FOLDER, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, AuthorityFolder, BIRTH, leads_back};
-use crate::data_dir::{DataDir, FORMAT, NodeFile};
+use crate::data_dir::{DataDir, FORMAT, NodeFile, read_credentials};
 use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::formation::plan::ClusterPlan;
 use crate::formation::secret::ClusterSecret;
@@ -78,6 +78,12 @@ impl Volume {
     fn update(&self, directory: &mut DataDir, plan: &ClusterPlan, last: Option<PlanFile>) -> Result<(), anyhow::Error> {
         let file = directory.identity.clone();
         let secret = self.take_authority(&file, &plan.secret)?;
+        // Before the node listens: after a restart, an operator expects that the old authority isn't trusted.
+        let trusted = secret.authority.certificate_pem();
+        if directory.credentials.authority_pem != trusted && !leads_back(&directory.credentials, trusted)? {
+            AuthorityFolder::open(&self.0)?.renew_node(directory.path())?;
+            directory.credentials = read_credentials(directory.path())?;
+        }
         let mut addresses = match ClientConfig::load(&self.0.join(ADMIN_FOLDER)) {
             Ok(client) if client.cluster == file.cluster => {
                 client.members.into_iter().map(|member| (member.node, member.address)).collect()

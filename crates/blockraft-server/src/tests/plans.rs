@@ -2,6 +2,9 @@
 
 use std::fs;
 
+use blockraft_transport_quic::ClientConnection;
+
+use crate::certificates::AuthorityFolder;
 use crate::data_dir::NodeFile;
 use crate::location::lasting_address;
 use crate::{ClusterPlan, ClusterSecret, ErrorKind, SecretError, Server};
@@ -77,4 +80,29 @@ async fn a_volume_follows_its_address_and_refuses_another_name_or_secret() {
     fs::remove_dir_all(&data_dir).expect("removed");
     start("a", lasting_address(), &secret).await.expect("started").shutdown().await.expect("stopped");
     assert_ne!(NodeFile::read(&data_dir).expect("readable").incarnation, first);
+}
+
+#[tokio::test]
+async fn a_restart_with_a_later_secret_ends_the_trust_in_the_old_authority_and_the_old_secret_does_not_restore_it() {
+    let [volume, elsewhere] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
+    let (old, address) = (ClusterSecret::generate().expect("made"), lasting_address());
+    let accepts = async |secret: &ClusterSecret, client: &ClusterSecret| {
+        let plan = ClusterPlan::new("a", &format!("a={address}"), secret.clone()).expect("valid");
+        let server = Server::builder(volume.path()).member_of(plan).start().await.expect("started");
+        let credentials = client.admin().expect("issued");
+        let is_accepted = match ClientConnection::connect(&address.into(), &credentials, old.cluster()).await {
+            Ok(connection) => connection.prove().await.is_ok(),
+            Err(_) => false,
+        };
+        server.shutdown().await.expect("stopped");
+        is_accepted
+    };
+    assert!(accepts(&old, &old).await);
+    for name in ["ca.key", "ca.pem", "cluster.toml"] {
+        fs::copy(volume.path().join(name), elsewhere.path().join(name)).expect("copied");
+    }
+    let mut authority = AuthorityFolder::open(elsewhere.path()).expect("opened");
+    authority.renew_authority().and_then(|_| authority.drop_predecessor()).expect("replaced");
+    let new = ClusterSecret::of(authority);
+    assert_eq!([accepts(&new, &old).await, accepts(&old, &old).await, accepts(&old, &new).await], [false, false, true]);
 }

@@ -42,7 +42,7 @@ pub(crate) struct RetireArguments {
 
 #[derive(Debug, Args)]
 struct AuthorityArgument {
-    /// The folder that `init` made, with the authority's key
+    /// The folder with the authority's key: the one that `init` made, or the volume of a member with a secret
     #[arg(long, value_name = "DIR", default_value = "blockraft-data")]
     ca: PathBuf,
 }
@@ -63,6 +63,7 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
                 "next, once no program of an older release runs: `blockraft members renew` for each member and `blockraft \
                  client renew` for each client; start clients that run anew; then `blockraft authority retire`",
             );
+            output.remark(WITH_A_SECRET);
         }
         AuthorityCommand::Retire(RetireArguments { connection, .. }) => {
             let outcome = match folder.check_unused() {
@@ -80,6 +81,7 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
                 "next: `blockraft members renew` for each member and `blockraft client renew` for each client, and new copies \
                  of the folder where `renew_from` names one: until then they go on trusting the old authority",
             );
+            output.remark(WITH_A_SECRET);
         }
     }
     Ok(Exit::Done)
@@ -129,6 +131,9 @@ async fn meet(member: &Member, shown: &Credentials, cluster: ClusterId) -> Resul
     connection.close().await;
     proven.map_err(|_| failed("it refuses certificates of the new authority"))
 }
+
+const WITH_A_SECRET: &str = "\
+members that start with a secret need no `members renew`: restart them with the output of `blockraft secret --ca DIR`";
 
 const AFTER_HELP: &str = "\
 The authority lasts ten years, and `blockraft status` warns 90 days before its end. To replace it, also earlier:

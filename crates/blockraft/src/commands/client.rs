@@ -52,7 +52,7 @@ pub(crate) struct ListArguments {
 
 #[derive(Debug, Args)]
 struct AuthorityArgument {
-    /// The folder that `init` made, with the authority's key
+    /// The folder with the authority's key: the one that `init` made, or the volume of a member with a secret
     #[arg(long, value_name = "DIR", default_value = "blockraft-data")]
     ca: PathBuf,
 }

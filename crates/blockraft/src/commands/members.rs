@@ -72,7 +72,7 @@ pub(crate) struct InviteArguments {
     /// The address at which others reach the new node
     #[arg(long, value_name = "HOST:PORT", value_parser = address::parse)]
     address: PeerAddress,
-    /// The folder that `init` made, with the authority's key
+    /// The folder with the authority's key: the one that `init` made, or the volume of a member with a secret
     #[arg(long, value_name = "DIR", default_value = "blockraft-data")]
     ca: PathBuf,
     /// The token file to write; as secret as the node's key

@@ -155,6 +155,8 @@ async fn go_on(path: &Path, lost: &BTreeSet<NodeId>, output: &mut Output) -> Res
         "next: blockraft serve --data {}; then invite new nodes. Never start the removed ones again, and start clients anew",
         path.display()
     ));
+    output
+        .remark("a member with a secret starts with its usual command; `blockraft members admit` takes in the others");
     Ok(Exit::Done)
 }
 

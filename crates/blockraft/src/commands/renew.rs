@@ -25,7 +25,7 @@ pub(crate) struct RenewArguments {
     /// The member's data directory, which may be in use
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// The folder that `init` made, with the authority's key
+    /// The folder with the authority's key: the one that `init` made, or the volume of a member with a secret
     #[arg(long, value_name = "DIR", default_value = "blockraft-data")]
     ca: PathBuf,
     /// The token file to write; as secret as the node's key
