@@ -77,6 +77,11 @@ impl Active {
         Place { segment: self.number, offset: self.tail }
     }
 
+    /// The end of the durable records.
+    pub(crate) fn synced(&self) -> Place {
+        Place { segment: self.number, offset: self.synced }
+    }
+
     pub(crate) fn record_bytes(&self) -> u64 {
         self.tail - RECORDS_FROM
     }

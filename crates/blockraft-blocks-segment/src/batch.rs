@@ -61,9 +61,27 @@ impl Batch {
     /// Notes a new tombstone in `segment`.
     pub(crate) fn add_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
         self.supersede(multihash, None)?;
-        *self.tombstone_bytes.entry(segment).or_default() += RecordKind::Tombstone(*multihash).record_bytes(0);
+        self.add_tombstone_bytes(segment, RecordKind::Tombstone(*multihash).record_bytes(0));
+        self.link_tombstone(multihash, segment)
+    }
+
+    pub(crate) fn add_tombstone_bytes(&mut self, segment: u64, bytes: u64) {
+        *self.tombstone_bytes.entry(segment).or_default() += bytes;
+    }
+
+    /// Points the grave of a block, if any, to a tombstone in `segment`, unless a later one is known.
+    pub(crate) fn link_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
         let grave = self.grave_mut(multihash)?;
-        grave.tombstone = (!grave.segments.is_empty()).then_some(segment);
+        grave.tombstone = grave.tombstone.max((!grave.segments.is_empty()).then_some(segment));
+        Ok(())
+    }
+
+    /// Notes a dead record of a block in `segment`.
+    pub(crate) fn add_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
+        let grave = self.grave_mut(multihash)?;
+        if !grave.segments.contains(&segment) {
+            grave.segments.push(segment);
+        }
         Ok(())
     }
 
@@ -148,12 +166,10 @@ impl Batch {
         usages
     }
 
-    fn supersede(&mut self, multihash: &Multihash, by: Option<Location>) -> Result<(), Failure> {
+    /// Sets the location of a block. The record before, if any, is dead.
+    pub(crate) fn supersede(&mut self, multihash: &Multihash, by: Option<Location>) -> Result<(), Failure> {
         if let Some(dead) = core::mem::replace(self.location_mut(multihash)?, by) {
-            let grave = self.grave_mut(multihash)?;
-            if !grave.segments.contains(&dead.segment) {
-                grave.segments.push(dead.segment);
-            }
+            self.add_dead(multihash, dead.segment)?;
         }
         Ok(())
     }

@@ -62,8 +62,18 @@ pub(crate) enum Tracking {
     Complete = 0,
     /// Compaction has begun. No grave lists the records that it has examined.
     Emptying = 1,
-    /// A part was unreadable when the index learned of the segment, and may be readable for the next rebuild.
+    /// A part was damaged when the index learned of the segment.
     Gaps = 2,
+    /// Version 1 indexed the segment, and had no graves.
+    Unlisted = 3,
+    /// The index may lack live records, because of a read error or a lost header. Each opening tries again.
+    Unread = 4,
+}
+
+impl Tracking {
+    pub(crate) fn needs_backfill(self) -> bool {
+        matches!(self, Self::Unlisted | Self::Unread)
+    }
 }
 
 /// The dead records of a block, which a rebuild would take for live without a later record.
@@ -112,7 +122,7 @@ impl Index {
         rows.iter().map(|(key, value)| decode_row(key, value).ok_or_else(|| damaged("row"))).collect()
     }
 
-    /// `None` if the table is new, or was written in another version.
+    /// `None` if the table is new, or was written in a later version.
     pub(crate) fn covered(&self) -> io::Result<Option<Covered>> {
         let value = self.table.get(&[COVERED]).map_err(|error| io_error(error.source))?;
         Ok(value.and_then(|value| decode_covered(&value)))
@@ -224,10 +234,16 @@ fn encode_usage(usage: Usage) -> Vec<u8> {
 
 fn decode_usage(key: &[u8], value: &[u8]) -> Option<(u64, Usage)> {
     let segment = u64::from_be_bytes(key.get(1..)?.try_into().ok()?);
-    let (&[live, tombstones, needed], &[code]) = value.as_chunks::<8>() else { return None };
+    let (live, tombstones, needed, code) = match value.as_chunks::<8>() {
+        (&[live, tombstones, needed], &[code]) => (live, tombstones, needed, code),
+        // A row of version 1.
+        (&[live, tombstones], []) => (live, tombstones, [0; 8], Tracking::Unlisted as u8),
+        _ => return None,
+    };
     let [live_bytes, tombstone_bytes, needed_tombstone_bytes] = [live, tombstones, needed].map(u64::from_le_bytes);
-    let tracking =
-        [Tracking::Complete, Tracking::Emptying, Tracking::Gaps].into_iter().find(|one| *one as u8 == code)?;
+    let tracking = [Tracking::Complete, Tracking::Emptying, Tracking::Gaps, Tracking::Unlisted, Tracking::Unread]
+        .into_iter()
+        .find(|one| *one as u8 == code)?;
     Some((segment, Usage { live_bytes, tombstone_bytes, needed_tombstone_bytes, tracking }))
 }
 
@@ -245,14 +261,14 @@ fn decode_covered(value: &[u8]) -> Option<Covered> {
     let (offset, rest) = rest.split_first_chunk()?;
     let blocks = u64::from_le_bytes(rest.try_into().ok()?);
     let up_to = Place { segment: u64::from_le_bytes(*segment), offset: u64::from_le_bytes(*offset) };
-    (u16::from_le_bytes(*version) == VERSION).then_some(Covered { up_to, blocks })
+    (1..=VERSION).contains(&u16::from_le_bytes(*version)).then_some(Covered { up_to, blocks })
 }
 
 fn damaged(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("a {what} of the block index is damaged"))
 }
 
-/// Another version is not read but rebuilt.
+/// Version 1 is upgraded in place. A later version is not read but rebuilt.
 const VERSION: u16 = 2;
 
 // The first byte of a key. Keys of one kind stand together.

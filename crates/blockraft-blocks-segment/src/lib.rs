@@ -28,7 +28,8 @@
 //!   limit of open files, puts that need a new segment are refused; later they succeed again.
 //! - The index can be deleted at any time while the store is closed: the next opening rebuilds it from the segments.
 //!   In a store that was opened by its path, a damaged index is rebuilt as soon as a call meets the damage. Calls wait
-//!   meanwhile; a write that is repeated after the rebuild may report "already present" or "absent".
+//!   meanwhile; a write that is repeated after the rebuild may report "already present" or "absent". If the
+//!   rebuild finds segments lost or with gaps, all calls fail until the store is opened anew.
 //!
 //! # Threads
 //!
@@ -65,6 +66,7 @@
 //! ```
 
 mod active;
+mod backfill;
 mod batch;
 mod compaction;
 pub mod disk;
@@ -79,6 +81,7 @@ pub mod reader;
 mod rebuilder;
 pub mod recovered;
 pub mod recovery;
+mod retrying;
 mod scan;
 pub mod segments;
 mod space;

@@ -2,6 +2,7 @@
 //!
 //! A rebuild is an opening without an index, as after a crash of the process. The directory stays locked meanwhile.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use tracing::{error, warn};
 
 use crate::disk::Disk;
 use crate::files::SegmentFiles;
-use crate::index::Index;
+use crate::index::{Covered, Index, Place};
 use crate::options::{OpenFiles, Options};
 use crate::reader::{Reader, index_failed};
 use crate::recovery::OpenError;
@@ -34,14 +35,14 @@ impl Rebuilder {
     }
 
     pub(crate) fn open(&self) -> Result<Segments, OpenError> {
-        match self.open_once() {
-            Err(_) if self.health.is_damaged() => self.open_once(),
+        match self.open_once(None) {
+            Err(_) if self.health.is_damaged() => self.open_once(None),
             opened => opened,
         }
     }
 
     /// Opens `segments` anew if their index is damaged, and returns whether they have a new index. A failed rebuild
-    /// poisons the store.
+    /// poisons the store, and so does one that misses records: callers look for lost blocks only after an opening.
     pub(crate) fn rebuild(&mut self, segments: &mut Segments, reader: &CurrentReader) -> bool {
         if !self.health.is_damaged() || segments.is_poisoned_for_good {
             return false;
@@ -58,11 +59,19 @@ impl Rebuilder {
         let damaged = segments.reader.take_damaged();
         segments.index = Index::new(Arc::new(MemoryTable::new()));
         segments.reader = Arc::new(Reader::new(segments.index.clone(), SegmentFiles::new(self.disk.clone(), 0)));
-        let Ok(mut rebuilt) = self.open_once().inspect_err(|cause| error!(?cause, "block_index_not_rebuilt")) else {
+        let opened = self.open_once(Some(segments.active.synced()));
+        let Ok(mut rebuilt) = opened.inspect_err(|cause| error!(?cause, "block_index_not_rebuilt")) else {
             return false;
         };
-        let (lost_segments, gaps) = (rebuilt.recovered.lost_segments.len(), rebuilt.recovered.gaps.len());
-        warn!(blocks = rebuilt.blocks, blocks_before = segments.blocks, lost_segments, gaps, "block_index_rebuilt");
+        let incomplete = incomplete_segments(segments, &rebuilt);
+        if !incomplete.is_empty() {
+            error!(incomplete_segments = ?incomplete, "block_index_not_rebuilt");
+            // The next opening needs the synced end. The store is poisoned whether or not the write succeeds.
+            let covered = Covered { up_to: rebuilt.active.synced(), blocks: rebuilt.blocks };
+            let _ = rebuilt.index.write([], [], [], covered).and_then(|()| rebuilt.index.flush());
+            return false;
+        }
+        warn!(blocks = rebuilt.blocks, blocks_before = segments.blocks, "block_index_rebuilt");
         for (multihash, location) in damaged {
             if rebuilt.index.get(&multihash).is_ok_and(|found| found == Some(location)) {
                 rebuilt.reader.remember_damaged(multihash, location);
@@ -74,13 +83,31 @@ impl Rebuilder {
         true
     }
 
-    fn open_once(&self) -> Result<Segments, OpenError> {
+    fn open_once(&self, synced: Option<Place>) -> Result<Segments, OpenError> {
         let attempt =
             || format!("open the block index of {}", self.health.path().parent().unwrap_or(Path::new("")).display());
         let table = RocksTable::open_watched(self.health.clone(), u32::try_from(self.files.index).unwrap_or(u32::MAX))
             .map_err(|source| OpenError::Failed { attempt: attempt(), source })?;
-        Segments::open_bounded(self.disk.clone(), Arc::new(table), self.options, self.files)
+        Segments::open_synced(self.disk.clone(), Arc::new(table), self.options, self.files, synced)
     }
+}
+
+/// The segments with records that the `rebuilt` index may lack.
+fn incomplete_segments(before: &Segments, rebuilt: &Segments) -> BTreeSet<u64> {
+    let in_use = before.space.usages().iter().filter(|(_, usage)| 0 < usage.live_bytes).map(|(segment, _)| *segment);
+    let ends = before.space.sealed().iter().map(|(segment, bytes)| (*segment, *bytes));
+    let shorter = ends.filter(|(segment, bytes)| rebuilt.space.sealed().get(segment).is_none_or(|left| left < bytes));
+    let synced = before.active.synced();
+    let is_cut = before.active.file().length().is_ok_and(|length| length < synced.offset);
+    let gaps = rebuilt.recovered.gaps.iter().map(|gap| gap.segment);
+    in_use
+        .chain([synced.segment])
+        .filter(|segment| !rebuilt.reader.files().contains(*segment))
+        .chain(shorter.map(|(segment, _)| segment))
+        .chain(is_cut.then_some(synced.segment))
+        .chain(gaps)
+        .chain(rebuilt.recovered.lost_segments.iter().copied())
+        .collect()
 }
 
 /// The reader of a store. There is none during a rebuild, so that no read sees a half-built index.

@@ -14,14 +14,19 @@
 //! The synced end may lag by one group commit. If the last commit before a crash was acknowledged and then damaged on
 //! disk, recovery takes the damage for a torn tail. An application that must not miss such a loss needs a list of
 //! multihashes of its own.
+//!
+//! A read error proves no torn tail. If it stays after retries, the segment is neither cut nor compacted, and the first
+//! opening that can read the segment adds its blocks to the index. Blocks that it deleted may stay present.
 
 use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use thiserror::Error;
+use tracing::warn;
 
 use crate::active::{Active, file_name, segment_of};
+use crate::backfill::backfill;
 use crate::batch::Batch;
 use crate::disk::{Disk, DiskFile};
 use crate::ends::{read_any_header, read_table};
@@ -34,7 +39,8 @@ use crate::index::{Covered, Index, Location, Place, Tracking};
 use crate::options::{InvalidOption, OpenFiles, Options};
 use crate::reader::Reader;
 use crate::recovered::{DamagedBlock, Gap, Recovered};
-use crate::scan::{Body, Found, scan};
+use crate::retrying::Retrying;
+use crate::scan::{Body, Found, Scanned, scan};
 use crate::segments::{Parts, Segments};
 use crate::space::Space;
 use crate::table::{Adapted, Table};
@@ -101,8 +107,21 @@ impl Segments {
         options: Options,
         files: OpenFiles,
     ) -> Result<Self, OpenError> {
+        Self::open_synced(disk, table, options, files, None)
+    }
+
+    /// As [`open_bounded`](Self::open_bounded). No data before `synced` counts as torn.
+    pub(crate) fn open_synced(
+        disk: Arc<dyn Disk>,
+        table: Arc<dyn blockraft_table::Table>,
+        options: Options,
+        files: OpenFiles,
+        synced: Option<Place>,
+    ) -> Result<Self, OpenError> {
         options.check()?;
-        Opening::begin(disk, table, options, files)?.run()
+        let opening = Opening::begin(disk, table, options, files)?;
+        let synced = synced.unwrap_or(opening.covered.up_to).max(opening.covered.up_to);
+        opening.run(synced)
     }
 }
 
@@ -116,13 +135,17 @@ struct Opening {
     /// Records with damaged bodies, live or dead.
     damaged: Vec<(Multihash, Location)>,
     recovered: Recovered,
+    /// The segments that got their backfill, each with its tracking from now on.
+    backfilled: Vec<(u64, Tracking)>,
+    /// The segments in which read errors hide records, in order.
+    failing: Vec<u64>,
 }
 
 /// An open segment file with a readable header.
 struct Segment {
     number: u64,
     mark: Mark,
-    file: Arc<dyn DiskFile>,
+    file: Retrying,
 }
 
 impl Opening {
@@ -143,25 +166,36 @@ impl Opening {
         };
         let reader = Arc::new(Reader::new(index.clone(), SegmentFiles::new(disk.clone(), files.segments)));
         let (space, damaged, recovered) = (Space::default(), Vec::new(), Recovered::default());
-        Ok(Self { disk, index, reader, options, covered, space, damaged, recovered })
+        Ok(Self {
+            disk,
+            index,
+            reader,
+            options,
+            covered,
+            space,
+            damaged,
+            recovered,
+            backfilled: Vec::new(),
+            failing: Vec::new(),
+        })
     }
 
-    fn run(mut self) -> Result<Segments, OpenError> {
+    fn run(mut self, synced: Place) -> Result<Segments, OpenError> {
         let segments = self.read_headers()?;
         self.read_usages()?;
-        let highest = self.highest(&segments);
+        let highest = self.highest(&segments).max(synced.segment);
         let mut active = None;
         for (number, mark) in segments {
             // The store may have more segments than files that may be open at once.
             let file = self.reader.files().open(number).map_err(Failure::to(|| reading(number)))?;
-            let segment = Segment { number, mark, file };
-            let table = read_table(&*segment.file, segment.mark).map_err(Failure::to(|| reading(segment.number)))?;
+            let segment = Segment { number, mark, file: Retrying::new(file) };
+            let table = read_table(&segment.file, segment.mark).map_err(Failure::to(|| reading(segment.number)))?;
             match table {
                 Some(table) => {
                     self.space.seal(segment.number, table.tail.saturating_sub(RECORDS_FROM));
                     self.replay(segment.number, &table.entries, table.tail)?;
                 }
-                None if segment.number == highest => active = Some(self.resume(segment)?),
+                None if segment.number == highest => active = self.resume(segment, synced)?,
                 None => self.replay_without_footer(&segment)?,
             }
         }
@@ -175,6 +209,8 @@ impl Opening {
                 active
             }
         };
+        self.end_backfill(active.tail())?;
+        self.hold_unread();
         let Self { disk, index, reader, options, covered, space, recovered, .. } = self;
         let blocks = covered.blocks;
         Ok(Segments::from_parts(Parts { disk, index, reader, options, active, space, blocks, recovered }))
@@ -192,7 +228,7 @@ impl Opening {
         for number in numbers {
             let name = file_name(number);
             let file = self.disk.open(&name).map_err(Failure::to(|| reading(number)))?;
-            match read_any_header(&*file).map_err(Failure::to(|| reading(number)))? {
+            match read_any_header(&Retrying::new(file.clone())).map_err(Failure::to(|| reading(number)))? {
                 HeaderFound::Current(header) if header.number == number => {
                     self.reader.files().add(number, file);
                     segments.push((number, header.mark));
@@ -234,9 +270,47 @@ impl Opening {
         if end <= self.covered.up_to {
             return Ok(());
         }
+        self.set_tracking(end.segment, Tracking::Unread)
+    }
+
+    fn set_tracking(&mut self, segment: u64, tracking: Tracking) -> Result<(), Failure> {
         let mut batch = Batch::new(&self.index);
-        batch.set_tracking(end.segment, Tracking::Gaps);
+        batch.set_tracking(segment, tracking);
+        self.write(batch)
+    }
+
+    fn write(&mut self, batch: Batch) -> Result<(), Failure> {
         batch.write(&mut self.space, &mut self.covered.blocks, self.covered.up_to).map(drop)
+    }
+
+    /// Takes the marks off the segments that the index knows whole by now. All records end at `tail`.
+    fn end_backfill(&mut self, tail: Place) -> Result<(), Failure> {
+        self.covered.up_to = tail;
+        for (segment, tracking) in std::mem::take(&mut self.backfilled) {
+            let lacks_tombstones = self.space.tracking(segment) == Tracking::Unread
+                && self.failing.last().is_some_and(|failing| segment < *failing);
+            if !lacks_tombstones && !self.failing.contains(&segment) {
+                self.set_tracking(segment, tracking)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps compaction from unread records, and from older tombstones, whose copies would delete unread blocks.
+    fn hold_unread(&mut self) {
+        let is_held = |segment: &u64| {
+            let usage = self.space.usage(*segment).unwrap_or_default();
+            usage.tracking == Tracking::Unread
+                || self.failing.contains(segment)
+                || (0 < usage.tombstone_bytes && self.space.has_unread_from(*segment))
+        };
+        let held: Vec<u64> = self.space.sealed().keys().copied().filter(is_held).collect();
+        if let Some(segment) = held.last() {
+            warn!(segment, segments = held.len(), "segment_not_compacted_for_damage");
+        }
+        for segment in held {
+            self.space.hold(segment, None);
+        }
     }
 
     /// The highest segment number ever used, according to files and index. Numbers are never reused.
@@ -246,15 +320,35 @@ impl Opening {
         listed.chain(indexed).max().unwrap_or_default()
     }
 
-    /// Replays a segment that has lost its footer. All its data was synced once.
+    /// Replays a segment without a readable footer.
     fn replay_without_footer(&mut self, segment: &Segment) -> Result<(), OpenError> {
         let bodies_from = self.bodies_from(segment.number);
         let scanned =
-            scan(&*segment.file, segment.mark, bodies_from).map_err(Failure::to(|| reading(segment.number)))?;
+            scan(&segment.file, segment.mark, bodies_from).map_err(Failure::to(|| reading(segment.number)))?;
+        self.replay_scanned(segment, scanned)
+    }
+
+    /// Replays a segment that takes no more records, and leaves its file as it is.
+    fn replay_scanned(&mut self, segment: &Segment, scanned: Scanned) -> Result<(), OpenError> {
+        let synced = scanned.synced();
+        if let Some(offset) = hidden_end(&segment.file, &scanned, synced) {
+            self.failing.push(segment.number);
+            self.note_unread(Place { segment: segment.number, offset })?;
+        }
         let mut entries = Vec::new();
         for found in scanned.found {
             self.note_damage(segment.number, &found);
-            if let Found::Record { entry, .. } = found {
+            let Found::Record { entry, body, .. } = found else { continue };
+            if body == Body::Damaged
+                && synced <= entry.offset
+                && let Some(multihash) = entry.kind.multihash()
+                && self.index.get(multihash).map_err(Failure::of_index("read"))?.is_some()
+            {
+                // A copy that may be torn must not replace its original.
+                let mut batch = Batch::new(&self.index);
+                batch.add_dead(multihash, segment.number)?;
+                self.write(batch)?;
+            } else {
                 entries.push(entry);
             }
         }
@@ -263,14 +357,24 @@ impl Opening {
         self.replay(segment.number, &entries, tail)
     }
 
-    /// Recovers the last segment: finds and repairs its tail, and resumes appending.
-    fn resume(&mut self, segment: Segment) -> Result<Active, OpenError> {
+    /// Recovers the last segment: finds and repairs its tail, and resumes appending. `None` if read errors hide records.
+    fn resume(&mut self, segment: Segment, synced: Place) -> Result<Option<Active>, OpenError> {
         let Segment { number, mark, file } = segment;
         let resume = || format!("recover segment {number}");
         let file_bytes = file.length().map_err(Failure::to(resume))?;
-        let scanned = scan(&*file, mark, self.bodies_from(number)).map_err(Failure::to(resume))?;
-        let covered = if self.covered.up_to.segment == number { self.covered.up_to.offset } else { RECORDS_FROM };
+        let scanned = scan(&file, mark, self.bodies_from(number)).map_err(Failure::to(resume))?;
+        let covered = if synced.segment == number { synced.offset } else { RECORDS_FROM };
         let synced = scanned.synced().max(covered);
+        if hidden_end(&file, &scanned, synced).is_some() {
+            for found in scanned.found.iter().filter(|found| found.is_intact() && synced <= found.range().start) {
+                if let Found::Record { entry, .. } = found {
+                    rewrite(&file, entry).map_err(Failure::to(resume))?;
+                }
+            }
+            file.sync_data().map_err(Failure::to(resume))?;
+            self.replay_scanned(&Segment { number, mark, file }, scanned)?;
+            return Ok(None);
+        }
         let intact_end = scanned.found.iter().filter(|found| found.is_intact()).map(|found| found.range().end).max();
         let tail = intact_end.unwrap_or(RECORDS_FROM).max(synced);
         let mut entries = Vec::new();
@@ -281,7 +385,7 @@ impl Opening {
                 Found::Record { entry, .. } if !is_torn => {
                     self.note_damage(number, &found);
                     if range.start >= synced {
-                        rewrite(&*file, &entry).map_err(Failure::to(resume))?;
+                        rewrite(&file, &entry).map_err(Failure::to(resume))?;
                     }
                     entries.push(entry);
                 }
@@ -289,7 +393,7 @@ impl Opening {
                 Found::Record { .. } | Found::Gap(_) => {
                     self.recovered.torn_bytes += range.end.min(file_bytes).saturating_sub(range.start);
                     if range.start < tail {
-                        void(&*file, mark, &range, synced).map_err(Failure::to(resume))?;
+                        void(&file, mark, &range, synced).map_err(Failure::to(resume))?;
                     }
                 }
             }
@@ -305,11 +409,12 @@ impl Opening {
         // learns of it.
         file.sync_data().map_err(Failure::to(resume))?;
         self.replay(number, &entries, tail)?;
-        Ok(Active::resume(number, mark, file, tail, &entries))
+        Ok(Some(Active::resume(number, mark, file.into_inner(), tail, &entries)))
     }
 
     fn bodies_from(&self, segment: u64) -> u64 {
         match self.covered.up_to {
+            _ if self.space.tracking(segment) == Tracking::Unread => RECORDS_FROM,
             up_to if up_to.segment > segment => u64::MAX,
             up_to if up_to.segment == segment => up_to.offset,
             _ => RECORDS_FROM,
@@ -331,12 +436,21 @@ impl Opening {
 
     /// Adds the records that the index lacks. The segment's records are all durable, and end at `tail`.
     fn replay(&mut self, segment: u64, entries: &[FooterEntry], tail: u64) -> Result<(), OpenError> {
-        if let Some(gap) = self.recovered.gaps.last().filter(|gap| gap.segment == segment) {
-            self.note_unread(Place { segment, offset: gap.offset + gap.bytes })?;
+        let is_covered = |entry: &FooterEntry| Place { segment, offset: entry.offset } < self.covered.up_to;
+        let (covered, mut entries) = entries.split_at(entries.partition_point(is_covered));
+        if self.space.usage(segment).is_none() && covered.iter().any(|entry| entry.kind.multihash().is_some()) {
+            // The file was missing when the index was built.
+            self.set_tracking(segment, Tracking::Unread)?;
         }
-        let unknown = |entry: &&FooterEntry| Place { segment, offset: entry.offset } >= self.covered.up_to;
-        let entries: Vec<FooterEntry> = entries.iter().filter(unknown).copied().collect();
-        let mut entries = entries.as_slice();
+        let gap = self.recovered.gaps.last().filter(|gap| gap.segment == segment);
+        if self.space.tracking(segment).needs_backfill() {
+            self.backfilled.push((segment, if gap.is_some() { Tracking::Gaps } else { Tracking::Complete }));
+        } else if gap.is_some_and(|gap| self.covered.up_to < Place { segment, offset: gap.offset + gap.bytes }) {
+            self.set_tracking(segment, Tracking::Gaps)?;
+        }
+        if !self.backfilled.is_empty() {
+            self.backfill(segment, covered)?;
+        }
         while !entries.is_empty() {
             let (some, rest) = entries.split_at(entries.len().min(REPLAY_RECORDS));
             entries = rest;
@@ -344,6 +458,20 @@ impl Opening {
             self.replay_some(segment, some, up_to)?;
         }
         Ok(())
+    }
+
+    fn backfill(&mut self, segment: u64, entries: &[FooterEntry]) -> Result<(), Failure> {
+        for some in entries.chunks(REPLAY_RECORDS) {
+            self.write(backfill(&self.index, &self.space, segment, some)?)?;
+        }
+        let tombstones = entries.iter().filter(|entry| matches!(entry.kind, RecordKind::Tombstone(_)));
+        let bytes: u64 = tombstones.map(|entry| entry.kind.record_bytes(0)).sum();
+        let counted = self.space.usage(segment).unwrap_or_default().tombstone_bytes;
+        let mut batch = Batch::new(&self.index);
+        if counted < bytes {
+            batch.add_tombstone_bytes(segment, bytes - counted);
+        }
+        self.write(batch)
     }
 
     fn replay_some(&mut self, segment: u64, entries: &[FooterEntry], up_to: u64) -> Result<(), Failure> {
@@ -357,7 +485,7 @@ impl Opening {
         }
         self.recovered.replayed_records += entries.len() as u64;
         self.covered.up_to = self.covered.up_to.max(Place { segment, offset: up_to });
-        batch.write(&mut self.space, &mut self.covered.blocks, self.covered.up_to).map(drop)
+        self.write(batch)
     }
 
     /// Reports damaged records that the index points to. The blocks of the others were put again or deleted since.
@@ -379,6 +507,15 @@ impl Opening {
             }
         }
     }
+}
+
+/// The end of the last stretch that a read error may have turned into a gap or a torn record.
+fn hidden_end(file: &Retrying, scanned: &Scanned, synced: u64) -> Option<u64> {
+    let is_hidden = |found: &&Found| match found {
+        Found::Record { entry, body, .. } => *body == Body::Damaged && synced <= entry.offset,
+        Found::Gap(_) => true,
+    };
+    file.has_failed().then(|| scanned.found.iter().rfind(is_hidden)).flatten().map(|found| found.range().end)
 }
 
 /// Writes an intact record again unchanged, so that the next sync can't skip it.

@@ -296,6 +296,8 @@ impl Segments {
         let multihash = *block.multihash();
         if let Some(location) = batch.locate(&multihash)?
             && !self.reader.is_damaged(&multihash, &location)
+            // An unread tombstone may follow the record.
+            && !self.space.has_unread_from(location.segment)
             && (batch.is_changed(&multihash) || self.reader.has_intact(block))
         {
             return Ok(Written::AlreadyPresent);

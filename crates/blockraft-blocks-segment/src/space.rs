@@ -37,6 +37,15 @@ impl Space {
         self.usages.get(&segment).copied()
     }
 
+    pub(crate) fn tracking(&self, segment: u64) -> Tracking {
+        self.usage(segment).unwrap_or_default().tracking
+    }
+
+    /// Whether the index may lack records of `segment` or of a later one.
+    pub(crate) fn has_unread_from(&self, segment: u64) -> bool {
+        self.untracked.range(segment..).any(|untracked| self.tracking(*untracked) == Tracking::Unread)
+    }
+
     pub(crate) fn usages(&self) -> &BTreeMap<u64, Usage> {
         &self.usages
     }
@@ -67,7 +76,9 @@ impl Space {
             space.usages.insert(segment, usage);
             match usage.tracking {
                 Tracking::Complete => space.untracked.remove(&segment),
-                Tracking::Emptying | Tracking::Gaps => space.untracked.insert(segment),
+                Tracking::Emptying | Tracking::Gaps | Tracking::Unlisted | Tracking::Unread => {
+                    space.untracked.insert(segment)
+                }
             }
         });
     }
@@ -139,7 +150,9 @@ impl Space {
         let percent = match usage.tracking {
             // An interrupted compaction goes first, since it keeps all later tombstones.
             Tracking::Emptying => u64::MAX,
-            Tracking::Complete | Tracking::Gaps => (dead_bytes * 100).checked_div(bytes).unwrap_or(100),
+            Tracking::Complete | Tracking::Gaps | Tracking::Unlisted | Tracking::Unread => {
+                (dead_bytes * 100).checked_div(bytes).unwrap_or(100)
+            }
         };
         (!self.held.contains_key(&segment)).then_some((percent, Reverse(segment)))
     }

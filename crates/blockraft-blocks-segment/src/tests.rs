@@ -11,6 +11,8 @@ mod stale;
 mod store;
 mod suite;
 mod tombstones;
+mod unread;
+mod upgrade;
 
 use std::sync::Arc;
 

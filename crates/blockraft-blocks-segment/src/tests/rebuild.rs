@@ -8,8 +8,11 @@ use blockraft_blocks::{Block, BlockStore, DeleteOutcome, HashCode, Lookup, Multi
 use futures::executor::block_on;
 use tempfile::TempDir;
 
+use super::unread::{fail, heal};
+use crate::active::file_name;
+use crate::format::segment::RECORDS_FROM;
 use crate::rebuilder::Rebuilder;
-use crate::{MemoryDisk, OpenFiles, Options, SegmentStore};
+use crate::{Disk, MemoryDisk, OpenFiles, Options, SegmentStore};
 
 fn open(directory: &TempDir) -> SegmentStore {
     let options = Options { reserve_bytes: 0, extent_bytes: 4 << 10, ..Options::default() };
@@ -116,4 +119,51 @@ fn no_rebuild_revives_a_store_whose_disk_has_failed() {
     block_on(store.put(super::block(1))).unwrap_err();
     drop(store);
     assert_eq!(block_on(open().stat_many(&names())).unwrap().iter().flatten().count(), 600);
+}
+
+fn open_on(disk: &MemoryDisk, directory: &TempDir) -> SegmentStore {
+    let (index, options) = (directory.path().join("index"), Options { segment_records_max: 250, ..super::small() });
+    let rebuilder = Rebuilder::new(Arc::new(disk.clone()), &index, options, OpenFiles::default());
+    SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
+}
+
+/// A running store of three segments, with damage in its index that no call has met.
+fn about_to_rebuild() -> (MemoryDisk, TempDir, SegmentStore) {
+    let (directory, disk) = (tempfile::tempdir().unwrap(), MemoryDisk::new(1));
+    block_on(open_on(&disk, &directory).put_many(&blocks())).unwrap();
+    flip(&index_file(&directory, ".sst"), 50);
+    let store = open_on(&disk, &directory);
+    assert_eq!(store.recovered().replayed_records, 0, "the opening met the damage");
+    (disk, directory, store)
+}
+
+#[test]
+fn a_rebuild_takes_no_damage_in_the_last_batch_for_a_torn_tail() {
+    let (disk, _directory, store) = about_to_rebuild();
+    let bytes = disk.bytes_of(&file_name(3)).unwrap();
+    let at = bytes.windows(4).rposition(|window| window == 599u32.to_le_bytes()).unwrap();
+    assert!(disk.flip_bit(&file_name(3), at as u64, 0));
+    assert_eq!(block_on(store.get_many(&names())).unwrap()[599], Lookup::Damaged);
+}
+
+#[test]
+fn a_running_store_refuses_an_index_that_lacks_records() {
+    for segment in [1, 3] {
+        for unreadable in [None, Some(0), Some(RECORDS_FROM)] {
+            let (disk, directory, store) = about_to_rebuild();
+            let bytes = disk.bytes_of(&file_name(segment)).unwrap();
+            match unreadable {
+                Some(offset) => fail(&disk, segment, offset, u64::MAX),
+                None => disk.remove(&file_name(segment)).unwrap(),
+            }
+            assert!(block_on(store.stat_many(&names())).is_err(), "segment {segment}, byte {unreadable:?}");
+            assert!(store.status().poisoned_by.is_some());
+            drop(store);
+            match unreadable {
+                Some(_) => heal(&disk, segment),
+                None => disk.place(&file_name(segment), bytes),
+            }
+            assert_eq!(block_on(open_on(&disk, &directory).stat_many(&names())).unwrap().iter().flatten().count(), 600);
+        }
+    }
 }

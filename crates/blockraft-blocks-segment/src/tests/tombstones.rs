@@ -8,19 +8,18 @@ use blockraft_blocks::Lookup;
 use super::{Chance, block, open, small};
 use crate::active::file_name;
 use crate::format::segment::RECORDS_FROM;
-use crate::table::Change;
 use crate::{MemoryDisk, MemoryTable, Options, Segments, Table, Thoroughness, Write};
 
-fn put(segments: &mut Segments, keys: Range<u64>) {
+pub(super) fn put(segments: &mut Segments, keys: Range<u64>) {
     segments.write(&keys.map(|n| Write::Put(block(n))).collect::<Vec<_>>()).unwrap();
 }
 
-fn delete(segments: &mut Segments, keys: Range<u64>) {
+pub(super) fn delete(segments: &mut Segments, keys: Range<u64>) {
     segments.write(&keys.map(|n| Write::Delete(*block(n).multihash())).collect::<Vec<_>>()).unwrap();
 }
 
 /// Puts and deletes 64 other blocks, and compacts as in the background.
-fn churn(segments: &mut Segments, round: u64) {
+pub(super) fn churn(segments: &mut Segments, round: u64) {
     let keys = 1_000 + 64 * round..1_064 + 64 * round;
     put(segments, keys.clone());
     delete(segments, keys);
@@ -34,18 +33,18 @@ fn churn(segments: &mut Segments, round: u64) {
 }
 
 /// A store with blocks 0 to 15 in its first segment.
-fn cold() -> (MemoryDisk, MemoryTable, Segments) {
+pub(super) fn cold() -> (MemoryDisk, MemoryTable, Segments) {
     let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
     let mut segments = open(&disk, &table).unwrap();
     put(&mut segments, 0..16);
     (disk, table, segments)
 }
 
-fn blocks_after_rebuild(disk: &MemoryDisk) -> u64 {
+pub(super) fn blocks_after_rebuild(disk: &MemoryDisk) -> u64 {
     open(disk, &MemoryTable::new()).unwrap().status().blocks
 }
 
-fn damage(disk: &MemoryDisk, n: u64) {
+pub(super) fn damage(disk: &MemoryDisk, n: u64) {
     let (bytes, body) = (disk.bytes_of(&file_name(1)).unwrap(), block(n).bytes().to_vec());
     let at = bytes.windows(body.len()).position(|window| window == body).unwrap();
     assert!(disk.flip_bit(&file_name(1), at as u64 + 100, 0));
@@ -106,29 +105,12 @@ fn tombstones_stay_behind_records_that_a_rebuild_could_not_read() {
         let (disk, _, mut segments) = cold();
         delete(&mut segments, 0..1);
         let last = disk.bytes_of(&file_name(1)).unwrap().len() as u64 - 1;
-        assert!(disk.fail_reads(&file_name(1), unreadable, 1));
-        assert!(disk.fail_reads(&file_name(1), last, 1));
+        assert!(disk.fail_reads(&file_name(1), unreadable, 3));
+        assert!(disk.fail_reads(&file_name(1), last, 3));
         let mut segments = open(&disk, &MemoryTable::new()).unwrap();
         (0..3).for_each(|round| churn(&mut segments, round));
         assert_eq!(blocks_after_rebuild(&disk), 15, "byte {unreadable}");
     }
-}
-
-#[test]
-fn an_index_of_version_1_is_rebuilt() {
-    let (disk, table, mut segments) = cold();
-    delete(&mut segments, 0..1);
-    let rows = table.scan(&[], &[u8::MAX], 1_000).unwrap();
-    let older = rows.into_iter().map(|(key, value)| match key[0] {
-        b'c' => Change { key, value: Some([&[1, 0], &value[2..]].concat()) },
-        b'u' => Change { key, value: Some(value[..16].to_vec()) },
-        b'm' => Change { key, value: Some(value) },
-        _ => Change { key, value: None },
-    });
-    table.write(older.collect()).unwrap();
-    let mut segments = open(&disk, &table).unwrap();
-    (0..3).for_each(|round| churn(&mut segments, round));
-    assert_eq!(blocks_after_rebuild(&disk), 15);
 }
 
 #[test]
