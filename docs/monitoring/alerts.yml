@@ -94,6 +94,32 @@ groups:
           summary: Damaged or missing blocks of node {{ $labels.instance }} wait for their repair.
           action: Start members that are away, since they have the blocks. Check the disk of the node.
 
+      - alert: BlockraftBlocksDamaged
+        # The second part sees damage that was found before the first scrape.
+        expr: >-
+          increase(blockraft_blocks_damaged_total[1h]) > 0
+          or (blockraft_blocks_damaged_total > 0 unless blockraft_blocks_damaged_total offset 1h)
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} found damaged or missing blocks on its disk.
+          action: The node repairs the blocks by itself. Check the disk, and replace the member if the disk is failing.
+
+      - alert: BlockraftBlocksUnrepairable
+        expr: blockraft_blocks_unrepairable > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} gets no good copy of {{ $value }} blocks.
+          action: Start members that are away, and free a full disk. Otherwise put the blocks again; `ipfs repo verify` names them.
+
+      - alert: BlockraftScrubOverdue
+        expr: time() - blockraft_scrub_last_pass_timestamp_seconds > 2 * (blockraft_scrub_period_seconds > 0)
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The last full scrub of node {{ $labels.instance }} ended {{ $value | humanizeDuration }} ago.
+          action: Raise `scrub_bytes_per_second` or `scrub_period_seconds`. Look for `scrub_interrupted` in the trace.
+
       - alert: BlockraftCertificateEnds
         expr: blockraft_certificate_end_timestamp_seconds{owner="node"} - time() < 90 * 86400
         labels: { severity: warning }

@@ -24,6 +24,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
     let node = &served.node;
     let measured = Measured {
         put_times: node.put_times(),
+        scrub: node.scrub_status(),
         gets: node.gets(),
         free_bytes: free_bytes(&served).await,
         certificate_ends: node.certificate_ends(),

@@ -37,6 +37,7 @@ use crate::plane::block_writes::{close_at_stop, write_at_stop};
 use crate::read::batch::ReadBatch;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
+use crate::scrub::copies::Copies;
 use crate::status::Status;
 use crate::work_tracker::WorkTracker;
 use crate::write::put_timer::PutTimer;
@@ -62,6 +63,7 @@ pub(crate) struct Shared {
     pub(crate) request_timeout: Duration,
     pub(crate) writer: Writer,
     pub(crate) reader: Reader,
+    pub(crate) copies: Arc<Copies>,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,

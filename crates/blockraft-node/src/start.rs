@@ -50,10 +50,13 @@ use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
 use crate::plane::group_gate::{GroupGate, Inputs};
-use crate::plane::scrubber::Scrubber;
+use crate::plane::log_repair::LogRepair;
 use crate::plane::snapshot_tasks::{Exports, import_all};
 use crate::read::reader::{CHECKS_MAX, ReadIndexAsker, Reader, Renewal, SCANS_MAX, confirm_rounds};
 use crate::read::uptime::Uptime;
+use crate::scrub::background::scrub;
+use crate::scrub::copies::Copies;
+use crate::scrub::state::State as ScrubState;
 use crate::waiting::Waiting;
 use crate::work_tracker::{WorkToken, WorkTracker};
 use crate::write::distance::Distance;
@@ -308,6 +311,10 @@ impl Wiring {
         let reader = self.reader(&driver, config, Arc::clone(&collection), (rounds, renewals));
         let (work_token, work_tracker) = WorkTracker::new();
         let exchange = data_plane.status.clone();
+        let copies = Arc::new(Copies::new(reader.clone()));
+        if data_plane.is_in_doubt {
+            reader.scrub.send_modify(|state| state.kept.note_damage());
+        }
 
         let mut tasks = self.data_plane_tasks(&driver, data_plane, &work_token, genesis);
         let inbox = self.inbox(&driver, config, requests.clone());
@@ -333,6 +340,7 @@ impl Wiring {
             tokio::spawn(work_token.clone().at(abandoned)),
             tokio::spawn(work_token.clone().at(released)),
             tokio::spawn(work_token.clone().at(collector.run())),
+            tokio::spawn(work_token.clone().at(scrub(Arc::clone(&copies)))),
             tokio::spawn(renew_blocks(renewed, writer.clone())),
             tokio::spawn(keep_addresses(self.identity.node, driver.memberships(), Arc::clone(&self.transport))),
             tokio::spawn(trace_times(Arc::clone(&put_timer), driver.clone())),
@@ -350,6 +358,7 @@ impl Wiring {
             command_session: OwnSession::default(),
             writer,
             reader,
+            copies,
             rows,
             transport,
             blocks,
@@ -396,6 +405,7 @@ impl Wiring {
             rounds,
             renewals,
             collection,
+            scrub: watch::Sender::new(ScrubState::new()),
             freshness: Arc::new(Freshness::new(election_timeout)),
             uptime: Uptime::begin(),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
@@ -428,7 +438,7 @@ impl Wiring {
         work_token: &WorkToken,
         genesis: Membership,
     ) -> Vec<JoinHandle<()>> {
-        let DataPlane { importer, applied_feed, mut inputs, effects, status: _, named, is_in_doubt } = data_plane;
+        let DataPlane { importer, applied_feed, mut inputs, effects, named, .. } = data_plane;
         let (imports, import_jobs) = mpsc::unbounded_channel();
         let plane = Plane {
             work_token: work_token.clone(),
@@ -453,7 +463,7 @@ impl Wiring {
                 }
             }
         };
-        let scrubber = Scrubber {
+        let log_repair = LogRepair {
             driver: driver.clone(),
             blocks: Arc::clone(&self.blocks),
             rows: self.rows.clone(),
@@ -463,7 +473,7 @@ impl Wiring {
             tokio::spawn(plane.run(effects)),
             tokio::spawn(import_all(work_token.clone(), importer, import_jobs, driver.clone())),
             tokio::spawn(tell),
-            tokio::spawn(work_token.clone().at(scrubber.run(named, is_in_doubt))),
+            tokio::spawn(work_token.clone().at(log_repair.run(named))),
         ]
     }
 }

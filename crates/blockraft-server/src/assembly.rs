@@ -21,6 +21,7 @@ use crate::members::{KnownMembers, NO_PEERS};
 use crate::parts::custom::{CustomParts, TransportContext};
 use crate::parts::guarded::Guarded;
 use crate::parts::stores::Stores;
+use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::whereabouts::Whereabouts;
 use crate::{lost_keys, whereabouts, witness_file};
@@ -38,6 +39,7 @@ pub(crate) struct Assembled {
     pub(crate) addresses: BTreeMap<NodeId, SocketAddr>,
     /// The keys that the data directory listed as lost.
     pub(crate) refused_keys: BTreeSet<KeyFingerprint>,
+    pub(crate) scrub_file: ScrubFile,
 }
 
 /// Starts the node of a data directory. After an error, no part stays open.
@@ -49,8 +51,14 @@ pub(crate) async fn assemble(
     let file = &directory.identity;
     let config = node_config(directory, settings)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
-    let Stores { log, blocks, table, record } =
+    let Stores { log, blocks, table, record, has_damage } =
         Stores::open(directory, custom.stores, &config, settings.disk_reserve_bytes).await?;
+    let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
+    if has_damage {
+        // The store may not report the damage again, and this start may still fail.
+        checkpoint.note_damage();
+        scrub_file.write(checkpoint.clone()).await;
+    }
 
     // For a member with a host name, `node.toml` has only the port.
     let reached = file.members.iter().filter(|member| !member.address.ip().is_unspecified());
@@ -101,7 +109,11 @@ pub(crate) async fn assemble(
     match starting.await {
         Ok(node) => {
             policy.judge_starts_by(node.heard_starts());
-            Ok((Assembled { node, policy, quic, transport, blocks, table, addresses, refused_keys }, clients))
+            node.resume_scrub(checkpoint);
+            Ok((
+                Assembled { node, policy, quic, transport, blocks, table, addresses, refused_keys, scrub_file },
+                clients,
+            ))
         }
         Err(error) => {
             drop(clients);

@@ -188,6 +188,7 @@ impl ServerBuilder {
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.0.node.clone(), assembled.0.quic.local_address());
         node.set_collection_policy(beside.collection);
+        node.set_scrub_policy(beside.scrub);
         node.set_inline_under_load(beside.inline_under_load);
 
         let file = directory.identity.clone();

@@ -6,6 +6,7 @@
 //!   addresses.toml  where members listen, as long as the cluster doesn't know it; mostly there is no such file
 //!   blockraft.toml  settings (optional)
 //!   ca.pem node.pem node.key reset.key        a renewal writes the new certificate into node.key too, and that copy is used
+//!   scrub           the position of the scrub, and the blocks that wait for a repair
 //!   witness         what the node has seen of the others; made by the first process that serves it
 //!   lost-keys       the keys that the node refuses, as its catalog last listed them; mostly there is no such file
 //!   rolled-back     why the directory isn't served any more, if others know more of its past than it holds

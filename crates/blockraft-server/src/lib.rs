@@ -74,6 +74,7 @@ mod open_files;
 mod overrides;
 mod parts;
 mod rollback_verdict;
+mod scrub_file;
 mod server;
 mod shown_certificate;
 mod supervisor;

@@ -131,6 +131,8 @@ fn kind_of(setting: &str) -> Option<Kind> {
         | "log_seconds_max"
         | "catch_up_bytes_per_second"
         | "disk_reserve_bytes"
+        | "scrub_period_seconds"
+        | "scrub_bytes_per_second"
         | "collect_after_seconds"
         | "collect_blocks_per_second" => Kind::Number,
         _ => return None,

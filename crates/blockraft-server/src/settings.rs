@@ -3,7 +3,7 @@
 //! Every setting has a default; a file may be empty or missing. [`Settings`] has the settings of the first release, and
 //! [`Beside`] the later ones, since programs may name all fields of [`Settings`].
 
-use core::num::NonZeroU32;
+use core::num::{NonZeroU32, NonZeroU64};
 use core::time::Duration;
 use std::fs;
 use std::io;
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::BlockLimits;
 use blockraft_core::{Config, ConfigError, Options};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node::{CollectionMode, CollectionPolicy, Identity, NodeConfig};
+use blockraft_node::{CollectionMode, CollectionPolicy, Identity, NodeConfig, ScrubPolicy};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -89,6 +89,15 @@ pub(crate) struct Beside {
     pub(crate) inline_under_load: bool,
     /// Whether and how fast blocks without a pin are collected.
     pub(crate) collection: CollectionPolicy,
+    /// How often and how fast the node hashes its blocks.
+    pub(crate) scrub: ScrubPolicy,
+}
+
+/// The settings for the scrub, as written in the file.
+#[derive(Debug, Deserialize)]
+struct Scrub {
+    scrub_period_seconds: Option<u64>,
+    scrub_bytes_per_second: Option<NonZeroU64>,
 }
 
 /// The settings for collections, as written in the file.
@@ -206,6 +215,7 @@ impl Settings {
             http_denylist: beside_file(take(HTTP_DENYLIST))?,
             http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose()?,
             inline_under_load: flag(take(INLINE_UNDER_LOAD))?,
+            scrub: later.clone().try_into().map(Scrub::policy)?,
             collection: later.try_into().map(Collect::policy)?,
         };
         if beside.http_tokens_on_loopback && beside.http_insecure {
@@ -307,6 +317,17 @@ impl Settings {
     }
 }
 
+impl Scrub {
+    fn policy(self) -> ScrubPolicy {
+        let mut policy = ScrubPolicy::default();
+        if let Some(seconds) = self.scrub_period_seconds {
+            policy.period = (seconds != 0).then_some(Duration::from_secs(seconds));
+        }
+        policy.bytes_per_second = self.scrub_bytes_per_second.unwrap_or(policy.bytes_per_second);
+        policy
+    }
+}
+
 impl Collect {
     fn policy(self) -> CollectionPolicy {
         let defaults = CollectionPolicy::default();
@@ -342,7 +363,9 @@ const HTTP_KUBO_VERSION: &str = "http_kubo_version";
 const INLINE_UNDER_LOAD: &str = "inline_under_load";
 
 /// The settings of [`Beside`].
-pub(crate) const BESIDE: [&str; 11] = [
+pub(crate) const BESIDE: [&str; 13] = [
+    "scrub_period_seconds",
+    "scrub_bytes_per_second",
     INLINE_UNDER_LOAD,
     RENEW_FROM,
     HTTP_API,

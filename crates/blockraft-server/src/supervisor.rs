@@ -49,6 +49,7 @@ impl Supervisor {
         let mut tasks = JoinSet::new();
         tasks.spawn(service.clone().run_with(clients, inquiry::answerer(&directory, node)));
         tasks.spawn(upgrade::finish(node.clone()));
+        tasks.spawn(assembled.scrub_file.clone().keep(node.clone()));
         tasks.spawn(witness_file::keep(node.clone(), directory.witness()));
         tasks.spawn(whereabouts::spread(Newcomer {
             path: path.to_owned(),
@@ -78,6 +79,8 @@ impl Supervisor {
             http.stop().await;
         }
         tokio::join!(self.assembled.transport.close(), self.assembled.quic.close());
+        let checkpoint = self.assembled.node.scrub_checkpoint();
+        let _disk_hangs = timeout(CHECKPOINT_TIMEOUT, self.assembled.scrub_file.write(checkpoint)).await;
         has_stopped.send_replace(true);
         has_stopped.closed().await;
         self.close_stores().await;
@@ -175,5 +178,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a shutdown waits until the stores are closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a shutdown waits for the write of the scrub's position.
+const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
 
 const USERS_LOOK_INTERVAL: Duration = Duration::from_millis(20);

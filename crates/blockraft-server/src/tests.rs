@@ -4,3 +4,4 @@ mod custom_stores;
 mod custom_transport;
 mod lifecycle;
 mod plans;
+mod scrub;

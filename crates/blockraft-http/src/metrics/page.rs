@@ -1,8 +1,9 @@
 //! The state of a node in the text format of Prometheus.
 
 use std::fmt::{Display, Write};
+use std::time::UNIX_EPOCH;
 
-use blockraft_node::{CertificateEnds, Reserve, Status, StoreStatus};
+use blockraft_node::{CertificateEnds, Reserve, ScrubStatus, Status, StoreStatus};
 use blockraft_types::Role;
 use blockraft_wire::client::{Histogram, PutTimes};
 
@@ -12,6 +13,7 @@ use crate::overview::store_word;
 #[derive(Debug)]
 pub(crate) struct Measured {
     pub(crate) put_times: PutTimes,
+    pub(crate) scrub: ScrubStatus,
     pub(crate) gets: u64,
     pub(crate) free_bytes: Option<u64>,
     pub(crate) certificate_ends: Option<CertificateEnds>,
@@ -52,6 +54,7 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.gauge("blockraft_http_insecure", help, u8::from(measured.is_insecure));
     page.counter("blockraft_http_overloads_total", "HTTP requests refused with status 429.", measured.overloads);
     page.troubles(status);
+    page.scrub(&measured.scrub);
     page.space(status, measured.free_bytes);
     page.certificates(measured.certificate_ends, measured.https_end);
     page.members(status);
@@ -89,6 +92,22 @@ impl Page {
         self.family(SPARE, Kind::Gauge, help);
         if let Some(reserve) = status.reserve() {
             self.sample(SPARE, &[], u8::from(!matches!(reserve, Reserve::Short { .. })));
+        }
+    }
+
+    fn scrub(&mut self, scrub: &ScrubStatus) {
+        const LAST: &str = "blockraft_scrub_last_pass_timestamp_seconds";
+        let help = "Damaged or missing copies that the scrub found here, and damaged copies that reads found.";
+        self.counter("blockraft_blocks_damaged_total", help, scrub.damaged);
+        self.counter("blockraft_blocks_repaired_total", "Damaged or missing copies made whole.", scrub.repaired);
+        let help = "Blocks without a good copy here that no member has sent so far, counted up to 1024.";
+        self.gauge("blockraft_blocks_unrepairable", help, scrub.unrepairable);
+        self.counter("blockraft_scrub_checked_blocks_total", "Copies that the scrub checked.", scrub.checked);
+        let period = scrub.policy.period.unwrap_or_default().as_secs();
+        self.gauge("blockraft_scrub_period_seconds", "The period of the scrub; 0 if there is none.", period);
+        self.family(LAST, Kind::Gauge, "When the last full pass of the scrub ended.");
+        if let Some(end) = scrub.last_pass.and_then(|end| end.duration_since(UNIX_EPOCH).ok()) {
+            self.sample(LAST, &[], end.as_secs());
         }
     }
 

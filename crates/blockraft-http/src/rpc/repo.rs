@@ -1,9 +1,8 @@
 //! The store of the cluster as a whole: `repo/stat`, `repo/gc` and `repo/verify`.
 
 use axum::response::Response;
-use blockraft_blocks::{Cid, Codec, Multihash};
-use blockraft_node::Consistency;
-use futures::{StreamExt, stream};
+use blockraft_blocks::{Cid, Codec};
+use blockraft_node::{Consistency, ReadError};
 use serde_json::json;
 
 use crate::rpc::call::{Call, json};
@@ -46,32 +45,20 @@ pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-/// Reads and hashes every block. A damaged copy is mended from another member on the way.
+/// Runs a pass of the scrub. A damaged copy is mended from another member on the way.
 pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
     let node = call.node().clone();
     call.stream(Form::Lines, |output| async move {
-        let (mut after, mut done, mut damaged) = (None, 0_u64, 0_u64);
-        loop {
-            let page = node.list(after, PAGE, Consistency::default()).await?.value;
-            let read = |(multihash, _): (Multihash, _)| {
-                let node = &node;
-                async move { (multihash, node.get(multihash, Consistency::Local).await) }
-            };
-            let mut reads = Box::pin(stream::iter(page.entries).map(read).buffered(SIDE_BY_SIDE));
-            while let Some((multihash, read)) = reads.next().await {
-                done += 1;
-                if let Err(error) = read {
-                    damaged += 1;
-                    let cid = Cid::v1(Codec::RAW, multihash);
-                    let message = format!("block {cid} was corrupt ({})", Failure::from(error).message());
-                    output.line(&json!({ "Msg": message, "Progress": 0 })).await?;
-                }
+        let (mut run, mut done, mut damaged) = (node.scrub_now(), 0_u64, 0_u64);
+        while let Some(step) = run.step().await? {
+            done += step.checked;
+            for multihash in step.unrepairable {
+                damaged += 1;
+                let (cid, failure) = (Cid::v1(Codec::RAW, multihash), Failure::from(ReadError::NoCopy { multihash }));
+                let message = format!("block {cid} was corrupt ({})", failure.message());
+                output.line(&json!({ "Msg": message, "Progress": 0 })).await?;
             }
             output.line(&json!({ "Msg": "", "Progress": done })).await?;
-            after = page.next;
-            if after.is_none() {
-                break;
-            }
         }
         if damaged != 0 {
             return Err(Failure::new(format!("verify complete, {damaged} blocks were corrupt")));
@@ -83,6 +70,3 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
 
 /// Blocks of one look at the catalog.
 const PAGE: usize = 1_000;
-
-/// Blocks read at once.
-const SIDE_BY_SIDE: usize = 8;

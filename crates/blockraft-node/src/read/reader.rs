@@ -21,7 +21,7 @@ use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::read_course::{Found, ReadCourse, Sight, Step, Want};
 use blockraft_member::write_course::Copy;
 use blockraft_types::{LogIndex, Position};
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::warn;
@@ -32,6 +32,7 @@ use crate::gc::collection_policy::Collection;
 use crate::peers::requests::{ReadIndexFailure, Requests};
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
+use crate::scrub::state::State as ScrubState;
 use crate::waiting::{Repair, Waiting};
 
 /// A caller waiting for the next read index.
@@ -56,6 +57,7 @@ pub(crate) struct Reader {
     pub(crate) rounds: mpsc::Sender<ReadIndexAsker>,
     pub(crate) renewals: mpsc::Sender<Renewal>,
     pub(crate) collection: Arc<Collection>,
+    pub(crate) scrub: watch::Sender<ScrubState>,
     pub(crate) freshness: Arc<Freshness>,
     /// Where the moments of `freshness` are counted from.
     pub(crate) uptime: Uptime,
@@ -481,6 +483,7 @@ impl Reader {
             Ok(Ok(Lookup::Present(block))) => Ok(Some(block)),
             Ok(Ok(Lookup::Damaged)) => {
                 warn!(%multihash, "read_damaged_copy");
+                self.scrub.send_modify(|scrub| scrub.found_if_room(multihash));
                 Ok(self.inline.get(&multihash))
             }
             // Between the two looks the block may have gone from the log's memory into the store.

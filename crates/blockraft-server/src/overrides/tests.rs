@@ -56,6 +56,8 @@ fn a_wrong_value_is_refused_with_the_name_of_its_variable() {
         ("HTTP_INSECURE", "maybe"),
         ("LISTEN", "4001"),
         ("COLLECT", "daily"),
+        ("SCRUB_BYTES_PER_SECOND", "0"),
+        ("SCRUB_PERIOD_SECONDS", "7d"),
     ] {
         let error = read("", &[wrong]).expect_err(wrong.1);
         assert!(error.contains(wrong.0), "{error}");

@@ -1,6 +1,7 @@
 //! Opens the log, the catalog's table and the block store of a data directory.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, anyhow};
 use blockraft_blocks::BlockStore;
@@ -26,6 +27,8 @@ pub(crate) struct Stores {
     pub(crate) table: Arc<dyn Table>,
     /// To be marked as used once the node has started.
     pub(crate) record: Option<Record>,
+    /// Whether the block store reported damage when it was opened.
+    pub(crate) has_damage: bool,
 }
 
 impl Stores {
@@ -54,9 +57,12 @@ impl Stores {
                  log of the earlier starts, or replace the member"
             )));
         }
-        let blocks =
-            opening.store("blocks", blocks, move |directory| open_blocks(directory, files, reserve_bytes)).await?;
-        Ok(Self { log, blocks, table, record })
+        let has_damage = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&has_damage);
+        let blocks = opening
+            .store("blocks", blocks, move |directory| open_blocks(directory, files, reserve_bytes, &flag))
+            .await?;
+        Ok(Self { log, blocks, table, record, has_damage: has_damage.load(Ordering::Relaxed) })
     }
 }
 
@@ -103,19 +109,18 @@ fn open_blocks(
     directory: &DataDir,
     files: OpenFiles,
     reserve_bytes: Option<u64>,
+    has_damage: &AtomicBool,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
     let defaults = SegmentOptions::default();
     let options = SegmentOptions { reserve_bytes: reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
     let blocks = SegmentStore::open_existing_bounded(directory.blocks(), options, files.store())
         .context("opening the block store")?;
-    warn_of_damage(blocks.recovered());
+    has_damage.store(warn_of_damage(blocks.recovered()), Ordering::Relaxed);
     Ok(Arc::new(blocks))
 }
 
-/// Reports damage in the block store.
-///
-/// Reads and the log let other members repair damaged blocks; a lone node has no other members.
-fn warn_of_damage(recovered: &Recovered) {
+/// Reports damage in the block store, and returns whether there is any.
+fn warn_of_damage(recovered: &Recovered) -> bool {
     let Recovered { damaged, gaps, lost_segments, .. } = recovered;
     for block in damaged.iter().take(DAMAGE_LINES_MAX) {
         warn!(block = %block.multihash, segment = block.segment, "block_damaged");
@@ -126,10 +131,12 @@ fn warn_of_damage(recovered: &Recovered) {
     for segment in lost_segments.iter().take(DAMAGE_LINES_MAX) {
         warn!(segment, "segment_lost");
     }
-    if !damaged.is_empty() || !gaps.is_empty() || !lost_segments.is_empty() {
+    let has_damage = !damaged.is_empty() || !gaps.is_empty() || !lost_segments.is_empty();
+    if has_damage {
         let (blocks, stretches, segments) = (damaged.len(), gaps.len(), lost_segments.len());
         warn!(blocks, stretches, segments, "block_store_damaged");
     }
+    has_damage
 }
 
 /// How many damaged items of each kind are reported one by one.

@@ -35,12 +35,16 @@ pub(crate) struct Answer {
 }
 
 pub(crate) async fn serve() -> Served {
+    serve_from(Arc::default()).await
+}
+
+pub(crate) async fn serve_from(blocks: Arc<MemoryStore>) -> Served {
     let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(1));
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
     let parts = Parts {
         log: Box::new(MemoryDisk::new().open()),
         transport: Arc::new(Network::new().endpoint(Peer { node, incarnation, boot })),
-        blocks: Arc::new(MemoryStore::new()),
+        blocks,
         table: Arc::new(MemoryTable::new()),
     };
     let genesis = Membership::of_voters([(node, incarnation)]);

@@ -1,8 +1,29 @@
 //! The store as a whole.
 
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Codec, HashCode, MemoryStore};
 use serde_json::{Value, json};
 
-use crate::rpc::tests::client::serve;
+use crate::rpc::tests::client::{serve, serve_from};
+
+#[tokio::test]
+async fn verify_names_a_block_without_a_good_copy_until_the_block_is_put_again() {
+    let (store, block) = (Arc::new(MemoryStore::new()), Block::hash(HashCode::Sha2_256, vec![7; 50_000]));
+    let served = serve_from(Arc::clone(&store)).await;
+    served.upload("block/put", &[("", &block.bytes()[..])]).await;
+    assert!(store.damage(block.multihash()));
+    let answer = served.post("repo/verify").await;
+    let text = String::from_utf8_lossy(&answer.body);
+    assert!(text.contains(&format!("block {} was corrupt", block.cid(Codec::RAW))), "{text}");
+    assert!(!text.contains("validated"), "{text}");
+
+    served.upload("block/put", &[("", &block.bytes()[..])]).await;
+    assert_eq!(
+        served.post("repo/verify").await.lines().last().unwrap()["Msg"],
+        "verify complete, all blocks validated."
+    );
+}
 
 #[tokio::test]
 async fn the_store_is_measured_listed_verified_and_collected() {

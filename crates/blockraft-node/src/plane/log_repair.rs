@@ -1,4 +1,4 @@
-//! Restores lost copies of blocks that the log or the catalog names.
+//! Restores lost copies of blocks that the log names at a start, also in entries that are not applied yet.
 //!
 //! Blocks are repaired a few at a time, and every block is retried until it has a copy. So neither a large number of
 //! blocks nor a late peer leaves any out.
@@ -10,7 +10,6 @@ use std::sync::Arc;
 use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{BlockStore, Multihash};
 use blockraft_catalog::CatalogReader;
-use blockraft_catalog::moment::RowError;
 use blockraft_catalog::table::Table;
 use blockraft_exchange::{Input, Named};
 use blockraft_member::inline_pending::InlinePending;
@@ -23,7 +22,7 @@ use crate::driver::NodeDriver;
 
 /// Repairs blocks after a start.
 #[derive(Debug)]
-pub(crate) struct Scrubber {
+pub(crate) struct LogRepair {
     pub(crate) driver: NodeDriver,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
@@ -33,14 +32,12 @@ pub(crate) struct Scrubber {
 
 /// Why no further blocks are repaired until the next start.
 #[derive(Debug, Error)]
-enum ScrubError {
+enum RepairError {
     /// The node has stopped.
     #[error("the node has stopped")]
     Stopped,
     #[error("the block store can't tell what it has")]
     Store(#[from] ReadError),
-    #[error("the catalog can't be read")]
-    Rows(#[from] RowError),
 }
 
 /// A block requested from peers.
@@ -50,35 +47,18 @@ struct Asked {
     until: Instant,
 }
 
-impl Scrubber {
-    /// Runs until every block in `named` has a copy or is deleted, and with `is_in_doubt` also every block of the
-    /// catalog; or until the node stops.
-    pub(crate) async fn run(self, named: Vec<Spoken>, is_in_doubt: bool) {
-        match self.mend_all(named, is_in_doubt).await {
+impl LogRepair {
+    /// Runs until every block in `named` has a copy or is deleted, or until the node stops.
+    pub(crate) async fn run(self, named: Vec<Spoken>) {
+        match self.mend(named).await {
             Ok(mended) => info!(mended, "checked_blocks"),
-            Err(ScrubError::Stopped) => {}
+            Err(RepairError::Stopped) => {}
             Err(error) => warn!(error = &error as &dyn std::error::Error, "mending_ended"),
         }
     }
 
     /// Returns how many blocks had no copy.
-    async fn mend_all(&self, named: Vec<Spoken>, is_in_doubt: bool) -> Result<usize, ScrubError> {
-        let mut mended = self.mend(named).await?;
-        if !is_in_doubt {
-            return Ok(mended);
-        }
-        let mut after = None;
-        loop {
-            let (rows, next) = replay::page_of_rows(&self.rows, after)?;
-            mended += self.mend(rows).await?;
-            after = next;
-            if after.is_none() {
-                return Ok(mended);
-            }
-        }
-    }
-
-    async fn mend(&self, spoken: Vec<Spoken>) -> Result<usize, ScrubError> {
+    async fn mend(&self, spoken: Vec<Spoken>) -> Result<usize, RepairError> {
         let mut lost = VecDeque::from(self.lost(spoken).await?);
         let count = lost.len();
         if 0 < count {
@@ -91,7 +71,7 @@ impl Scrubber {
             while asked.len() < ASKED_MAX {
                 let Some(spoken) = lost.pop_front() else { break };
                 let Named { name, length } = spoken.named;
-                self.driver.gate(Input::Repair { name, length }.into()).map_err(|_| ScrubError::Stopped)?;
+                self.driver.gate(Input::Repair { name, length }.into()).map_err(|_| RepairError::Stopped)?;
                 asked.push(Asked { spoken, until: Instant::now() + ASKED_FOR });
             }
             looks.tick().await;
@@ -106,7 +86,7 @@ impl Scrubber {
         Ok(count)
     }
 
-    async fn lost(&self, spoken: Vec<Spoken>) -> Result<Vec<Spoken>, ScrubError> {
+    async fn lost(&self, spoken: Vec<Spoken>) -> Result<Vec<Spoken>, RepairError> {
         // A row may have been renewed by an entry since the start, and deleted behind.
         let applied = self.rows.state().position.index;
         let mut lost = replay::lost(self.blocks.as_ref(), &self.rows, applied, spoken).await?;

@@ -1,0 +1,159 @@
+//! The task of the scrub. Passes, first repairs and retries run side by side, so that a lost block stops no pass.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use futures::stream::{self, FuturesUnordered, StreamExt};
+use tokio::time::{sleep, timeout};
+use tracing::warn;
+
+use crate::read::read_error::ReadError;
+use crate::scrub::checkpoint::{Pass, PassKind};
+use crate::scrub::copies::{Copies, Depth};
+use crate::scrub::state::{State, Verdict, now};
+
+/// Runs until the node stops.
+pub(crate) async fn scrub(copies: Arc<Copies>) {
+    tokio::select! {
+        () = repeat(|| walk(&copies)) => {}
+        () = repair_queued(&copies) => {}
+        () = repeat(|| retry(&copies)) => {}
+        () = repeat(|| forget_healed(&copies)) => {}
+    }
+}
+
+async fn repeat<F: Future<Output = Result<(), ReadError>>>(work: impl Fn() -> F) {
+    loop {
+        match work().await {
+            Ok(()) => {}
+            Err(ReadError::Stopping) => return,
+            Err(error) => {
+                warn!(error = &error as &dyn std::error::Error, "scrub_interrupted");
+                sleep(ERROR_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Takes a step of the pass, or waits a while for a pass.
+async fn walk(copies: &Copies) -> Result<(), ReadError> {
+    let (mut changes, mut pass) = (copies.reader.scrub.subscribe(), None);
+    copies.reader.scrub.send_if_modified(|state| {
+        pass = state.pass(now());
+        false
+    });
+    if let Some(pass) = pass {
+        return step(copies, pass).await;
+    }
+    let _changed = timeout(LOOK_INTERVAL, changes.changed()).await;
+    Ok(())
+}
+
+async fn step(copies: &Copies, pass: Pass) -> Result<(), ReadError> {
+    let (depth, limit) = match pass.kind {
+        PassKind::Presence => (Depth::Presence, LIST_LIMIT_MAX),
+        PassKind::Urgent | PassKind::Periodic => (Depth::Hash, STEP_BLOCKS_MAX),
+    };
+    let page = copies.reader.read_aside(move |rows| rows.list(pass.after, limit)).await?.value;
+    let (batch, rest) = depth.batch(&page.rows);
+    let bad = copies.check(batch, depth).await?;
+    if !bad.is_empty() {
+        warn!(blocks = bad.len(), "blocks_without_copy");
+    }
+    for name in bad {
+        until(copies, State::has_room).await;
+        copies.reader.scrub.send_modify(|state| state.found(name));
+    }
+    let next = if rest.is_empty() { page.next } else { batch.last().map(|(name, _)| *name) };
+    copies.reader.scrub.send_modify(|state| state.advance(pass, batch.len(), next, now()));
+    pace(copies, batch.iter().map(|(_, row)| depth.cost(row)).sum()).await;
+    Ok(())
+}
+
+/// Gives each queued block its first repair.
+async fn repair_queued(copies: &Copies) {
+    let mut changes = copies.reader.scrub.subscribe();
+    let (mut begun, mut repairs) = (BTreeSet::new(), FuturesUnordered::new());
+    loop {
+        let room = FIRST_REPAIRS_MAX - begun.len();
+        let next: Vec<Multihash> =
+            changes.borrow_and_update().kept.queued.difference(&begun).take(room).copied().collect();
+        for name in next {
+            begun.insert(name);
+            repairs.push(async move { (name, copies.repair(name).await) });
+        }
+        tokio::select! {
+            _ = changes.changed() => {}
+            Some((name, verdict)) = repairs.next() => {
+                if matches!(verdict, Err(ReadError::Stopping)) {
+                    return;
+                }
+                begun.remove(&name);
+            }
+        }
+    }
+}
+
+/// Asks for the unrepairable blocks again: a peer may have come back.
+async fn retry(copies: &Copies) -> Result<(), ReadError> {
+    let names = unrepairable(copies).await;
+    if !copies.has_peers() {
+        return Ok(());
+    }
+    let mut repairs = stream::iter(names).map(|name| copies.repair(name)).buffer_unordered(RETRIES_MAX);
+    while let Some(verdict) = repairs.next().await {
+        if verdict? == Verdict::Bad {
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+    Ok(())
+}
+
+/// Takes blocks off the list that were deleted or put again, without waiting for their retry.
+async fn forget_healed(copies: &Copies) -> Result<(), ReadError> {
+    let names = unrepairable(copies).await;
+    let rows = copies.reader.rows_of(&names, copies.reader.deadline()).await?.value;
+    let stored = copies.probe(names.clone(), Depth::Presence).await?;
+    for ((name, row), is_stored) in names.into_iter().zip(rows).zip(stored) {
+        if row.is_none() || is_stored {
+            match copies.judge(name).await? {
+                Verdict::Bad => pace(copies, row.map_or(0, |row| Depth::Hash.cost(&row))).await,
+                verdict @ (Verdict::Whole | Verdict::Deleted) => {
+                    copies.reader.scrub.send_modify(|state| state.settle(name, verdict));
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The unrepairable blocks, a while after there are any.
+async fn unrepairable(copies: &Copies) -> Vec<Multihash> {
+    until(copies, |state| !state.kept.unrepairable.is_empty()).await;
+    sleep(LOOK_INTERVAL).await;
+    copies.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
+}
+
+/// Rests for the time that `bytes` take at the policy's rate, or until the rate changes.
+async fn pace(copies: &Copies, bytes: u64) {
+    let rate = copies.reader.scrub.borrow().policy.bytes_per_second;
+    let rest = Duration::from_micros(bytes.saturating_mul(1_000_000) / rate);
+    let _changed = timeout(rest, until(copies, |state| state.policy.bytes_per_second != rate)).await;
+}
+
+async fn until(copies: &Copies, holds: impl FnMut(&State) -> bool) {
+    // `copies` owns a sender, so the channel is open.
+    drop(copies.reader.scrub.subscribe().wait_for(holds).await);
+}
+
+const STEP_BLOCKS_MAX: usize = 32;
+const FIRST_REPAIRS_MAX: usize = 48;
+const RETRIES_MAX: usize = 8;
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const ERROR_PAUSE: Duration = Duration::from_secs(10);
+
+/// Bounds the reads of retries that fail at once.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);

@@ -1,0 +1,117 @@
+//! The part of the scrub's state that outlasts a restart, and its format.
+//!
+//! The format is text: a line with the version, a line for each fact, and the CRC-32C of those lines.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::Multihash;
+
+/// The position of the scrub, the time of the last full pass, and the blocks that wait for a repair.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScrubCheckpoint {
+    pub(crate) pass: Option<Pass>,
+    /// The begin and the end of the last full pass, in seconds since 1970.
+    pub(crate) last: Option<(u64, u64)>,
+    /// Bad copies whose first repair hasn't ended.
+    pub(crate) queued: BTreeSet<Multihash>,
+    /// Bad copies whose repair has failed; none of them is in `queued`.
+    pub(crate) unrepairable: BTreeSet<Multihash>,
+    /// Whether `unrepairable` had no room for a block, which only another pass can find again.
+    pub(crate) has_overflowed: bool,
+}
+
+/// A pass under way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Pass {
+    pub(crate) kind: PassKind,
+    /// In seconds since 1970; 0 before the first step.
+    pub(crate) begun: u64,
+    pub(crate) checked: u64,
+    pub(crate) after: Option<Multihash>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PassKind {
+    /// The first pass after damage reads no bytes, and so finds missing copies early.
+    Presence,
+    /// The second pass after damage.
+    Urgent,
+    /// Rests while the policy has no period.
+    Periodic,
+}
+
+impl Pass {
+    pub(crate) const fn new(kind: PassKind) -> Self {
+        Self { kind, begun: 0, checked: 0, after: None }
+    }
+}
+
+impl ScrubCheckpoint {
+    /// Notes that the block store has lost unknown blocks: a scrub that resumes from here begins a pass at once.
+    pub const fn note_damage(&mut self) {
+        self.pass = Some(Pass::new(PassKind::Presence));
+    }
+
+    /// The checkpoint as bytes, with a version and a checksum.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        let mut lines = vec![VERSION.to_owned()];
+        if let Some(Pass { kind, begun, checked, after }) = self.pass {
+            let kind = match kind {
+                PassKind::Presence => "presence",
+                PassKind::Urgent => "urgent",
+                PassKind::Periodic => "periodic",
+            };
+            lines.push(format!("pass {kind} {begun} {checked}"));
+            lines.extend(after.map(|name| format!("after {name}")));
+        }
+        lines.extend(self.last.map(|(begun, ended)| format!("last {begun} {ended}")));
+        lines.extend(self.queued.iter().map(|name| format!("queued {name}")));
+        lines.extend(self.unrepairable.iter().map(|name| format!("unrepairable {name}")));
+        lines.extend(self.has_overflowed.then(|| "overflowed".to_owned()));
+        let text = lines.join("\n");
+        format!("{text}\n{}\n", checksum(&text)).into_bytes()
+    }
+
+    /// The inverse of [`encode`](Self::encode); `None` if the bytes are damaged or of another version.
+    #[must_use]
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (text, sum) = core::str::from_utf8(bytes).ok()?.strip_suffix('\n')?.rsplit_once('\n')?;
+        let mut lines = text.lines();
+        if sum != checksum(text) || lines.next() != Some(VERSION) {
+            return None;
+        }
+        let mut read = Self::default();
+        for line in lines {
+            match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
+                ["pass", kind, begun, checked] => {
+                    let kind = match kind {
+                        "presence" => PassKind::Presence,
+                        "urgent" => PassKind::Urgent,
+                        "periodic" => PassKind::Periodic,
+                        _ => return None,
+                    };
+                    let (begun, checked) = (begun.parse().ok()?, checked.parse().ok()?);
+                    read.pass = Some(Pass { kind, begun, checked, after: None });
+                }
+                ["after", name] => read.pass.as_mut()?.after = Some(name.parse().ok()?),
+                ["last", begun, ended] => read.last = Some((begun.parse().ok()?, ended.parse().ok()?)),
+                ["queued", name] => {
+                    read.queued.insert(name.parse().ok()?);
+                }
+                ["unrepairable", name] => {
+                    read.unrepairable.insert(name.parse().ok()?);
+                }
+                ["overflowed"] => read.has_overflowed = true,
+                _ => return None,
+            }
+        }
+        Some(read)
+    }
+}
+
+fn checksum(text: &str) -> String {
+    format!("{:08x}", crc32c::crc32c(text.as_bytes()))
+}
+
+const VERSION: &str = "blockraft scrub 1";

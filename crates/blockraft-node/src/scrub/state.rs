@@ -1,0 +1,182 @@
+//! The policy and the state of the scrub, with all decisions.
+
+use core::num::NonZeroU64;
+use core::time::Duration;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use blockraft_blocks::Multihash;
+use tracing::{info, warn};
+
+use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
+
+/// How often and how fast a node hashes its blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ScrubPolicy {
+    /// The time from the begin of a pass to the begin of the next, in whole seconds; 14 days by default.
+    ///
+    /// With `None`, only known damage begins a pass.
+    pub period: Option<Duration>,
+    /// The most that a pass reads on average; 8 MiB by default. A block counts as 16 KiB at least.
+    pub bytes_per_second: NonZeroU64,
+}
+
+impl Default for ScrubPolicy {
+    fn default() -> Self {
+        let bytes_per_second = NonZeroU64::new(8 << 20).expect("not zero");
+        Self { period: Some(Duration::from_secs(14 * 86_400)), bytes_per_second }
+    }
+}
+
+/// The progress and the findings of a node's scrub.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ScrubStatus {
+    /// The policy in force.
+    pub policy: ScrubPolicy,
+    /// The blocks behind the background pass; `None` between passes.
+    pub progress: Option<u64>,
+    /// The end of the last full pass.
+    pub last_pass: Option<SystemTime>,
+    /// Copies checked since the start of the node.
+    pub checked: u64,
+    /// Damaged or missing copies found since the start of the node.
+    pub damaged: u64,
+    /// Such copies that have become whole since the start of the node.
+    pub repaired: u64,
+    /// Blocks for which no peer has sent a good copy so far, counted up to 1,024.
+    pub unrepairable: usize,
+}
+
+/// The state of a block's copy at this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Whole,
+    Bad,
+    Deleted,
+}
+
+#[derive(Debug)]
+pub(crate) struct State {
+    pub(crate) policy: ScrubPolicy,
+    pub(crate) kept: ScrubCheckpoint,
+    pub(crate) checked: u64,
+    damaged: u64,
+    repaired: u64,
+}
+
+impl State {
+    pub(crate) fn new() -> Self {
+        let policy = ScrubPolicy { period: None, ..ScrubPolicy::default() };
+        Self { policy, kept: ScrubCheckpoint::default(), checked: 0, damaged: 0, repaired: 0 }
+    }
+
+    pub(crate) fn status(&self) -> ScrubStatus {
+        ScrubStatus {
+            policy: self.policy,
+            progress: self.kept.pass.map(|pass| pass.checked),
+            last_pass: self.kept.last.and_then(|(_, ended)| UNIX_EPOCH.checked_add(Duration::from_secs(ended))),
+            checked: self.checked,
+            damaged: self.damaged,
+            repaired: self.repaired,
+            unrepairable: self.kept.unrepairable.len(),
+        }
+    }
+
+    /// Adds the state of an earlier process. A pass for damage at this start takes precedence.
+    pub(crate) fn resume(&mut self, earlier: ScrubCheckpoint) {
+        let kept = &mut self.kept;
+        kept.pass = kept.pass.filter(|pass| pass.kind != PassKind::Periodic).or(earlier.pass);
+        kept.last = kept.last.or(earlier.last);
+        kept.has_overflowed |= earlier.has_overflowed;
+        kept.queued.extend(earlier.queued);
+        for name in earlier.unrepairable {
+            let list = if kept.unrepairable.len() < LISTED_MAX { &mut kept.unrepairable } else { &mut kept.queued };
+            list.insert(name);
+        }
+        kept.queued.retain(|name| !kept.unrepairable.contains(name));
+    }
+
+    /// The pass to work on, which begins here if one is due.
+    pub(crate) fn pass(&mut self, now: u64) -> Option<Pass> {
+        let (kept, period) = (&mut self.kept, self.policy.period);
+        let is_urgent = |pass: &Pass| pass.kind != PassKind::Periodic;
+        // A last pass in the future means that the clock was wrong.
+        let age = kept.last.and_then(|(begun, _)| now.checked_sub(begun)).unwrap_or(u64::MAX);
+        // Room in a list that was full means that repairs may work again.
+        if kept.has_overflowed && kept.unrepairable.len() < LISTED_MAX && !kept.pass.as_ref().is_some_and(is_urgent) {
+            kept.has_overflowed = false;
+            kept.note_damage();
+        } else if kept.pass.is_none() && period.is_some_and(|period| period.as_secs().max(1) <= age) {
+            kept.pass = Some(Pass::new(PassKind::Periodic));
+        }
+        kept.pass.filter(|pass| is_urgent(pass) || period.is_some())
+    }
+
+    /// Moves `pass` over `blocks` blocks to `next`, or ends the pass; unless another pass has taken its place.
+    pub(crate) fn advance(&mut self, pass: Pass, blocks: usize, next: Option<Multihash>, now: u64) {
+        if self.kept.pass != Some(pass) {
+            return;
+        }
+        let begun = if pass.begun == 0 { now } else { pass.begun };
+        let checked = pass.checked.saturating_add(blocks as u64);
+        self.kept.pass = match (next, pass.kind) {
+            (Some(_), kind) => Some(Pass { kind, begun, checked, after: next }),
+            (None, PassKind::Presence) => Some(Pass::new(PassKind::Urgent)),
+            (None, PassKind::Urgent | PassKind::Periodic) => {
+                self.note_full_pass((begun, now), checked);
+                None
+            }
+        };
+    }
+
+    pub(crate) fn note_full_pass(&mut self, times: (u64, u64), blocks: u64) {
+        self.kept.last = Some(times);
+        if 0 < blocks {
+            info!(blocks, unrepairable = self.kept.unrepairable.len(), "scrubbed_blocks");
+        }
+    }
+
+    pub(crate) fn has_room(&self) -> bool {
+        self.kept.queued.len() < LISTED_MAX
+    }
+
+    /// Queues a bad copy for repair, unless the copy is known. Callers look for [room](Self::has_room) first.
+    pub(crate) fn found(&mut self, name: Multihash) {
+        if !self.kept.unrepairable.contains(&name) && self.kept.queued.insert(name) {
+            self.damaged += 1;
+        }
+    }
+
+    /// As [`found`](Self::found), for a caller that can't wait, and repairs the copy itself.
+    pub(crate) fn found_if_room(&mut self, name: Multihash) {
+        if self.has_room() {
+            self.found(name);
+        }
+    }
+
+    /// Notes the state of a copy after a repair.
+    pub(crate) fn settle(&mut self, name: Multihash, verdict: Verdict) {
+        let kept = &mut self.kept;
+        if !kept.queued.remove(&name) && (verdict == Verdict::Bad || !kept.unrepairable.remove(&name)) {
+            return;
+        }
+        match verdict {
+            Verdict::Whole => self.repaired += 1,
+            Verdict::Deleted => {}
+            Verdict::Bad if kept.unrepairable.len() < LISTED_MAX => {
+                warn!(block = %name, "block_unrepairable");
+                kept.unrepairable.insert(name);
+            }
+            Verdict::Bad => kept.has_overflowed = true,
+        }
+    }
+}
+
+/// Seconds since 1970.
+pub(crate) fn now() -> u64 {
+    UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs())
+}
+
+/// The most unrepairable blocks that are listed, and the length of the queue at which a pass waits.
+pub(crate) const LISTED_MAX: usize = 1_024;

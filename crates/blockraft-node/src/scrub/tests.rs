@@ -1,0 +1,178 @@
+//! The scrub on nodes in memory, its schedule, and its checkpoints.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, BlockStore, HashCode, Lookup, MemoryStore, Multihash};
+use blockraft_catalog::MemoryTable;
+use blockraft_log::MemoryDisk;
+use blockraft_member::config::{Identity, NodeConfig};
+use blockraft_member::consistency::Consistency;
+use blockraft_transport::{Network, Peer, Transport};
+use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
+use futures::future::join_all;
+use tokio::time::{Instant, interval};
+
+use crate::node::Node;
+use crate::parts::Parts;
+use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
+use crate::scrub::state::{LISTED_MAX, ScrubPolicy, State, Verdict};
+use crate::start::start;
+
+fn block(number: usize) -> Block {
+    Block::hash(HashCode::Blake3, number.to_le_bytes().repeat(4_096))
+}
+
+fn name(number: usize) -> Multihash {
+    *block(number).multihash()
+}
+
+async fn until(holds: impl AsyncFn() -> bool) {
+    let (begun, mut looks) = (Instant::now(), interval(Duration::from_millis(5)));
+    while !holds().await {
+        assert!(begun.elapsed() < Duration::from_secs(60), "not in time");
+        looks.tick().await;
+    }
+}
+
+/// Members that all have `blocks` blocks of 32 KiB.
+async fn cluster(members: u64, blocks: usize) -> (Vec<Node>, Vec<Arc<MemoryStore>>) {
+    let (network, incarnation) = (Network::new(), Incarnation::from_bytes([1; 16]));
+    let ids = || (1..=members).map(NodeId);
+    let (mut nodes, mut stores) = (Vec::new(), Vec::new());
+    for node in ids() {
+        let boot = BootNonce(node.0);
+        let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
+        let mut config = NodeConfig::new(identity, Membership::of_voters(ids().map(|id| (id, incarnation))));
+        let tick = config.driver.tick.as_millis().try_into().expect("short");
+        config.exchange.insert(blockraft_exchange::Config::for_ticks_of(tick)).repair_ticks_max /= 10;
+        let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
+        ids().filter(|peer| *peer != node).for_each(|peer| transport.set_peer(peer, Some(network.address())));
+        let blocks = Arc::new(MemoryStore::new());
+        stores.push(Arc::clone(&blocks));
+        let parts =
+            Parts { log: Box::new(MemoryDisk::new().open()), transport, blocks, table: Arc::new(MemoryTable::new()) };
+        nodes.push(start(config, parts).await.expect("started"));
+    }
+    assert!(nodes[0].put_many_once((0..blocks).map(block).collect()).await.iter().all(Result::is_ok));
+    until(async || nodes.iter().all(|node| node.status().catalog.blocks == blocks as u64)).await;
+    (nodes, stores)
+}
+
+#[tokio::test]
+async fn lost_blocks_delay_no_repair_and_are_listed_until_put_or_deleted() {
+    let (nodes, stores) = cluster(2, 40).await;
+    let node = &nodes[0];
+    assert!((0..40).all(|number| stores[0].damage(&name(number))));
+    assert!((0..3).all(|number| stores[1].damage(&name(number))));
+    node.set_scrub_policy(ScrubPolicy::default());
+    until(async || (node.scrub_status().repaired, node.scrub_status().unrepairable) == (37, 3)).await;
+
+    assert!(node.put_many_once(vec![block(0)]).await[0].is_ok());
+    node.delete_once(name(1)).await.expect("deleted");
+    until(async || node.unrepairable_blocks() == [name(2)]).await;
+    assert!(nodes[1].put_many_once(vec![block(2)]).await[0].is_ok());
+    until(async || node.unrepairable_blocks().is_empty()).await;
+    assert_eq!((node.scrub_status().damaged, node.scrub_status().repaired), (40, 39));
+    for number in (0..40).filter(|number| *number != 1) {
+        assert_eq!(stores[0].get(name(number)).await.expect("read"), Lookup::Present(block(number)));
+    }
+    join_all(nodes.iter().map(Node::shutdown)).await;
+}
+
+#[tokio::test]
+async fn blocks_that_are_deleted_during_their_repair_stay_deleted() {
+    let (nodes, stores) = cluster(2, 40).await;
+    let (node, names) = (&nodes[0], (0..40).map(name).collect::<Vec<_>>());
+    assert!(names.iter().all(|name| stores[0].damage(name)));
+    assert!(names.iter().step_by(2).all(|name| stores[1].damage(name)));
+    node.set_scrub_policy(ScrubPolicy::default());
+    until(async || 0 < node.status().exchange.repairs).await;
+    assert!(join_all(names.iter().map(|name| node.delete_once(*name))).await.iter().all(Result::is_ok));
+    until(async || {
+        let kept = node.scrub_checkpoint();
+        kept.last.is_some() && kept.queued.is_empty() && kept.unrepairable.is_empty()
+    })
+    .await;
+    assert_eq!(node.has_many(&names, Consistency::Linearizable).await.expect("read").value, [false; 40]);
+    join_all(nodes.iter().map(Node::shutdown)).await;
+}
+
+#[tokio::test]
+async fn a_pass_keeps_to_its_rate() {
+    let node = cluster(1, 48).await.0.remove(0);
+    let begun = Instant::now();
+    let bytes_per_second = (1_u64 << 20).try_into().expect("not zero");
+    node.set_scrub_policy(ScrubPolicy { bytes_per_second, ..ScrubPolicy::default() });
+    until(async || node.scrub_status().last_pass.is_some()).await;
+    assert!(Duration::from_secs(1) <= begun.elapsed(), "1 MiB precedes the last batch");
+    assert_eq!((node.scrub_status().checked, node.scrub_status().damaged), (48, 0));
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_read_and_a_run_report_the_damage_that_they_find() {
+    let (nodes, stores) = cluster(1, 40).await;
+    let node = &nodes[0];
+    assert!(stores[0].damage(&name(1)));
+    node.get(name(1), Consistency::Local).await.expect_err("no copy");
+    assert_eq!(node.scrub_status().damaged, 1);
+    stores[0].delete(name(2)).await.expect("deleted");
+    let mut run = node.scrub_now();
+    let step = run.step().await.expect("checked").expect("a step");
+    assert_eq!((step.checked, step.repaired, step.unrepairable), (40, 0, node.unrepairable_blocks()));
+    assert_eq!(run.step().await.expect("ended"), None);
+    let status = node.scrub_status();
+    assert_eq!((status.damaged, status.unrepairable, status.last_pass.is_some()), (2, 2, true));
+    node.shutdown().await;
+}
+
+#[test]
+fn a_pass_is_due_after_the_period_or_when_the_clock_went_back() {
+    for (period, now, is_due) in
+        [(Some(50), 149, false), (Some(50), 150, true), (Some(50), 99, true), (None, 150, false)]
+    {
+        let mut state = State::new();
+        (state.policy.period, state.kept.last) = (period.map(Duration::from_secs), Some((100, 120)));
+        assert_eq!(state.pass(now).is_some(), is_due, "{period:?} {now}");
+    }
+}
+
+#[test]
+fn blocks_beyond_the_list_get_another_pass_once_a_repair_works() {
+    let mut state = State::new();
+    for name in (0..=LISTED_MAX).map(name) {
+        state.found(name);
+        state.settle(name, Verdict::Bad);
+    }
+    assert_eq!((state.status().unrepairable, state.pass(1)), (LISTED_MAX, None));
+    state.settle(name(0), Verdict::Whole);
+    assert_eq!(state.pass(1), Some(Pass::new(PassKind::Presence)));
+}
+
+#[test]
+fn a_checkpoint_has_golden_bytes_and_any_damage_is_noticed() {
+    let name = |byte| Multihash::wrap(HashCode::Sha2_256, &[byte; 32]).expect("a digest");
+    let checkpoint = ScrubCheckpoint {
+        pass: Some(Pass { kind: PassKind::Urgent, begun: 3, checked: 4, after: Some(name(1)) }),
+        last: Some((1, 2)),
+        queued: [name(2)].into(),
+        unrepairable: [name(3)].into(),
+        has_overflowed: true,
+    };
+    let golden = "blockraft scrub 1\n\
+        pass urgent 3 4\n\
+        after QmNQa1FSTXNHmrjjfgUW3Px3Vkke4oKiFWdigWkYSux2Pi\n\
+        last 1 2\n\
+        queued QmNUVJPjvXxb55spvBuoNKEvGWzoGzzmwLC8MAovVWhMiR\n\
+        unrepairable QmNYQbY3PYYtNK1vAhM6hEXo3HExVCfqd9kY1psJY7Sh38\n\
+        overflowed\n\
+        95894978\n";
+    assert_eq!(String::from_utf8_lossy(&checkpoint.encode()), golden);
+    assert_eq!(ScrubCheckpoint::decode(golden.as_bytes()), Some(checkpoint));
+    for place in 0..golden.len() {
+        let mut bytes = golden.as_bytes().to_vec();
+        bytes[place] ^= 1;
+        assert_eq!((ScrubCheckpoint::decode(&bytes), ScrubCheckpoint::decode(&bytes[..place])), (None, None));
+    }
+}

@@ -1,0 +1,71 @@
+//! Keeps the scrub's checkpoint over restarts, in the file `scrub` of the data directory.
+//!
+//! A crash repeats the last seconds of a pass. An unreadable file begins a new pass, with a warning.
+
+use core::time::Duration;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use blockraft_node::{Node, ScrubCheckpoint};
+use parking_lot::Mutex;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::warn;
+
+use crate::durable_file;
+
+#[derive(Clone, Debug)]
+pub(crate) struct ScrubFile {
+    path: PathBuf,
+    /// The contents of the file; locked during a write.
+    written: Arc<Mutex<ScrubCheckpoint>>,
+}
+
+impl ScrubFile {
+    /// Reads the file of a data directory.
+    pub(crate) fn open(directory: &Path) -> (Self, ScrubCheckpoint) {
+        let (path, mut bytes) = (directory.join("scrub"), Vec::new());
+        let read = match File::open(&path).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes)) {
+            Ok(_) => ScrubCheckpoint::decode(&bytes),
+            Err(error) => (error.kind() == io::ErrorKind::NotFound).then(ScrubCheckpoint::default),
+        };
+        let mut checkpoint = read.clone().unwrap_or_default();
+        let written = Arc::new(Mutex::new(checkpoint.clone()));
+        if read.is_none() {
+            warn!(path = %path.display(), "scrub_position_lost");
+            // The file may have told of damage.
+            checkpoint.note_damage();
+        }
+        (Self { path, written }, checkpoint)
+    }
+
+    /// Writes the checkpoints of `node`. Never returns.
+    pub(crate) async fn keep(self, node: Node) {
+        loop {
+            self.write(node.scrub_checkpoint()).await;
+            sleep(WRITE_INTERVAL).await;
+        }
+    }
+
+    /// Writes a checkpoint unless the file has it. A failure is a warning: a node on a full disk must run.
+    pub(crate) async fn write(&self, checkpoint: ScrubCheckpoint) {
+        let Self { path, written } = self.clone();
+        let write = move || {
+            let mut written = written.lock();
+            if *written != checkpoint {
+                match durable_file::replace(&path, &checkpoint.encode()) {
+                    Ok(()) => *written = checkpoint,
+                    Err(error) => warn!(error = &error as &dyn std::error::Error, "scrub_position_not_kept"),
+                }
+            }
+        };
+        let _runtime_ended = spawn_blocking(write).await;
+    }
+}
+
+const WRITE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// More than a checkpoint with full lists has.
+const BYTES_MAX: u64 = 1 << 20;
