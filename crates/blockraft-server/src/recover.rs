@@ -86,7 +86,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     let kept = rollback_verdict::read(&verdict).with_context(|| format!("reading {}", verdict.display()))?;
     if let Some(by) = kept.and_then(|kept| kept.remembered_by).filter(|by| !lost.contains(by)) {
         bail!(
-            "node {by} has seen a later state of this node than its data directory holds: go on with node {by}, or name it as lost too"
+            "node {by} has seen this node further than its data directory is: go on with node {by}, or name it as lost too"
         );
     }
     let genesis = directory.identity.genesis();
