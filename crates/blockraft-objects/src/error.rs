@@ -1,0 +1,35 @@
+//! Why a request to an object store failed.
+
+/// What a caller can tell about a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// The store exists, and has no such object.
+    NotFound,
+    /// The range reaches beyond the end of the object.
+    OutOfRange,
+    /// The store refuses the credentials or the key, or doesn't exist. Repeating the request doesn't help.
+    Refused,
+    /// Any other failure. A failed put or delete may still take effect.
+    Unavailable,
+}
+
+/// A failed request, with a message for the operator.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct ObjectError {
+    kind: ErrorKind,
+    message: String,
+}
+
+impl ObjectError {
+    /// An error whose `message` names the object and says what to do.
+    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+        Self { kind, message: message.into() }
+    }
+
+    /// The kind of the failure.
+    pub fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+}

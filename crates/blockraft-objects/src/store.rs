@@ -1,0 +1,50 @@
+//! The trait that an object store implements.
+
+use std::fmt::Debug;
+use std::ops::Range;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::stream::BoxStream;
+
+use crate::error::ObjectError;
+
+/// One object of a listing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct ObjectInfo {
+    /// The whole key.
+    pub key: String,
+    /// The length in bytes.
+    pub len: u64,
+}
+
+impl ObjectInfo {
+    /// The object `key` of `len` bytes.
+    pub fn new(key: impl Into<String>, len: u64) -> Self {
+        Self { key: key.into(), len }
+    }
+}
+
+/// Objects under keys such as `packs/0a1b.car`.
+///
+/// Reads and listings see every put and delete that returned before they began. Conditional writes aren't needed.
+#[async_trait]
+pub trait ObjectStore: Debug + Send + Sync + 'static {
+    /// Stores or replaces an object atomically. The object is durable when the call returns.
+    async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError>;
+
+    /// Exactly the bytes of `range`, which isn't empty. The caller's range bounds the memory of a read.
+    async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError>;
+
+    /// All objects below `folder`, in any order. The folder has no slash at its end; the empty folder is the whole store.
+    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>>;
+
+    /// Removes an object. An absent object is no error.
+    async fn delete(&self, key: &str) -> Result<(), ObjectError>;
+
+    /// Frees what interrupted puts left below `folder` and listings don't show. No put there may be under way.
+    async fn remove_unfinished(&self, _folder: &str) -> Result<(), ObjectError> {
+        Ok(())
+    }
+}
