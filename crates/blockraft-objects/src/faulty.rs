@@ -1,0 +1,112 @@
+//! An object store that counts requests, and fails from a chosen request on.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::TryFutureExt;
+use futures::stream::{self, BoxStream, StreamExt};
+use parking_lot::Mutex;
+
+use crate::error::{ErrorKind, ObjectError};
+use crate::store::{ObjectInfo, ObjectStore};
+
+/// Passes requests to another store until a cut. Clones share the counters and the cut.
+#[derive(Clone, Debug)]
+pub struct FaultyObjects {
+    inner: Arc<dyn ObjectStore>,
+    state: Arc<Mutex<State>>,
+}
+
+impl FaultyObjects {
+    /// Wraps `inner`, without a cut.
+    pub fn new(inner: Arc<dyn ObjectStore>) -> Self {
+        Self { inner, state: Arc::default() }
+    }
+
+    /// The calls of all methods of [`ObjectStore`] so far, including failed calls.
+    pub fn requests(&self) -> u64 {
+        self.state.lock().requests
+    }
+
+    /// The bytes of all puts that took effect.
+    pub fn bytes_put(&self) -> u64 {
+        self.state.lock().bytes_put
+    }
+
+    /// Fails `request`, counted from 0, and all later requests. With `lands`, the first of these still takes effect.
+    pub fn cut_at(&self, request: u64, lands: bool) {
+        self.state.lock().cut = Some((request, lands));
+    }
+
+    fn next_fate(&self) -> Fate {
+        let mut state = self.state.lock();
+        let request = state.requests;
+        state.requests += 1;
+        match state.cut {
+            Some((at, true)) if request == at => Fate::AnswerLost,
+            Some((at, _)) if request >= at => Fate::RequestLost,
+            _ => Fate::Answered,
+        }
+    }
+
+    async fn pass<T>(
+        &self,
+        key: &str,
+        request: impl Future<Output = Result<T, ObjectError>>,
+    ) -> Result<T, ObjectError> {
+        match self.next_fate() {
+            Fate::Answered => request.await,
+            Fate::AnswerLost => {
+                let _lost = request.await;
+                Err(cut(key))
+            }
+            Fate::RequestLost => Err(cut(key)),
+        }
+    }
+}
+
+#[async_trait]
+impl ObjectStore for FaultyObjects {
+    async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
+        let len = bytes.len() as u64;
+        self.pass(key, self.inner.put(key, bytes).inspect_ok(|()| self.state.lock().bytes_put += len)).await
+    }
+
+    async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        self.pass(key, self.inner.get(key, range)).await
+    }
+
+    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        match self.next_fate() {
+            Fate::Answered => self.inner.list(folder),
+            Fate::AnswerLost | Fate::RequestLost => stream::iter([Err(cut(folder))]).boxed(),
+        }
+    }
+
+    async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+        self.pass(key, self.inner.delete(key)).await
+    }
+
+    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
+        self.pass(folder, self.inner.remove_unfinished(folder)).await
+    }
+}
+
+#[derive(Debug, Default)]
+struct State {
+    requests: u64,
+    bytes_put: u64,
+    cut: Option<(u64, bool)>,
+}
+
+enum Fate {
+    Answered,
+    AnswerLost,
+    RequestLost,
+}
+
+fn cut(key: &str) -> ObjectError {
+    ObjectError::new(ErrorKind::Unavailable, format!("the request for {key} was cut off"))
+}
