@@ -1,0 +1,103 @@
+//! The seam's requests as requests of the crate `object_store`.
+
+use std::fmt;
+use std::ops::Range;
+
+use async_trait::async_trait;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt, future};
+use object_store::path::Path;
+use object_store::{GetOptions, ObjectStoreExt, RetryError};
+
+use crate::failure::{Site, cause, refused};
+
+/// A store of the library, with errors for operators.
+pub(crate) struct Objects {
+    inner: Box<dyn object_store::ObjectStore>,
+    site: Site,
+}
+
+impl Objects {
+    pub(crate) fn new(inner: impl object_store::ObjectStore, site: Site) -> Self {
+        Self { inner: Box::new(inner), site }
+    }
+
+    /// `None` if the object ends too early.
+    async fn read(&self, path: &Path, range: Range<u64>) -> object_store::Result<Option<Bytes>> {
+        // Servers read offsets as signed numbers.
+        if range.is_empty() || i64::try_from(range.end).is_err() {
+            return Ok(None);
+        }
+        let options = GetOptions { range: Some(range.clone().into()), ..GetOptions::default() };
+        let error = match self.inner.get_opts(path, options).await {
+            Ok(found) if found.range != range => return Ok(None),
+            Ok(found) => {
+                let bytes = found.bytes().await?;
+                return Ok((bytes.len() as u64 == range.end - range.start).then_some(bytes));
+            }
+            Err(error) => error,
+        };
+        let too_short = match cause::<RetryError>(&error) {
+            Some(answer) => answer.status() == Some(reqwest::StatusCode::RANGE_NOT_SATISFIABLE),
+            // The library's own error for a range has no public type.
+            None => self.inner.head(path).await.is_ok_and(|object| object.size < range.end),
+        };
+        if too_short { Ok(None) } else { Err(error) }
+    }
+}
+
+impl fmt::Debug for Objects {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.site.fmt(f)
+    }
+}
+
+#[async_trait]
+impl ObjectStore for Objects {
+    async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
+        let put = self.inner.put(&key_path(key)?, bytes.into()).await;
+        put.map(drop).map_err(|error| self.site.explain("write", key, &error))
+    }
+
+    async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        let read = self.read(&key_path(key)?, range.clone()).await;
+        read.map_err(|error| self.site.explain("read", key, &error))?.ok_or_else(|| {
+            ObjectError::new(ErrorKind::OutOfRange, format!("{} has no bytes {range:?}", self.site.name(key)))
+        })
+    }
+
+    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let path = match folder_path(folder) {
+            Ok(path) => path,
+            Err(error) => return stream::iter([Err(error)]).boxed(),
+        };
+        let (site, folder) = (self.site.clone(), folder.to_owned());
+        self.inner
+            .list(Some(&path))
+            // Web consoles mark a folder with an empty object of the folder's name.
+            .try_filter(move |object| future::ready(object.location != path))
+            .map_ok(|object| ObjectInfo::new(object.location, object.size))
+            .map_err(move |error| site.explain("list", &folder, &error))
+            .boxed()
+    }
+
+    async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+        match self.inner.delete(&key_path(key)?).await.map_err(|error| self.site.explain("delete", key, &error)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            other => other,
+        }
+    }
+}
+
+pub(crate) fn folder_path(folder: &str) -> Result<Path, ObjectError> {
+    if folder.is_empty() { Ok(Path::default()) } else { key_path(folder) }
+}
+
+/// Refuses keys that leave the store, that a listing would change, or that look like a staging file.
+fn key_path(key: &str) -> Result<Path, ObjectError> {
+    Path::parse(key).ok().filter(|path| !key.is_empty() && path.as_ref() == key && !key.contains('#')).ok_or_else(
+        || refused(format!("{key:?} is no key: use names between single slashes, without `.`, `..` and `#`")),
+    )
+}

@@ -1,0 +1,199 @@
+//! Targets, settings, folders and messages. `cargo xtask s3` tests buckets against a real server.
+
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::{fs, io};
+
+use blockraft_objects::{ErrorKind, ObjectError, suite};
+use futures::StreamExt;
+use tokio::time::Instant;
+
+use crate::failure::{Site, of_answer};
+use crate::settings::S3Settings;
+use crate::target::Target;
+
+#[test]
+fn a_target_is_shown_as_a_text_that_names_it() {
+    for (text, shown) in [
+        ("backups", "backups"),
+        ("./12:00", "./12:00"),
+        ("file:///a%20b", "/a b"),
+        ("s3://b/", "s3://b"),
+        ("S3://b/p/q/\r", "s3://b/p/q"),
+    ] {
+        let target: Target = text.parse().unwrap();
+        assert_eq!(target.to_string(), shown);
+        assert_eq!(target, shown.parse().unwrap());
+        assert_eq!(target.is_bucket(), shown.starts_with("s3"));
+    }
+}
+
+#[test]
+fn a_typo_is_not_taken_for_a_folder() {
+    for (texts, advice) in [
+        (
+            &["", "s3:/x", "s3:x", "s3//x", "s3://", "s3:///p", "s3://../p", "gs://b", "host:/x"][..],
+            "s3://bucket/prefix",
+        ),
+        (&["https://host/b", "s3://host:9000/b", "s3://id:hush@b", "s3://b/p?region=x"], "AWS_ENDPOINT_URL"),
+        (&["s3://b//p", "s3://b/../p"], "the prefix"),
+        (&["file://", "file:x", "file://x/y", "file:///x#y"], "file:///"),
+    ] {
+        for text in texts {
+            is_refused(text.parse::<Target>(), advice);
+        }
+    }
+}
+
+#[test]
+fn incomplete_or_malformed_settings_give_no_access() {
+    assert!(settings(&[]).check().is_ok());
+    for (name, value) in [
+        ("AWS_ENDPOINT_URL", ""),
+        ("AWS_ENDPOINT_URL", "localhost:9000"),
+        ("AWS_ENDPOINT_URL", "http://id:hush@localhost"),
+        ("AWS_ENDPOINT_URL", "http://localhost?hush"),
+        ("AWS_ACCESS_KEY_ID", " \r"),
+        ("AWS_ACCESS_KEY_ID", "a\nb"),
+        ("AWS_SECRET_ACCESS_KEY", ""),
+        ("AWS_SESSION_TOKEN", "hush\nhush"),
+        ("AWS_REGION", "eu west"),
+    ] {
+        let settings = settings(&[(name, value)]);
+        is_refused(settings.check(), name);
+        assert!(!format!("{settings:?}").contains("hush"));
+    }
+    is_refused(S3Settings::new().check(), "AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY");
+}
+
+#[test]
+fn the_more_specific_setting_wins() {
+    assert_eq!(settings(&[("AWS_DEFAULT_REGION", "b")]).check().unwrap().region, "b");
+    let both =
+        settings(&[("AWS_ENDPOINT_URL_S3", "http://localhost:2"), ("AWS_REGION", " a\r"), ("AWS_DEFAULT_REGION", "b")]);
+    let access = both.check().unwrap();
+    assert_eq!((access.endpoint.port(), access.region), (Some(2), "a"));
+    assert_eq!(both.endpoint("http://localhost:3".into()).check().unwrap().endpoint.port(), Some(3));
+}
+
+#[test]
+fn a_ca_bundle_needs_certificates() {
+    let empty = tempfile::NamedTempFile::new().unwrap();
+    for file in [empty.path().to_owned(), empty.path().join("missing")] {
+        let settings = settings(&[("AWS_ENDPOINT_URL", "https://localhost")]).ca_bundle(file);
+        is_refused("s3://b".parse::<Target>().unwrap().open(&settings), "AWS_CA_BUNDLE");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_server_is_reported_in_about_half_a_minute() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let settings = settings(&[]).endpoint(format!("http://{}", silent.local_addr().unwrap()));
+    let store = "s3://b".parse::<Target>().unwrap().open(&settings).unwrap();
+    let began = Instant::now();
+    let error = store.get("x", 0..1).await.unwrap_err();
+    assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains("no answer from"), "{error}");
+    // The paused clock may also skip to the time limits of attempts to connect.
+    assert!((25..60).contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+}
+
+#[tokio::test]
+async fn a_folder_passes_the_suite_and_is_private() {
+    let parent = tempfile::tempdir().unwrap();
+    let root = parent.path().join("ä %41 #1");
+    suite::run(&*target(&root).create(&S3Settings::new()).unwrap()).await.unwrap();
+    for folder in [root.join("a/b"), root] {
+        assert_eq!(fs::metadata(folder).unwrap().permissions().mode() & 0o077, 0);
+    }
+}
+
+#[tokio::test]
+async fn a_missing_folder_is_not_an_empty_store() {
+    let (parent, none) = (tempfile::tempdir().unwrap(), S3Settings::new());
+    let root = parent.path().join("root");
+    is_refused(target(&root).open(&none), "doesn't exist");
+    is_refused(target(&root.join("below")).create(&none), "parent folder");
+    let store = target(&root).create(&none).unwrap();
+    fs::remove_dir(&root).unwrap();
+    is_refused(store.put("x", "1".into()).await, "doesn't exist");
+    is_refused(store.get("x", 0..1).await, "doesn't exist");
+    is_refused(store.list("").next().await.unwrap(), "doesn't exist");
+    is_refused(store.delete("x").await, "doesn't exist");
+    fs::write(&root, "").unwrap();
+    is_refused(target(&root).create(&none), "names a file");
+}
+
+#[tokio::test]
+async fn only_staging_files_below_the_folder_are_removed() {
+    let root = tempfile::tempdir().unwrap();
+    let store = target(root.path()).open(&S3Settings::new()).unwrap();
+    fs::create_dir_all(root.path().join("a/b")).unwrap();
+    let files = ["a/b/x#1", "a/x#12", "a/x", "a/x#y", "x#1"].map(|name| root.path().join(name));
+    for file in &files {
+        fs::write(file, "1").unwrap();
+    }
+    assert_eq!(store.list("").count().await, 2);
+    store.remove_unfinished("a").await.unwrap();
+    assert_eq!(files.map(|file| file.exists()), [false, false, true, true, true]);
+}
+
+#[tokio::test]
+async fn no_key_leaves_the_folder() {
+    let parent = tempfile::tempdir().unwrap();
+    let store = target(&parent.path().join("root")).create(&S3Settings::new()).unwrap();
+    for key in ["../x/y", parent.path().join("x/y").to_str().unwrap(), "x/", "x//y", "x#1"] {
+        is_refused(store.put(key, "1".into()).await, "is no key");
+        is_refused(store.delete(key).await, "is no key");
+        is_refused(store.remove_unfinished(key).await, "is no key");
+    }
+    assert!(!parent.path().join("x").exists());
+}
+
+#[test]
+fn failures_of_disks_name_their_cure() {
+    for (kind, advice) in [
+        (io::ErrorKind::StorageFull, "free space"),
+        (io::ErrorKind::QuotaExceeded, "free space"),
+        (io::ErrorKind::ReadOnlyFilesystem, "mount it for writing"),
+        (io::ErrorKind::PermissionDenied, "owner and mode"),
+    ] {
+        let error = object_store::Error::Generic { store: "", source: Box::new(io::Error::from(kind)) };
+        assert!(Site::Folder("root".into()).explain("write", "x", &error).to_string().contains(advice));
+    }
+}
+
+#[test]
+fn answers_of_servers_name_their_cure_and_no_secret() {
+    for (status, code, kind, advice) in [
+        (404, "NoSuchKey", ErrorKind::NotFound, "missing"),
+        (404, "NoSuchBucket", ErrorKind::Refused, "create it"),
+        (404, "", ErrorKind::Refused, "endpoint"),
+        (301, "", ErrorKind::Refused, "AWS_REGION"),
+        (400, "AuthorizationHeaderMalformed", ErrorKind::Refused, "AWS_REGION to eu-1"),
+        (400, "ExpiredToken", ErrorKind::Refused, "AWS_SESSION_TOKEN"),
+        (503, "SlowDown", ErrorKind::Unavailable, "later"),
+    ] {
+        let (found, text) = of_answer(status, &format!("<Code>{code}</Code><Token>hush</Token><Region>eu-1</Region>"));
+        assert!(found == kind && text.contains(advice) && !text.contains("hush"), "{found:?}: {text}");
+    }
+}
+
+fn settings(changes: &[(&str, &str)]) -> S3Settings {
+    let usual =
+        [("AWS_ENDPOINT_URL", "http://localhost"), ("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "hush")];
+    S3Settings::from_variables(|name| {
+        changes.iter().chain(&usual).find(|set| set.0 == name).map(|set| set.1.to_owned())
+    })
+}
+
+fn target(folder: &Path) -> Target {
+    folder.to_str().unwrap().parse().unwrap()
+}
+
+#[track_caller]
+fn is_refused<T>(result: Result<T, ObjectError>, advice: &str) {
+    let error = result.map(drop).unwrap_err();
+    let text = error.to_string();
+    assert!(error.kind() == ErrorKind::Refused && text.contains(advice) && !text.contains("hush"), "{error:?}");
+}
