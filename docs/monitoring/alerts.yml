@@ -155,3 +155,10 @@ groups:
         annotations:
           summary: The certificate of the cluster's authority ends in {{ $value | humanizeDuration }}.
           action: Give the authority a successor with `blockraft authority renew`.
+
+      - alert: BlockraftBackupOld
+        expr: time() - max by (job) (blockraft_backup_timestamp_seconds) > 36 * 3600
+        labels: { severity: warning }
+        annotations:
+          summary: The last backup is {{ $value | humanizeDuration }} old.
+          action: Read `journalctl -u blockraft-backup`, and run `blockraft backup create`.

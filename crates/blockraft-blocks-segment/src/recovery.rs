@@ -286,7 +286,7 @@ impl Opening {
     /// Takes the marks off the segments that the index knows whole by now. All records end at `tail`.
     fn end_backfill(&mut self, tail: Place) -> Result<(), Failure> {
         self.covered.up_to = tail;
-        // Newest first: each change revisits the tracked segments from its own on, up to the next untracked one.
+        // Newest first: a change of the oldest untracked segment ranks all segments again.
         for (segment, tracking) in std::mem::take(&mut self.backfilled).into_iter().rev() {
             let lacks_tombstones = self.space.tracking(segment) == Tracking::Unread
                 && self.failing.last().is_some_and(|failing| segment < *failing);

@@ -92,6 +92,7 @@ pub mod catalog;
 pub mod clients;
 pub mod command;
 pub mod cover;
+pub mod dump;
 pub mod flusher;
 pub mod gradual;
 pub mod gradual_pin;

@@ -404,6 +404,26 @@ impl<T: Table> SnapshotImporter<T> {
         Ok(found)
     }
 
+    /// Removes the references whose names begin with `prefix` from a sealed snapshot.
+    pub(crate) fn remove_references(&self, prefix: &str) -> Result<(), SnapshotImportError> {
+        let keys = self.keys();
+        // No name has the byte 0xff, since names are UTF-8.
+        let (first, end) = (keys.reference(prefix), [keys.reference(prefix), vec![0xff]].concat());
+        let unread = |source| SnapshotImportError::Read { source };
+        loop {
+            let view = self.shared.table().view();
+            let found = view.scan(KeyRange { first: &first, end: &end }, LIST_LIMIT_MAX).map_err(unread)?;
+            let Some(totals) = view.get(&keys.totals()).map_err(unread)?.filter(|_| !found.is_empty()) else {
+                return Ok(());
+            };
+            drop(view);
+            let mut record = TotalsRecord::decode(&totals).map_err(|source| SnapshotImportError::Pins { source })?;
+            record.totals.references = record.totals.references.saturating_sub(found.len() as u64);
+            let removals = found.into_iter().map(|(key, _)| Change::Remove { key });
+            self.write(removals.chain([Change::Set { key: keys.totals(), value: record.encode() }]).collect())?;
+        }
+    }
+
     /// Begins again from the first name, with another snapshot.
     pub const fn restart(&mut self) {
         (self.after, self.blocks, self.bytes, self.state) = (None, 0, 0, State::Open);

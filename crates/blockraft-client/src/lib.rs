@@ -89,6 +89,7 @@ pub mod config;
 pub mod cover;
 pub mod delete;
 mod dial;
+mod dump;
 mod duplicates;
 mod first_member;
 pub mod folder;

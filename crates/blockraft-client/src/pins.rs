@@ -247,7 +247,7 @@ fn answer(asked: Result<Answered<GraphAnswer>, AskError>) -> Result<Answered<Gra
     }
 }
 
-fn failure(error: AskError) -> GraphError {
+pub(crate) fn failure(error: AskError) -> GraphError {
     match error {
         AskError::Unavailable(unavailable) => GraphError::Unavailable(unavailable),
         AskError::Unknown { node } => GraphError::Unknown { node },

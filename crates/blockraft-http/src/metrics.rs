@@ -10,9 +10,13 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::get;
+use blockraft_catalog::Label;
+use blockraft_catalog::dump::LAST_BACKUP;
+use blockraft_node::{Consistency, Node};
+use tokio::time::timeout;
 
 use crate::metrics::page::{Measured, page};
-use crate::overview::free_bytes;
+use crate::overview::{DISK_PATIENCE, free_bytes};
 use crate::served::Served;
 use crate::tls::Tls;
 
@@ -26,6 +30,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         put_times: node.put_times(),
         scrub: node.scrub_status(),
         gets: node.gets(),
+        last_backup: last_backup(node).await,
         free_bytes: free_bytes(&served).await,
         certificate_ends: node.certificate_ends(),
         https_end: served.config.tls.as_ref().and_then(Tls::end),
@@ -34,4 +39,10 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
     };
     let page = page(env!("CARGO_PKG_VERSION"), &node.status(), &measured);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)
+}
+
+/// The time of the last backup, in seconds since 1970.
+async fn last_backup(node: &Node) -> Option<u64> {
+    let read = timeout(DISK_PATIENCE, node.reference(Label::new(LAST_BACKUP).ok()?, Consistency::Local)).await;
+    read.ok()?.ok()?.value?.target.record().ok()
 }

@@ -102,4 +102,4 @@ fn members(status: &Status) -> Vec<Value> {
 }
 
 /// The time for an answer of the disk.
-const DISK_PATIENCE: Duration = Duration::from_millis(500);
+pub(crate) const DISK_PATIENCE: Duration = Duration::from_millis(500);

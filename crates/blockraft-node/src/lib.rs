@@ -109,6 +109,7 @@ pub mod start;
 pub mod status;
 
 mod driver;
+mod dump;
 mod gc;
 mod peers;
 mod pins;

@@ -26,6 +26,7 @@ use tokio::task::JoinHandle;
 
 use crate::answer::{Answer, Count, ListPage, Written};
 use crate::driver::NodeDriver;
+use crate::dump::open::OpenDumps;
 use crate::gc::collection_policy::Collection;
 use crate::gc::import_watch::Leases;
 use crate::gc::paused_imports::PausedImports;
@@ -79,6 +80,7 @@ pub(crate) struct Shared {
     pub(crate) link_reads: Semaphore,
     pub(crate) paused_imports: PausedImports,
     pub(crate) leases: Arc<Leases>,
+    pub(crate) dumps: OpenDumps,
     pub(crate) put_session: OwnSession,
     /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
     pub(crate) command_session: OwnSession,
@@ -501,6 +503,7 @@ impl Node {
     async fn close_parts(&self) {
         let shared = &self.shared;
         shared.inline.close();
+        shared.dumps.stop();
         tokio::join!(shared.transport.close(), write_at_stop(shared.blocks.as_ref(), shared.inline.blocks()));
         close_at_stop(shared.blocks.as_ref()).await;
         for task in shared.tasks.lock().drain(..) {

@@ -29,6 +29,7 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use crate::driver::NodeDriver;
+use crate::dump::open::OpenDumps;
 use crate::gc::collection::Collector;
 use crate::gc::collection_policy::Collection;
 use crate::gc::import_watch::{Leases, watch_imports};
@@ -50,6 +51,7 @@ use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
 use crate::plane::group_gate::{GroupGate, Inputs};
+use crate::plane::log_holds::LogHolds;
 use crate::plane::log_repair::LogRepair;
 use crate::plane::snapshot_tasks::{Exports, import_all};
 use crate::read::reader::{CHECKS_MAX, ReadIndexAsker, Reader, Renewal, SCANS_MAX, confirm_rounds};
@@ -125,6 +127,7 @@ async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) 
         deferred: Arc::new(DeferredStores::new(stall_time)),
         decoded: assembly.machine.bodies(),
         waiting: Arc::new(Waiting::default()),
+        log_holds: LogHolds::default(),
         rollback_guard,
         verifier: Verifier::timed_by(Arc::clone(&put_timer)),
         put_timer,
@@ -215,6 +218,7 @@ struct Wiring {
     deferred: Arc<DeferredStores>,
     decoded: Arc<DecodedBodies>,
     waiting: Arc<Waiting>,
+    log_holds: LogHolds,
     rollback_guard: Arc<RollbackGuard>,
     verifier: Verifier,
     put_timer: Arc<PutTimer>,
@@ -244,7 +248,7 @@ impl Wiring {
         consensus: ConsensusLoop,
     ) -> Result<(NodeDriver, DataPlane), StartError> {
         let (membership_index, membership) = assembly.membership;
-        let (gate, effects) = GroupGate::new(assembly.gate, assembly.wishes);
+        let (gate, effects) = GroupGate::new(assembly.gate, assembly.wishes, self.log_holds.clone());
         let data_plane = DataPlane {
             importer: assembly.importer,
             applied_feed: assembly.told,
@@ -346,6 +350,7 @@ impl Wiring {
             tokio::spawn(trace_times(Arc::clone(&put_timer), driver.clone())),
         ]);
 
+        let dumps = OpenDumps::new(work_token.clone(), self.rows.clone(), self.log_holds.clone(), exchange.clone());
         let Self { identity, transport, blocks, rows, inline, rollback_guard, verifier, .. } = self;
         let shared = Shared {
             identity,
@@ -354,6 +359,7 @@ impl Wiring {
             releases,
             request_timeout: limits.request_timeout,
             leases,
+            dumps,
             put_session: OwnSession::default(),
             command_session: OwnSession::default(),
             writer,

@@ -465,6 +465,9 @@ pub(crate) const NODE_CERTIFICATE: &str = "node.pem";
 /// The node's private key. After a renewal the file also holds the new certificate.
 pub(crate) const NODE_KEY: &str = "node.key";
 
+/// The name of `node.toml` until a restore has ended.
+pub(crate) const UNFINISHED_RESTORE: &str = "node.toml.restoring";
+
 /// The file that marks a directory as rolled back.
 pub(crate) const ROLLBACK_VERDICT: &str = "rolled-back";
 

@@ -49,6 +49,7 @@
 //! [`ServerError`], whose [`kind`](ServerError::kind) says what to do next.
 
 pub mod address;
+pub mod backup;
 pub mod birth;
 pub mod certificates;
 pub mod data_dir;

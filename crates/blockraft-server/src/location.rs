@@ -8,12 +8,15 @@ use anyhow::{Context, bail};
 use rand::random_range;
 use tracing::info;
 
-use crate::data_dir::DataDir;
+use crate::data_dir::{DataDir, UNFINISHED_RESTORE};
 use crate::init::{self, InitOptions, lone_data_dir};
 
 /// The data directory: `folder` itself, or the only one inside.
 pub(crate) fn find(folder: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
     let lone = lone_data_dir(folder);
+    if [folder, &lone].iter().any(|path| path.join(UNFINISHED_RESTORE).exists()) {
+        bail!("{} holds an unfinished restore; repeat `blockraft backup restore`", folder.display());
+    }
     let found =
         [folder.to_owned(), lone.clone(), folder.join(ON_VOLUME)].into_iter().find(|path| DataDir::exists(path));
     if found.as_ref() == Some(&lone) && !is_lone(&lone) {

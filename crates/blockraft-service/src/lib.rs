@@ -20,6 +20,7 @@
 //!    answer are left out.
 
 mod answer_room;
+mod dumps;
 mod graphs;
 mod names;
 mod operations;

@@ -6,7 +6,8 @@ use std::time::Duration;
 use blockraft_node::Node;
 use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
 use blockraft_wire::client::{
-    GiveUpReason, GraphRequest, PutProgress, PutProgressRequest, PutTimesRequest, Refusal, Request, Response,
+    DumpOperation, GiveUpReason, GraphRequest, PutProgress, PutProgressRequest, PutTimesRequest, Refusal, Request,
+    Response,
 };
 use blockraft_wire::frame::{DecodeError, EncodeError, Frame};
 use bytes::Bytes;
@@ -15,6 +16,7 @@ use tokio::time::timeout;
 use tracing::{debug, error};
 
 use crate::answer_room::{AnswerRoom, Share};
+use crate::dumps;
 use crate::graphs;
 use crate::operations;
 use crate::served::{About, Served};
@@ -102,6 +104,9 @@ impl Service {
                     return Answering::of(response.encode(), share);
                 }
                 Err(_) => {
+                    if let Ok(operation) = DumpOperation::decode_parts(head.clone(), tail.clone()) {
+                        return Answering::of(dumps::answer(&self.served, client, &mut share, operation).await, share);
+                    }
                     if let Ok(request) = PutProgressRequest::decode_parts(head, tail) {
                         let delivered_bytes = self.served.node.put_progress(&request.multihashes);
                         return Answering::of(PutProgress { delivered_bytes }.encode(), share);

@@ -8,6 +8,8 @@
 
 mod cid_bytes;
 mod consistency;
+mod dump;
+mod dump_frame;
 pub mod graph;
 mod graph_change;
 mod graph_frame;
@@ -24,6 +26,7 @@ mod response;
 mod status;
 
 pub use consistency::Consistency;
+pub use dump::{DUMP_BLOCKS_MAX, DUMP_BYTES_MAX, DumpAnswer, DumpOperation};
 pub use graph::{GraphAnswer, GraphOperation};
 pub use graph_change::GraphChange;
 pub use graph_frame::{GraphRequest, GraphResponse};

@@ -10,6 +10,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::commands::add::AddArguments;
 use crate::commands::authority::AuthorityCommand;
+use crate::commands::backup::BackupCommand;
 use crate::commands::bench::BenchArguments;
 use crate::commands::cat::CatArguments;
 use crate::commands::client::ClientCommand;
@@ -106,6 +107,9 @@ pub(crate) enum Command {
     /// Show and change the members of the cluster
     #[command(subcommand)]
     Members(MembersCommand),
+    /// Make, check and restore backups in a folder or an S3 bucket
+    #[command(subcommand)]
+    Backup(BackupCommand),
     /// Make and renew certificates for clients
     #[command(subcommand)]
     Client(ClientCommand),

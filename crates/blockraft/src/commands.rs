@@ -3,6 +3,7 @@
 pub(crate) mod add;
 pub(crate) mod admit;
 pub(crate) mod authority;
+pub(crate) mod backup;
 pub(crate) mod bench;
 pub(crate) mod cat;
 pub(crate) mod client;

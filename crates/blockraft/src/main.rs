@@ -100,6 +100,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
             Command::Bench(arguments) => commands::bench::run(arguments, output).await,
             Command::Recover(arguments) => commands::recover::run(&arguments, output).await,
             Command::Members(command) => commands::members::run(command, output).await,
+            Command::Backup(command) => interruptible(commands::backup::run(command, output)).await,
             Command::Token(command) => commands::token::run(command, output).await,
             Command::LostKey(command) => commands::lost_key::run(command, output).await,
             Command::Authority(command) => commands::authority::run(command, output).await,

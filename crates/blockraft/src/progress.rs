@@ -7,7 +7,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use crate::output::Format;
 
 /// The progress of a transfer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Progress {
     bar: ProgressBar,
 }
@@ -35,6 +35,12 @@ impl Progress {
     /// Shows `bytes` in all.
     pub(crate) fn reach(&self, bytes: u64) {
         self.bar.set_position(bytes);
+    }
+
+    /// Shows `bytes` of a total that wasn't known at first.
+    pub(crate) fn reach_of(&self, bytes: u64, total: u64) {
+        self.bar.set_length(total);
+        self.reach(bytes);
     }
 
     /// Shows the blocks and the bytes of `done` in all.

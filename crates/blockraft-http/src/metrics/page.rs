@@ -20,6 +20,7 @@ pub(crate) struct Measured {
     pub(crate) https_end: Option<i64>,
     pub(crate) is_insecure: bool,
     pub(crate) overloads: u64,
+    pub(crate) last_backup: Option<u64>,
 }
 
 /// Writes all metrics of a node.
@@ -59,6 +60,9 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.certificates(measured.certificate_ends, measured.https_end);
     page.members(status);
     page.put_times(&measured.put_times);
+    let backup = "blockraft_backup_timestamp_seconds";
+    page.family(backup, Kind::Gauge, "The time of the state in the cluster's last backup; absent before the first.");
+    measured.last_backup.into_iter().for_each(|time| page.sample(backup, &[], time));
     page.0
 }
 

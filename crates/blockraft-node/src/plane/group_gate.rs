@@ -15,6 +15,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use crate::plane::effect_queue::{self, EffectReceiver, EffectSender};
+use crate::plane::log_holds::LogHolds;
 
 /// Inputs for the data plane that take one place in the loop's queue.
 pub(crate) struct Inputs(Box<dyn Iterator<Item = Input<VouchedBlock>> + Send>);
@@ -48,6 +49,7 @@ pub(crate) struct GroupGate {
     /// The effects that no input has caused. Empty between calls, so that all effects enter the queue in order.
     channel: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
     effects: EffectSender,
+    holds: LogHolds,
 }
 
 impl GroupGate {
@@ -55,9 +57,10 @@ impl GroupGate {
     pub(crate) fn new(
         gate: NodeGate<VouchedBlock>,
         channel: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
+        holds: LogHolds,
     ) -> (Self, EffectReceiver) {
         let (effects, receiver) = effect_queue::new();
-        let mut gate = Self { gate, channel, effects };
+        let mut gate = Self { gate, channel, effects, holds };
         // The replay of the log has left effects.
         gate.forward_effects();
         (gate, receiver)
@@ -100,7 +103,7 @@ impl AppendGate for GroupGate {
     }
 
     fn compaction_floor(&self) -> LogIndex {
-        self.gate.compaction_floor()
+        self.holds.limit(self.gate.compaction_floor())
     }
 
     fn compaction_wanted(&self) -> Option<LogIndex> {

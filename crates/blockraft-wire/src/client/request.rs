@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::bounded;
 use crate::change::WireChange;
 use crate::client::consistency::Consistency;
+use crate::client::dump::DumpOperation;
 use crate::client::graph::GraphOperation;
 use crate::client::limits::BLOCKS_MAX;
 use crate::frame::{self, DecodeError, EncodeError, Frame};
@@ -220,6 +221,8 @@ pub(super) enum WireOperation {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
         multihashes: Vec<Multihash>,
     },
+    /// A request with frames of its own.
+    Dump(DumpOperation),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -274,7 +277,7 @@ impl WireOperation {
             Self::ChangeMembers(change) => Operation::ChangeMembers(change.change()),
             Self::OpenSession => Operation::OpenSession,
             Self::DeleteInSession { turn, multihashes } => Operation::DeleteInSession { turn, multihashes },
-            Self::PutTimes | Self::Graph(_) | Self::PutProgress { .. } => return None,
+            Self::PutTimes | Self::Graph(_) | Self::PutProgress { .. } | Self::Dump(_) => return None,
         })
     }
 
@@ -290,6 +293,7 @@ impl WireOperation {
             | Self::Status
             | Self::ChangeMembers(_)
             | Self::OpenSession
+            | Self::Dump(_)
             | Self::PutTimes
             | Self::Graph(_) => 0,
         }

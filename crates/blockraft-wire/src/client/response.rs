@@ -6,6 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::bounded;
+use crate::client::dump::WireDumpAnswer;
 use crate::client::graph::GraphAnswer;
 use crate::client::limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
 use crate::client::put_times::PutTimes;
@@ -245,6 +246,8 @@ pub(super) enum WireAnswer {
     PutProgress {
         delivered_bytes: Option<u64>,
     },
+    /// An answer with a type of its own.
+    Dump(WireDumpAnswer),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -294,7 +297,7 @@ impl WireAnswer {
             Self::Status(status) => Answer::Status(status),
             Self::ChangeMembers { outcome } => Answer::ChangeMembers { outcome },
             Self::SessionOpened { session } => Answer::SessionOpened { session },
-            Self::PutTimes(_) | Self::Graph(_) | Self::PutProgress { .. } => return None,
+            Self::PutTimes(_) | Self::Graph(_) | Self::PutProgress { .. } | Self::Dump(_) => return None,
         })
     }
 }

@@ -1,6 +1,6 @@
 //! `blockraft export`.
 
-mod record;
+pub(super) mod record;
 
 use std::io::{self, IsTerminal};
 
@@ -64,7 +64,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
 }
 
 /// Graphs with more blocks need temporary files.
-const NAMES_IN_MEMORY: usize = 1 << 18;
+pub(super) const NAMES_IN_MEMORY: usize = 1 << 18;
 
 /// Small blocks share a write.
 const BUFFER_BYTES: usize = 1 << 20;

@@ -298,7 +298,7 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
     }
 }
 
-fn is_reserved(name: &str) -> bool {
+pub(crate) fn is_reserved(name: &str) -> bool {
     name.starts_with(RESERVED)
 }
 

@@ -4,6 +4,7 @@
 
 mod addresses;
 mod administrator;
+mod backups;
 mod bad_input;
 mod blocks;
 mod cars;

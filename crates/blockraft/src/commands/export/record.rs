@@ -11,7 +11,7 @@ use blockraft_files::BlockRecord;
 
 /// A set of CIDs with bounded memory.
 #[derive(Debug)]
-pub(super) struct Record {
+pub(crate) struct Record {
     first: BTreeSet<Key>,
     first_max: usize,
     /// Only the last table takes keys. A full table stays as it is, and gets a larger successor.
@@ -33,7 +33,7 @@ struct Table {
 
 impl Record {
     /// An empty record with at most `first_max` names in memory.
-    pub(super) fn new(first_max: usize) -> Self {
+    pub(crate) fn new(first_max: usize) -> Self {
         Self { first: BTreeSet::new(), first_max: first_max.max(1), tables: Vec::new() }
     }
 }

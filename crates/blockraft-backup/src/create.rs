@@ -1,0 +1,161 @@
+//! Makes a backup: the blocks that the repository lacks, then the catalog, then the manifest.
+
+use blockraft_catalog::CatalogState;
+use blockraft_catalog::dump::DumpPage;
+use futures::{StreamExt, TryStreamExt, stream};
+use tokio::sync::mpsc;
+
+use crate::catalog_chunks::Spool;
+use crate::entries::{Entries, Entry, Order, Sorter};
+use crate::error::BackupError;
+use crate::inventory::{Access, Inventory};
+use crate::layout::now;
+use crate::lock::{Lock, Purpose};
+use crate::manifest::{self, Backup};
+use crate::pack_writer::{Check, PackWriter};
+use crate::repository::Repository;
+use crate::source::{Source, SourcePage};
+
+/// A new backup, and its cost.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Created {
+    /// The backup.
+    pub backup: Backup,
+    /// The number of blocks that were copied.
+    pub new_blocks: u64,
+    /// The bytes of all new packs, indexes and chunks of the catalog.
+    pub written_bytes: u64,
+}
+
+/// One state of the cluster.
+struct Dump {
+    state: CatalogState,
+    spool: Spool,
+    /// The blocks without a copy in the repository, in log order: the blocks of a file then share packs.
+    lacking: Entries,
+}
+
+impl Repository {
+    /// Stores one state of `source`, no older than the call.
+    ///
+    /// A call that fails or is dropped leaves packs, which the next call uses.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub async fn create(&self, source: &mut dyn Source) -> Result<Created, BackupError> {
+        let lock = Lock::store(&*self.store, Purpose::Create).await?;
+        lock.around(self.lock_lifetime, self.create_locked(source, &lock)).await
+    }
+
+    async fn create_locked(&self, source: &mut dyn Source, lock: &Lock<'_>) -> Result<Created, BackupError> {
+        let (mut new_blocks, mut written_bytes) = (0, 0);
+        for _ in 0..PASSES_MAX {
+            let inventory = Inventory::load(&self.store, Access::Write).await?;
+            let time = now();
+            let Some(Dump { state, spool, lacking }) = read_dump(source, &inventory).await? else { continue };
+            let (copied, written) = self.copy(source, &lacking).await?;
+            new_blocks += copied;
+            written_bytes += written;
+            if copied < lacking.count {
+                // The next state lacks the deleted blocks, and has few new ones.
+                continue;
+            }
+            let (id, CatalogState { position, blocks, bytes, .. }) = (manifest::new_id(time), state);
+            let chunks = spool.upload(&*self.store, &id).await?;
+            written_bytes += chunks.iter().map(|(length, _)| length).sum::<u64>();
+            let cluster = source.cluster().to_string();
+            let backup = Backup { id, cluster, time, position, blocks, bytes, chunks, format: manifest::FORMAT };
+            self.publish(&backup, lock).await?;
+            return Ok(Created { backup, new_blocks, written_bytes });
+        }
+        Err(BackupError::Outrun)
+    }
+
+    /// Copies the blocks that the source still has. Returns their number, and the bytes written.
+    async fn copy(&self, source: &dyn Source, lacking: &Entries) -> Result<(u64, u64), BackupError> {
+        let fetch = |batch: std::io::Result<Vec<Entry>>| async move {
+            let wanted = batch?.iter().map(|entry| (entry.name, entry.length)).collect();
+            source.blocks(wanted).await.map_err(BackupError::Source)
+        };
+        // A request begins only with a place for its answer. So no request runs out of time while an upload is slow.
+        let (answers, mut answered) = mpsc::channel(REQUESTS_MAX);
+        let fetching = async move {
+            let places = stream::iter(lacking.cursor().batches(joins_request)).then(|batch| {
+                let place = answers.reserve();
+                async move { (place.await, batch) }
+            });
+            let requests = places.map(|(place, batch)| async move { fetch(batch).await.map(|blocks| (place, blocks)) });
+            let mut requests = std::pin::pin!(requests.buffered(REQUESTS_MAX));
+            while let Some((Ok(place), blocks)) = requests.try_next().await? {
+                place.send(blocks);
+            }
+            Ok::<_, BackupError>(())
+        };
+        let packing = async move {
+            let (mut packs, mut copied, mut bytes) = (PackWriter::new(&self.store, Check::Acknowledged), 0, 0);
+            while let Some(blocks) = answered.recv().await {
+                for block in blocks {
+                    let Some(block) = block else { continue };
+                    (copied, bytes) = (copied + 1, bytes + block.bytes().len() as u64);
+                    packs.push(block).await?;
+                }
+                (self.progress)(bytes, lacking.bytes);
+            }
+            Ok((copied, packs.finish().await?))
+        };
+        let (fetched, packed) = tokio::join!(fetching, packing);
+        fetched.and(packed)
+    }
+
+    /// Stores the manifest. A prune that breaks the lock after the second check sees the manifest.
+    async fn publish(&self, backup: &Backup, lock: &Lock<'_>) -> Result<(), BackupError> {
+        lock.check().await?;
+        self.store.put(&manifest::key(&backup.id), backup.encode()).await?;
+        let checked = lock.check().await;
+        if let Err(BackupError::LockLost) = checked {
+            self.store.delete(&manifest::key(&backup.id)).await?;
+        }
+        checked
+    }
+}
+
+/// `None` if the dump was lost before its end.
+async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Option<Dump>, BackupError> {
+    let (mut spool, mut lacking, mut copies) = (Spool::new()?, Sorter::new(Order::Place)?, inventory.copies.cursor());
+    let (mut state, mut totals) = (None, (0, 0));
+    for number in 0.. {
+        let bytes = match source.page(number).await.map_err(BackupError::Source)? {
+            SourcePage::Next(bytes) => bytes,
+            SourcePage::End => break,
+            SourcePage::Lost => return Ok(None),
+        };
+        let page = DumpPage::decode(&bytes).map_err(|error| BackupError::Source(error.into()))?;
+        state = state.or(page.state());
+        for row in page.rows() {
+            let (name, length) = (row.multihash, row.row.length);
+            totals = (totals.0 + 1, totals.1 + u64::from(length));
+            if copies.seek(&name)?.is_none() {
+                lacking.push(Entry { name, group: row.row.created.index.0, offset: 0, length })?;
+            }
+        }
+        spool.push(&bytes)?;
+    }
+    let state = state.filter(|state| (state.blocks, state.bytes) == totals);
+    let state = state.ok_or_else(|| BackupError::Source("the node's catalog contradicts its totals".into()))?;
+    Ok(Some(Dump { state, spool, lacking: lacking.finish()? }))
+}
+
+fn joins_request(batch: &[Entry], next: &Entry) -> bool {
+    let bytes: u64 = batch.iter().chain([next]).map(|entry| u64::from(entry.length)).sum();
+    batch.len() < REQUEST_BLOCKS_MAX && bytes <= REQUEST_BYTES_MAX
+}
+
+/// States of the cluster that one call tries.
+const PASSES_MAX: usize = 10;
+
+const REQUESTS_MAX: usize = 6;
+
+const REQUEST_BLOCKS_MAX: usize = 256;
+
+const REQUEST_BYTES_MAX: u64 = 2 << 20;

@@ -1,0 +1,195 @@
+//! Lists of blocks that are too long for memory: sorted in runs, and merged in a temporary file.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::multihash::MULTIHASH_BYTES_MAX;
+use serde::{Deserialize, Serialize};
+
+/// A block and its place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) name: Multihash,
+    /// The number of the pack in the inventory. For a block that is still to be copied, the log index of its row.
+    pub(crate) group: u64,
+    pub(crate) offset: u32,
+    pub(crate) length: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Order {
+    Name,
+    Place,
+}
+
+/// Takes entries in any order.
+pub(crate) struct Sorter {
+    order: Order,
+    run: Vec<Entry>,
+    runs: BufWriter<File>,
+    count: u64,
+    bytes: u64,
+}
+
+/// Sorted entries.
+#[derive(Clone, Debug)]
+pub(crate) struct Entries {
+    file: Arc<File>,
+    pub(crate) count: u64,
+    /// The sum of the lengths.
+    pub(crate) bytes: u64,
+}
+
+/// Reads a range of entries in order.
+pub(crate) struct Cursor {
+    entries: Entries,
+    /// The numbers of the entries that are yet to be returned.
+    left: Range<u64>,
+    ahead: std::vec::IntoIter<Entry>,
+}
+
+impl Entry {
+    pub(crate) fn end(&self) -> u64 {
+        u64::from(self.offset) + u64::from(self.length)
+    }
+
+    fn write(&self, file: &mut impl Write) -> io::Result<()> {
+        let mut record = [0; RECORD_BYTES];
+        postcard::to_slice(self, &mut record).map_err(io::Error::other)?;
+        file.write_all(&record)
+    }
+}
+
+impl Order {
+    /// The part of the key that comes before the entry's own order.
+    const fn rank(self, entry: &Entry) -> (u64, u32) {
+        match self {
+            Self::Name => (0, 0),
+            Self::Place => (entry.group, entry.offset),
+        }
+    }
+}
+
+impl Sorter {
+    pub(crate) fn new(order: Order) -> io::Result<Self> {
+        Ok(Self { order, run: Vec::new(), runs: new_file()?, count: 0, bytes: 0 })
+    }
+
+    pub(crate) fn push(&mut self, entry: Entry) -> io::Result<()> {
+        self.run.push(entry);
+        self.count += 1;
+        self.bytes += u64::from(entry.length);
+        if self.run.len() == RUN_ENTRIES { self.end_run() } else { Ok(()) }
+    }
+
+    pub(crate) fn finish(mut self) -> io::Result<Entries> {
+        self.end_run()?;
+        let Self { order, count, bytes, .. } = self;
+        let runs = Entries { file: Arc::new(self.runs.into_inner()?), count, bytes };
+        let run = |first: u64| runs.range(first..count.min(first + RUN_ENTRIES as u64));
+        let mut cursors: Vec<Cursor> = (0..count).step_by(RUN_ENTRIES).map(run).collect();
+        let head = |run: usize, entry: Option<Entry>| entry.map(|entry| Reverse((order.rank(&entry), entry, run)));
+        let (mut heads, mut merged) = (BinaryHeap::new(), new_file()?);
+        for (run, cursor) in cursors.iter_mut().enumerate() {
+            heads.extend(head(run, cursor.next()?));
+        }
+        while let Some(Reverse((_, entry, run))) = heads.pop() {
+            entry.write(&mut merged)?;
+            heads.extend(head(run, cursors.get_mut(run).map_or(Ok(None), Cursor::next)?));
+        }
+        Ok(Entries { file: Arc::new(merged.into_inner()?), count, bytes })
+    }
+
+    fn end_run(&mut self) -> io::Result<()> {
+        self.run.sort_unstable_by(|one, other| (self.order.rank(one), one).cmp(&(self.order.rank(other), other)));
+        self.run.drain(..).try_for_each(|entry| entry.write(&mut self.runs))
+    }
+}
+
+impl Entries {
+    pub(crate) fn cursor(&self) -> Cursor {
+        self.range(0..self.count)
+    }
+
+    /// The entries of one block in a list by name.
+    pub(crate) fn find(&self, name: &Multihash) -> io::Result<Vec<Entry>> {
+        let (mut first, mut end) = (0, self.count);
+        while first < end {
+            let middle = first.midpoint(end);
+            match self.range(middle..middle + 1).next_if(|entry| entry.name < *name)? {
+                Some(_) => first = middle + 1,
+                None => end = middle,
+            }
+        }
+        let named = |number| self.range(number..number + 1).next_if(|entry| entry.name == *name).transpose();
+        (first..self.count).map_while(named).collect()
+    }
+
+    fn range(&self, left: Range<u64>) -> Cursor {
+        Cursor { entries: self.clone(), left, ahead: Vec::new().into_iter() }
+    }
+}
+
+impl Cursor {
+    /// The number of the next entry.
+    pub(crate) const fn position(&self) -> u64 {
+        self.left.start
+    }
+
+    pub(crate) fn next(&mut self) -> io::Result<Option<Entry>> {
+        self.next_if(|_| true)
+    }
+
+    pub(crate) fn next_if(&mut self, is_wanted: impl FnOnce(&Entry) -> bool) -> io::Result<Option<Entry>> {
+        if self.ahead.len() == 0 && !self.left.is_empty() {
+            let mut records = vec![0; (self.left.end - self.left.start).min(AHEAD_ENTRIES) as usize * RECORD_BYTES];
+            self.entries.file.read_exact_at(&mut records, self.left.start * RECORD_BYTES as u64)?;
+            let entries: Result<Vec<Entry>, _> = records.chunks(RECORD_BYTES).map(postcard::from_bytes).collect();
+            self.ahead = entries.map_err(io::Error::other)?.into_iter();
+        }
+        if !self.ahead.as_slice().first().is_some_and(is_wanted) {
+            return Ok(None);
+        }
+        self.left.start += 1;
+        Ok(self.ahead.next())
+    }
+
+    /// Moves forward in a list by name, and takes the first entry of the block.
+    pub(crate) fn seek(&mut self, name: &Multihash) -> io::Result<Option<Entry>> {
+        while self.next_if(|entry| entry.name < *name)?.is_some() {}
+        self.next_if(|entry| entry.name == *name)
+    }
+
+    /// Cuts the entries into batches. `joins` says whether a batch, which isn't empty, takes the next entry.
+    pub(crate) fn batches(
+        mut self,
+        joins: fn(&[Entry], &Entry) -> bool,
+    ) -> impl Iterator<Item = io::Result<Vec<Entry>>> + use<> {
+        let mut next = move || {
+            let mut batch = Vec::new();
+            while let Some(entry) = self.next_if(|entry| batch.is_empty() || joins(&batch, entry))? {
+                batch.push(entry);
+            }
+            Ok(Some(batch).filter(|batch| !batch.is_empty()))
+        };
+        std::iter::from_fn(move || next().transpose())
+    }
+}
+
+fn new_file() -> io::Result<BufWriter<File>> {
+    Ok(BufWriter::with_capacity(256 << 10, tempfile::tempfile()?))
+}
+
+/// The longest encoding of an entry: a name with its length, and three varints.
+const RECORD_BYTES: usize = 1 + MULTIHASH_BYTES_MAX + 10 + 5 + 5;
+
+/// Tests merge many runs of few entries.
+const RUN_ENTRIES: usize = if cfg!(test) { 7 } else { 1 << 17 };
+
+const AHEAD_ENTRIES: u64 = if cfg!(test) { 3 } else { 256 };

@@ -1,0 +1,85 @@
+//! Why an operation on backups failed.
+
+use std::io;
+
+use blockraft_blocks::{Cid, Codec, Multihash};
+use blockraft_objects::ObjectError;
+use thiserror::Error;
+
+/// The error of a source or a destination.
+pub type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+/// A failed operation. Backups that were whole before, and weren't to be removed, are still whole.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum BackupError {
+    /// A request to the object store failed.
+    #[error(transparent)]
+    Store(#[from] ObjectError),
+    /// A temporary file failed.
+    #[error("using a temporary file; set TMPDIR to a folder with free space")]
+    Temporary(#[from] io::Error),
+    /// The source failed.
+    #[error("reading the cluster")]
+    Source(#[source] Cause),
+    /// The restored data couldn't be written.
+    #[error("writing the restored data")]
+    Destination(#[source] Cause),
+    /// Each state of the cluster was gone before all its blocks were copied.
+    #[error("the cluster changed faster than it was copied; repeat the backup, which keeps the copied blocks")]
+    Outrun,
+    /// The store holds no backup.
+    #[error("there is no backup; check the folder, or the bucket and the prefix")]
+    Empty,
+    /// The store holds no backup with this id.
+    #[error("there is no backup {id:?}")]
+    Unknown {
+        /// The id.
+        id: String,
+    },
+    /// The newest backup can't be told.
+    #[error("there are backups of several clusters, so one backup has to be named")]
+    Ambiguous,
+    /// The manifest or the catalog of a backup can't be read.
+    #[error("backup {id} can't be read, since {key} is damaged or missing")]
+    Damaged {
+        /// The backup.
+        id: String,
+        /// The object.
+        key: String,
+    },
+    /// Blocks of a backup have no good copy in the store.
+    #[error("packs are damaged or missing: no good copy of {} (blocks affected: {blocks})", Cid::v1(Codec::RAW, *first))]
+    Incomplete {
+        /// The number of such blocks that were found.
+        blocks: u64,
+        /// One of the blocks.
+        first: Multihash,
+    },
+    /// A newer release wrote an object.
+    #[error("{key} has the format of a newer release: use that release")]
+    Newer {
+        /// The object.
+        key: String,
+    },
+    /// Pruning excludes all other writers.
+    #[error("another run was at work {seconds} s ago, and holds {key}")]
+    Locked {
+        /// The lock.
+        key: String,
+        /// The time since the lock was renewed.
+        seconds: u64,
+    },
+    /// Another run took this run for dead.
+    #[error("another run broke the lock of this run; check the clocks of both machines, and repeat the command")]
+    LockLost,
+    /// The store returned other bytes than it had accepted.
+    #[error("{key} differs from what was just written: check the disks of the store")]
+    NotStored {
+        /// The object.
+        key: String,
+    },
+    /// A task panicked, or the runtime is shutting down.
+    #[error("a task ended early")]
+    Task(#[from] tokio::task::JoinError),
+}

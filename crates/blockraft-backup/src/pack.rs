@@ -1,0 +1,72 @@
+//! A pack: a CARv1 file of blocks under raw CIDs, whose root is the first block.
+
+use blockraft_blocks::{Block, Cid, Codec, Multihash};
+use blockraft_graph::car::CarEncoder;
+use bytes::Bytes;
+use unsigned_varint::decode;
+
+use crate::index::Index;
+
+/// A pack that takes more blocks.
+pub(crate) struct OpenPack {
+    encoder: CarEncoder,
+    bytes: Vec<u8>,
+    blocks: Vec<(Multihash, u32, u32)>,
+}
+
+impl OpenPack {
+    pub(crate) fn new(first: Block) -> Self {
+        let (encoder, header) = CarEncoder::begin(&[first.cid(Codec::RAW)]);
+        let mut bytes = Vec::with_capacity(BYTES_MAX.max(header.len() + HEAD_BYTES_MAX + first.bytes().len()));
+        bytes.extend_from_slice(&header);
+        let mut pack = Self { encoder, bytes, blocks: Vec::new() };
+        pack.push(first);
+        pack
+    }
+
+    pub(crate) fn has_room_for(&self, block: &Block) -> bool {
+        self.blocks.len() < BLOCKS_MAX && self.bytes.len() + HEAD_BYTES_MAX + block.bytes().len() <= BYTES_MAX
+    }
+
+    pub(crate) fn push(&mut self, block: Block) {
+        let name = *block.multihash();
+        let [head, body] = self.encoder.section(&block.cid(Codec::RAW), block.into_bytes());
+        self.bytes.extend_from_slice(&head);
+        self.blocks.push((name, self.bytes.len() as u32, body.len() as u32));
+        self.bytes.extend_from_slice(&body);
+    }
+
+    pub(crate) fn close(self) -> (Bytes, Index) {
+        let index = Index { pack_bytes: self.bytes.len() as u64, blocks: self.blocks };
+        (self.bytes.into(), index)
+    }
+}
+
+/// Builds the index of a pack from its bytes. Unlike a CAR decoder, the scan goes on behind a damaged block.
+pub(crate) fn scan(pack: &[u8]) -> Index {
+    let (mut blocks, mut rest) = (Vec::new(), pack);
+    while let Some((section, behind)) = decode::usize(rest).ok().and_then(|(length, at)| at.split_at_checked(length)) {
+        rest = behind;
+        if let Some((name, body)) = block_in(section) {
+            blocks.push((name, (pack.len() - rest.len() - body.len()) as u32, body.len() as u32));
+        }
+    }
+    Index { pack_bytes: pack.len() as u64, blocks }
+}
+
+/// `None` for the header, and for a damaged section.
+fn block_in(section: &[u8]) -> Option<(Multihash, &[u8])> {
+    // A CID has a version, a codec, a hash function, the length of the digest, and the digest.
+    let (digest_bytes, digest) = (0..4).try_fold((0, section), |(_, rest), _| decode::usize(rest).ok())?;
+    let body = digest.get(digest_bytes..)?;
+    let name = *Cid::from_bytes(section.get(..section.len() - body.len())?).ok()?.multihash()?;
+    name.names(body).then_some((name, body))
+}
+
+/// A longer block has a pack of its own. Tests fill many packs with few blocks.
+const BYTES_MAX: usize = if cfg!(test) { 2 << 10 } else { 32 << 20 };
+
+const BLOCKS_MAX: usize = 32_768;
+
+/// The length of a section, and the longest CID.
+const HEAD_BYTES_MAX: usize = 80;

@@ -1,0 +1,191 @@
+//! Removes backups, and the blocks that no other backup needs.
+//!
+//! Manifests go first. A pack goes once its needed blocks were read back from new packs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::TryStreamExt;
+
+use crate::catalog_chunks;
+use crate::entries::{Entries, Order, Sorter};
+use crate::error::BackupError;
+use crate::inventory::{Access, Inventory, Pack};
+use crate::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, list, now};
+use crate::lock::{Lock, Purpose};
+use crate::manifest::{self, Backup};
+use crate::pack_writer::{Check, PackWriter};
+use crate::repository::Repository;
+use crate::restore::{Lack, OnLack};
+use crate::retention::Retention;
+
+/// The result of a prune.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Pruned {
+    /// The ids of the removed backups.
+    pub removed: Vec<String>,
+    /// The number of remaining backups.
+    pub kept: usize,
+    /// By how many bytes the repository has shrunk.
+    pub freed_bytes: u64,
+}
+
+/// What becomes of the packs. Packs in neither list stay.
+struct Plan {
+    unused: Vec<Pack>,
+    rewritten: Vec<Pack>,
+    /// One copy of each needed block of the rewritten packs, by place.
+    moved: Entries,
+}
+
+#[derive(Default)]
+struct Usage {
+    /// The bytes that the needed blocks take in the pack.
+    bytes: u64,
+    has_duplicates: bool,
+}
+
+impl Repository {
+    /// What [`prune`](Self::prune) would remove, without the number of bytes. Writes nothing.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub async fn preview_prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
+        let (kept, removed) = retention.split(self.list().await?, now())?;
+        Ok(Pruned { removed, kept: kept.len(), freed_bytes: 0 })
+    }
+
+    /// Removes the backups that `retention` doesn't keep, and what interrupted runs have left.
+    ///
+    /// # Errors
+    /// See [`BackupError`]. Nothing is removed while a backup that is to stay can't be read, or lacks blocks.
+    pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
+        let lock = Lock::store(&*self.store, Purpose::Prune).await?;
+        lock.around(self.lock_lifetime, self.prune_locked(retention, &lock)).await
+    }
+
+    async fn prune_locked(&self, retention: &Retention, lock: &Lock<'_>) -> Result<Pruned, BackupError> {
+        let (kept, removed) = retention.split(self.list().await?, now())?;
+        let inventory = Inventory::load(&self.store, Access::Write).await?;
+        let Plan { unused, rewritten, moved } = plan(&inventory, &self.needed(&inventory, &kept).await?)?;
+        for id in &removed {
+            self.delete(lock, &manifest::key(id)).await?;
+        }
+        let mut freed_bytes = self.delete_catalogs(lock, &kept).await?;
+        for id in &inventory.orphans {
+            self.delete(lock, &id.index_key()).await?;
+        }
+        for folder in [PACKS, INDEXES, CATALOGS, MANIFESTS] {
+            self.store.remove_unfinished(folder).await?;
+        }
+        // Unused packs go before any pack is written: the store may be full.
+        freed_bytes += self.delete_packs(lock, &unused).await?;
+        let written = self.repack(&inventory, &moved).await?;
+        freed_bytes += self.delete_packs(lock, &rewritten).await?;
+        Ok(Pruned { removed, kept: kept.len(), freed_bytes: freed_bytes.saturating_sub(written) })
+    }
+
+    /// A bit for each copy in the inventory, set for the first copy of each block that one of `backups` has.
+    async fn needed(&self, inventory: &Inventory, backups: &[Backup]) -> Result<Vec<u8>, BackupError> {
+        let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
+        for backup in backups {
+            let (mut pages, mut copies, mut lack) = (self.catalog(backup), inventory.copies.cursor(), Lack::default());
+            while let Some(page) = pages.try_next().await? {
+                for row in page.rows() {
+                    let number = copies.seek(&row.multihash)?.map(|_| copies.position() - 1);
+                    match number.and_then(|number| Some((bits.get_mut((number / 8) as usize)?, number % 8))) {
+                        Some((byte, bit)) => *byte |= 1 << bit,
+                        None => lack.add(row.multihash),
+                    }
+                }
+            }
+            lack.check(OnLack::Fail)?;
+        }
+        Ok(bits)
+    }
+
+    /// Copies blocks into new packs, and returns the number of bytes written.
+    async fn repack(&self, inventory: &Arc<Inventory>, moved: &Entries) -> Result<u64, BackupError> {
+        let (mut packs, mut spans, mut done) =
+            (PackWriter::new(&self.store, Check::ReadBack), inventory.spans(moved), 0);
+        while let Some(span) = spans.try_next().await? {
+            for (entry, block) in inventory.mend(span).await? {
+                packs.push(block.ok_or(BackupError::Incomplete { blocks: 1, first: entry.name })?).await?;
+                done += u64::from(entry.length);
+            }
+            (self.progress)(done, moved.bytes);
+        }
+        packs.finish().await
+    }
+
+    async fn delete_catalogs(&self, lock: &Lock<'_>, kept: &[Backup]) -> Result<u64, BackupError> {
+        let kept: BTreeSet<&str> = kept.iter().map(|backup| backup.id.as_str()).collect();
+        let unused = |name: &str| {
+            let (id, number) = name.split_once('.').filter(|(id, _)| !kept.contains(id))?;
+            Some(catalog_chunks::key(&manifest::parse_id(id)?, number.parse().ok()?))
+        };
+        let chunks = list(&*self.store, CATALOGS, unused).await?;
+        for key in chunks.keys() {
+            self.delete(lock, key).await?;
+        }
+        Ok(chunks.values().sum())
+    }
+
+    async fn delete_packs(&self, lock: &Lock<'_>, packs: &[Pack]) -> Result<u64, BackupError> {
+        for pack in packs {
+            self.delete(lock, &pack.id.pack_key()).await?;
+            self.store.delete(&pack.id.index_key()).await?;
+        }
+        Ok(packs.iter().map(|pack| pack.bytes + pack.index_bytes).sum())
+    }
+
+    async fn delete(&self, lock: &Lock<'_>, key: &str) -> Result<(), BackupError> {
+        lock.check().await?;
+        Ok(self.store.delete(key).await?)
+    }
+}
+
+/// Rewrites the packs that are more than half unused, and those that share a block: only a read tells which of two
+/// copies is sound.
+fn plan(inventory: &Inventory, needed: &[u8]) -> std::io::Result<Plan> {
+    let needed_blocks = || {
+        let mut next = 0;
+        let blocks =
+            inventory.copies.cursor().batches(|copies, other| copies.iter().all(|copy| copy.name == other.name));
+        blocks.filter(move |copies| {
+            let number = next;
+            next += copies.as_ref().map_or(0, Vec::len);
+            copies.is_err() || needed.get(number / 8).is_some_and(|byte| byte & (1 << (number % 8)) != 0)
+        })
+    };
+    let mut usages: BTreeMap<u64, Usage> = BTreeMap::new();
+    for copies in needed_blocks() {
+        let copies = copies?;
+        for copy in &copies {
+            let usage = usages.entry(copy.group).or_default();
+            usage.bytes += u64::from(copy.length) + copy.name.as_bytes().len() as u64;
+            usage.has_duplicates |= 1 < copies.len();
+        }
+    }
+    let (mut unused, mut rewritten) = (Vec::new(), BTreeMap::new());
+    for (group, &pack) in (0..).zip(&inventory.packs) {
+        match usages.get(&group) {
+            None => unused.push(pack),
+            Some(usage) if usage.has_duplicates || 2 * usage.bytes + HEADER_BYTES_MAX < pack.bytes => {
+                rewritten.insert(group, pack);
+            }
+            Some(_) => {}
+        }
+    }
+    let mut moved = Sorter::new(Order::Place)?;
+    for copies in needed_blocks() {
+        if let Some(copy) = copies?.first().filter(|copy| rewritten.contains_key(&copy.group)) {
+            moved.push(*copy)?;
+        }
+    }
+    Ok(Plan { unused, rewritten: rewritten.into_values().collect(), moved: moved.finish()? })
+}
+
+/// The header of a pack, which no rewrite saves.
+const HEADER_BYTES_MAX: u64 = 128;

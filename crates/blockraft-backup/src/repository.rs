@@ -1,0 +1,103 @@
+//! The backups in one object store.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use blockraft_catalog::dump::DumpPage;
+use blockraft_objects::ObjectStore;
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, stream};
+
+use crate::error::BackupError;
+use crate::layout::{MANIFESTS, list, read};
+use crate::manifest::{self, Backup};
+use crate::{catalog_chunks, lock};
+
+/// The backups in an object store. Calls need a tokio runtime with time enabled.
+pub struct Repository {
+    pub(crate) store: Arc<dyn ObjectStore>,
+    pub(crate) progress: Box<dyn Fn(u64, u64) + Send + Sync>,
+    pub(crate) lock_lifetime: Duration,
+}
+
+/// All backups of a repository.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Listing {
+    /// The backups, oldest first.
+    pub backups: Vec<Backup>,
+    /// The ids of the backups whose manifest can't be read, with the reason.
+    pub unreadable: Vec<(String, BackupError)>,
+}
+
+impl Repository {
+    /// The repository in `store`, which may be empty.
+    #[must_use]
+    pub fn new(store: Arc<dyn ObjectStore>) -> Self {
+        Self { store, progress: Box::new(|_, _| ()), lock_lifetime: lock::LIFETIME }
+    }
+
+    /// Reports the bytes done and the bytes in all, while blocks are copied or read.
+    #[must_use]
+    pub fn on_progress(self, report: impl Fn(u64, u64) + Send + Sync + 'static) -> Self {
+        Self { progress: Box::new(report), ..self }
+    }
+
+    /// Takes the locks of other runs for dead at once, and not ten minutes after their last renewal.
+    #[must_use]
+    pub fn breaking_locks(self) -> Self {
+        Self { lock_lifetime: Duration::ZERO, ..self }
+    }
+
+    /// Reads all manifests.
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn list(&self) -> Result<Listing, BackupError> {
+        let stored = |(id, length): (String, u64)| async move {
+            read(&*self.store, &manifest::key(&id), 0..length).await.map(|bytes| (id, bytes.unwrap_or_default()))
+        };
+        let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
+        let (mut stored, mut listing) = (stream::iter(ids).map(stored).buffered(READS_MAX), Listing::default());
+        while let Some((id, bytes)) = stored.try_next().await? {
+            match Backup::decode(&id, &bytes) {
+                Ok(backup) => listing.backups.push(backup),
+                Err(error) => listing.unreadable.push((id, error)),
+            }
+        }
+        listing.backups.sort_by_key(|backup| (backup.time, backup.position));
+        Ok(listing)
+    }
+
+    /// The backup `id`, or the newest.
+    ///
+    /// # Errors
+    /// There is no such backup. Without an id: a manifest can't be read, or the backups are of several clusters.
+    pub async fn find(&self, id: Option<&str>) -> Result<Backup, BackupError> {
+        let Listing { mut backups, unreadable } = self.list().await?;
+        if let Some((_, error)) = unreadable.into_iter().find(|(other, _)| id.is_none_or(|id| id == other)) {
+            return Err(error);
+        }
+        backups.retain(|backup| id.is_none_or(|id| id == backup.id));
+        if backups.iter().zip(backups.iter().skip(1)).any(|(one, next)| one.cluster != next.cluster) {
+            return Err(BackupError::Ambiguous);
+        }
+        let none = || id.map_or(BackupError::Empty, |id| BackupError::Unknown { id: id.to_owned() });
+        backups.into_iter().max_by_key(Backup::recency).ok_or_else(none)
+    }
+
+    /// The catalog of a backup, page by page.
+    pub fn catalog<'a>(&'a self, backup: &'a Backup) -> BoxStream<'a, Result<DumpPage, BackupError>> {
+        catalog_chunks::pages(&*self.store, backup)
+    }
+}
+
+impl fmt::Debug for Repository {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Repository").field("store", &self.store).finish_non_exhaustive()
+    }
+}
+
+/// Manifests that are read at a time.
+const READS_MAX: usize = 16;

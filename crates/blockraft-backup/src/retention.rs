@@ -1,0 +1,68 @@
+//! Which backups a prune keeps.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::error::BackupError;
+use crate::manifest::Backup;
+use crate::repository::Listing;
+
+/// The rules of a prune. By default, all backups stay.
+///
+/// A backup stays if any rule keeps it. The newest backup of each cluster goes only if it is [named](Self::remove).
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct Retention {
+    last: Option<usize>,
+    within: Option<Duration>,
+    removed: BTreeSet<String>,
+}
+
+impl Retention {
+    /// Keeps the newest `count` backups of each cluster.
+    pub fn keep_last(self, count: usize) -> Self {
+        Self { last: Some(count), ..self }
+    }
+
+    /// Keeps the backups that are younger than `age`.
+    pub fn keep_within(self, age: Duration) -> Self {
+        Self { within: Some(age), ..self }
+    }
+
+    /// Removes the backup `id`, even if it is damaged. The other rules don't count this backup.
+    pub fn remove(mut self, id: impl Into<String>) -> Self {
+        self.removed.insert(id.into());
+        self
+    }
+
+    /// The backups that stay, and the ids of the others.
+    pub(crate) fn split(&self, listing: Listing, now: u64) -> Result<(Vec<Backup>, Vec<String>), BackupError> {
+        let Listing { mut backups, unreadable } = listing;
+        let ids = backups.iter().map(|backup| &backup.id).chain(unreadable.iter().map(|(id, _)| id));
+        let mut ids: BTreeSet<String> = ids.cloned().collect();
+        if ids.is_empty() {
+            return Err(BackupError::Empty);
+        }
+        if let Some(id) = self.removed.difference(&ids).next() {
+            return Err(BackupError::Unknown { id: id.clone() });
+        }
+        // The blocks that an unreadable backup needs are unknown.
+        if let Some((_, error)) = unreadable.into_iter().find(|(id, _)| !self.removed.contains(id)) {
+            return Err(error);
+        }
+        backups.retain(|backup| !self.removed.contains(&backup.id));
+        backups.sort_by_key(|backup| Reverse(backup.recency()));
+        let last = self.last.unwrap_or(if self.within.is_some() { 1 } else { usize::MAX }).max(1);
+        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+        backups.retain(|backup| {
+            let count = counts.entry(backup.cluster.clone()).or_default();
+            *count += 1;
+            *count <= last || self.within.is_some_and(|age| now.saturating_sub(backup.time) < age.as_secs())
+        });
+        for backup in &backups {
+            ids.remove(&backup.id);
+        }
+        Ok((backups, ids.into_iter().collect()))
+    }
+}

@@ -1,0 +1,35 @@
+//! The cluster that a backup reads.
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Multihash};
+use blockraft_types::ClusterId;
+use bytes::Bytes;
+
+use crate::error::Cause;
+
+/// Dumps of a catalog, and their blocks.
+#[async_trait]
+pub trait Source: Send + Sync {
+    /// The cluster.
+    fn cluster(&self) -> ClusterId;
+
+    /// A page of the dump. Page 0 begins a new dump, and later pages are asked for in order.
+    async fn page(&mut self, number: u64) -> Result<SourcePage, Cause>;
+
+    /// The blocks with these names and lengths, in order; `None` for a block that was deleted since the dump.
+    ///
+    /// A call names a single block, or at most 512 blocks of 4 MiB in all.
+    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause>;
+}
+
+/// The result of [`Source::page`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum SourcePage {
+    /// An [encoded](blockraft_catalog::dump::DumpPage::encode) page.
+    Next(Bytes),
+    /// The dump has no more pages.
+    End,
+    /// The dump has ended early, for example with its node.
+    Lost,
+}

@@ -1,0 +1,7 @@
+//! Tests of repositories in memory, with a catalog as their source.
+
+mod cluster;
+mod damage;
+mod format;
+mod interruptions;
+mod runs;

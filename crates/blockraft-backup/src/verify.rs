@@ -1,0 +1,132 @@
+//! Checks that every backup could be restored.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::TryStreamExt;
+
+use crate::entries::{Entries, Order, Sorter};
+use crate::error::BackupError;
+use crate::index::Index;
+use crate::inventory::{Access, Inventory};
+use crate::manifest::Backup;
+use crate::repository::{Listing, Repository};
+use crate::restore::{Lack, OnLack};
+
+/// How much a verification does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Depth {
+    /// Reads manifests, catalogs and indexes, and compares the lengths of packs.
+    Names,
+    /// Also hashes every block.
+    Blocks,
+    /// Also takes damaged copies out of the indexes, so that the next backup copies those blocks again.
+    Repair,
+}
+
+/// The result of a verification.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Verified {
+    /// The id of each backup, and what would keep the backup from being restored.
+    pub backups: Vec<(String, Result<(), BackupError>)>,
+    /// The keys of damaged or missing packs, and of damaged indexes.
+    pub damaged: BTreeSet<String>,
+}
+
+impl Repository {
+    /// Checks all backups. Only [`Depth::Repair`] writes.
+    ///
+    /// # Errors
+    /// There is no backup, or the check couldn't be finished. Damage is a result, not an error.
+    pub async fn verify(&self, depth: Depth) -> Result<Verified, BackupError> {
+        // Manifests first: the packs of a backup are older than its manifest.
+        let Listing { backups, unreadable } = self.list().await?;
+        if backups.is_empty() && unreadable.is_empty() {
+            return Err(BackupError::Empty);
+        }
+        let access = if depth == Depth::Repair { Access::Write } else { Access::Read };
+        let inventory = Inventory::load(&self.store, access).await?;
+        let mut damaged = BTreeSet::from_iter(inventory.damaged.clone());
+        let sound = match depth {
+            Depth::Names => inventory.copies.clone(),
+            Depth::Blocks | Depth::Repair => self.sound_copies(&inventory, &mut damaged).await?,
+        };
+        if depth == Depth::Repair && !damaged.is_empty() {
+            self.rewrite_indexes(&inventory, &sound, &damaged).await?;
+        }
+        let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
+        for backup in backups {
+            match self.check(&backup, &sound).await {
+                Err(error @ (BackupError::Store(_) | BackupError::Temporary(_))) => return Err(error),
+                result => results.push((backup.id, result)),
+            }
+        }
+        // An interrupted prune also leaves indexes without a pack, but no incomplete backup.
+        if results.iter().any(|(_, result)| matches!(result, Err(BackupError::Incomplete { .. }))) {
+            damaged.extend(inventory.orphans.iter().map(|id| id.pack_key()));
+        }
+        Ok(Verified { backups: results, damaged })
+    }
+
+    /// Hashes all copies. Returns the sound ones by name, and adds the packs of the others to `damaged`.
+    async fn sound_copies(
+        &self,
+        inventory: &Arc<Inventory>,
+        damaged: &mut BTreeSet<String>,
+    ) -> Result<Entries, BackupError> {
+        let mut spans = inventory.spans(&by_place(&inventory.copies)?);
+        let (mut sound, mut done) = (Sorter::new(Order::Name)?, 0);
+        while let Some(span) = spans.try_next().await? {
+            for (entry, block) in span {
+                done += u64::from(entry.length);
+                match block {
+                    Some(_) => sound.push(entry)?,
+                    None => damaged.extend(inventory.pack_of(&entry).map(|pack| pack.id.pack_key())),
+                }
+            }
+            (self.progress)(done, inventory.copies.bytes);
+        }
+        Ok(sound.finish()?)
+    }
+
+    async fn rewrite_indexes(
+        &self,
+        inventory: &Inventory,
+        sound: &Entries,
+        damaged: &BTreeSet<String>,
+    ) -> Result<(), BackupError> {
+        let mut sound = by_place(sound)?.cursor();
+        for (group, pack) in (0..).zip(&inventory.packs) {
+            let mut index = Index { pack_bytes: pack.bytes, blocks: Vec::new() };
+            while let Some(entry) = sound.next_if(|entry| entry.group == group)? {
+                index.blocks.push((entry.name, entry.offset, entry.length));
+            }
+            if damaged.contains(&pack.id.pack_key()) {
+                self.store.put(&pack.id.index_key(), index.encode()).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn check(&self, backup: &Backup, sound: &Entries) -> Result<(), BackupError> {
+        let (mut pages, mut sound, mut lack) = (self.catalog(backup), sound.cursor(), Lack::default());
+        while let Some(page) = pages.try_next().await? {
+            for row in page.rows() {
+                if sound.seek(&row.multihash)?.is_none() {
+                    lack.add(row.multihash);
+                }
+            }
+        }
+        lack.check(OnLack::Fail)
+    }
+}
+
+fn by_place(entries: &Entries) -> std::io::Result<Entries> {
+    let (mut cursor, mut sorter) = (entries.cursor(), Sorter::new(Order::Place)?);
+    while let Some(entry) = cursor.next()? {
+        sorter.push(entry)?;
+    }
+    sorter.finish()
+}

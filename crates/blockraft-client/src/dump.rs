@@ -1,0 +1,69 @@
+//! The requests of a backup.
+
+use blockraft_types::{NodeId, Position};
+use blockraft_wire::EncodeError;
+use blockraft_wire::client::{DUMP_BYTES_MAX, DumpAnswer, DumpOperation, Response};
+use blockraft_wire::frame::Frame;
+use bytes::Bytes;
+
+use crate::client::Client;
+use crate::pins::{GraphError, failure};
+use crate::pool::{AskError, RequestKind};
+use crate::question::{Question, Reply};
+
+impl Client {
+    /// Sends one request of a backup, as `blockraft_server::backup::ClusterSource` does. Only the client `admin` may.
+    ///
+    /// Returns the node that answered. The client may change to another node at any time, and only pages of one node
+    /// belong together.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn dump(&self, operation: &DumpOperation) -> Result<(NodeId, DumpAnswer), GraphError> {
+        match self.pool.ask(operation, RequestKind::Read, &mut self.pool.attempts()).await {
+            Ok(answered) => Ok((answered.node, answered.answer)),
+            Err(AskError::TooLarge(error)) => Err(GraphError::Impossible { reason: error.to_string() }),
+            Err(error) => Err(failure(error)),
+        }
+    }
+}
+
+impl Question for DumpOperation {
+    type Answer = DumpAnswer;
+
+    fn encode(&self, _position: Position) -> Result<Frame, EncodeError> {
+        self.encode()
+    }
+
+    fn answer_bytes(&self) -> u64 {
+        match self {
+            Self::Blocks { blocks, .. } => blocks.iter().map(|(_, length)| u64::from(*length)).sum(),
+            Self::Page { .. } => DUMP_BYTES_MAX,
+            _ => 0,
+        }
+    }
+
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<DumpAnswer>> {
+        let Ok(answer) = DumpAnswer::decode_parts(head.clone(), tail.clone()) else {
+            let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
+            return Some(Reply::Refused(refusal));
+        };
+        let fits = match (self, &answer) {
+            (Self::Blocks { blocks, .. }, DumpAnswer::Blocks(copies)) => blocks.len() == copies.len(),
+            (Self::Page { .. }, DumpAnswer::Page(_)) | (Self::Page { .. } | Self::Close { .. }, DumpAnswer::Closed) => {
+                true
+            }
+            _ => false,
+        };
+        fits.then_some(Reply::Answered { position: Position::ZERO, answer })
+    }
+
+    fn is_status(&self) -> bool {
+        false
+    }
+
+    fn is_recent(&self) -> bool {
+        true
+    }
+}

@@ -1,0 +1,4 @@
+//! The node's part of a backup.
+
+pub(crate) mod open;
+mod requests;

@@ -1,0 +1,165 @@
+//! The open dumps. Each has a thread that owns a view of the catalog, and a hold on the log.
+//!
+//! The hold keeps the payloads of blocks that are deleted during a backup. No backup is wrong without the hold: a client
+//! that misses a block opens a newer dump. So the hold ends as soon as it costs the node too much.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::thread::Builder;
+use std::time::{Duration, Instant};
+
+use blockraft_catalog::table::Table;
+use blockraft_catalog::{CatalogReader, RowError};
+use blockraft_exchange::Status;
+use blockraft_exchange::status::StoreStatus;
+use blockraft_types::LogIndex;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::{oneshot, watch};
+
+use crate::plane::log_holds::LogHolds;
+use crate::read::read_error::ReadError;
+use crate::work_tracker::WorkToken;
+
+/// The dumps of one node.
+#[derive(Debug)]
+pub(crate) struct OpenDumps {
+    rows: CatalogReader<Arc<dyn Table>>,
+    holds: LogHolds,
+    status: watch::Receiver<Status>,
+    /// `None` once the node stops.
+    running: Mutex<Option<Running>>,
+}
+
+#[derive(Debug)]
+struct Running {
+    /// The least recently used dump first.
+    dumps: VecDeque<(u64, SyncSender<Call>)>,
+    work_token: WorkToken,
+}
+
+/// A client's use of a dump.
+#[derive(Debug)]
+pub(super) enum Call {
+    Page { number: u64, answer: oneshot::Sender<Result<Bytes, RowError>> },
+    KeepOpen,
+}
+
+impl OpenDumps {
+    pub(crate) fn new(
+        work_token: WorkToken,
+        rows: CatalogReader<Arc<dyn Table>>,
+        holds: LogHolds,
+        status: watch::Receiver<Status>,
+    ) -> Self {
+        Self { rows, holds, status, running: Mutex::new(Some(Running { dumps: VecDeque::new(), work_token })) }
+    }
+
+    /// Opens a dump of the present state. Beyond [`DUMPS_MAX`], the least recently used dump ends.
+    pub(super) fn open(&self, dump: u64) -> Result<(), ReadError> {
+        let mut running = self.running.lock();
+        let Running { dumps, work_token } = running.as_mut().ok_or(ReadError::Stopping)?;
+        let (sender, calls) = sync_channel(1);
+        // The hold comes before the view, so that no delete after the view can be compacted.
+        let hold = Some(self.holds.hold(self.rows.state().position.index));
+        let (rows, status, work_token) = (self.rows.clone(), self.status.clone(), work_token.clone());
+        let server = Server { calls, hold, since: Instant::now(), rows, status, _work_token: work_token };
+        let spawned = Builder::new().name("dump".into()).spawn(move || server.run());
+        spawned.map_err(|error| ReadError::Storage { what: format!("starting a thread: {error}") })?;
+        dumps.retain(|(id, _)| *id != dump);
+        dumps.push_back((dump, sender));
+        dumps.drain(..dumps.len().saturating_sub(DUMPS_MAX));
+        Ok(())
+    }
+
+    /// Passes the call to the dump's thread, or drops the call.
+    pub(super) fn call(&self, dump: u64, call: Call) {
+        if let Some(Running { dumps, .. }) = self.running.lock().as_mut()
+            && let Some(used) = dumps.iter().position(|(id, _)| *id == dump).and_then(|place| dumps.remove(place))
+        {
+            let _ended_or_busy = used.1.try_send(call);
+            dumps.push_back(used);
+        }
+    }
+
+    pub(super) fn close(&self, dump: u64) {
+        self.running.lock().iter_mut().for_each(|running| running.dumps.retain(|(id, _)| *id != dump));
+    }
+
+    /// Ends all dumps, and refuses new ones.
+    pub(crate) fn stop(&self) {
+        *self.running.lock() = None;
+    }
+}
+
+/// The thread of one dump.
+struct Server {
+    calls: Receiver<Call>,
+    hold: Option<Arc<LogIndex>>,
+    since: Instant,
+    rows: CatalogReader<Arc<dyn Table>>,
+    status: watch::Receiver<Status>,
+    // Fields are dropped in order, so the token goes last.
+    _work_token: WorkToken,
+}
+
+impl Server {
+    fn run(mut self) {
+        if self.send_pages().is_some() {
+            while self.hold.is_some() && self.next_call().is_some() {}
+        }
+    }
+
+    /// Answers until the client has all pages; `None` if the dump ends before. The view ends with the call.
+    fn send_pages(&mut self) -> Option<()> {
+        let rows = self.rows.clone();
+        let (export, error) = rows.export().map_or_else(|error| (None, Some(error)), |export| (Some(export), None));
+        let pages = error.map(Err).into_iter().chain(export.iter().flat_map(|export| export.dump()));
+        let pages = pages.map(|page| page.map(|page| page.encode())).chain([Ok(Bytes::new())]);
+        for (next, page) in (0..).zip(pages) {
+            let Call::Page { number, answer } = self.next_call()? else { return None };
+            let is_sound = page.is_ok();
+            if number != next || answer.send(page).is_err() || !is_sound {
+                return None;
+            }
+        }
+        Some(())
+    }
+
+    /// `None` once the dump is closed, or the client has been silent for too long.
+    fn next_call(&mut self) -> Option<Call> {
+        let silent_since = Instant::now();
+        while silent_since.elapsed() < SILENCE_MAX {
+            if self.is_hold_too_costly() {
+                self.hold = None;
+            }
+            match self.calls.recv_timeout(COST_CHECKED_EVERY) {
+                Err(RecvTimeoutError::Timeout) => {}
+                call => return call.ok(),
+            }
+        }
+        None
+    }
+
+    fn is_hold_too_costly(&self) -> bool {
+        let applied = self.rows.state().position.index;
+        let status = self.status.borrow();
+        status.store == StoreStatus::Full
+            || NAMES_MAX < status.names
+            || HOLD_TIME_MAX < self.since.elapsed()
+            || self.hold.as_ref().is_some_and(|hold| status.bounds.pinned_entries_max < applied.since(**hold))
+    }
+}
+
+const DUMPS_MAX: usize = 4;
+
+/// Long enough for the upload of a pack over a slow link.
+const SILENCE_MAX: Duration = Duration::from_secs(5 * 60);
+
+const HOLD_TIME_MAX: Duration = Duration::from_secs(60 * 60);
+
+/// A bound on memory: the data plane tracks each deleted block until the log is compacted.
+const NAMES_MAX: usize = 500_000;
+
+const COST_CHECKED_EVERY: Duration = Duration::from_secs(1);

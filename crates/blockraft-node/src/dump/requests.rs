@@ -1,0 +1,57 @@
+//! Answers the requests of a backup.
+
+use blockraft_blocks::Multihash;
+use blockraft_wire::client::{DumpAnswer, DumpOperation};
+use bytes::Bytes;
+use tokio::sync::oneshot;
+
+use crate::dump::open::Call;
+use crate::node::Node;
+use crate::read::read_error::ReadError;
+
+impl Node {
+    /// Carries out a request of a backup. A dump has every write that was acknowledged before its first page.
+    ///
+    /// For administrators only: pages have the records of tokens, and blocks may be deleted ones.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn dump(&self, operation: DumpOperation) -> Result<DumpAnswer, ReadError> {
+        let (dumps, reader) = (&self.shared.dumps, &self.shared.reader);
+        match operation {
+            DumpOperation::Page { dump, number } => {
+                if number == 0 {
+                    reader.apply_read_index(reader.deadline()).await?;
+                    dumps.open(dump)?;
+                }
+                let (answer, page) = oneshot::channel();
+                dumps.call(dump, Call::Page { number, answer });
+                let Ok(page) = page.await else { return Ok(DumpAnswer::Closed) };
+                page.map(DumpAnswer::Page).map_err(|error| ReadError::Storage { what: error.to_string() })
+            }
+            DumpOperation::Blocks { dump, blocks } => {
+                dumps.call(dump, Call::KeepOpen);
+                let mut copies = Vec::with_capacity(blocks.len());
+                for (name, length) in blocks {
+                    copies.push(self.stored_copy(name).await?.filter(|bytes| bytes.len() == length as usize));
+                }
+                Ok(DumpAnswer::Blocks(copies))
+            }
+            DumpOperation::Close { dump } => {
+                dumps.close(dump);
+                Ok(DumpAnswer::Closed)
+            }
+            _ => Ok(DumpAnswer::Closed),
+        }
+    }
+
+    /// The bytes on this node, whether or not the block has a row.
+    async fn stored_copy(&self, name: Multihash) -> Result<Option<Bytes>, ReadError> {
+        let reader = &self.shared.reader;
+        let deadline = reader.deadline();
+        if let Some(block) = reader.vouched_copy(name, deadline).await {
+            return Ok(Some(block.bytes().clone()));
+        }
+        Ok(reader.copy(name, deadline).await?.map(|block| block.into_bytes()))
+    }
+}

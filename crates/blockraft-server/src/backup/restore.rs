@@ -1,0 +1,146 @@
+//! Makes the lone node of a new cluster from a backup.
+//!
+//! Until the last step, `node.toml` has another name, so an unfinished directory is never served.
+
+use std::fs::{self, File};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, ensure};
+use blockraft_backup::{Backup, Lack, OnLack, Repository};
+use blockraft_blocks::BlockStore;
+use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
+use blockraft_catalog::dump::DumpImporter;
+use blockraft_catalog::{Catalog, CatalogState};
+use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
+use blockraft_files::StoreAccess;
+use blockraft_http::token::{TOKENS, USAGES};
+use blockraft_log::{Anchor, Batch, LogStore};
+use blockraft_log_rocksdb::RocksLog;
+use blockraft_transport::PeerAddress;
+use blockraft_types::{ChainDigest, GroupId, HardState, PersistNumber, PersistTicket};
+use futures::TryStreamExt;
+
+use crate::address::{ip_of, listening_for};
+use crate::data_dir::{NodeFile, UNFINISHED_RESTORE};
+use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::init::{form, lone_data_dir};
+use crate::location::{LONE_ADDRESS, free_port};
+use crate::lost_keys::LOST_KEYS;
+use crate::open_files::OpenFiles;
+use crate::scrub_file::ScrubFile;
+
+/// The options of [`restore`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct RestoreOptions {
+    /// Where clients and later members reach the node; 127.0.0.1:4001 by default. Port 0 stands for a free port.
+    pub address: Option<PeerAddress>,
+    /// Whether the tokens of the backup are valid again, including those that were removed since.
+    pub with_tokens: bool,
+    /// What to do about blocks without a good copy. The node lists such blocks as damaged.
+    pub on_lack: OnLack,
+}
+
+/// Forms a cluster of one node in `folder`, with new keys and the state of `backup`.
+///
+/// The folder must be empty or missing, or hold an unfinished restore, whose blocks are then kept. The call blocks its
+/// thread at times.
+///
+/// # Errors
+/// The folder can't be used, or the backup can't be read. [`find_cause`](ServerError::find_cause) finds a
+/// [`BackupError`](blockraft_backup::BackupError).
+pub async fn restore(
+    repository: &Repository,
+    backup: &Backup,
+    folder: &Path,
+    options: &RestoreOptions,
+) -> Result<Lack, ServerError> {
+    let restoring = async {
+        let dir = lone_data_dir(folder);
+        let (identity, _lock) = begin(folder, options.address.clone())?;
+        let state = write_catalog(repository, backup, &dir.join("catalog"), &identity, options).await?;
+        write_log(&dir.join("log"), state).context("beginning the log")?;
+
+        // The node's own settings decide about the reserve of the disk.
+        let segments = SegmentOptions { reserve_bytes: 0, ..SegmentOptions::default() };
+        let blocks = SegmentStore::open_existing_bounded(dir.join("blocks"), segments, OpenFiles::claim().store());
+        let blocks: Arc<dyn BlockStore> = Arc::new(blocks.context("opening the block store")?);
+        let restored = repository.restore_blocks(backup, &StoreAccess(Arc::clone(&blocks)), options.on_lack).await;
+        let closed = blocks.close().await;
+        let lack = restored?;
+        closed.context("closing the block store")?;
+        if 0 < lack.blocks {
+            let (file, mut checkpoint) = ScrubFile::open(&dir);
+            checkpoint.note_damage();
+            file.write(checkpoint).await;
+        }
+        rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
+        Ok::<_, anyhow::Error>(lack)
+    };
+    restoring.await.or_kind(ErrorKind::Storage)
+}
+
+/// Forms the node, or finds the node of an unfinished restore. Returns the lock of a directory without log and catalog.
+fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File), anyhow::Error> {
+    let dir = lone_data_dir(folder);
+    if !dir.join(UNFINISHED_RESTORE).exists() {
+        let address = address.clone().unwrap_or_else(|| LONE_ADDRESS.into());
+        form(folder.to_owned(), &[ip_of(&address).map(free_port).transpose()?.map_or(address, PeerAddress::from)])?;
+        rename(&dir, "node.toml", UNFINISHED_RESTORE)?;
+    }
+    let lock = File::options().write(true).open(dir.join("LOCK")).context("locking the folder")?;
+    lock.try_lock().context("another restore is writing into the folder")?;
+    let identity: NodeFile = toml::from_str(&fs::read_to_string(dir.join(UNFINISHED_RESTORE))?)?;
+    let formed = identity.itself().context("the node isn't among the members")?.address;
+    let fits = |asked: SocketAddr| asked.ip() == formed.ip() && [0, formed.port()].contains(&asked.port());
+    ensure!(
+        address.as_ref().map(listening_for).is_none_or(fits),
+        "the folder holds an unfinished restore for the address {formed}: use that address, or remove the folder"
+    );
+    for store in ["log", "catalog"].map(|name| dir.join(name)).iter().filter(|store| store.exists()) {
+        fs::remove_dir_all(store).with_context(|| format!("removing {}", store.display()))?;
+    }
+    Ok((identity, lock))
+}
+
+async fn write_catalog(
+    repository: &Repository,
+    backup: &Backup,
+    path: &Path,
+    identity: &NodeFile,
+    options: &RestoreOptions,
+) -> Result<CatalogState, anyhow::Error> {
+    let genesis = ChainDigest::genesis(identity.cluster, GROUP, &identity.genesis());
+    let table = RocksTable::create(path, &RocksTableOptions::default()).context("making the catalog")?;
+    let mut catalog = Catalog::open(table, GROUP, genesis)?;
+    let (mut importer, mut pages) = (DumpImporter::new(catalog.importer()), repository.catalog(backup));
+    while let Some(page) = pages.try_next().await? {
+        importer.put(&page)?;
+    }
+    // The new authority has signed none of the lost keys.
+    let state =
+        importer.seal(genesis, if options.with_tokens { &[LOST_KEYS] } else { &[LOST_KEYS, TOKENS, USAGES] })?;
+    catalog.install(state.position, state.chain)?;
+    Ok(state)
+}
+
+/// Makes a log that is compacted up to `state`.
+fn write_log(path: &Path, CatalogState { position, chain, .. }: CatalogState) -> Result<(), anyhow::Error> {
+    RocksLog::format(path)?;
+    let mut log = RocksLog::open(path)?;
+    log.create_group(GROUP, Anchor { position, chain })?;
+    let hard_state = Some(HardState { term: position.term, voted_for: None });
+    log.persist(vec![Batch { hard_state, ..Batch::new(PersistTicket::new(GROUP, PersistNumber(1))) }])?;
+    Ok(())
+}
+
+/// Renames a file durably, after all earlier changes of the directory.
+fn rename(dir: &Path, from: &str, to: &str) -> Result<(), anyhow::Error> {
+    let sync = || File::open(dir)?.sync_all();
+    let renamed = sync().and_then(|()| fs::rename(dir.join(from), dir.join(to))).and_then(|()| sync());
+    renamed.with_context(|| format!("writing {}", dir.join(to).display()))
+}
+
+const GROUP: GroupId = GroupId(0);

@@ -1,0 +1,86 @@
+//! Reads a cluster for a backup, through a client.
+
+use anyhow::Context;
+use async_trait::async_trait;
+use blockraft_backup::{Backup, Cause, Source, SourcePage};
+use blockraft_blocks::{Block, Cid, Codec, Multihash};
+use blockraft_catalog::Target;
+use blockraft_catalog::dump::LAST_BACKUP;
+use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
+use blockraft_types::{ClusterId, NodeId};
+use blockraft_wire::client::{DumpAnswer, DumpOperation};
+use tokio::task::spawn_blocking;
+
+/// A cluster as the [`Source`] of backups.
+#[derive(Debug)]
+pub struct ClusterSource {
+    client: Client,
+    cluster: ClusterId,
+    dump: u64,
+    /// The node that sent the first page. A repeated request may have opened the dump on other nodes too.
+    node: Option<NodeId>,
+}
+
+impl ClusterSource {
+    /// Reads `cluster` through its client `admin`.
+    #[must_use]
+    pub fn new(client: Client, cluster: ClusterId) -> Self {
+        Self { client, cluster, dump: rand::random(), node: None }
+    }
+
+    /// Lets the node reclaim the blocks that were deleted during the backup, and records the time of the backup for the
+    /// cluster's metrics. Without the call, the node waits five minutes.
+    ///
+    /// # Errors
+    /// The time may not be recorded. The backup is complete all the same.
+    pub async fn finish(self, backup: &Backup) -> Result<(), GraphError> {
+        self.client.dump(&DumpOperation::Close { dump: self.dump }).await?;
+        let expected = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;
+        let expected = expected.map(|reference| reference.current.target);
+        let target = Target::of_record(&backup.time).ok().map(|target| target.0);
+        match self.client.change_reference(ReferenceChange { name: LAST_BACKUP.into(), expected, target }).await {
+            // Another backup has just ended.
+            Err(GraphError::ReferenceDiffers) => Ok(()),
+            changed => changed,
+        }
+    }
+}
+
+#[async_trait]
+impl Source for ClusterSource {
+    fn cluster(&self) -> ClusterId {
+        self.cluster
+    }
+
+    async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {
+        if number == 0 {
+            self.node = None;
+            let dump = std::mem::replace(&mut self.dump, rand::random());
+            self.client.dump(&DumpOperation::Close { dump }).await?;
+        }
+        let (node, answer) = self.client.dump(&DumpOperation::Page { dump: self.dump, number }).await?;
+        Ok(match answer {
+            _ if *self.node.get_or_insert(node) != node => SourcePage::Lost,
+            DumpAnswer::Page(page) if page.is_empty() => SourcePage::End,
+            DumpAnswer::Page(page) => SourcePage::Next(page),
+            _ => SourcePage::Lost,
+        })
+    }
+
+    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause> {
+        let names: Vec<Multihash> = wanted.iter().map(|(name, _)| *name).collect();
+        let (_, answer) = self.client.dump(&DumpOperation::Blocks { dump: self.dump, blocks: wanted }).await?;
+        let DumpAnswer::Blocks(copies) = answer else { return Err("the node sent no blocks".into()) };
+        let said = names.iter().copied().zip(copies.into_iter().map(Option::unwrap_or_default)).collect();
+        let verified = spawn_blocking(move || Block::verify_many(said)).await?;
+        let mut blocks: Vec<Option<Block>> = verified.into_iter().map(Result::ok).collect();
+        // An ordinary read repairs a bad copy, tries other nodes, or confirms that the block was deleted.
+        let (names, gaps): (Vec<Multihash>, Vec<_>) =
+            names.into_iter().zip(&mut blocks).filter(|(_, block)| block.is_none()).unzip();
+        let read = self.client.get_many(&names, Consistency::Confirmed).await;
+        for ((name, gap), read) in names.into_iter().zip(gaps).zip(read) {
+            *gap = read.with_context(|| format!("block {}", Cid::v1(Codec::RAW, name)))?;
+        }
+        Ok(blocks)
+    }
+}

@@ -1,0 +1,34 @@
+//! Requests of backups.
+
+use blockraft_transport_quic::ClientName;
+use blockraft_wire::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Refusal, Response, RetryLaterReason};
+use blockraft_wire::frame::{EncodeError, Frame};
+
+use crate::answer_room::Share;
+use crate::operations::{ADMINISTRATOR, unread};
+use crate::served::Served;
+
+pub(crate) async fn answer(
+    served: &Served,
+    client: &ClientName,
+    share: &mut Share,
+    operation: DumpOperation,
+) -> Result<Frame, EncodeError> {
+    let refuse = |refusal| Response::Refused(refusal).encode();
+    if client.as_str() != ADMINISTRATOR {
+        return refuse(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
+    }
+    if let DumpOperation::Blocks { blocks, .. } = &operation {
+        let bytes: u64 = blocks.iter().map(|(_, length)| u64::from(*length)).sum();
+        if 1 < blocks.len() && DUMP_BYTES_MAX < bytes {
+            return refuse(Refusal::GiveUp { reason: GiveUpReason::Malformed });
+        }
+        if share.take(usize::try_from(bytes).unwrap_or(usize::MAX)).await.is_err() {
+            return refuse(Refusal::RetryLater { reason: RetryLaterReason::Overloaded });
+        }
+    }
+    match served.node.dump(operation).await {
+        Ok(answer) => answer.encode(),
+        Err(error) => refuse(unread(served, &error)),
+    }
+}

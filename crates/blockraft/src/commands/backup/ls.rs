@@ -1,0 +1,70 @@
+//! `blockraft backup ls`.
+
+use blockraft_backup::{Backup, BackupError};
+use blockraft_catalog::PinMode;
+use blockraft_catalog::dump::DumpPage;
+use clap::Args;
+use futures::TryStreamExt;
+use serde_json::{Value, json};
+
+use crate::commands::backup::target::{TargetArgument, parse_id};
+use crate::commands::reference::is_reserved;
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::size;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    target: TargetArgument,
+    /// List the complete pins and the references of this backup
+    #[arg(long, value_parser = parse_id)]
+    id: Option<String>,
+}
+
+pub(super) async fn run(Arguments { target, id }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let (repository, _) = target.open(output)?;
+    let failed = |error| target.failure(&error);
+    if let Some(id) = id {
+        let backup = repository.find(Some(&id)).await.map_err(failed)?;
+        let mut pages = repository.catalog(&backup);
+        while let Some(page) = pages.try_next().await.map_err(failed)? {
+            print_page(&page, output)?;
+        }
+        return Ok(Exit::Done);
+    }
+    let listing = repository.list().await.map_err(failed)?;
+    if listing.backups.is_empty() && listing.unreadable.is_empty() {
+        output.remark(BackupError::Empty);
+    }
+    for backup @ Backup { id, cluster, blocks, bytes, .. } in &listing.backups {
+        let bytes = size::human(*bytes);
+        output.line(format_args!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}"), || object(backup))?;
+    }
+    listing.unreadable.iter().for_each(|(_, error)| output.report(&target.failure(error)));
+    Ok(if listing.unreadable.is_empty() { Exit::Done } else { Exit::Failed })
+}
+
+pub(super) fn object(Backup { id, cluster, time, position, blocks, bytes, .. }: &Backup) -> Value {
+    json!({ "id": id, "cluster": cluster, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes })
+}
+
+fn print_page(page: &DumpPage, output: &mut Output) -> Result<(), Failure> {
+    let unread = |error| Failure::failed("reading the catalog of the backup", &error);
+    let pins = page.pins().map_err(unread)?.into_iter().map(|pin| {
+        (pin.root.cid(), if pin.mode == PinMode::Direct { "direct" } else { "recursive" }, String::from(pin.name))
+    });
+    let references = page.references().map_err(unread)?.into_iter().filter(|(name, _)| !is_reserved(name));
+    for (cid, kind, name) in pins.chain(references.map(|(name, reference)| (reference.target.0, "reference", name))) {
+        let object = || json!({ "cid": cid.to_string(), "type": kind, "name": (!name.is_empty()).then_some(&name) });
+        output.line(format!("{cid}  {kind}  {}", escaped(&name)).trim_end(), object)?;
+    }
+    Ok(())
+}
+
+const AFTER_HELP: &str = "\
+Prints a line per backup, oldest first. An id begins with the time in UTC.
+JSON: {\"id\", \"cluster\", \"time\": seconds since 1970, \"index\": the last log entry, \"blocks\", \"bytes\"}
+With --id: {\"cid\", \"type\": recursive, direct or reference, \"name\"}";

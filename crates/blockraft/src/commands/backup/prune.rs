@@ -1,0 +1,66 @@
+//! `blockraft backup prune`.
+
+use std::time::Duration;
+
+use blockraft_backup::{Pruned, Retention};
+use clap::{ArgGroup, Args, value_parser};
+use serde_json::json;
+
+use crate::commands::backup::target::{LockArgument, TargetArgument, parse_id};
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::size;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP, group = ArgGroup::new("rule").required(true).multiple(true))]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    target: TargetArgument,
+    /// Keep the newest COUNT backups of each cluster
+    #[arg(long, value_name = "COUNT", group = "rule", value_parser = value_parser!(u32).range(1..))]
+    keep_last: Option<u32>,
+    /// Keep the backups of the last DAYS days
+    #[arg(long, value_name = "DAYS", group = "rule", value_parser = value_parser!(u32).range(1..))]
+    keep_days: Option<u32>,
+    /// Remove this backup; may be repeated
+    #[arg(long, value_name = "ID", group = "rule", value_parser = parse_id)]
+    remove: Vec<String>,
+    /// Only list the backups that would be removed
+    #[arg(long, conflicts_with = "break_locks")]
+    dry_run: bool,
+    #[command(flatten)]
+    locks: LockArgument,
+}
+
+pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let Arguments { target, keep_last, keep_days, remove, dry_run, locks } = arguments;
+    let mut retention = remove.into_iter().fold(Retention::default(), Retention::remove);
+    if let Some(count) = keep_last {
+        retention = retention.keep_last(count as usize);
+    }
+    if let Some(days) = keep_days {
+        retention = retention.keep_within(days * Duration::from_hours(24));
+    }
+    let (repository, progress) = target.open(output)?;
+    // The preview refuses a wrong target before a lock is written there.
+    let pruned = match repository.preview_prune(&retention).await {
+        Ok(_) if !dry_run => locks.apply(repository).prune(&retention).await,
+        preview => preview,
+    };
+    progress.finish();
+    let Pruned { removed, kept, freed_bytes, .. } = pruned.map_err(|error| target.failure(&error))?;
+    let (verb, freed) = if dry_run { ("would be removed", None) } else { ("removed", Some(freed_bytes)) };
+    let lines: String = removed.iter().map(|id| format!("{id}  {verb}\n")).collect();
+    let space = freed.map(|bytes| format!("; freed: {}", size::human(bytes))).unwrap_or_default();
+    output.line(
+        format_args!("{lines}kept: {kept}{space}"),
+        || json!({ "removed": removed, "kept": kept, "freed_bytes": freed }),
+    )?;
+    Ok(Exit::Done)
+}
+
+const AFTER_HELP: &str = "\
+A backup stays if any --keep option keeps it. The newest backup of each cluster goes only with --remove.
+No backup can be made meanwhile.
+
+JSON: {\"removed\": the ids, \"kept\", \"freed_bytes\": null with --dry-run}";

@@ -1,0 +1,107 @@
+//! `blockraft backup restore`.
+
+use std::path::{Path, PathBuf};
+
+use blockraft::address;
+use blockraft_backup::{BackupError, OnLack};
+use blockraft_blocks::Cid;
+use blockraft_server::backup::{RestoreOptions, restore};
+use blockraft_server::data_dir::DataDirError;
+use blockraft_server::init::InitError;
+use blockraft_transport::PeerAddress;
+use clap::{ArgGroup, Args};
+use serde_json::json;
+
+use crate::commands::backup::target::{TargetArgument, parse_id};
+use crate::commands::backup::{ls, restore_root};
+use crate::connection::{ConnectionArguments, parse_cid};
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::size;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP, group = ArgGroup::new("into").required(true))]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    target: TargetArgument,
+    /// The backup. By default the newest; with --root, the newest that pins the root
+    #[arg(long, value_parser = parse_id)]
+    id: Option<String>,
+    /// Make a new cluster of one node in this empty or missing folder
+    #[arg(long, value_name = "DIR", group = "into", conflicts_with_all = ["node", "timeout"])]
+    data: Option<PathBuf>,
+    /// Where clients and later members reach the new node [default: 127.0.0.1:4001]
+    #[arg(long, alias = "listen", value_name = "HOST:PORT", value_parser = address::parse, conflicts_with = "root")]
+    address: Option<PeerAddress>,
+    /// Make the backup's tokens valid again, also those that were removed since
+    #[arg(long, conflicts_with = "root")]
+    with_tokens: bool,
+    /// Go on without the blocks of damaged packs; the node lists those blocks as damaged
+    #[arg(long, conflicts_with = "root")]
+    accept_data_loss: bool,
+    /// Put the graph below this CID into the running cluster, with its pins
+    #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]
+    root: Option<Cid>,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let Arguments { target, id, data, root, connection, .. } = &arguments;
+    match (data, root) {
+        (Some(folder), _) => new_node(&arguments, folder, output).await,
+        (_, Some(root)) => restore_root::run(target, id.as_deref(), root, connection, output).await,
+        _ => Err(Failure::usage("name --data or --root")),
+    }
+}
+
+async fn new_node(arguments: &Arguments, folder: &Path, output: &mut Output) -> Result<Exit, Failure> {
+    let target = &arguments.target;
+    let (repository, progress) = target.open(output)?;
+    let backup = repository.find(arguments.id.as_deref()).await.map_err(|error| target.failure(&error))?;
+    let mut options = RestoreOptions::default();
+    options.address.clone_from(&arguments.address);
+    options.with_tokens = arguments.with_tokens;
+    options.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
+    let restored = restore(&repository, &backup, folder, &options).await;
+    progress.finish();
+    let lack = restored.map_err(|error| {
+        let failure = Failure::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
+        match (error.find_cause(), error.find_cause()) {
+            (Some(BackupError::Incomplete { .. }), _) => failure.hint(
+                "`blockraft backup verify` tells which backups are whole; --accept-data-loss restores all other blocks",
+            ),
+            (Some(cause), _) => Failure { hint: target.failure(cause).hint, ..failure },
+            (_, Some(InitError::Folder(DataDirError::Exists { .. }))) => {
+                failure.hint("a restore makes a new cluster: name an empty or missing folder")
+            }
+            _ => failure,
+        }
+    })?;
+    if 0 < lack.blocks {
+        output.warn(format_args!("lost blocks: {}; once the node runs, `blockraft scrub` lists them", lack.blocks));
+    }
+    let (data_dir, client_dir) = (folder.display().to_string(), folder.join("client").display().to_string());
+    let text = format!(
+        "restored {}: {} in {} blocks\n  node 1: blockraft serve --data {data_dir}\n  clients: export BLOCKRAFT_CLIENT={client_dir}",
+        backup.id,
+        size::human(backup.bytes),
+        backup.blocks
+    );
+    output.line(text, || {
+        json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks })
+    })?;
+    if !arguments.with_tokens {
+        output.remark("The new cluster has no tokens; `blockraft token add` makes new ones.");
+    }
+    Ok(Exit::Done)
+}
+
+const AFTER_HELP: &str = "\
+--data needs no cluster. The new cluster has a new id and new keys, and grows with `blockraft members
+invite --ca DIR`. After a failure, repeat the command: the restored blocks are kept.
+JSON: {\"backup\": as from `backup ls`, \"data_dir\", \"client_dir\", \"lost_blocks\"}
+
+--root takes any CID in a backup; `blockraft backup ls TARGET --id ID` lists the pinned ones. References
+stay as they are. Exit code 3: the backups lack a block of the graph.
+JSON: {\"cid\", \"blocks\", \"created\", \"bytes\", \"pins\"}";

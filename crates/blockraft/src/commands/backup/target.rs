@@ -1,0 +1,80 @@
+//! Opens the target of a backup command, and explains its failures.
+
+use blockraft_backup::{BackupError, Repository};
+use blockraft_client::GraphError;
+use blockraft_objects_s3::{S3Settings, Target};
+use blockraft_wire::client::GiveUpReason;
+use clap::Args;
+
+use crate::commands::pin::exit_of;
+use crate::exit::Failure;
+use crate::output::Output;
+use crate::progress::Progress;
+
+#[derive(Debug, Args)]
+pub(super) struct TargetArgument {
+    /// Where the backups are: a folder, or s3://bucket/prefix
+    target: Target,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct LockArgument {
+    /// Take the locks of other runs for dead, without waiting ten minutes. Only after those runs have ended
+    #[arg(long)]
+    break_locks: bool,
+}
+
+impl TargetArgument {
+    /// Opens the repository, with a bar that shows its progress.
+    pub(super) fn open(&self, output: &Output) -> Result<(Repository, Progress), Failure> {
+        let store = self.target.open(&settings()).map_err(|error| self.failure(&error.into()))?;
+        let progress = Progress::new(Some(0), output.format());
+        let bar = progress.clone();
+        Ok((Repository::new(store).on_progress(move |done, total| bar.reach_of(done, total)), progress))
+    }
+
+    /// Makes a missing folder.
+    pub(super) fn create(&self) -> Result<(), Failure> {
+        self.target.create(&settings()).map(drop).map_err(|error| self.failure(&error.into()))
+    }
+
+    pub(super) fn failure(&self, error: &BackupError) -> Failure {
+        let failure = Failure::failed(format_args!("backups in {}", self.target), error);
+        match error {
+            BackupError::Source(cause) => match cause.downcast_ref() {
+                Some(GraphError::Refused { reason: GiveUpReason::Forbidden, .. }) => {
+                    failure.hint("only the client `admin` may make backups; name its folder with --client")
+                }
+                Some(cause) => Failure { exit: exit_of(cause), ..failure },
+                None => failure.hint("`blockraft scrub` lists the blocks without a good copy, and the cure"),
+            },
+            BackupError::Unknown { .. } | BackupError::Ambiguous => {
+                failure.hint("`blockraft backup ls` lists the ids; `restore` takes one with --id")
+            }
+            BackupError::Damaged { id, .. } => {
+                failure.hint(format!("restore another backup with --id; `backup prune --remove {id}` removes this one"))
+            }
+            BackupError::Incomplete { .. } => failure.hint("`blockraft backup verify` names the packs, and the cure"),
+            BackupError::Locked { .. } => {
+                failure.hint("wait for that run; if it was killed, wait ten minutes or add --break-locks")
+            }
+            _ => failure,
+        }
+    }
+}
+
+impl LockArgument {
+    pub(super) fn apply(&self, repository: Repository) -> Repository {
+        if self.break_locks { repository.breaking_locks() } else { repository }
+    }
+}
+
+/// Takes off what lists and clipboards put around an id.
+pub(super) fn parse_id(text: &str) -> Result<String, String> {
+    let id = text.trim_start_matches('\u{feff}').trim();
+    if id.is_empty() { Err("`blockraft backup ls` lists the ids".to_owned()) } else { Ok(id.to_owned()) }
+}
+
+fn settings() -> S3Settings {
+    S3Settings::from_variables(|name| std::env::var(name).ok())
+}

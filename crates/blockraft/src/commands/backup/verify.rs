@@ -1,0 +1,60 @@
+//! `blockraft backup verify`.
+
+use blockraft_backup::{Depth, Verified};
+use clap::Args;
+use serde_json::json;
+
+use crate::commands::backup::target::TargetArgument;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    target: TargetArgument,
+    /// Read no blocks: find only missing and cut packs, and damaged catalogs and indexes
+    #[arg(long, conflicts_with = "repair")]
+    quick: bool,
+    /// Forget damaged copies, so that the next `backup create` copies those blocks again
+    #[arg(long)]
+    repair: bool,
+}
+
+pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let (repository, progress) = target.open(output)?;
+    let depth = match (quick, repair) {
+        (true, _) => Depth::Names,
+        (_, true) => Depth::Repair,
+        _ => Depth::Blocks,
+    };
+    let verified = repository.verify(depth).await;
+    progress.finish();
+    let Verified { backups, damaged, .. } = verified.map_err(|error| target.failure(&error))?;
+    for (id, result) in &backups {
+        let error = result.as_ref().err().map(ToString::to_string);
+        let object = || json!({ "id": id, "restorable": error.is_none(), "error": error });
+        output.line(format_args!("{id}  {}", error.as_deref().unwrap_or("ok")), object)?;
+    }
+    output.flush()?;
+    damaged.iter().for_each(|key| output.warn(format_args!("{key} is damaged or missing")));
+    let broken = backups.iter().filter(|(_, result)| result.is_err()).count();
+    let first_step = if repair || damaged.is_empty() { "" } else { "`backup verify --repair`, and then " };
+    let (message, hint) = match broken {
+        0 if first_step.is_empty() => return Ok(Exit::Done),
+        0 => ("objects are damaged, but all backups can be restored".into(), "run `backup verify --repair`".into()),
+        _ => (
+            format!("{broken} of {} backups can't be restored in full", backups.len()),
+            format!(
+                "run {first_step}`backup create`: the blocks that the cluster still has are copied again, for older \
+                 backups too. Remove a backup that stays damaged with `backup prune --remove ID`"
+            ),
+        ),
+    };
+    Err(Failure { exit: Exit::Failed, message, hint: Some(hint) })
+}
+
+const AFTER_HELP: &str = "\
+Reads and hashes all blocks, and needs no cluster. Exit code 1: something is damaged.
+
+Prints `ID  ok` or the fault, for each backup. JSON: {\"id\", \"restorable\", \"error\"}";

@@ -1,0 +1,193 @@
+//! Backups in a folder: of a cluster under load, of single roots, and with damage.
+
+use std::fs;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::thread;
+
+use serde_json::{Value, json};
+
+use crate::harness::run_in;
+use crate::trio::{Trio, free_addresses};
+
+/// Stores one of everything, and returns the root of the folder.
+fn fill(trio: &Trio) -> String {
+    fs::create_dir(trio.folder().join("site")).unwrap();
+    for page in ["first", "second"] {
+        fs::write(trio.folder().join("site/page"), page.repeat(100_000)).unwrap();
+        trio.done(&["add", "site", "--ref", "www"]);
+    }
+    let root = text(&trio.done(&["ref", "get", "www"])[0]["cid"]);
+    trio.done(&["pin", "add", &root, "--name", "release", "--meta", "team=web"]);
+    let other_hash = text(&trio.done(&["put", "--hash", "blake3", "site/page"])[0]["cid"]);
+    trio.done(&["pin", "add", "--direct", &other_hash]);
+    trio.put(b"");
+    trio.done(&["token", "add", "ci", "--scope", "read"]);
+    root
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap().to_owned()
+}
+
+fn state(trio: &Trio, root: &str) -> Vec<Vec<Value>> {
+    let lists: [&[&str]; 5] = [&["ls"], &["pin", "ls"], &["pin", "ls", root], &["ref", "ls"], &["ref", "log", "www"]];
+    lists.map(|list| trio.done(list)).into()
+}
+
+/// Destroys the running nodes, and serves a restored node in their place.
+fn replace(trio: &mut Trio, running: &[u64], arguments: &[&str]) {
+    running.iter().for_each(|node| trio.kill(*node));
+    fs::remove_dir_all(trio.folder().join("blockraft-data")).unwrap();
+    let address = free_addresses(1).remove(0);
+    trio.done(&[&["backup", "restore", "safe", "--data", "blockraft-data", "--address", &address], arguments].concat());
+    trio.serve(1);
+    trio.done(&["status", "--wait", "60"]);
+}
+
+#[test]
+fn a_restored_node_has_the_whole_state_and_grows() {
+    let mut trio = Trio::start();
+    let root = fill(&trio);
+    let (before, tokens) = (state(&trio, &root), trio.done(&["token", "ls"]));
+    let metrics = |trio: &Trio| trio.http(1).request("GET /metrics", None).text().to_owned();
+    assert!(!metrics(&trio).contains("\nblockraft_backup_timestamp_seconds "));
+    let first = trio.done(&["backup", "create", "safe"]).remove(0);
+    let sample = format!("\nblockraft_backup_timestamp_seconds {}\n", first["time"]);
+    trio.wait_until("the metric", |trio| metrics(trio).contains(&sample));
+    trio.put(b"later");
+    assert_eq!(trio.done(&["backup", "create", "safe"])[0]["new_blocks"], 1);
+    let later = state(&trio, &root);
+
+    replace(&mut trio, &[1, 2, 3], &["--id", &text(&first["id"]), "--with-tokens"]);
+    assert_eq!((state(&trio, &root), trio.done(&["token", "ls"])), (before, tokens));
+    assert_eq!(trio.done(&["backup", "prune", "safe", "--keep-last", "1"])[0]["removed"], json!([first["id"]]));
+    replace(&mut trio, &[1], &[]);
+    for _ in 0..2 {
+        let (node, token) = trio.invite();
+        trio.done(&["join", "--token", &token, "--data", &format!("blockraft-data/node-{node}")]);
+        trio.serve(node);
+        trio.done(&["members", "promote", &node.to_string(), "--timeout", "60"]);
+    }
+    trio.done(&["members", "save"]);
+    trio.kill(1);
+    assert_eq!((state(&trio, &root), trio.done(&["token", "ls"])), (later, vec![]));
+    trio.done(&["gc", "--remove"]);
+    assert_eq!(trio.run(&["cat", &format!("{root}/page")]).text(), "second".repeat(100_000));
+}
+
+/// One writer repeats: add a file under the reference, unpin the file before, collect. So the position of a backup
+/// tells the reference, and the reference tells which pins and blocks may exist.
+#[test]
+fn backups_under_writes_collection_and_a_killed_leader_have_the_state_of_their_position() {
+    let mut trio = Trio::start();
+    let (folder, rounds, is_over) = (trio.folder().to_owned(), AtomicU64::new(0), AtomicBool::new(false));
+    let content = |round: usize| format!("{round:08}").repeat(10_000);
+    let done = |arguments: &[&str]| {
+        let run = run_in(&folder, &[arguments, &["--json"]].concat(), b"");
+        assert_eq!(run.code, 0, "{arguments:?}: {}", run.stderr);
+        run.objects()
+    };
+    // A collection that the leader's death interrupts reports an unknown outcome, so the two take turns.
+    let (collecting, mut running) = (parking_lot::Mutex::new(()), vec![1, 2, 3]);
+    let (settings, backups) = thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            let mut settings: Vec<Value> = Vec::new();
+            while !is_over.load(Ordering::SeqCst) && settings.len() < 1_000 {
+                fs::write(folder.join("file"), content(settings.len())).unwrap();
+                done(&["add", "file", "--ref", "head"]);
+                if let Some(before) = settings.last() {
+                    done(&["pin", "rm", &text(&before["cid"])]);
+                }
+                settings.extend(done(&["ref", "get", "head"]));
+                let _turn = collecting.lock();
+                done(&["gc", "--remove"]);
+                rounds.fetch_add(1, Ordering::SeqCst);
+            }
+            settings
+        });
+        let mut backups = Vec::new();
+        for number in 0..3 {
+            let seen = rounds.load(Ordering::SeqCst);
+            trio.wait_until("a round", |_| seen < rounds.load(Ordering::SeqCst) || writer.is_finished());
+            let leader = done(&["members", "list"]).into_iter().find(|member| member["leads"] == true).unwrap();
+            let leader = leader["node"].as_u64().unwrap();
+            let turn = (number == 1).then(|| collecting.lock());
+            let backup = scope.spawn(move || done(&["backup", "create", "safe", "--node", &leader.to_string()]));
+            if turn.is_some() {
+                let is_locked =
+                    || fs::read_dir(folder.join("safe/locks")).is_ok_and(|mut locks| locks.next().is_some());
+                trio.wait_until("the backup", |_| is_locked() || backup.is_finished());
+                trio.kill(leader);
+                running.retain(|node| *node != leader);
+                trio.put(b"");
+            }
+            drop(turn);
+            backups.extend(backup.join().unwrap());
+        }
+        is_over.store(true, Ordering::SeqCst);
+        (writer.join().unwrap(), backups)
+    });
+    for backup in backups {
+        replace(&mut trio, &running, &["--id", &text(&backup["id"])]);
+        running = vec![1];
+        let round = settings.iter().rposition(|setting| setting["index"].as_u64() <= backup["index"].as_u64()).unwrap();
+        assert_eq!(trio.done(&["ref", "get", "head"]), [settings[round].clone()]);
+        let head = text(&settings[round]["cid"]);
+        assert_eq!(trio.run(&["cat", &head]).text(), content(round));
+        assert_eq!(trio.done(&["pin", "ls", &head]).len(), 1);
+        assert_eq!(trio.done(&["ls"]).len(), backup["blocks"]);
+        for (other, setting) in settings.iter().enumerate().filter(|(other, _)| [2, 3].contains(&other.abs_diff(round)))
+        {
+            assert_eq!(trio.run(&["has", &text(&setting["cid"])]).code, 3, "round {other} in round {round}");
+        }
+    }
+}
+
+#[test]
+fn a_deleted_root_returns_with_its_pins() {
+    let trio = Trio::start();
+    let root = fill(&trio);
+    let pins = trio.done(&["pin", "ls", &root]);
+    let id = text(&trio.done(&["backup", "create", "safe"])[0]["id"]);
+    trio.done(&["pin", "rm", &root]);
+    trio.done(&["gc", "--remove"]);
+    assert_eq!(trio.run(&["has", &root]).code, 3);
+    trio.done(&["backup", "create", "safe"]);
+
+    let listed = trio.done(&["backup", "ls", "safe", "--id", &format!("{id}\r")]);
+    assert!(listed.contains(&json!({ "cid": root, "type": "recursive", "name": "release" })), "{listed:?}");
+    assert_eq!(listed.iter().filter(|line| line["type"] == "reference").count(), 1);
+    trio.done(&["backup", "restore", "safe", "--root", &root]);
+    assert_eq!(trio.done(&["pin", "ls", &root]), pins);
+    assert_eq!(trio.run(&["cat", &format!("{root}/page")]).text(), "second".repeat(100_000));
+    assert_eq!(trio.run(&["backup", "restore", "safe", "--root", &trio.put(b"never saved")]).code, 3);
+}
+
+#[test]
+fn refusals_and_a_damaged_pack_name_their_cure() {
+    let trio = Trio::start();
+    let refused = |arguments: &[&str], cure: &str| {
+        let run = trio.run(arguments);
+        assert!(run.code == 1 && run.stderr.contains(cure), "{arguments:?}: {} {}", run.code, run.stderr);
+    };
+    trio.put(b"precious");
+    trio.done(&["client", "issue", "guest", "--out", "guest"]);
+    refused(&["backup", "create", "safe", "--client", "guest"], "only the client `admin`");
+    refused(&["backup", "verify", "safe"], "there is no backup");
+    trio.done(&["backup", "create", "safe"]);
+    refused(&["backup", "restore", "safe", "--data", "blockraft-data"], "name an empty or missing folder");
+    refused(&["backup", "prune", "safe", "--remove", "yesterday"], "backup ls");
+
+    let pack = fs::read_dir(trio.folder().join("safe/packs")).unwrap().next().unwrap().unwrap();
+    let mut bytes = fs::read(pack.path()).unwrap();
+    *bytes.last_mut().unwrap() ^= 1;
+    fs::write(pack.path(), bytes).unwrap();
+    refused(&["backup", "verify", "safe"], pack.file_name().to_str().unwrap());
+    refused(&["backup", "restore", "safe", "--data", "new"], "--accept-data-loss");
+    refused(&["serve", "--data", "new"], "unfinished restore");
+    assert_eq!(trio.done(&["backup", "restore", "safe", "--data", "lossy", "--accept-data-loss"])[0]["lost_blocks"], 1);
+    refused(&["backup", "verify", "safe", "--repair"], "run `backup create`");
+    trio.done(&["backup", "create", "safe"]);
+    assert_eq!(trio.done(&["backup", "verify", "safe"]).len(), 2);
+    assert_eq!(trio.done(&["backup", "restore", "safe", "--data", "new"])[0]["lost_blocks"], 0);
+}
