@@ -12,7 +12,7 @@ use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
 use reqwest::redirect::Policy;
-use reqwest::{Certificate, Client, ClientBuilder};
+use reqwest::{Certificate, Client, ClientBuilder, Method};
 
 use crate::failure::{refused, root_cause};
 use crate::settings::Access;
@@ -52,7 +52,7 @@ impl Connection {
     }
 
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        if request.body().is_empty() {
+        if request.method() != Method::PUT {
             return self.downloads.call(request).await;
         }
         // Reading the short answer here puts it under the upload's time limit.

@@ -1,13 +1,14 @@
 //! Targets, settings, folders and messages. `cargo xtask s3` tests buckets against a real server.
 
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::time::Duration;
 use std::{fs, io};
 
 use blockraft_objects::{ErrorKind, ObjectError, suite};
 use futures::StreamExt;
-use tokio::time::Instant;
+use tokio::net::TcpListener;
+use tokio::time;
 
 use crate::failure::{Site, of_answer};
 use crate::settings::S3Settings;
@@ -86,16 +87,27 @@ fn a_ca_bundle_needs_certificates() {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_silent_server_is_reported_in_about_half_a_minute() {
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let settings = settings(&[]).endpoint(format!("http://{}", silent.local_addr().unwrap()));
-    let store = "s3://b".parse::<Target>().unwrap().open(&settings).unwrap();
-    let began = Instant::now();
-    let error = store.get("x", 0..1).await.unwrap_err();
-    assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains("no answer from"), "{error}");
-    // The paused clock may also skip to the time limits of attempts to connect.
-    assert!((25..60).contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+#[tokio::test]
+async fn a_silent_server_gets_half_a_minute_plus_the_time_for_a_slow_upload() {
+    for (upload, limit) in [(None, "silent for 30 s"), (Some(1 << 20), "silent for 94 s")] {
+        let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let settings = settings(&[]).endpoint(format!("http://{}", silent.local_addr().unwrap()));
+        let store = "s3://b".parse::<Target>().unwrap().open(&settings).unwrap();
+        let request = tokio::spawn(async move {
+            match upload {
+                Some(len) => store.put("x", vec![0; len].into()).await,
+                None => store.get("x", 0..1).await.map(drop),
+            }
+        });
+        let (socket, _) = time::timeout(Duration::from_secs(60), silent.accept()).await.unwrap().unwrap();
+        socket.peek(&mut [0]).await.unwrap();
+        // A second attempt would end with another message.
+        drop(silent);
+        time::pause();
+        let error = request.await.unwrap().unwrap_err();
+        assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains(limit), "{error}");
+        time::resume();
+    }
 }
 
 #[tokio::test]
