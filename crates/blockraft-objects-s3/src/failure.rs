@@ -90,7 +90,7 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
     let (kind, text) = match (status, meant) {
         (_, "NoSuchKey") => (NotFound, "the object is missing"),
         (_, "NoSuchBucket" | "InvalidBucketName") => {
-            (Refused, "the bucket doesn't exist; check its name, or create it")
+            (Refused, "the bucket doesn't exist; check the bucket's name, or create it")
         }
         (_, "InvalidAccessKeyId") => (Refused, "the server doesn't know the key; check AWS_ACCESS_KEY_ID"),
         (_, "SignatureDoesNotMatch") => (Refused, "the secret doesn't fit the key; check AWS_SECRET_ACCESS_KEY"),
@@ -107,7 +107,7 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
             (Unavailable, "the bucket is full; free space there, or raise its quota")
         }
         (300..=399, _) => (Refused, "the bucket is elsewhere; check the endpoint and AWS_REGION"),
-        (401 | 403, _) => (Refused, "access denied; check the keys, and their permissions for the bucket"),
+        (401 | 403, _) => (Refused, "access denied; check the bucket's name, the keys and their permissions"),
         (413, _) | (_, "EntityTooLarge") => (Refused, "the upload is too large; raise the limit of server or proxy"),
         (408 | 409 | 429 | 500.., _) | (_, "RequestTimeout") => {
             (Unavailable, "the server is busy or failing; try again later")

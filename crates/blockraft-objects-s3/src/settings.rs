@@ -123,5 +123,6 @@ fn plain_url(text: &str) -> Option<Url> {
 }
 
 fn trimmed(value: &str) -> Option<String> {
-    Some(value.trim_start_matches('\u{feff}').trim().to_owned()).filter(|value| !value.is_empty())
+    let value = value.trim_start_matches('\u{feff}').trim();
+    (!value.is_empty()).then(|| value.to_owned())
 }
