@@ -162,7 +162,7 @@ mod tests {
     fn only_a_quick_run_leaves_steps_out() {
         let without = |quick| left_out(&Ci { only: Vec::new(), quick, list: false }.steps());
         assert!(without(false).is_empty());
-        assert_eq!(without(true), ["deny", "doc", "package", "dependents", "cluster", "clients", "seeded"]);
+        assert_eq!(without(true), ["deny", "doc", "package", "dependents", "s3", "cluster", "clients", "seeded"]);
     }
 
     #[test]

@@ -15,6 +15,7 @@ mod demo;
 mod dist;
 mod janitor;
 mod lines;
+mod s3;
 mod setup;
 mod sim;
 mod test;
@@ -76,6 +77,7 @@ commands! {
     Lines(lines::Lines),
     Dist(dist::Dist),
     Clients(clients::Clients),
+    S3(s3::S3),
     Ci(ci::Ci),
     Api(api::Api),
     Tidy(tidy::Tidy),

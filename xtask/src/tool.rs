@@ -1,4 +1,4 @@
-//! Cargo's third-party subcommands in pinned versions, installed once per machine.
+//! Third-party programs in pinned versions, installed once per machine.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -27,10 +27,7 @@ impl Tool {
             return Ok(found.to_owned());
         }
         if process::exists("micromamba") {
-            let mut create = Command::new("micromamba");
-            create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"]);
-            create.arg(&prefix).arg(format!("{name}={version}"));
-            if process::run(&mut create, DOWNLOAD_TIME_MAX).is_ok() && self.is_at(&prebuilt) {
+            if install_prebuilt(name, version, &prefix).is_ok() && self.is_at(&prebuilt) {
                 return Ok(prebuilt);
             }
             eprintln!("{name} {version} is not available prebuilt: compiling it.");
@@ -48,6 +45,13 @@ impl Tool {
         process::capture(Command::new(program).arg("--version"))
             .is_ok_and(|said| said.split_whitespace().nth(1) == Some(self.version))
     }
+}
+
+/// Installs a package of conda-forge into `prefix`, with micromamba.
+pub(crate) fn install_prebuilt(package: &str, version: &str, prefix: &Path) -> Result<()> {
+    let mut create = Command::new("micromamba");
+    create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"]);
+    process::run(create.arg(prefix).arg(format!("{package}={version}")), DOWNLOAD_TIME_MAX)
 }
 
 const DOWNLOAD_TIME_MAX: Duration = Duration::from_secs(5 * 60);

@@ -16,6 +16,7 @@ pub(crate) fn programs(workspace: &Workspace) -> Result<PathBuf> {
     // again. `--bins` would compile xtask with those features too, and replace the running program.
     build.args(["build", "--workspace", "--tests", "--locked"]);
     build.args(["--bin", "blockraft", "--bin", "blockraft-load", "--bin", "blockraft-sim"]);
+    build.args(["--example", "check_bucket"]);
     process::run(&mut build, Duration::from_secs(45 * 60))?;
     Ok(programs::target(workspace)?.join("debug"))
 }

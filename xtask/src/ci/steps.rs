@@ -37,6 +37,7 @@ pub(crate) const STEPS: &[Step] = &[
         about: "from a git URL, the program installs, the README's example runs, core and client build alone",
         run: dependents::check,
     },
+    Step { name: "s3", about: "the adapter for buckets, backup and restore work with a real S3 server", run: s3 },
     Step { name: "sim", about: "2,000 simulated clusters break no law and meet every situation", run: sim },
     Step {
         name: "cluster",
@@ -111,6 +112,11 @@ fn package(workspace: &Workspace) -> Result<()> {
     let mut cargo = workspace.cargo();
     cargo.args(["package", "--workspace", "--no-verify", "--locked", "--allow-dirty"]);
     process::run(&mut cargo, minutes(5))
+}
+
+fn s3(workspace: &Workspace) -> Result<()> {
+    let programs = built::programs(workspace)?;
+    process::run_quoted(workspace.cargo().args(["xtask", "s3", "--programs"]).arg(programs), minutes(15))
 }
 
 /// The same number of seeds everywhere, however fast the machine: the same seeds lead to the same situations.
