@@ -96,6 +96,7 @@ pub mod folder;
 mod gathering;
 pub mod get;
 pub mod import;
+mod inspection;
 mod leader_route;
 pub mod list;
 pub mod members;
@@ -126,6 +127,7 @@ pub use blockraft_wire::client::{
     PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes, UnpinExtents, UnpinNames,
     UnpinOptions,
 };
+pub use blockraft_wire::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
 pub use client::{Client, ConnectError};
 pub use config::{ClientConfig, ClientOptions, Member, Others};
 pub use cover::{CoverPage, CoveringPin};
@@ -133,6 +135,7 @@ pub use delete::{DeleteError, DeleteOutcome};
 pub use folder::{LoadError, SaveError};
 pub use get::GetError;
 pub use import::Import;
+pub use inspection::InspectError;
 pub use list::{ListError, ListPage};
 pub use members::ChangeMembersError;
 pub use named_pins::{NamedPin, NamedPins};

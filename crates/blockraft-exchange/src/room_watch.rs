@@ -85,6 +85,10 @@ impl<P: Payload> RoomWatch<P> {
         self.full_peers.insert(from, now.saturating_add(self.interval.saturating_mul(NOTICE_INTERVALS)));
     }
 
+    pub(crate) fn full_peers(&self, now: u64) -> Vec<NodeId> {
+        self.full_peers.keys().copied().filter(|peer| self.is_full(*peer, now)).collect()
+    }
+
     pub(crate) fn is_full(&self, peer: NodeId, now: u64) -> bool {
         self.full_peers.get(&peer).is_some_and(|until| now < *until)
     }

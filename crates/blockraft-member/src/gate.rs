@@ -76,6 +76,12 @@ impl<P: MemberPayload> NodeGate<P> {
         }
     }
 
+    /// The peers that report a full store.
+    #[must_use]
+    pub fn full_peers(&self) -> Vec<blockraft_types::NodeId> {
+        self.exchange.full_peers()
+    }
+
     /// As [`handle`](AppendGate::handle) for each event, but the effects go to `perform` instead of the channel.
     pub fn handle_all(
         &mut self,

@@ -111,6 +111,7 @@ pub mod status;
 mod driver;
 mod dump;
 mod gc;
+mod health;
 mod peers;
 mod pins;
 mod plane;
@@ -135,6 +136,7 @@ pub use blockraft_member::{
 };
 pub use blockraft_transport::CertificateEnds;
 pub use blockraft_wire::client::graph::{PinExtent, Sweep};
+pub use blockraft_wire::client::{NodeHealth, ScrubCursor, StoreHealth};
 pub use blockraft_wire::client::{OpenImport, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
 pub use gc::collection::Survey;
 pub use gc::collection_policy::{CollectionMode, CollectionPolicy};

@@ -35,6 +35,7 @@ use crate::peers::releases::Releases;
 use crate::peers::requests::Requests;
 use crate::peers::rollback_guard::RollbackGuard;
 use crate::plane::block_writes::{close_at_stop, write_at_stop};
+use crate::plane::gauges::Gauges;
 use crate::read::batch::ReadBatch;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
@@ -65,6 +66,7 @@ pub(crate) struct Shared {
     pub(crate) writer: Writer,
     pub(crate) reader: Reader,
     pub(crate) copies: Arc<Copies>,
+    pub(crate) gauges: Arc<Gauges>,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,

@@ -50,6 +50,7 @@ use crate::pins::pin_watch::finish_releases;
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
+use crate::plane::gauges::Gauges;
 use crate::plane::group_gate::{GroupGate, Inputs};
 use crate::plane::log_holds::LogHolds;
 use crate::plane::log_repair::LogRepair;
@@ -233,6 +234,7 @@ struct DataPlane {
     applied_feed: Arc<AppliedFeed<VouchedBlock>>,
     inputs: mpsc::UnboundedReceiver<Input<VouchedBlock>>,
     effects: EffectReceiver,
+    gauges: Arc<Gauges>,
     status: watch::Receiver<Status>,
     named: Vec<Spoken>,
     is_in_doubt: bool,
@@ -254,6 +256,7 @@ impl Wiring {
             applied_feed: assembly.told,
             inputs: assembly.tellings,
             effects,
+            gauges: Arc::clone(&gate.gauges),
             status: assembly.exchange_status,
             named: assembly.named,
             is_in_doubt: assembly.is_in_doubt,
@@ -314,7 +317,7 @@ impl Wiring {
         let collection = Arc::new(Collection::begin());
         let reader = self.reader(&driver, config, Arc::clone(&collection), (rounds, renewals));
         let (work_token, work_tracker) = WorkTracker::new();
-        let exchange = data_plane.status.clone();
+        let (exchange, gauges) = (data_plane.status.clone(), Arc::clone(&data_plane.gauges));
         let copies = Arc::new(Copies::new(reader.clone()));
         if data_plane.is_in_doubt {
             reader.scrub.send_modify(|state| state.kept.note_damage());
@@ -365,6 +368,7 @@ impl Wiring {
             writer,
             reader,
             copies,
+            gauges,
             rows,
             transport,
             blocks,
@@ -444,7 +448,7 @@ impl Wiring {
         work_token: &WorkToken,
         genesis: Membership,
     ) -> Vec<JoinHandle<()>> {
-        let DataPlane { importer, applied_feed, mut inputs, effects, named, .. } = data_plane;
+        let DataPlane { importer, applied_feed, mut inputs, effects, gauges, named, .. } = data_plane;
         let (imports, import_jobs) = mpsc::unbounded_channel();
         let plane = Plane {
             work_token: work_token.clone(),
@@ -477,7 +481,7 @@ impl Wiring {
         };
         vec![
             tokio::spawn(plane.run(effects)),
-            tokio::spawn(import_all(work_token.clone(), importer, import_jobs, driver.clone())),
+            tokio::spawn(import_all(work_token.clone(), importer, import_jobs, driver.clone(), gauges)),
             tokio::spawn(tell),
             tokio::spawn(work_token.clone().at(log_repair.run(named))),
         ]

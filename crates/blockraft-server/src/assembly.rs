@@ -51,12 +51,12 @@ pub(crate) async fn assemble(
     let file = &directory.identity;
     let config = node_config(directory, settings)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
-    let Stores { log, blocks, table, record, has_damage } =
+    let Stores { log, blocks, table, record, damage } =
         Stores::open(directory, custom.stores, &config, settings.disk_reserve_bytes).await?;
     let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
-    if has_damage {
+    checkpoint.note_report(damage.as_deref());
+    if damage.is_some() {
         // The store may not report the damage again, and this start may still fail.
-        checkpoint.note_damage();
         scrub_file.write(checkpoint.clone()).await;
     }
 

@@ -22,6 +22,7 @@
 mod answer_room;
 mod dumps;
 mod graphs;
+mod inspections;
 mod names;
 mod operations;
 mod pin_lists;

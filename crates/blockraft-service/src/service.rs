@@ -6,8 +6,8 @@ use std::time::Duration;
 use blockraft_node::Node;
 use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
 use blockraft_wire::client::{
-    DumpOperation, GiveUpReason, GraphRequest, PutProgress, PutProgressRequest, PutTimesRequest, Refusal, Request,
-    Response,
+    DumpOperation, GiveUpReason, GraphRequest, Inspection, PutProgress, PutProgressRequest, PutTimesRequest, Refusal,
+    Request, Response,
 };
 use blockraft_wire::frame::{DecodeError, EncodeError, Frame};
 use bytes::Bytes;
@@ -18,6 +18,7 @@ use tracing::{debug, error};
 use crate::answer_room::{AnswerRoom, Share};
 use crate::dumps;
 use crate::graphs;
+use crate::inspections;
 use crate::operations;
 use crate::served::{About, Served};
 
@@ -106,6 +107,9 @@ impl Service {
                 Err(_) => {
                     if let Ok(operation) = DumpOperation::decode_parts(head.clone(), tail.clone()) {
                         return Answering::of(dumps::answer(&self.served, client, &mut share, operation).await, share);
+                    }
+                    if let Ok(request) = Inspection::decode_parts(head.clone(), tail.clone()) {
+                        return Answering::of(inspections::perform(&self.served.node, client, request).await, share);
                     }
                     if let Ok(request) = PutProgressRequest::decode_parts(head, tail) {
                         let delivered_bytes = self.served.node.put_progress(&request.multihashes);

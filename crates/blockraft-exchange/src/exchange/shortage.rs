@@ -1,5 +1,7 @@
 //! A lack of room, in this node's store and in the stores of its peers.
 
+use blockraft_types::NodeId;
+
 use crate::effect::{Effect, Space};
 use crate::exchange::Exchange;
 use crate::ledger::record::Waiter;
@@ -29,6 +31,12 @@ impl<P: Payload> Exchange<P> {
     #[must_use]
     pub const fn lacks_room(&self) -> bool {
         self.is_full() || self.room_watch.has_shortage()
+    }
+
+    /// The peers that report a full store.
+    #[must_use]
+    pub fn full_peers(&self) -> Vec<NodeId> {
+        self.room_watch.full_peers(self.now)
     }
 
     /// Whether a quorum remains without this node and without the peers that report a full store.

@@ -4,6 +4,7 @@
 //! wake-ups, and are copied less often.
 
 use core::fmt;
+use std::sync::Arc;
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;
@@ -15,6 +16,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use crate::plane::effect_queue::{self, EffectReceiver, EffectSender};
+use crate::plane::gauges::Gauges;
 use crate::plane::log_holds::LogHolds;
 
 /// Inputs for the data plane that take one place in the loop's queue.
@@ -50,6 +52,7 @@ pub(crate) struct GroupGate {
     channel: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
     effects: EffectSender,
     holds: LogHolds,
+    pub(crate) gauges: Arc<Gauges>,
 }
 
 impl GroupGate {
@@ -60,7 +63,7 @@ impl GroupGate {
         holds: LogHolds,
     ) -> (Self, EffectReceiver) {
         let (effects, receiver) = effect_queue::new();
-        let mut gate = Self { gate, channel, effects, holds };
+        let mut gate = Self { gate, channel, effects, holds, gauges: Arc::default() };
         // The replay of the log has left effects.
         gate.forward_effects();
         (gate, receiver)
@@ -95,6 +98,7 @@ impl AppendGate for GroupGate {
     }
 
     fn tick(&mut self) -> GateChanges {
+        *self.gauges.full_peers.lock() = self.gate.full_peers();
         self.call(NodeGate::tick)
     }
 

@@ -22,6 +22,7 @@ use tokio::sync::oneshot;
 use tracing::{error, info};
 
 use crate::driver::NodeDriver;
+use crate::plane::gauges::Gauges;
 use crate::work_tracker::WorkToken;
 
 /// Snapshots held open for other members.
@@ -136,8 +137,10 @@ pub(crate) async fn import_all(
     mut importer: SnapshotImporter<Arc<dyn Table>>,
     mut jobs: UnboundedReceiver<Job>,
     driver: NodeDriver,
+    gauges: Arc<Gauges>,
 ) {
     while let Some(job) = jobs.recv().await {
+        gauges.count(&job);
         let work_token = work_token.clone();
         let work = tokio::task::spawn_blocking(move || {
             let done = perform_for(&mut importer, job);

@@ -18,6 +18,8 @@ pub struct ScrubCheckpoint {
     pub(crate) unrepairable: BTreeSet<Multihash>,
     /// Whether `unrepairable` had no room for a block, which only another pass can find again.
     pub(crate) has_overflowed: bool,
+    /// The CRC-32C of the damage that the block store reported at the last start.
+    pub(crate) reported: Option<u32>,
 }
 
 /// A pass under way.
@@ -52,6 +54,18 @@ impl ScrubCheckpoint {
         self.pass = Some(Pass::new(PassKind::Presence));
     }
 
+    /// Notes the damage that the block store reports at a start, in any wording that tells one damage from another.
+    ///
+    /// Only a report other than that of the previous start [begins a pass](Self::note_damage): a gap in a segment
+    /// outlasts the repair of its blocks.
+    pub fn note_report(&mut self, damage: Option<&str>) {
+        let reported = damage.map(|damage| crc32c::crc32c(damage.as_bytes()));
+        if reported.is_some() && reported != self.reported {
+            self.note_damage();
+        }
+        self.reported = reported;
+    }
+
     /// The checkpoint as bytes, with a version and a checksum.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
@@ -69,6 +83,7 @@ impl ScrubCheckpoint {
         lines.extend(self.queued.iter().map(|name| format!("queued {name}")));
         lines.extend(self.unrepairable.iter().map(|name| format!("unrepairable {name}")));
         lines.extend(self.has_overflowed.then(|| "overflowed".to_owned()));
+        lines.extend(self.reported.map(|sum| format!("reported {sum}")));
         let text = lines.join("\n");
         format!("{text}\n{}\n", checksum(&text)).into_bytes()
     }
@@ -102,6 +117,7 @@ impl ScrubCheckpoint {
                 ["unrepairable", name] => {
                     read.unrepairable.insert(name.parse().ok()?);
                 }
+                ["reported", sum] => read.reported = Some(sum.parse().ok()?),
                 ["overflowed"] => read.has_overflowed = true,
                 _ => return None,
             }

@@ -3,6 +3,7 @@
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_member::consistency::Consistency;
+use blockraft_wire::client::ScrubCursor;
 use futures::stream::{self, StreamExt, TryStreamExt};
 
 use crate::node::Node;
@@ -44,7 +45,14 @@ impl Node {
 
     /// A full pass at the caller's pace, without the policy's rate. Dropping the run ends the pass.
     pub fn scrub_now(&self) -> ScrubRun {
-        ScrubRun { node: self.clone(), begun: now(), checked: 0, after: None, has_ended: false }
+        let mut cursor = ScrubCursor::default();
+        cursor.begun = now();
+        self.scrub_from(cursor)
+    }
+
+    /// Goes on with a pass from the [cursor](ScrubRun::cursor) of an earlier run at this node.
+    pub fn scrub_from(&self, cursor: ScrubCursor) -> ScrubRun {
+        ScrubRun { node: self.clone(), cursor: Some(cursor) }
     }
 }
 
@@ -53,10 +61,7 @@ impl Node {
 #[must_use = "a run does nothing until `step` is awaited"]
 pub struct ScrubRun {
     node: Node,
-    begun: u64,
-    checked: u64,
-    after: Option<Multihash>,
-    has_ended: bool,
+    cursor: Option<ScrubCursor>,
 }
 
 /// The result of a step of a [`ScrubRun`].
@@ -72,29 +77,41 @@ pub struct ScrubStep {
 }
 
 impl ScrubRun {
-    /// Checks and repairs up to 1,000 further blocks; `None` after the last step.
+    /// The position of the run; `None` after the last step.
+    #[must_use]
+    pub const fn cursor(&self) -> Option<ScrubCursor> {
+        self.cursor
+    }
+
+    /// Checks and repairs up to 1,000 further blocks, fewer if they are large or bad; `None` after the last step.
     ///
     /// # Errors
     /// As [`Node::list`]. After an error or a cancellation, the next call repeats the step.
     pub async fn step(&mut self) -> Result<Option<ScrubStep>, ReadError> {
-        if self.has_ended {
-            return Ok(None);
-        }
+        let Some(mut cursor) = self.cursor else { return Ok(None) };
         let copies = &*self.node.shared.copies;
-        let page = self.node.list(self.after, LIST_LIMIT_MAX, Consistency::default()).await?.value;
-        let (mut rest, mut checks) = (page.entries.as_slice(), Vec::new());
-        while !rest.is_empty() {
+        let page = self.node.list(cursor.after, LIST_LIMIT_MAX, Consistency::default()).await?.value;
+        let (mut rest, mut checks, mut bytes) = (page.entries.as_slice(), Vec::new(), 0);
+        while !rest.is_empty() && bytes < STEP_BYTES {
             let (batch, behind) = Depth::Hash.batch(rest);
-            checks.push(copies.check(batch, Depth::Hash));
+            checks.push(async move { copies.check(batch, Depth::Hash).await.map(|bad| (batch.len(), bad)) });
+            bytes += batch.iter().map(|(_, row)| Depth::Hash.cost(row)).sum::<u64>();
             rest = behind;
         }
-        let bad = stream::iter(checks).buffered(SIDE_BY_SIDE).try_concat().await?;
+        let (mut checks, mut checked, mut bad) = (stream::iter(checks).buffered(SIDE_BY_SIDE), 0, Vec::new());
+        while bad.len() < STEP_REPAIRS
+            && let Some((blocks, found)) = checks.try_next().await?
+        {
+            checked += blocks;
+            bad.extend(found);
+        }
+        drop(checks);
         let repair = |name: Multihash| async move {
             copies.reader.scrub.send_modify(|state| state.found_if_room(name));
             (name, copies.repair(name).await)
         };
-        let mut repairs = stream::iter(bad).map(repair).buffer_unordered(SIDE_BY_SIDE);
-        let mut step = ScrubStep { checked: page.entries.len() as u64, ..ScrubStep::default() };
+        let mut repairs = stream::iter(bad).map(repair).buffer_unordered(STEP_REPAIRS);
+        let mut step = ScrubStep { checked: checked as u64, ..ScrubStep::default() };
         while let Some((name, verdict)) = repairs.next().await {
             match verdict? {
                 Verdict::Whole => step.repaired += 1,
@@ -103,14 +120,20 @@ impl ScrubRun {
             }
         }
         step.unrepairable.sort_unstable();
-        self.checked += step.checked;
-        (self.after, self.has_ended) = (page.next, page.next.is_none());
-        if self.has_ended {
-            copies.reader.scrub.send_modify(|state| state.note_full_pass((self.begun, now()), self.checked));
+        let (done, rest) = page.entries.split_at(checked);
+        cursor.checked = cursor.checked.saturating_add(step.checked);
+        cursor.after = if rest.is_empty() { page.next } else { done.last().map(|(name, _)| *name) };
+        self.cursor = cursor.after.is_some().then_some(cursor);
+        if self.cursor.is_none() {
+            copies.reader.scrub.send_modify(|state| state.note_full_pass((cursor.begun, now()), cursor.checked));
         }
         Ok(Some(step))
     }
 }
 
-/// Batches or repairs of a run at once.
+/// A step ends with the batch that reaches this cost, or this number of bad copies: a client waits for each step.
+const STEP_BYTES: u64 = 64 << 20;
+const STEP_REPAIRS: usize = 48;
+
+/// Batches of a run at once.
 const SIDE_BY_SIDE: usize = 8;

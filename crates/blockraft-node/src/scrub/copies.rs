@@ -1,12 +1,15 @@
 //! Checks and repairs of this node's copies, for passes in the background and on request.
 
+use core::error::Error;
+use core::iter::successors;
 use core::time::Duration;
 
 use blockraft_blocks::store::ReadError as StoreError;
 use blockraft_blocks::{Lookup, Multihash};
 use blockraft_catalog::Row;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
+use tracing::warn;
 
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
@@ -56,7 +59,11 @@ impl Copies {
     /// Checks a batch, and returns the names of the bad copies.
     pub(crate) async fn check(&self, batch: &Rows, depth: Depth) -> Result<Vec<Multihash>, ReadError> {
         let state = &self.reader.scrub;
-        let passed = self.probe(batch.iter().map(|(name, _)| *name).collect(), depth).await?;
+        let passed = match self.probe(batch.iter().map(|(name, _)| *name).collect(), depth).await {
+            // One unreadable copy fails the whole batch.
+            Err(ReadError::Storage { .. }) => vec![false; batch.len()],
+            passed => passed?,
+        };
         let mut bad = Vec::new();
         for (&(name, _), has_passed) in batch.iter().zip(passed) {
             if !has_passed && self.judge(name).await? == Verdict::Bad {
@@ -97,8 +104,7 @@ impl Copies {
     /// Checks one copy, which may be deleted meanwhile, or be on its way from the log into the store.
     pub(crate) async fn judge(&self, name: Multihash) -> Result<Verdict, ReadError> {
         let inline = &self.reader.inline;
-        let is_whole =
-            inline.holds(&name) || self.probe(vec![name], Depth::Hash).await? == [true] || inline.holds(&name);
+        let is_whole = inline.holds(&name) || self.is_whole(name).await? || inline.holds(&name);
         Ok(match self.reader.look(name)?.value {
             None => Verdict::Deleted,
             Some(_) if is_whole => Verdict::Whole,
@@ -106,11 +112,44 @@ impl Copies {
         })
     }
 
-    /// Whether each copy passes; none does if the store fails to read in time.
+    /// Reads and hashes one copy.
     ///
-    /// A store on a disk reads and hashes on its own threads.
+    /// An error of the store makes a copy bad only if the error repeats after the store has read another copy, as with
+    /// a bad sector. A timeout never does.
+    async fn is_whole(&self, name: Multihash) -> Result<bool, ReadError> {
+        if let Ok(passed) = self.read(vec![name], Depth::Hash).await? {
+            return Ok(passed == [true]);
+        }
+        sleep(REREAD_PAUSE).await;
+        let store_works = self.reads_another(name).await?;
+        match self.read(vec![name], Depth::Hash).await? {
+            Ok(passed) => Ok(passed == [true]),
+            Err(error) if store_works => {
+                warn!(block = %name, error = &error as &dyn Error, "scrub_read_failed");
+                Ok(false)
+            }
+            Err(error) => Err(storage(&error)),
+        }
+    }
+
+    async fn reads_another(&self, name: Multihash) -> Result<bool, ReadError> {
+        let rows = self.reader.read_aside(|rows| rows.list(None, CONTROLS_MAX)).await?.value.rows;
+        for (other, _) in rows {
+            if other != name && self.read(vec![other], Depth::Hash).await?.is_ok_and(|passed| passed == [true]) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether each copy passes.
     pub(crate) async fn probe(&self, names: Vec<Multihash>, depth: Depth) -> Result<Vec<bool>, ReadError> {
-        let (blocks, count) = (&self.reader.blocks, names.len());
+        self.read(names, depth).await?.map_err(|error| storage(&error))
+    }
+
+    /// The store's answer, if there is one in time. A store on a disk reads and hashes on its own threads.
+    async fn read(&self, names: Vec<Multihash>, depth: Depth) -> Result<Result<Vec<bool>, StoreError>, ReadError> {
+        let blocks = &self.reader.blocks;
         let read = async move {
             let is_whole = |copy: &Lookup| matches!(copy, Lookup::Present(_));
             match depth {
@@ -119,12 +158,22 @@ impl Copies {
             }
         };
         match timeout_at(self.reader.deadline(), read).await {
-            Ok(Ok(passed)) => Ok(passed),
             Ok(Err(StoreError::Closed)) => Err(ReadError::Stopping),
-            Ok(Err(_)) | Err(_) => Ok(vec![false; count]),
+            Ok(answer) => Ok(answer),
+            Err(_) => Err(ReadError::Storage { what: "the block store didn't answer a read in time".to_owned() }),
         }
     }
 }
+
+fn storage(error: &(dyn Error + 'static)) -> ReadError {
+    let causes: Vec<_> = successors(Some(error), |&error| error.source()).map(ToString::to_string).collect();
+    ReadError::Storage { what: causes.join(": ") }
+}
+
+const REREAD_PAUSE: Duration = Duration::from_millis(20);
+
+/// The other copies that are tried to tell a failing store from an unreadable copy.
+const CONTROLS_MAX: usize = 32;
 
 /// Less than the data plane's limit, since reads and the log need repairs as well.
 const REPAIRS_MAX: usize = 64;

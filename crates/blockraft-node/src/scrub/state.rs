@@ -5,6 +5,7 @@ use core::time::Duration;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::Multihash;
+use blockraft_wire::client::NodeHealth;
 use tracing::{info, warn};
 
 use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
@@ -83,11 +84,23 @@ impl State {
         }
     }
 
+    /// Fills in the scrub's part of a node's health.
+    pub(crate) fn report(&self, health: &mut NodeHealth) {
+        let kept = &self.kept;
+        (health.damaged, health.repaired) = (self.damaged, self.repaired);
+        health.unrepairable = kept.unrepairable.len() as u64;
+        let is_searching = kept.has_overflowed || kept.pass.is_some_and(|pass| pass.kind == PassKind::Presence);
+        health.lacks_copies = is_searching || !kept.queued.is_empty() || !kept.unrepairable.is_empty();
+        health.last_scrub = kept.last.map(|(_, ended)| ended);
+        health.scrub_blocks = kept.pass.map(|pass| pass.checked);
+    }
+
     /// Adds the state of an earlier process. A pass for damage at this start takes precedence.
     pub(crate) fn resume(&mut self, earlier: ScrubCheckpoint) {
         let kept = &mut self.kept;
         kept.pass = kept.pass.filter(|pass| pass.kind != PassKind::Periodic).or(earlier.pass);
         kept.last = kept.last.or(earlier.last);
+        kept.reported = earlier.reported;
         kept.has_overflowed |= earlier.has_overflowed;
         kept.queued.extend(earlier.queued);
         for name in earlier.unrepairable {

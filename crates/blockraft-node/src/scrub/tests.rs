@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
+use blockraft_blocks::store::{DeleteOutcome, Page, PutOutcome, ReadError, WriteError};
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup, MemoryStore, Multihash};
 use blockraft_catalog::MemoryTable;
 use blockraft_log::MemoryDisk;
@@ -11,6 +12,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use futures::future::join_all;
+use parking_lot::Mutex;
 use tokio::time::{Instant, interval};
 
 use crate::node::Node;
@@ -37,6 +39,14 @@ async fn until(holds: impl AsyncFn() -> bool) {
 
 /// Members that all have `blocks` blocks of 32 KiB.
 async fn cluster(members: u64, blocks: usize) -> (Vec<Node>, Vec<Arc<MemoryStore>>) {
+    cluster_over(members, blocks, |store| store).await
+}
+
+async fn cluster_over(
+    members: u64,
+    blocks: usize,
+    wrap: impl Fn(Arc<dyn BlockStore>) -> Arc<dyn BlockStore>,
+) -> (Vec<Node>, Vec<Arc<MemoryStore>>) {
     let (network, incarnation) = (Network::new(), Incarnation::from_bytes([1; 16]));
     let ids = || (1..=members).map(NodeId);
     let (mut nodes, mut stores) = (Vec::new(), Vec::new());
@@ -50,6 +60,7 @@ async fn cluster(members: u64, blocks: usize) -> (Vec<Node>, Vec<Arc<MemoryStore
         ids().filter(|peer| *peer != node).for_each(|peer| transport.set_peer(peer, Some(network.address())));
         let blocks = Arc::new(MemoryStore::new());
         stores.push(Arc::clone(&blocks));
+        let blocks = wrap(blocks);
         let parts =
             Parts { log: Box::new(MemoryDisk::new().open()), transport, blocks, table: Arc::new(MemoryTable::new()) };
         nodes.push(start(config, parts).await.expect("started"));
@@ -127,6 +138,96 @@ async fn a_read_and_a_run_report_the_damage_that_they_find() {
     node.shutdown().await;
 }
 
+#[tokio::test]
+async fn short_steps_over_many_bad_copies_skip_no_block() {
+    let (nodes, stores) = cluster(1, 100).await;
+    assert!(!nodes[0].health().await.lacks_copies);
+    assert!((0..100).all(|number| stores[0].damage(&name(number))));
+    let (mut cursor, mut steps) = (nodes[0].scrub_now().cursor(), Vec::new());
+    while let Some(from) = cursor {
+        let mut run = nodes[0].scrub_from(from);
+        steps.push(run.step().await.expect("checked").expect("a step").unrepairable.len());
+        cursor = run.cursor();
+    }
+    let health = nodes[0].health().await;
+    assert_eq!((steps, health.unrepairable, health.lacks_copies), (vec![48, 48, 4], 100, true));
+    nodes[0].shutdown().await;
+}
+
+/// A store in which each entry of the list fails one read of that block.
+#[derive(Debug)]
+struct Unreadable(Arc<dyn BlockStore>, Arc<Mutex<Vec<Multihash>>>);
+
+#[async_trait::async_trait]
+impl BlockStore for Unreadable {
+    async fn get_many(&self, names: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
+        if self.1.lock().extract_if(.., |name| names.contains(name)).next().is_some() {
+            return Err(ReadError::Failed {
+                attempt: "read".to_owned(),
+                source: Arc::new(std::io::Error::other("loose cable")),
+            });
+        }
+        self.0.get_many(names).await
+    }
+
+    async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
+        self.0.put_many(blocks).await
+    }
+
+    async fn stat_many(&self, names: &[Multihash]) -> Result<Vec<Option<u32>>, ReadError> {
+        self.0.stat_many(names).await
+    }
+
+    async fn delete_many(&self, names: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
+        self.0.delete_many(names).await
+    }
+
+    async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
+        self.0.list(after, limit).await
+    }
+
+    async fn count(&self) -> Result<u64, ReadError> {
+        self.0.count().await
+    }
+
+    async fn flush(&self) -> Result<(), WriteError> {
+        self.0.flush().await
+    }
+
+    async fn close(&self) -> Result<(), WriteError> {
+        self.0.close().await
+    }
+}
+
+#[tokio::test]
+async fn only_a_lasting_error_of_one_copy_is_damage() {
+    let failures = Arc::new(Mutex::new(Vec::new()));
+    let node = cluster_over(1, 2, |store| Arc::new(Unreadable(store, Arc::clone(&failures)))).await.0.remove(0);
+    let step = async |failing| {
+        *failures.lock() = failing;
+        node.scrub_now().step().await.map(|step| step.expect("a step").unrepairable)
+    };
+    assert_eq!(step(vec![name(0); 2]).await, Ok(Vec::new()));
+    let outage = step([name(0), name(1)].repeat(1_000)).await.expect_err("no read works");
+    assert!(outage.to_string().ends_with("loose cable"), "{outage}");
+    assert_eq!(node.scrub_status().damaged, 0);
+    assert_eq!(step(vec![name(0); 1_000]).await, Ok(vec![name(0)]));
+    node.shutdown().await;
+}
+
+#[test]
+fn only_new_damage_begins_a_pass_at_a_start() {
+    let mut kept = ScrubCheckpoint::default();
+    for (damage, begins) in [(Some("a"), true), (Some("a"), false), (Some("b"), true), (None, false), (Some("b"), true)]
+    {
+        kept.note_report(damage);
+        let mut state = State::new();
+        state.resume(kept);
+        assert_eq!(state.kept.pass.take().is_some(), begins, "{damage:?}");
+        kept = ScrubCheckpoint::decode(&state.kept.encode()).expect("whole");
+    }
+}
+
 #[test]
 fn a_pass_is_due_after_the_period_or_when_the_clock_went_back() {
     for (period, now, is_due) in
@@ -159,6 +260,7 @@ fn a_checkpoint_has_golden_bytes_and_any_damage_is_noticed() {
         queued: [name(2)].into(),
         unrepairable: [name(3)].into(),
         has_overflowed: true,
+        reported: None,
     };
     let golden = "blockraft scrub 1\n\
         pass urgent 3 4\n\

@@ -1,7 +1,6 @@
 //! Opens the log, the catalog's table and the block store of a data directory.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context, anyhow};
 use blockraft_blocks::BlockStore;
@@ -27,8 +26,8 @@ pub(crate) struct Stores {
     pub(crate) table: Arc<dyn Table>,
     /// To be marked as used once the node has started.
     pub(crate) record: Option<Record>,
-    /// Whether the block store reported damage when it was opened.
-    pub(crate) has_damage: bool,
+    /// The damage that the block store reported when it was opened.
+    pub(crate) damage: Option<String>,
 }
 
 impl Stores {
@@ -57,12 +56,12 @@ impl Stores {
                  log of the earlier starts, or replace the member"
             )));
         }
-        let has_damage = Arc::new(AtomicBool::new(false));
-        let flag = Arc::clone(&has_damage);
+        let damage = Arc::new(OnceLock::new());
+        let report = Arc::clone(&damage);
         let blocks = opening
-            .store("blocks", blocks, move |directory| open_blocks(directory, files, reserve_bytes, &flag))
+            .store("blocks", blocks, move |directory| open_blocks(directory, files, reserve_bytes, &report))
             .await?;
-        Ok(Self { log, blocks, table, record, has_damage: has_damage.load(Ordering::Relaxed) })
+        Ok(Self { log, blocks, table, record, damage: damage.get().cloned() })
     }
 }
 
@@ -109,13 +108,16 @@ fn open_blocks(
     directory: &DataDir,
     files: OpenFiles,
     reserve_bytes: Option<u64>,
-    has_damage: &AtomicBool,
+    report: &OnceLock<String>,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
     let defaults = SegmentOptions::default();
     let options = SegmentOptions { reserve_bytes: reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
     let blocks = SegmentStore::open_existing_bounded(directory.blocks(), options, files.store())
         .context("opening the block store")?;
-    has_damage.store(warn_of_damage(blocks.recovered()), Ordering::Relaxed);
+    if warn_of_damage(blocks.recovered()) {
+        let Recovered { damaged, gaps, lost_segments, .. } = blocks.recovered();
+        report.get_or_init(|| format!("{damaged:?} {gaps:?} {lost_segments:?}"));
+    }
     Ok(Arc::new(blocks))
 }
 

@@ -11,6 +11,7 @@ use crate::change::WireChange;
 use crate::client::consistency::Consistency;
 use crate::client::dump::DumpOperation;
 use crate::client::graph::GraphOperation;
+use crate::client::inspection::Inspection;
 use crate::client::limits::BLOCKS_MAX;
 use crate::frame::{self, DecodeError, EncodeError, Frame};
 use crate::header::BodyReader;
@@ -223,6 +224,8 @@ pub(super) enum WireOperation {
     },
     /// A request with frames of its own.
     Dump(DumpOperation),
+    /// A request with a type of its own.
+    Inspection(Inspection),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -277,7 +280,9 @@ impl WireOperation {
             Self::ChangeMembers(change) => Operation::ChangeMembers(change.change()),
             Self::OpenSession => Operation::OpenSession,
             Self::DeleteInSession { turn, multihashes } => Operation::DeleteInSession { turn, multihashes },
-            Self::PutTimes | Self::Graph(_) | Self::PutProgress { .. } | Self::Dump(_) => return None,
+            Self::PutTimes | Self::Graph(_) | Self::PutProgress { .. } | Self::Dump(_) | Self::Inspection(_) => {
+                return None;
+            }
         })
     }
 
@@ -292,6 +297,7 @@ impl WireOperation {
             Self::List { .. }
             | Self::Status
             | Self::ChangeMembers(_)
+            | Self::Inspection(_)
             | Self::OpenSession
             | Self::Dump(_)
             | Self::PutTimes

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::bounded;
 use crate::client::dump::WireDumpAnswer;
 use crate::client::graph::GraphAnswer;
+use crate::client::inspection::InspectionAnswer;
 use crate::client::limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
 use crate::client::put_times::PutTimes;
 use crate::client::refusal::Refusal;
@@ -248,6 +249,8 @@ pub(super) enum WireAnswer {
     },
     /// An answer with a type of its own.
     Dump(WireDumpAnswer),
+    /// An answer with a type of its own.
+    Inspection(InspectionAnswer),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -297,7 +300,9 @@ impl WireAnswer {
             Self::Status(status) => Answer::Status(status),
             Self::ChangeMembers { outcome } => Answer::ChangeMembers { outcome },
             Self::SessionOpened { session } => Answer::SessionOpened { session },
-            Self::PutTimes(_) | Self::Graph(_) | Self::PutProgress { .. } | Self::Dump(_) => return None,
+            Self::PutTimes(_) | Self::Graph(_) | Self::PutProgress { .. } | Self::Dump(_) | Self::Inspection(_) => {
+                return None;
+            }
         })
     }
 }

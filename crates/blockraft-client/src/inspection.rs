@@ -1,0 +1,96 @@
+//! Asking one node about its own disk: health and scrub.
+
+use std::time::Duration;
+
+use blockraft_types::NodeId;
+use blockraft_wire::client::{
+    GiveUpReason, Inspection, InspectionAnswer, NodeHealth, Refusal, Response, ScrubCursor, ScrubPage,
+};
+use thiserror::Error;
+use tokio::time::timeout;
+
+use crate::client::Client;
+use crate::unavailable::Trouble;
+
+/// Why a node told nothing about its disk.
+#[derive(Clone, Debug, Error)]
+#[non_exhaustive]
+pub enum InspectError {
+    /// The client doesn't know the node.
+    #[error("the client knows no such member")]
+    UnknownNode,
+    /// The node's release doesn't know the request.
+    #[error("the node runs an older release; upgrade the node first")]
+    OldRelease,
+    /// The request is for the administrator alone.
+    #[error("only the client `admin` may ask this")]
+    Forbidden,
+    /// The node gave no usable answer. The request is safe to repeat.
+    #[error(transparent)]
+    Unavailable(#[from] Trouble),
+    /// The node tried and failed. The request is safe to repeat.
+    #[error("{cause}")]
+    Failed {
+        /// The node's own words.
+        cause: String,
+    },
+}
+
+impl Client {
+    /// The health of one node's disk and copies; no other node is asked.
+    ///
+    /// # Errors
+    ///
+    /// [`InspectError`], after [`connect_time_max`](crate::ClientOptions::connect_time_max) at the latest.
+    pub async fn health_of(&self, node: NodeId) -> Result<NodeHealth, InspectError> {
+        match self.inspect(node, Inspection::Health, self.pool.options.connect_time_max).await? {
+            InspectionAnswer::Health(health) => Ok(health),
+            _ => Err(Trouble::Malformed.into()),
+        }
+    }
+
+    /// Lets one node hash its next copies, and repair the bad ones from other members. For the client `admin` alone.
+    ///
+    /// `cursor` is `None` at first, then the `next` of that node's previous page. A pass ends when no further step is
+    /// asked for.
+    ///
+    /// # Errors
+    ///
+    /// [`InspectError`], at the latest a minute after [`request_time_max`](crate::ClientOptions::request_time_max).
+    pub async fn scrub(&self, node: NodeId, cursor: Option<ScrubCursor>) -> Result<ScrubPage, InspectError> {
+        let time_max = self.pool.options.request_time_max.saturating_add(REPAIRS_TIME);
+        // A pass that doesn't advance would never end.
+        let advances = |next: ScrubCursor| cursor.and_then(|cursor| cursor.after) != next.after;
+        match self.inspect(node, Inspection::Scrub(cursor), time_max).await? {
+            InspectionAnswer::Scrubbed(page) if page.next.is_none_or(advances) => Ok(page),
+            InspectionAnswer::Failed(cause) => Err(InspectError::Failed { cause }),
+            _ => Err(Trouble::Malformed.into()),
+        }
+    }
+
+    async fn inspect(
+        &self,
+        node: NodeId,
+        request: Inspection,
+        time_max: Duration,
+    ) -> Result<InspectionAnswer, InspectError> {
+        let slot = self.pool.roster.slot(node).ok_or(InspectError::UnknownNode)?;
+        let (head, tail) = request.encode().map_err(|_| Trouble::Malformed)?.into_parts();
+        let asking = async {
+            let link = slot.link(self.pool.options.connect_time_max).await?;
+            link.request(head, tail).await.map_err(|_| link.silence())
+        };
+        let (head, tail) = timeout(time_max, asking).await.unwrap_or(Err(Trouble::NoAnswer))?;
+        InspectionAnswer::decode_parts(head.clone(), tail.clone()).map_err(|_| {
+            match Response::decode_parts(head, tail) {
+                Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed })) => InspectError::OldRelease,
+                Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden })) => InspectError::Forbidden,
+                Ok(Response::Refused(refusal)) => Trouble::Refused(refusal).into(),
+                Ok(Response::Answered { .. }) | Err(_) => Trouble::Malformed.into(),
+            }
+        })
+    }
+}
+
+/// How long the repairs of a step may wait for copies that no member has.
+const REPAIRS_TIME: Duration = Duration::from_secs(60);

@@ -1,0 +1,31 @@
+//! Requests about this node's own disk.
+
+use blockraft_node::Node;
+use blockraft_transport_quic::ClientName;
+use blockraft_wire::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};
+use blockraft_wire::frame::{EncodeError, Frame};
+
+use crate::operations::ADMINISTRATOR;
+
+/// The frame of the answer, or of a refusal.
+pub(crate) async fn perform(node: &Node, client: &ClientName, inspection: Inspection) -> Result<Frame, EncodeError> {
+    let refuse = |reason| Response::Refused(Refusal::GiveUp { reason }).encode();
+    match inspection {
+        Inspection::Health => InspectionAnswer::Health(node.health().await).encode(),
+        Inspection::Scrub(_) if client.as_str() != ADMINISTRATOR => refuse(GiveUpReason::Forbidden),
+        Inspection::Scrub(cursor) => Box::pin(scrub(node, cursor)).await.encode(),
+        _ => refuse(GiveUpReason::Malformed),
+    }
+}
+
+async fn scrub(node: &Node, cursor: Option<ScrubCursor>) -> InspectionAnswer {
+    let mut run = cursor.map_or_else(|| node.scrub_now(), |cursor| node.scrub_from(cursor));
+    let step = match run.step().await {
+        Ok(step) => step.unwrap_or_default(),
+        Err(error) => return InspectionAnswer::failed(&error.to_string()),
+    };
+    let mut page = ScrubPage::default();
+    (page.checked, page.repaired) = (step.checked, step.repaired);
+    (page.unrepairable, page.next) = (step.unrepairable, run.cursor());
+    InspectionAnswer::Scrubbed(page)
+}

@@ -1,0 +1,102 @@
+//! The health of a node's disk and copies.
+//!
+//! The format is a list of optional numbers. A later release appends numbers, which this release skips.
+
+use serde::{Deserialize, Serialize};
+
+use crate::bounded;
+
+/// The health of a node's disk and copies, in the node's own view.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Numbers", into = "Numbers")]
+#[non_exhaustive]
+pub struct NodeHealth {
+    /// Whether the block store takes writes.
+    pub store: StoreHealth,
+    /// The free bytes of the disk, with the store's reserve; `None` if the store doesn't tell in time.
+    pub free_bytes: Option<u64>,
+    /// Damaged or missing copies found since the node's start.
+    pub damaged: u64,
+    /// Such copies that are whole again.
+    pub repaired: u64,
+    /// Blocks for which no member has sent a good copy so far, counted up to 1,024.
+    pub unrepairable: u64,
+    /// Whether copies wait for a repair, or the node still looks for missing copies after damage.
+    pub lacks_copies: bool,
+    /// The end of the last full pass of the scrub, in seconds since 1970.
+    pub last_scrub: Option<u64>,
+    /// The blocks behind the scrub's background pass; `None` between passes.
+    pub scrub_blocks: Option<u64>,
+    /// The blocks taken from the snapshot that the node is importing; `None` without an import.
+    pub snapshot_blocks: Option<u64>,
+}
+
+/// Whether a block store takes writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StoreHealth {
+    /// A state of a later release.
+    #[default]
+    Unknown = 0,
+    /// The store takes writes.
+    Working = 1,
+    /// A write found no room, and the store has found none since.
+    Full = 2,
+    /// No write has ended for a while.
+    Stalled = 3,
+    /// A sync failed: the store takes no writes until a restart.
+    Failed = 4,
+}
+
+impl StoreHealth {
+    /// The state in a lower-case word.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Unknown => "unknown",
+            Self::Working => "working",
+            Self::Full => "full",
+            Self::Stalled => "stalled",
+            Self::Failed => "failed",
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Numbers(#[serde(deserialize_with = "bounded::vec::<_, _, NUMBERS_MAX>")] Vec<Option<u64>>);
+
+impl From<NodeHealth> for Numbers {
+    fn from(health: NodeHealth) -> Self {
+        Self(vec![
+            Some(health.store as u64),
+            health.free_bytes,
+            Some(health.damaged),
+            Some(health.repaired),
+            Some(health.unrepairable),
+            Some(health.lacks_copies.into()),
+            health.last_scrub,
+            health.scrub_blocks,
+            health.snapshot_blocks,
+        ])
+    }
+}
+
+impl From<Numbers> for NodeHealth {
+    fn from(Numbers(numbers): Numbers) -> Self {
+        let at = |place: usize| numbers.get(place).copied().flatten();
+        let stores = [StoreHealth::Working, StoreHealth::Full, StoreHealth::Stalled, StoreHealth::Failed];
+        Self {
+            store: stores.into_iter().find(|store| Some(*store as u64) == at(0)).unwrap_or_default(),
+            free_bytes: at(1),
+            damaged: at(2).unwrap_or(0),
+            repaired: at(3).unwrap_or(0),
+            unrepairable: at(4).unwrap_or(0),
+            lacks_copies: at(5) != Some(0),
+            last_scrub: at(6),
+            scrub_blocks: at(7),
+            snapshot_blocks: at(8),
+        }
+    }
+}
+
+const NUMBERS_MAX: usize = 128;

@@ -1,0 +1,71 @@
+//! Requests about one node's own disk: its health, and steps of a scrub.
+
+use blockraft_blocks::Multihash;
+use serde::{Deserialize, Serialize};
+
+use crate::bounded;
+use crate::client::health::NodeHealth;
+use crate::client::limits::BLOCKS_MAX;
+
+/// A request that only the asked node can answer. A node of an older release refuses the request as malformed.
+///
+/// The order of the variants is part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Inspection {
+    /// Asks for the node's health.
+    Health,
+    /// Checks and repairs the copies behind a cursor, or the first copies. For the administrator alone.
+    Scrub(Option<ScrubCursor>),
+}
+
+/// The answer to an [`Inspection`].
+///
+/// The order of the variants is part of the wire format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum InspectionAnswer {
+    /// The node's health.
+    Health(NodeHealth),
+    /// The result of a step of a scrub.
+    Scrubbed(ScrubPage),
+    /// The cause of a failure; see [`failed`](Self::failed).
+    Failed(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
+}
+
+impl InspectionAnswer {
+    /// A failure, with as much of `cause` as fits.
+    #[must_use]
+    pub fn failed(cause: &str) -> Self {
+        Self::Failed(cause.chars().take(CAUSE_BYTES_MAX / 4).collect())
+    }
+}
+
+/// The result of a step of a scrub.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ScrubPage {
+    /// The blocks that the step checked.
+    pub checked: u64,
+    /// The bad copies that are whole now.
+    pub repaired: u64,
+    /// The blocks that still have no good copy at the node, at most [`BLOCKS_MAX`].
+    #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
+    pub unrepairable: Vec<Multihash>,
+    /// The cursor for the next step; `None` at the end.
+    pub next: Option<ScrubCursor>,
+}
+
+/// The position of a scrub on request. The node keeps no state between steps.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ScrubCursor {
+    /// The begin of the pass by the node's clock, in seconds since 1970.
+    pub begun: u64,
+    /// The blocks checked so far.
+    pub checked: u64,
+    /// The last checked block.
+    pub after: Option<Multihash>,
+}
+
+const CAUSE_BYTES_MAX: usize = 2_048;

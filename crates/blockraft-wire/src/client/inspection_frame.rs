@@ -1,0 +1,63 @@
+//! The frames of inspections and of their answers.
+
+use blockraft_types::Position;
+use bytes::Bytes;
+
+use crate::client::inspection::{Inspection, InspectionAnswer};
+use crate::client::limits::BLOCKS_MAX;
+use crate::client::request::{WireOperation, WireRequest};
+use crate::client::response::{WireAnswer, WireResponse};
+use crate::frame::{self, DecodeError, EncodeError, Frame};
+use crate::kind::Kind;
+
+impl Inspection {
+    /// Writes a frame.
+    ///
+    /// # Errors
+    /// None: the request always fits.
+    pub fn encode(self) -> Result<Frame, EncodeError> {
+        let operation = WireOperation::Inspection(self);
+        frame::encode(Kind::ClientRequest, &WireRequest { position: Position::ZERO, operation }, Vec::new())
+    }
+
+    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    ///
+    /// # Errors
+    /// The frame has other content.
+    pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
+        let (request, tail): (WireRequest, Bytes) = frame::decode_parts(Kind::ClientRequest, head, tail)?;
+        match request.operation {
+            WireOperation::Inspection(inspection) if tail.is_empty() => Ok(inspection),
+            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+        }
+    }
+}
+
+impl InspectionAnswer {
+    /// Writes a frame.
+    ///
+    /// # Errors
+    /// More than [`BLOCKS_MAX`] blocks.
+    pub fn encode(self) -> Result<Frame, EncodeError> {
+        if let Self::Scrubbed(page) = &self {
+            frame::at_most("blocks", page.unrepairable.len(), BLOCKS_MAX)?;
+        }
+        let answer = WireAnswer::Inspection(self);
+        frame::encode(Kind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
+    }
+
+    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    ///
+    /// # Errors
+    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
+        let (response, tail): (WireResponse, Bytes) = frame::decode_parts(Kind::ClientResponse, head, tail)?;
+        match response {
+            WireResponse::Answered { answer: WireAnswer::Inspection(answer), .. } if tail.is_empty() => Ok(answer),
+            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,44 @@
+//! Golden bytes of inspections, and the health of a later release.
+
+use crate::client::health::{NodeHealth, StoreHealth};
+use crate::client::inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage};
+
+const HEALTH: NodeHealth = NodeHealth {
+    store: StoreHealth::Full,
+    free_bytes: Some(3),
+    damaged: 4,
+    repaired: 5,
+    unrepairable: 6,
+    lacks_copies: true,
+    last_scrub: Some(7),
+    scrub_blocks: None,
+    snapshot_blocks: Some(8),
+};
+
+#[test]
+fn inspections_and_answers_have_golden_bytes() {
+    let next = Some(ScrubCursor { begun: 7, checked: 8, after: None });
+    for (request, golden) in [(Inspection::Health, &[0][..]), (Inspection::Scrub(next), &[1, 1, 7, 8, 0])] {
+        let (head, tail) = request.encode().unwrap().into_parts();
+        assert!(head.ends_with(golden), "{head:?}");
+        assert_eq!(Inspection::decode_parts(head, tail).unwrap(), request);
+    }
+    let page = ScrubPage { checked: 5, repaired: 4, unrepairable: Vec::new(), next };
+    for (answer, golden) in [
+        (InspectionAnswer::Health(HEALTH), &[0, 9, 1, 2, 1, 3, 1, 4, 1, 5, 1, 6, 1, 1, 1, 7, 0, 1, 8][..]),
+        (InspectionAnswer::Scrubbed(page), &[1, 5, 4, 0, 1, 7, 8, 0]),
+        (InspectionAnswer::failed("a"), &[2, 1, b'a']),
+        (InspectionAnswer::failed(&"€".repeat(9_999)), &[]),
+    ] {
+        let (head, tail) = answer.clone().encode().unwrap().into_parts();
+        assert!(head.ends_with(golden), "{head:?}");
+        assert_eq!(InspectionAnswer::decode_parts(head, tail).unwrap(), answer);
+    }
+}
+
+#[test]
+fn the_health_of_a_later_release_is_read() {
+    let later = [10, 1, 99, 1, 3, 1, 4, 1, 5, 1, 6, 1, 1, 1, 7, 0, 1, 8, 1, 42];
+    let read: (NodeHealth, _) = postcard::take_from_bytes(&later).unwrap();
+    assert_eq!((read.0, read.1.len()), (NodeHealth { store: StoreHealth::Unknown, ..HEALTH }, 0));
+}
