@@ -4,6 +4,7 @@ mod page;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
@@ -16,7 +17,6 @@ use blockraft_node::{Consistency, Node};
 use tokio::time::timeout;
 
 use crate::metrics::page::{Measured, page};
-use crate::overview::{DISK_PATIENCE, free_bytes};
 use crate::served::Served;
 use crate::tls::Tls;
 
@@ -31,7 +31,8 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         scrub: node.scrub_status(),
         gets: node.gets(),
         last_backup: last_backup(node).await,
-        free_bytes: free_bytes(&served).await,
+        health: node.health().await,
+        reserve: node.reserve(),
         certificate_ends: node.certificate_ends(),
         https_end: served.config.tls.as_ref().and_then(Tls::end),
         is_insecure: served.config.insecure,
@@ -46,3 +47,6 @@ async fn last_backup(node: &Node) -> Option<u64> {
     let read = timeout(DISK_PATIENCE, node.reference(Label::new(LAST_BACKUP).ok()?, Consistency::Local)).await;
     read.ok()?.ok()?.value?.target.record().ok()
 }
+
+/// How long a scrape waits for the catalog.
+const DISK_PATIENCE: Duration = Duration::from_millis(500);

@@ -1,7 +1,6 @@
 //! The state of the cluster as this node sees it, for the web page: members, lag, space and certificates.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
@@ -11,7 +10,6 @@ use axum::routing::get;
 use blockraft_node::{Reserve, Status, StoreStatus};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
-use tokio::time::timeout;
 
 use crate::served::{HttpConfig, Served};
 
@@ -23,6 +21,7 @@ async fn overview(State(served): State<Arc<Served>>) -> Response {
     let (node, status) = (&served.node, served.node.status());
     let applied = status.last_applied().index;
     let ends = node.certificate_ends();
+    let health = node.health().await;
     let body = json!({
         "release": env!("CARGO_PKG_VERSION"),
         "cluster": status.identity.cluster.to_string(),
@@ -33,15 +32,20 @@ async fn overview(State(served): State<Arc<Served>>) -> Response {
         "gateway": gateway(&served.config),
         "blocks": status.catalog.blocks,
         "bytes": status.catalog.bytes,
-        "free_bytes": free_bytes(&served).await,
+        "free_bytes": health.free_bytes,
+        "damaged": health.damaged,
+        "repaired": health.repaired,
+        "unrepairable": health.unrepairable,
+        "last_scrub": health.last_scrub,
+        "snapshot_blocks": health.snapshot_blocks,
         "store": store_word(status.exchange.store),
         "behind": status.commit_index().0.saturating_sub(applied.0),
         "lost_tail": status.driver.core.lost_tail.is_some(),
-        "spare_voter": status.reserve().map(|reserve| !matches!(reserve, Reserve::Short { .. })),
+        "spare_voter": node.reserve().map(|reserve| !matches!(reserve, Reserve::Short { .. })),
         "certificate_ends": ends.map(|ends| ends.node.as_secs()),
         "authority_ends": ends.map(|ends| ends.authority.as_secs()),
         "insecure": served.config.insecure,
-        "members": members(&status),
+        "members": members(&status, &node.full_members()),
     });
     ([(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")], body.to_string())
         .into_response()
@@ -57,11 +61,6 @@ fn gateway(config: &HttpConfig) -> Option<String> {
     (config.public_reads || config.insecure).then(|| format!("{scheme}://{address}"))
 }
 
-/// The free bytes of the node's disk; `None` if unknown, or if the disk doesn't answer in time.
-pub(crate) async fn free_bytes(served: &Served) -> Option<u64> {
-    timeout(DISK_PATIENCE, served.node.free_bytes()).await.ok().flatten()
-}
-
 /// The state of the node's block store in a word.
 pub(crate) const fn store_word(store: StoreStatus) -> &'static str {
     match store {
@@ -73,7 +72,7 @@ pub(crate) const fn store_word(store: StoreStatus) -> &'static str {
 }
 
 /// The members, in the order of their ids. Only the leader knows the lag.
-fn members(status: &Status) -> Vec<Value> {
+fn members(status: &Status, full: &[NodeId]) -> Vec<Value> {
     let membership = &status.driver.core.membership;
     let mut ids: Vec<NodeId> = membership.voters.keys().chain(membership.outgoing.keys()).copied().collect();
     ids.extend(membership.learners.keys());
@@ -91,6 +90,7 @@ fn members(status: &Status) -> Vec<Value> {
         json!({
             "node": id.0,
             "kind": kind,
+            "full": full.contains(&id),
             "address": address.or_else(|| Some(peer?.address.as_ref()?.to_string())),
             "connected": id == status.node() || peer.is_some_and(|peer| peer.connected.is_some()),
             "round_trip_ms": peer.and_then(|peer| peer.path).map(|path| path.round_trip.as_secs_f64() * 1e3),
@@ -100,6 +100,3 @@ fn members(status: &Status) -> Vec<Value> {
     };
     ids.into_iter().map(member).collect()
 }
-
-/// The time for an answer of the disk.
-pub(crate) const DISK_PATIENCE: Duration = Duration::from_millis(500);

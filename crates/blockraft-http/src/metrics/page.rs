@@ -3,7 +3,7 @@
 use std::fmt::{Display, Write};
 use std::time::UNIX_EPOCH;
 
-use blockraft_node::{CertificateEnds, Reserve, ScrubStatus, Status, StoreStatus};
+use blockraft_node::{CertificateEnds, NodeHealth, Reserve, ScrubStatus, Status, StoreStatus};
 use blockraft_types::Role;
 use blockraft_wire::client::{Histogram, PutTimes};
 
@@ -15,7 +15,8 @@ pub(crate) struct Measured {
     pub(crate) put_times: PutTimes,
     pub(crate) scrub: ScrubStatus,
     pub(crate) gets: u64,
-    pub(crate) free_bytes: Option<u64>,
+    pub(crate) health: NodeHealth,
+    pub(crate) reserve: Option<Reserve>,
     pub(crate) certificate_ends: Option<CertificateEnds>,
     pub(crate) https_end: Option<i64>,
     pub(crate) is_insecure: bool,
@@ -54,9 +55,10 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     let help = "1 if clients of HTTP on other machines need no token, else 0.";
     page.gauge("blockraft_http_insecure", help, u8::from(measured.is_insecure));
     page.counter("blockraft_http_overloads_total", "HTTP requests refused with status 429.", measured.overloads);
-    page.troubles(status);
+    page.troubles(status, measured.reserve.as_ref());
+    page.snapshot(measured.health.snapshot_blocks);
     page.scrub(&measured.scrub);
-    page.space(status, measured.free_bytes);
+    page.space(status, measured.health.free_bytes);
     page.certificates(measured.certificate_ends, measured.https_end);
     page.members(status);
     page.put_times(&measured.put_times);
@@ -79,7 +81,7 @@ enum Kind {
 
 impl Page {
     /// What waits for other members, and what a further failure would cost.
-    fn troubles(&mut self, status: &Status) {
+    fn troubles(&mut self, status: &Status, reserve: Option<&Reserve>) {
         const SPARE: &str = "blockraft_voter_to_spare";
         let exchange = &status.exchange;
         self.gauge(
@@ -94,8 +96,16 @@ impl Page {
         let help =
             "0 if the failure of one more voter would stop writes for a while, else 1; as told by the leader alone.";
         self.family(SPARE, Kind::Gauge, help);
-        if let Some(reserve) = status.reserve() {
+        if let Some(reserve) = reserve {
             self.sample(SPARE, &[], u8::from(!matches!(reserve, Reserve::Short { .. })));
+        }
+    }
+
+    fn snapshot(&mut self, blocks: Option<u64>) {
+        const NAME: &str = "blockraft_snapshot_imported_blocks";
+        self.family(NAME, Kind::Gauge, "Blocks taken so far from the snapshot by which the node catches up.");
+        if let Some(blocks) = blocks {
+            self.sample(NAME, &[], blocks);
         }
     }
 

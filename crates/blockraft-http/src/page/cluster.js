@@ -38,7 +38,12 @@ function show (state) {
   replace(byId('space'), [
     ...figure('Blocks', state.blocks.toLocaleString('en')),
     ...figure('Stored', size(state.bytes)),
-    ...figure('Free on this node', size(state.free_bytes))
+    ...figure('Free on this node', size(state.free_bytes)),
+    ...figure('Damaged here', state.damaged.toLocaleString('en')),
+    ...figure('Repaired here', state.repaired.toLocaleString('en')),
+    ...figure('Last scrub here', state.last_scrub == null
+      ? 'none yet'
+      : new Date(state.last_scrub * 1000).toLocaleDateString('en', { dateStyle: 'medium' }))
   ])
   replace(byId('members').tBodies[0], state.members.map((member) => row(member, state)))
   const others = state.members.length > 1 && state.leader !== state.node
@@ -67,7 +72,7 @@ function row (member, state) {
     element('th', { scope: 'row' }, `Node ${member.node}`, element('span', { className: 'quiet small block' }, member.address ?? '')),
     element('td', {},
       element('span', { className: member.connected ? 'state good' : 'state bad' }, member.connected ? 'answers' : 'no answer'),
-      element('span', { className: 'quiet small block' }, `${role}${isHere ? ', here' : trip}`)),
+      element('span', { className: 'quiet small block' }, `${role}${member.full ? ', full' : ''}${isHere ? ', here' : trip}`)),
     element('td', { className: 'number' }, behind, bytes))
 }
 
@@ -85,6 +90,15 @@ function problemsOf (state, away) {
     failed: ['A write to the disk of this node failed.', 'Check the disk, then restart the node. Replace the member if the disk is failing.']
   }
   if (stores[state.store]) problems.push(stores[state.store])
+  for (const { node } of state.members.filter((member) => member.full && member.node !== state.node)) {
+    problems.push([`The disk of node ${node} is full.`, stores.full[1]])
+  }
+  if (state.unrepairable) {
+    problems.push([`This node gets no good copy of ${count(state.unrepairable, 'block')}.`, 'Start members that are away, then run: blockraft scrub'])
+  }
+  if (state.snapshot_blocks != null) {
+    problems.push([`This node is catching up: ${count(state.snapshot_blocks, 'block')} so far.`, 'Keep the other members running. For the total, run: blockraft status'])
+  }
   if (state.spare_voter === false) {
     problems.push(['One more failure would stop writes until a member has caught up.', 'Start members that are away, and stop none.'])
   }
