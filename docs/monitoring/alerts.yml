@@ -33,7 +33,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: One more failure would stop writes until a member has caught up.
-          action: Start members that are away, and stop none. `blockraft members list` shows what each of them lacks.
+          action: Start members that are away, and stop none. `blockraft members list` shows what each of them lacks, and `blockraft status` which disk is full.
 
       - alert: BlockraftMemberFarBehind
         expr: blockraft_member_lag_bytes > 268435456 or blockraft_member_lag_entries > 10000
@@ -42,6 +42,14 @@ groups:
         annotations:
           summary: Member {{ $labels.member }} stays far behind the leader.
           action: Check the disk and the network of that member. One that was away for long needs time to catch up.
+
+      - alert: BlockraftCatchUpStuck
+        expr: blockraft_snapshot_imported_blocks <= blockraft_snapshot_imported_blocks offset 10m
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} makes no progress with its snapshot.
+          action: Run `blockraft status`, which names full disks and members that lack copies.
 
       - alert: BlockraftDiskFull
         expr: blockraft_store_state{state="full"} == 1
@@ -110,7 +118,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} gets no good copy of {{ $value }} blocks.
-          action: Start members that are away, and free a full disk. Otherwise put the blocks again; `ipfs repo verify` names them.
+          action: Start members that are away, and free a full disk. Otherwise put the blocks again; `blockraft scrub` names them.
 
       - alert: BlockraftScrubOverdue
         expr: time() - blockraft_scrub_last_pass_timestamp_seconds > 2 * (blockraft_scrub_period_seconds > 0)

@@ -32,6 +32,7 @@ use crate::commands::put::PutArguments;
 use crate::commands::recover::RecoverArguments;
 use crate::commands::reference::RefCommand;
 use crate::commands::rm::RmArguments;
+use crate::commands::scrub::ScrubArguments;
 use crate::commands::secret::SecretArguments;
 use crate::commands::serve::ServeArguments;
 use crate::commands::stat::StatArguments;
@@ -102,6 +103,8 @@ pub(crate) enum Command {
     Dag(DagCommand),
     /// Show how every node of the cluster is doing
     Status(StatusArguments),
+    /// Check every copy of every block now, and repair bad copies from other members
+    Scrub(ScrubArguments),
     /// Measure how fast the cluster puts and gets blocks, and name the bottleneck
     Bench(BenchArguments),
     /// Show and change the members of the cluster

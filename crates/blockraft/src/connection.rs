@@ -14,7 +14,7 @@ use clap::{Args, ValueEnum};
 use crate::exit::{Failure, causes};
 
 /// The cluster to connect to, and the time limit of requests.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct ConnectionArguments {
     /// The client folder of the cluster
     #[arg(long = "client", value_name = "DIR", env = "BLOCKRAFT_CLIENT", default_value = "blockraft-data/client")]

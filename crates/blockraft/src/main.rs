@@ -97,6 +97,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
             Command::Export(arguments) => commands::export::run(arguments, output).await,
             Command::Dag(command) => commands::dag::run(command, output).await,
             Command::Status(arguments) => commands::status::run(arguments, output).await,
+            Command::Scrub(arguments) => interruptible(commands::scrub::run(arguments, output)).await,
             Command::Bench(arguments) => commands::bench::run(arguments, output).await,
             Command::Recover(arguments) => commands::recover::run(&arguments, output).await,
             Command::Members(command) => commands::members::run(command, output).await,

@@ -28,6 +28,16 @@ impl Progress {
         Self { bar }
     }
 
+    /// As [`new`](Self::new), but counts copies of blocks instead of bytes.
+    pub(crate) fn of_copies(copies: u64, format: Format) -> Self {
+        let progress = Self::new(Some(copies), format);
+        if let Ok(style) = ProgressStyle::with_template("{wide_bar} {human_pos} of {human_len} copies, {eta} to go") {
+            progress.bar.set_style(style);
+        }
+        progress.bar.tick();
+        progress
+    }
+
     pub(crate) fn advance(&self, bytes: u64) {
         self.bar.inc(bytes);
     }

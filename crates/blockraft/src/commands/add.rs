@@ -14,6 +14,7 @@ use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
+use crate::commands::full_disks;
 use crate::commands::reference::parse_name;
 use crate::connection::ConnectionArguments;
 use crate::escaped::escaped;
@@ -79,6 +80,11 @@ enum ProfileName {
 }
 
 pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let connection = arguments.connection.clone();
+    full_disks::explain(upload(arguments, output).await, &connection, output).await
+}
+
+async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
     let paths = if arguments.paths.is_empty() { vec![PathBuf::from("-")] } else { arguments.paths.clone() };
     if arguments.reference.is_some() && 1 < paths.len() && !arguments.wrap_with_directory {
         return Err(Failure::usage("a reference names one CID: add --wrap-with-directory, or name one path"));

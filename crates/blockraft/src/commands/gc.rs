@@ -44,6 +44,9 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
         };
         output.line(format!("removed: {blocks}  {}", size::human(bytes)), object)?;
         output.flush()?;
+        if 0 < blocks {
+            output.remark(ABOUT_SPACE);
+        }
         if 0 < spared_blocks {
             let (length, reason) = (size::human(spared_bytes), why_spared(&client).await);
             output.remark(format_args!("spared: {spared_blocks}  {length}. {reason}"));
@@ -149,6 +152,10 @@ fn about_continuous(survey: &Survey) -> String {
     };
     format!("Continuous collection is {state}. It {verb} blocks after {grace_seconds} s: {old} now, {length}.{unknown}")
 }
+
+const ABOUT_SPACE: &str = "\
+The space returns once a node has compacted its log (within `log_seconds_max`, 10 minutes by default; sooner on a full disk),
+for each segment that is half dead, or a tenth when space is short. `blockraft status` shows the free space.";
 
 const ABOUT_IMPORTS: &str = "`blockraft imports ls` lists the imports, and `blockraft imports end ID` ends one.";
 

@@ -14,6 +14,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
+use crate::commands::full_disks;
 use crate::commands::reference::parse_name;
 use crate::connection::ConnectionArguments;
 use crate::escaped::escaped;
@@ -52,6 +53,11 @@ pub(crate) struct ImportArguments {
 }
 
 pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let connection = arguments.connection.clone();
+    full_disks::explain(upload(arguments, output).await, &connection, output).await
+}
+
+async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
     if let Some(from) = &arguments.from {
         let block_max = usize::try_from(arguments.block_max).unwrap_or(usize::MAX);

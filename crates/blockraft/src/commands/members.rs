@@ -22,10 +22,12 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::commands::admit::{self, AdmitArguments};
+use crate::commands::can_stop::{self, CanStopArguments};
 use crate::commands::listen_setting;
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
-use crate::commands::status::asked::of_leader;
+use crate::commands::status::asked::{healths, of_leader};
+use crate::commands::status::health::Condition;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::output::Output;
@@ -37,6 +39,8 @@ use crate::size;
 pub(crate) enum MembersCommand {
     /// List the members
     List(ListArguments),
+    /// Tell by the exit code whether the cluster keeps working if a member stops now
+    CanStop(CanStopArguments),
     /// Take in a member that waits on an empty volume, in place of the member that had its address
     Admit(AdmitArguments),
     /// Add a new node as a learner, and write the token with which the node joins
@@ -161,6 +165,7 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
     };
     match command {
         MembersCommand::List(ListArguments { connection }) => list(&connection, output).await,
+        MembersCommand::CanStop(arguments) => can_stop::run(arguments, output).await,
         MembersCommand::Admit(arguments) => admit::run(arguments, output).await,
         MembersCommand::Invite(arguments) => invite(&arguments, output).await,
         MembersCommand::Add(AddArguments { id, incarnation, address, connection }) => {
@@ -384,14 +389,32 @@ async fn change_members(
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
-    let outcome = ask(&client, connection, change).await?;
-    let exit = told(&outcome, None, output)?;
+    let outcome = ask(&client, connection, change).await;
+    // With a short time limit, the client gives up before the leader says "not yet".
+    if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(Failure { exit: Exit::Unknown, .. })) {
+        warn_of_troubles(&client, output).await;
+    }
+    let exit = told(&outcome?, None, output)?;
     // An earlier command may have made the change, and ended before it knew.
     if exit == Exit::Done {
         keep_up(&client, connection, added, output).await;
     }
     client.close().await;
     Ok(exit)
+}
+
+/// Names what may hold up a change.
+async fn warn_of_troubles(client: &Client, output: &Output) {
+    let nodes = client.status_all().await;
+    let healths = healths(client, &nodes).await;
+    for (Member { node, .. }, status) in &nodes {
+        if let Err(error) = status {
+            output.warn(error);
+        }
+        for trouble in Condition::of(*node, &nodes, &healths).troubles() {
+            output.warn(format_args!("node {node}: {trouble}"));
+        }
+    }
 }
 
 /// Repeats the request until the change is complete or refused, or the time is up.

@@ -14,6 +14,7 @@ use clap::Args;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 
+use crate::commands::full_disks;
 use crate::connection::{ConnectionArguments, parse_codec};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
@@ -58,6 +59,11 @@ pub(crate) struct PutArguments {
 }
 
 pub(crate) async fn run(arguments: PutArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let connection = arguments.connection.clone();
+    full_disks::explain(upload(arguments, output).await, &connection, output).await
+}
+
+async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, Failure> {
     check(&arguments)?;
     if arguments.chunk.is_some_and(|chunk| u64::from(BLOCK_BYTES_MAX) < chunk) {
         output.warn(format_args!("--chunk is lowered to {BLOCK_BYTES_MAX} bytes, the most that any block may have"));

@@ -1,13 +1,15 @@
 //! `blockraft status`.
 
 pub(crate) mod asked;
+pub(crate) mod health;
 mod table;
 mod wait;
 
 use core::time::Duration;
+use std::time::UNIX_EPOCH;
 
 use blockraft::certificates::WARNING_DAYS;
-use blockraft_client::{Member, NodeStatus, PutTimes, StatusError};
+use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
 use blockraft_types::{LogIndex, LostTail, NodeId};
 use blockraft_wire::client::{Connection, GroupStatus, Reserve};
 use clap::Args;
@@ -20,7 +22,8 @@ use crate::size;
 use crate::stage_times;
 use crate::validity;
 
-use self::asked::{Asked, Heard, ask, group, leads};
+use self::asked::{Asked, Healths, Heard, ask, group, leads};
+use self::health::Condition;
 use self::table::Table;
 use self::wait::until_ready;
 
@@ -36,14 +39,14 @@ pub(crate) struct StatusArguments {
 }
 
 pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let (Heard { nodes, certificate_days, put_times }, lack) = match arguments.wait {
+    let (Heard { nodes, certificate_days, put_times, healths }, lack) = match arguments.wait {
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds)).await?,
         None => (ask(&arguments.connection).await?, None),
     };
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
     match output.format() {
-        Format::Text => print_table(&nodes, commit_max, output)?,
+        Format::Text => print_table(&nodes, &healths, commit_max, output)?,
         Format::Json => {
             for (member, status) in &nodes {
                 let mut object = object(member, status, commit_max);
@@ -52,6 +55,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                 }
                 if let Some(times) = put_times.get(&member.node) {
                     object["put_times"] = stages(times);
+                }
+                if status.is_ok() {
+                    Condition::of(member.node, &nodes, &healths).add_to(&mut object);
                 }
                 output.line("", || object)?;
             }
@@ -89,7 +95,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     })
 }
 
-fn print_table(nodes: &[Asked], commit_max: u64, output: &mut Output) -> Result<(), Failure> {
+fn print_table(nodes: &[Asked], healths: &Healths, commit_max: u64, output: &mut Output) -> Result<(), Failure> {
     if let Some(status) = nodes.iter().find_map(|(_, status)| status.as_ref().ok()) {
         output.line(format_args!("cluster {}, release {}", status.cluster, status.release), || Value::Null)?;
         for (member, other) in nodes {
@@ -102,7 +108,7 @@ fn print_table(nodes: &[Asked], commit_max: u64, output: &mut Output) -> Result<
     }
     let mut table = Table::new(&[
         "node", "address", "role", "term", "leader", "log", "commit", "applied", "lag", "blocks", "bytes", "reaches",
-        "up",
+        "up", "free", "store", "damage", "scrubbed",
     ]);
     for (member, status) in nodes {
         let id = vec![member.node.to_string(), member.address.to_string()];
@@ -110,7 +116,8 @@ fn print_table(nodes: &[Asked], commit_max: u64, output: &mut Output) -> Result<
             Err(_) => table.row(id.into_iter().chain(["unreachable".to_owned()]).collect()),
             Ok(status) => {
                 let cells = group(status).map(|group| cells(status, group, commit_max)).unwrap_or_default();
-                table.row(id.into_iter().chain(cells).collect());
+                let health = health_cells(Condition::of(member.node, nodes, healths).health);
+                table.row(id.into_iter().chain(cells).chain(health).collect());
             }
         }
     }
@@ -125,7 +132,8 @@ fn print_table(nodes: &[Asked], commit_max: u64, output: &mut Output) -> Result<
             }
             Err(_) => {}
             Ok(status) => {
-                for remark in group(status).map(remarks).unwrap_or_default() {
+                let troubles = Condition::of(node, nodes, healths).troubles();
+                for remark in group(status).into_iter().flat_map(remarks).chain(troubles) {
                     output.remark(format_args!("node {node}: {remark}"));
                 }
             }
@@ -170,6 +178,18 @@ fn cells(status: &NodeStatus, group: &GroupStatus, commit_max: u64) -> Vec<Strin
         size::human(group.block_bytes),
         reaches(group).iter().map(u64::to_string).collect::<Vec<_>>().join(","),
         uptime(status.uptime_ms),
+    ]
+}
+
+fn health_cells(health: Option<NodeHealth>) -> [String; 4] {
+    let Some(health) = health else { return ["unknown"; 4].map(str::to_owned) };
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let ago = |end| format!("{} ago", uptime(now.saturating_sub(end).saturating_mul(1_000)));
+    [
+        health.free_bytes.map_or("unknown".to_owned(), size::human),
+        health.store.as_str().to_owned(),
+        format!("{}/{}/{}", health.damaged, health.repaired, health.unrepairable),
+        health.last_scrub.map_or("never".to_owned(), ago),
     ]
 }
 
@@ -274,6 +294,10 @@ The columns: `log` is the first and last entry that the node holds, `commit` the
 `applied` the last that its blocks show, `lag` how many committed entries it has yet to apply, `reaches` the other
 members that it is connected with.
 
+`free` is the room on the node's disk, reserve included. `store` is working, full, stalled or failed. `damage` counts the
+copies found damaged and repaired since the node's start, and those that are unrepairable now. `scrubbed` is the end of the
+last full scrub. A node of an older release shows `unknown`. A remark tells the progress of a node that is far behind.
+
 A node whose log lost its end, which was durable, starts all the same if the others are a majority: it gives no vote until
 its log holds again what it lost, and a remark says so. Let it run, and keep the others running. `lost_tail` is then where
 its log had come at least, and the last term that it can have spoken of it in, else null.
@@ -286,6 +310,9 @@ a remark while fewer voters than a majority and one more are close: within 256 M
 JSON, an object per node: {\"node\", \"address\", \"reachable\": true, \"cluster\", \"incarnation\", \"release\", \"uptime_ms\",
 \"role\", \"term\", \"leader\", \"log_first\", \"log_last\", \"lost_tail\", \"commit\", \"applied\", \"lag\", \"blocks\", \"bytes\", \"reaches\",
 \"far\", \"certificate_days\": how many days its certificate is valid,
+\"health\": null or {\"store\", \"free_bytes\", \"damaged\", \"repaired\", \"unrepairable\", \"lacks_copies\",
+\"last_scrub\": seconds since 1970, \"scrub_blocks\": the progress of a background pass},
+\"catch_up\": null or {\"blocks\", \"of\"},
 \"put_times\": how long the stages of puts took since the node started, as `blockraft bench --help` explains},
 or {\"node\", \"address\", \"reachable\": false, \"error\"}. Exit code 5: no node was reached;
 1: with --wait, the cluster wasn't ready in time.";

@@ -49,10 +49,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("repo", "use `blockraft status`, `blockraft ls` or `blockraft gc`"),
     ("repo gc", "use `blockraft gc --remove`; `blockraft gc` only counts"),
     ("repo migrate, update", "install the new release, and restart `blockraft serve` on one member after the other"),
-    (
-        "repo verify",
-        "nodes check their blocks in the background; `blockraft export CID` verifies each block of a graph",
-    ),
+    ("repo verify", "use `blockraft scrub`"),
     ("version, repo version", "use `blockraft --version`"),
     ("bootstrap, swarm", "the peers of a node are the members of its cluster: `blockraft members list`"),
     (

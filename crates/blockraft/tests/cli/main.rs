@@ -17,6 +17,7 @@ mod file_arguments;
 mod files;
 mod gateway;
 mod harness;
+mod health;
 mod http_client;
 mod https;
 mod inlining;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_client::{Member, NodeStatus, PutTimes, StatusError};
+use blockraft_client::{Client, InspectError, Member, NodeHealth, NodeStatus, PutTimes, StatusError};
 use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::GroupStatus;
 use futures::future::join_all;
@@ -12,6 +12,9 @@ use crate::exit::Failure;
 
 pub(crate) type Asked = (Member, Result<NodeStatus, StatusError>);
 
+/// The health of the nodes that told their status.
+pub(crate) type Healths = BTreeMap<NodeId, Result<NodeHealth, InspectError>>;
+
 /// The answers of all nodes to one round of requests.
 #[derive(Debug)]
 pub(crate) struct Heard {
@@ -20,6 +23,7 @@ pub(crate) struct Heard {
     pub(crate) certificate_days: BTreeMap<NodeId, i64>,
     /// The times of the stages of puts, as far as reported.
     pub(crate) put_times: BTreeMap<NodeId, PutTimes>,
+    pub(crate) healths: Healths,
 }
 
 pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failure> {
@@ -32,8 +36,19 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let asking = answered.map(|node| async move { (node, asked.put_times_of(node).await) });
     let times = join_all(asking).await.into_iter();
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
+    let healths = healths(&client, &nodes).await;
     client.close().await;
-    Ok(Heard { nodes, certificate_days, put_times })
+    Ok(Heard { nodes, certificate_days, put_times, healths })
+}
+
+pub(crate) async fn healths(client: &Client, nodes: &[Asked]) -> Healths {
+    let answered = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
+    join_all(answered.map(|node| async move { (node, client.health_of(node).await) })).await.into_iter().collect()
+}
+
+/// The status of one node, if the node answered.
+pub(crate) fn of_node(nodes: &[Asked], node: NodeId) -> Option<&GroupStatus> {
+    group(nodes.iter().find(|(member, _)| member.node == node)?.1.as_ref().ok()?)
 }
 
 pub(crate) fn leads(status: &Result<NodeStatus, StatusError>) -> bool {

@@ -1,0 +1,45 @@
+//! Names the full disks behind a failed upload.
+//!
+//! A refusal doesn't tell whose disk is full, and a batch that fitted in part has an unknown outcome.
+
+use blockraft_client::StoreHealth;
+use blockraft_wire::client::RetryLaterReason;
+
+use crate::commands::status::asked::healths;
+use crate::commands::status::health::store_trouble;
+use crate::connection::ConnectionArguments;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+
+/// Passes on the end of an upload. If the upload failed while disks are full, the last error names the disks.
+pub(crate) async fn explain(
+    ended: Result<Exit, Failure>,
+    connection: &ConnectionArguments,
+    output: &Output,
+) -> Result<Exit, Failure> {
+    let is_about_room = |message: &str| {
+        let reasons = [RetryLaterReason::DiskFull, RetryLaterReason::NotEnoughCopies];
+        reasons.iter().any(|reason| message.contains(&reason.to_string()))
+    };
+    let exit = match &ended {
+        Ok(exit @ (Exit::Failed | Exit::Unknown)) => *exit,
+        Err(failure) if failure.exit == Exit::Unknown || is_about_room(&failure.message) => failure.exit,
+        Ok(_) | Err(_) => return ended,
+    };
+    let Ok(client) = connection.connect().await else { return ended };
+    let healths = healths(&client, &client.status_all().await).await;
+    client.close().await;
+    let full = healths.into_iter().filter_map(|(node, health)| {
+        let health = health.ok().filter(|health| health.store == StoreHealth::Full)?;
+        Some(format!("node {node}: {}", store_trouble(&health)?))
+    });
+    let message = full.collect::<Vec<_>>().join("; ");
+    if message.is_empty() {
+        return ended;
+    }
+    if let Err(failure) = ended {
+        output.complain(failure.message);
+    }
+    let hint = "enlarge the disk, or remove pins and run `blockraft gc --remove`; then repeat the command";
+    Err(Failure { exit, message, hint: Some(hint.to_owned()) })
+}

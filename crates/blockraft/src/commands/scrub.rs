@@ -1,0 +1,155 @@
+//! `blockraft scrub`.
+
+mod losses;
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use blockraft_blocks::{Cid, Codec};
+use blockraft_client::{Client, InspectError};
+use blockraft_types::NodeId;
+use clap::Args;
+use futures::future::join_all;
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::commands::status::asked::of_node;
+use crate::connection::ConnectionArguments;
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::progress::Progress;
+
+use self::losses::{LISTED_MAX, Losses};
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP, mut_arg("node", |node| node.help("Scrub only this member")))]
+pub(crate) struct ScrubArguments {
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(ScrubArguments { connection }: ScrubArguments, output: &mut Output) -> Result<Exit, Failure> {
+    // The client folder may not name the chosen member yet.
+    let mut config = connection.config()?;
+    let only = config.prefer.take();
+    let client = Client::connect(config).await.map_err(|error| Failure::connect(&error))?;
+    let members = client.status_all().await;
+    let mut nodes: Vec<NodeId> = members.iter().map(|(member, _)| member.node).collect();
+    if let Some(node) = only {
+        if !nodes.contains(&node) {
+            return Err(Failure::usage(format!("node {node} is no member")).hint("see `blockraft members list`"));
+        }
+        nodes = vec![node];
+    }
+    let copies = nodes.iter().filter_map(|node| of_node(&members, *node)).map(|group| group.blocks).sum();
+    let (progress, losses) = (Progress::of_copies(copies, output.format()), RefCell::default());
+    let passes = join_all(nodes.iter().map(|node| pass(&client, *node, &progress, &losses))).await;
+    progress.finish();
+    for (node, pass) in nodes.iter().zip(&passes) {
+        print_pass(*node, pass, output)?;
+    }
+    output.flush()?;
+    let mut losses = losses.into_inner();
+    if !losses.blocks.is_empty() {
+        output.remark("Looking for the pins and references that these blocks belong to.");
+        if let Err(failure) = losses.trace(&client).await {
+            output.warn(format_args!("further pins and references may be affected: {}", failure.message));
+        }
+        print_losses(&losses, members.len(), output)?;
+    }
+    client.close().await;
+    let is_sound = passes.iter().all(|pass| pass.unrepairable == 0 && pass.error.is_none());
+    Ok(if is_sound { Exit::Done } else { Exit::Failed })
+}
+
+/// The sums of one member.
+#[derive(Default)]
+struct Pass {
+    checked: u64,
+    repaired: u64,
+    unrepairable: usize,
+    /// Why the pass ended early.
+    error: Option<InspectError>,
+}
+
+async fn pass(client: &Client, node: NodeId, progress: &Progress, losses: &RefCell<Losses>) -> Pass {
+    let (mut pass, mut cursor, mut retries) = (Pass::default(), None, 0);
+    loop {
+        let page = match client.scrub(node, cursor).await {
+            Ok(page) => page,
+            Err(InspectError::Unavailable(_) | InspectError::Failed { .. })
+                if cursor.is_some() && retries < RETRIES_MAX =>
+            {
+                retries += 1;
+                sleep(RETRY_PAUSE).await;
+                continue;
+            }
+            Err(error) => return Pass { error: Some(error), ..pass },
+        };
+        progress.advance(page.checked);
+        pass.checked += page.checked;
+        pass.repaired += page.repaired;
+        pass.unrepairable += page.unrepairable.len();
+        losses.borrow_mut().note(node, &page.unrepairable);
+        (cursor, retries) = (page.next, 0);
+        if cursor.is_none() {
+            return pass;
+        }
+    }
+}
+
+fn print_pass(node: NodeId, pass: &Pass, output: &mut Output) -> Result<(), Failure> {
+    let Pass { checked, repaired, unrepairable, error } = pass;
+    let error = error.as_ref().map(ToString::to_string);
+    let end = error.as_ref().map_or_else(String::new, |error| format!("; not finished: {}", escaped(error)));
+    let text = format!("node {node}: {checked} checked, {repaired} repaired, {unrepairable} unrepairable{end}");
+    output.line(text, || {
+        json!({
+            "node": node.0, "checked": checked, "repaired": repaired, "unrepairable": unrepairable, "error": error,
+        })
+    })
+}
+
+fn print_losses(losses: &Losses, members: usize, output: &mut Output) -> Result<(), Failure> {
+    for (name, loss) in &losses.blocks {
+        let (cid, is_lost) = (Cid::v1(Codec::RAW, *name).to_string(), loss.nodes.len() == members);
+        let nodes: Vec<_> = loss.nodes.iter().map(|node| format!("node {node}")).collect();
+        let place = if is_lost { "any member".to_owned() } else { nodes.join(", ") };
+        let mut lines = vec![format!("{cid}  no good copy at {place}")];
+        let pin = |(root, name): &(String, String)| format!("  pin {root}  {}", escaped(name)).trim_end().to_owned();
+        lines.extend(loss.pins.iter().map(pin));
+        lines.extend(loss.references.iter().map(|name| format!("  reference {}", escaped(name))));
+        output.line(lines.join("\n"), || {
+            let pins: Vec<_> = loss.pins.iter().map(|(root, name)| json!({ "cid": root, "name": name })).collect();
+            json!({ "cid": cid, "nodes": loss.nodes, "lost": is_lost, "pins": pins, "references": loss.references })
+        })?;
+    }
+    output.flush()?;
+    if losses.has_more {
+        output.warn(format_args!("only the first {LISTED_MAX} blocks are listed; cure these, and scrub again"));
+    }
+    output.remark(CURE);
+    Ok(())
+}
+
+/// A pass that has begun outlasts an election or a quick restart.
+const RETRIES_MAX: u32 = 5;
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+const CURE: &str = "\
+Start members that are away, and free full disks: repairs then go on by themselves. If no member has a good copy, store the
+data again as at first, with `blockraft add`, `import` or `put`. To give a block up, remove its pins and references, then
+use `blockraft rm CID`.";
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft scrub
+  blockraft scrub --node 2
+
+All members read their disks at once, at full speed. Ctrl-C ends the pass; repairs that were made stay. Only the client
+called `admin` may scrub. Blocks that stay without a good copy are listed with the pins and references that they affect.
+
+JSON, an object per member: {\"node\", \"checked\", \"repaired\", \"unrepairable\", \"error\"}, then an object per listed block:
+{\"cid\", \"nodes\", \"lost\": whether every member was found to lack it, \"pins\": [{\"cid\", \"name\"}], \"references\"}.
+Exit code 1: a copy couldn't be repaired, or a member couldn't be scrubbed to the end.";

@@ -1,0 +1,135 @@
+//! The blocks that a scrub couldn't repair, with the pins and references above them.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use blockraft_blocks::{Cid, Codec, Multihash};
+use blockraft_client::{Client, Consistency, NamedPin, PinExtent};
+use blockraft_graph::links::{LinksLimits, links, stored};
+use blockraft_types::NodeId;
+use futures::future::join_all;
+
+use crate::commands::pin::failure;
+use crate::exit::{Exit, Failure};
+
+#[derive(Debug, Default)]
+pub(super) struct Losses {
+    /// The [`LISTED_MAX`] blocks with the lowest names, so that each has the reports of all members.
+    pub(super) blocks: BTreeMap<Multihash, Loss>,
+    pub(super) has_more: bool,
+    /// The blocks read and the pins and references noted so far.
+    steps: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Loss {
+    /// The members without a good copy.
+    pub(super) nodes: BTreeSet<u64>,
+    /// The root and the name of each pin.
+    pub(super) pins: BTreeSet<(String, String)>,
+    pub(super) references: BTreeSet<String>,
+}
+
+impl Losses {
+    pub(super) fn note(&mut self, node: NodeId, names: &[Multihash]) {
+        for name in names {
+            self.blocks.entry(*name).or_default().nodes.insert(node.0);
+            if LISTED_MAX < self.blocks.len() {
+                self.blocks.pop_last();
+                self.has_more = true;
+            }
+        }
+    }
+
+    /// Finds the pins and references of the blocks. After a failure, the findings so far stay.
+    pub(super) async fn trace(&mut self, client: &Client) -> Result<(), Failure> {
+        let mut has_untraced = false;
+        for name in self.blocks.keys().copied().collect::<Vec<_>>() {
+            let (cid, mut after) = (Cid::v1(Codec::RAW, name), None);
+            loop {
+                let page = client.pin_set().covering(&cid, after).await.map_err(|error| failure(&error))?;
+                page.pins.iter().try_for_each(|found| self.note_pin(name, &found.pin))?;
+                // The count is missing if the pins take several pages.
+                has_untraced |= 0 < page.untraced || page.next.is_some();
+                after = page.next;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        self.trace_references(client).await?;
+        let mut pins = client.pin_set().list();
+        while has_untraced && let Some(pin) = pins.next().await.map_err(|error| failure(&error))? {
+            if pin.extent == PinExtent::Recursive && pin.name.is_empty() {
+                self.below(client, &pin.root).await?.into_iter().try_for_each(|name| self.note_pin(name, &pin))?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn trace_references(&mut self, client: &Client) -> Result<(), Failure> {
+        let mut after: Option<String> = None;
+        loop {
+            let page = client.references("", after.as_deref(), u32::MAX, Consistency::Confirmed).await;
+            let page = page.map_err(|error| failure(&error))?;
+            for reference in page.references {
+                for name in self.below(client, &reference.current.target).await? {
+                    self.blocks.entry(name).or_default().references.insert(reference.name.clone());
+                    self.step()?;
+                }
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    fn note_pin(&mut self, name: Multihash, pin: &NamedPin) -> Result<(), Failure> {
+        // Listings differ in the spelling of roots.
+        let root = pin.root.multihash().map(|root| Cid::v1(pin.root.codec(), *root).to_string());
+        self.blocks.entry(name).or_default().pins.extend(root.map(|root| (root, pin.name.clone())));
+        self.step()
+    }
+
+    /// The listed blocks in the graph of `root`, except those that only another listed block links to.
+    async fn below(&mut self, client: &Client, root: &Cid) -> Result<BTreeSet<Multihash>, Failure> {
+        let (mut found, mut seen, mut unread) = (BTreeSet::new(), HashSet::new(), Vec::new());
+        let mut linked = vec![root.clone()];
+        loop {
+            let cids = stored(std::mem::take(&mut linked), LinksLimits::NONE);
+            for cid in cids.map_err(|error| Failure::failed("reading links", &error))? {
+                let Some(&name) = cid.multihash() else { continue };
+                if self.blocks.contains_key(&name) {
+                    found.insert(name);
+                } else if cid.codec() != Codec::RAW && seen.insert((cid.codec(), name)) {
+                    self.step()?;
+                    unread.push((cid.codec(), name));
+                }
+            }
+            if unread.is_empty() {
+                return Ok(found);
+            }
+            let batch = unread.split_off(unread.len().saturating_sub(READS_MAX));
+            let blocks = join_all(batch.iter().map(|(_, name)| client.get(name, Consistency::Confirmed))).await;
+            for ((codec, _), block) in batch.iter().zip(blocks) {
+                if let Some(block) = block.map_err(|error| Failure::failed("reading links", &error))? {
+                    // No pin reaches through a block whose links can't be decoded.
+                    linked.extend(links(*codec, block.bytes(), LinksLimits::NONE).unwrap_or_default());
+                }
+            }
+        }
+    }
+
+    fn step(&mut self) -> Result<(), Failure> {
+        self.steps += 1;
+        if self.steps <= STEPS_MAX {
+            return Ok(());
+        }
+        let message = format!("the search ended after {STEPS_MAX} blocks, pins and references");
+        Err(Failure { exit: Exit::Failed, message, hint: None })
+    }
+}
+
+pub(super) const LISTED_MAX: usize = 10_000;
+const STEPS_MAX: usize = 1_000_000;
+const READS_MAX: usize = 16;

@@ -1,0 +1,128 @@
+//! Damage and full disks as an operator meets them: `status`, `scrub` and `members can-stop`.
+
+use std::fs;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::process::Stdio;
+
+use serde_json::{Value, json};
+
+use crate::harness::{LoneNode, PATIENCE, Run, wait_until};
+use crate::http_client::HTTP_API;
+use crate::trio::Trio;
+
+/// Changes a byte of the block that consists of `byte`, in the segments below `path`; whether there was such a block.
+fn damage(path: &Path, byte: u8) -> bool {
+    if path.is_dir() {
+        return fs::read_dir(path).unwrap().any(|entry| damage(&entry.unwrap().path(), byte));
+    }
+    if path.extension().is_none_or(|extension| extension != "segment") {
+        return false;
+    }
+    let Some(place) = fs::read(path).unwrap().chunks(1_024).position(|chunk| chunk == [byte; 1_024]) else {
+        return false;
+    };
+    fs::File::options().write(true).open(path).unwrap().write_all_at(&[!byte], place as u64 * 1_024).unwrap();
+    true
+}
+
+#[track_caller]
+fn assert_says(run: &Run, code: i32, words: &str) {
+    let said = format!("{}{}", run.text(), run.stderr);
+    assert!(run.code == code && said.contains(words), "{}: {said}", run.code);
+}
+
+fn health(trio: &Trio, node: usize) -> Value {
+    trio.done(&["status"])[node - 1]["health"].clone()
+}
+
+#[test]
+fn a_scrub_repairs_a_copy_and_fails_for_a_member_that_is_away() {
+    let mut trio = Trio::start();
+    trio.wait_until("the first pass", |trio| health(trio, 3)["last_scrub"].is_u64());
+    trio.put(&[7; LENGTH]);
+    trio.wait_until("the third copy", |trio| trio.done(&["status"])[2]["blocks"] == 1);
+    trio.done(&["members", "can-stop", "1", "--wait", "60"]);
+    assert_says(&trio.run(&["scrub"]), 0, "node 3: 1 checked, 0 repaired");
+    assert!(damage(&trio.folder().join("blockraft-data/node-3"), 7));
+    let repaired = json!({ "node": 3, "checked": 1, "repaired": 1, "unrepairable": 0, "error": null });
+    assert_eq!(trio.done(&["scrub", "--node", "3"]), [repaired]);
+    assert_says(&trio.run(&["status"]), 0, "1/1/0");
+    assert_says(&trio.run(&["scrub", "--node", "9"]), 2, "no member");
+
+    trio.stop(3);
+    trio.done(&["members", "can-stop", "3", "--wait", "60"]);
+    assert_says(&trio.run(&["members", "can-stop", "1"]), 1, "node 3: it doesn't answer");
+    assert_says(&trio.run(&["members", "can-stop", "9"]), 2, "no member");
+    assert_says(&trio.run(&["scrub"]), 1, "not finished");
+}
+
+#[test]
+fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_again() {
+    let node = LoneNode::start();
+    for (name, byte) in [("hit", 7), ("sound", 8)] {
+        fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
+    }
+    let add = |name| {
+        let added = node.done(&["add", "--wrap-with-directory", name]);
+        added.last().unwrap()["cid"].as_str().unwrap().to_owned()
+    };
+    let (root, sound) = (add("hit"), add("sound"));
+    node.done(&["pin", "add", "--name", "photos", &root]);
+    node.done(&["ref", "set", "--no-pin", "site", &root]);
+    node.done(&["ref", "set", "other", &sound]);
+    assert!(damage(node.folder(), 7));
+
+    assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
+    let [_, lost] = node.run(&["scrub", "--json"]).objects().try_into().unwrap();
+    assert_eq!(lost["pins"], json!([{ "cid": root, "name": "" }, { "cid": root, "name": "photos" }]));
+    assert_eq!((&lost["references"], &lost["lost"]), (&json!(["site"]), &json!(true)));
+    assert_says(&node.run(&["status"]), 0, "no good copy of 1 ");
+
+    add("hit");
+    node.done(&["scrub"]);
+    wait_until("the end of the listing", PATIENCE, || node.done(&["status"])[0]["health"]["unrepairable"] == 0);
+    node.put(b"without a pin");
+    assert_says(&node.run(&["gc", "--remove"]), 0, "The space returns");
+    node.done(&["client", "issue", "app", "--out", "app"]);
+    assert_says(&node.run(&["scrub", "--client", "app"]), 1, "only the client `admin`");
+}
+
+#[test]
+fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
+    let mut trio = Trio::start();
+    let spares = |trio: &Trio, value: u8| {
+        let line = format!("\nblockraft_voter_to_spare {value}");
+        (1..=3).any(|node| trio.http(node).request("GET /metrics", None).text().contains(&line))
+    };
+    trio.wait_until("a voter to spare", |trio| spares(trio, 1));
+    trio.stop(3);
+    trio.put(&[7; LENGTH]);
+    fs::write(trio.folder().join("full.toml"), [NO_ROOM, HTTP_API].concat()).unwrap();
+    trio.serve_with(3, 3, &["--config", "full.toml"]);
+    trio.wait_until("a full disk", |trio| health(trio, 3)["store"] == "full");
+    trio.wait_until("no voter to spare", |trio| spares(trio, 0));
+    assert_says(&trio.run(&["status"]), 0, "node 3: its disk is full");
+    assert_says(&trio.run(&["members", "can-stop", "1"]), 1, "node 3: its disk is full");
+    trio.done(&["members", "can-stop", "3", "--wait", "60"]);
+
+    let (learner, _) = trio.invite();
+    let promotion = trio.run(&["members", "promote", &learner.to_string(), "--timeout", "3"]);
+    assert!(promotion.code != 0 && promotion.stderr.contains("node 3: its disk is full"), "{}", promotion.stderr);
+}
+
+#[test]
+fn an_upload_to_a_full_disk_names_the_node() {
+    let settings = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&settings, NO_ROOM).unwrap();
+    let node = LoneNode::start_with(Stdio::null(), &["--config", settings.path().to_str().unwrap()]);
+    for command in [&["put", "--timeout", "3"][..], &["add", "--no-pin", "--timeout", "3"]] {
+        let run = node.run_with(command, &[7; LENGTH]);
+        assert!(run.code != 0 && run.stderr.contains("error: node 1: its disk is full"), "{}", run.stderr);
+    }
+}
+
+/// Too long to ride in the log.
+const LENGTH: usize = 100_000;
+
+const NO_ROOM: &str = "disk_reserve_bytes = 1000000000000000\nelection_min_ms = 600\nelection_max_ms = 1200\n";
