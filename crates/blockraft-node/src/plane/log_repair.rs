@@ -15,6 +15,7 @@ use blockraft_exchange::{Input, Named};
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::replay::{self, Spoken};
 use thiserror::Error;
+use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::{info, warn};
 
@@ -59,7 +60,13 @@ impl LogRepair {
 
     /// Returns how many blocks had no copy.
     async fn mend(&self, spoken: Vec<Spoken>) -> Result<usize, RepairError> {
-        let mut lost = VecDeque::from(self.lost(spoken).await?);
+        let mut lost = VecDeque::new();
+        for piece in spoken.chunks(CHECKED_AT_ONCE) {
+            lost.extend(self.lost(piece.to_vec()).await?);
+            // A store may answer without ever waiting, and heartbeats may share this thread.
+            yield_now().await;
+        }
+        drop(spoken);
         let count = lost.len();
         if 0 < count {
             warn!(blocks = count, "blocks_without_copy");
@@ -97,6 +104,7 @@ impl LogRepair {
 
 /// Less than the data plane's limit for concurrent repairs, since reads need repairs as well.
 const ASKED_MAX: usize = 64;
+const CHECKED_AT_ONCE: usize = 1_000;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Longer than the data plane tries.
 const ASKED_FOR: Duration = Duration::from_secs(12);

@@ -1,5 +1,7 @@
-//! The end of the repair after a start.
+//! The repair after a start.
 
+use core::future::poll_fn;
+use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -7,23 +9,43 @@ use blockraft_exchange::Named;
 use blockraft_member::replay::Spoken;
 use tokio::time::timeout;
 
-use super::LogRepair;
+use super::{CHECKED_AT_ONCE, LogRepair};
+use crate::node::Node;
 use crate::pins::graph::tests::{HOUR, block, leaf, lone_node};
+
+fn repair_of(node: &Node) -> LogRepair {
+    let shared = &node.shared;
+    LogRepair {
+        driver: shared.driver.clone(),
+        blocks: Arc::clone(&shared.blocks),
+        rows: shared.rows.clone(),
+        inline: Arc::clone(&shared.inline),
+    }
+}
 
 /// A row that was renewed after the start names a later entry than the last one before the start.
 #[tokio::test]
 async fn the_repair_ends_for_a_block_that_was_renewed_and_collected_after_the_start() {
     let node = lone_node(HOUR).await;
     node.put(block(1)).await.expect("put");
-    let shared = &node.shared;
-    let log_repair = LogRepair {
-        driver: shared.driver.clone(),
-        blocks: Arc::clone(&shared.blocks),
-        rows: shared.rows.clone(),
-        inline: Arc::clone(&shared.inline),
-    };
     let named = Named { name: leaf(2).multihash, length: 300 };
     let gone = Spoken { named, index: node.status().last_applied().index };
-    timeout(Duration::from_secs(30), log_repair.run(vec![gone])).await.expect("in time");
+    timeout(Duration::from_secs(30), repair_of(&node).run(vec![gone])).await.expect("in time");
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn the_check_of_a_long_log_lets_other_tasks_run() {
+    let node = lone_node(HOUR).await;
+    node.put(block(1)).await.expect("put");
+    let named = Named { name: leaf(2).multihash, length: 300 };
+    let gone = Spoken { named, index: node.status().last_applied().index };
+    let (mut check, mut polls) = (pin!(repair_of(&node).run(vec![gone; 5 * CHECKED_AT_ONCE])), 0);
+    poll_fn(|context| {
+        polls += 1;
+        check.as_mut().poll(context)
+    })
+    .await;
+    assert!(5 <= polls, "{polls} polls");
     node.shutdown().await;
 }
