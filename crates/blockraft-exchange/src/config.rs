@@ -44,15 +44,16 @@ pub struct Config {
     pub full_ticks: u64,
     /// The store counts as stalled when payload writes are in progress and none has ended for this many ticks.
     pub stall_ticks: u64,
-    /// Fetches in flight for entries waiting at the gate.
+    /// Fetches in flight for entries waiting at the gate. More than 16 are used only while peers answer promptly.
     pub gate_fetches_max: usize,
     /// Bytes in flight for the gate; one fetch is always allowed.
     pub gate_fetch_bytes_max: u64,
-    /// Fetches in flight for repairs and proposals.
+    /// Fetches in flight for repairs and proposals. More than 16 are used only while peers answer promptly.
     pub other_fetches_max: usize,
     /// Bytes in flight for repairs and proposals; one fetch is always allowed.
     pub other_fetch_bytes_max: u64,
-    /// Fetches in flight for a snapshot, in addition to the other fetches.
+    /// Fetches in flight for a snapshot, in addition to the other fetches. More than 32 are used only while peers
+    /// answer promptly.
     pub snapshot_fetches_max: usize,
     /// Bytes in flight for a snapshot; one fetch is always allowed.
     pub snapshot_fetch_bytes_max: u64,
@@ -72,9 +73,10 @@ pub struct Config {
     pub export_ticks_max: u64,
     /// Log entries kept for an export in progress; beyond the limit the receiver needs a newer snapshot. Must exceed
     /// the number of entries applied while the rows are read; otherwise a receiver catches up only when writers slow
-    /// down.
+    /// down. The same limit holds for the number of blocks that these entries delete.
     pub pinned_entries_max: u64,
-    /// Payload bytes of the kept log entries; beyond the limit the receiver needs a newer snapshot.
+    /// Bytes of the kept log entries and of the blocks that they delete; visible blocks in the store don't count. Once
+    /// these bytes and the bytes put by the entries both exceed the limit, the receiver needs a newer snapshot.
     pub pinned_payload_bytes_max: u64,
     /// How long a peer may take to answer a fetch before another peer is asked, and how long an announced push delays a
     /// fetch of the same block.
@@ -138,14 +140,14 @@ impl Config {
             deleted_blocks_max: 4096,
             full_ticks: ticks(1_000),
             stall_ticks: ticks(1_000),
-            gate_fetches_max: 16,
+            gate_fetches_max: 2048,
             gate_fetch_bytes_max: 32 * MIB,
             other_fetches_max: 8,
             other_fetch_bytes_max: 16 * MIB,
-            snapshot_fetches_max: 32,
+            snapshot_fetches_max: 2048,
             snapshot_fetch_bytes_max: 32 * MIB,
             snapshot_tick_bytes_max: (100 * MIB).saturating_mul(u64::from(tick_milliseconds.max(1))) / 1_000,
-            snapshot_names_max: 512,
+            snapshot_names_max: 2048,
             chunk_rows_max: 1_000,
             chunk_payload_bytes_max: 128 * MIB,
             exports_max: 2,
@@ -158,10 +160,10 @@ impl Config {
             proposal_ticks_max: ticks(5_000),
             repairs_max: 256,
             repair_ticks_max: ticks(10_000),
-            serves_max: 32,
+            serves_max: 8192,
             serve_bytes_max: 64 * MIB,
             inline_bytes_max: 16 * MIB,
-            sweep_page: 256,
+            sweep_page: 1_000,
             sweep_ticks: ticks(50),
         }
     }

@@ -1,5 +1,6 @@
 //! The data plane of a node: events in, effects out.
 
+mod applying;
 mod questions;
 mod repairs;
 mod shortage;
@@ -181,22 +182,8 @@ impl<P: Payload> Exchange<P> {
                     self.out.push(Effect::GateMoved);
                 }
             }
-            Input::Applied { index, created, deleted } => {
-                self.applied = self.applied.max(index);
-                for name in &created {
-                    self.ledger.created(*name);
-                }
-                for named in self.log.applied(index, &created) {
-                    self.ledger.log_lost(named.name, LogEnd::Applied);
-                }
-                for name in deleted {
-                    self.ledger.deleted(name, index);
-                }
-            }
-            Input::InlineApplied { index, payload } => {
-                let place = self.inlines.add(index, payload.clone());
-                self.ledger.store(payload, Waiter::Inline(place), Space::Common, &mut self.out);
-            }
+            Input::Applied { index, created, deleted } => self.entry_applied(index, &created, &deleted),
+            Input::InlineApplied { index, payload } => self.inline_applied(index, payload),
             Input::Compacted { through } => {
                 self.compacted = self.compacted.max(through);
                 self.compact();
@@ -387,7 +374,7 @@ impl<P: Payload> Exchange<P> {
             }
             Message::Missing(missing) => {
                 if let Some(counter) = self.tickets.own(missing.ticket) {
-                    self.fetches.missing(from, counter, missing.name, missing.reason);
+                    self.fetches.missing(from, counter, missing.name, missing.reason, self.now);
                     self.may_fetch = true;
                 }
             }
@@ -413,7 +400,7 @@ impl<P: Payload> Exchange<P> {
         match header {
             BulkHeader::Push { ticket, .. } => {
                 if expected.is_some() || self.makes_room(named) {
-                    self.fetches.arrived(from, named.name, self.now);
+                    self.fetches.arrived(from, named.name, self.now, &self.config);
                     self.ledger.store(payload, Waiter::Receipt { to: from, ticket }, space, &mut self.out);
                 } else {
                     self.send_receipt(from, ticket, named, Verdict::Refused(RefusalReason::Full));
@@ -421,7 +408,7 @@ impl<P: Payload> Exchange<P> {
             }
             // An unexpected answer is dropped: a late answer, or an unrequested block.
             BulkHeader::Fetched { .. } if expected.is_some() => {
-                self.fetches.arrived(from, named.name, self.now);
+                self.fetches.arrived(from, named.name, self.now, &self.config);
                 self.ledger.store(payload, Waiter::Fetch, space, &mut self.out);
             }
             // Rows of a snapshot are not payloads: the shell reports them as `ChunkArrived`.
@@ -531,6 +518,7 @@ impl<P: Payload> Exchange<P> {
     fn changed(&mut self, name: Multihash) {
         self.may_fetch = true;
         let retry_at = self.now.saturating_add(self.config.retry_ticks);
+        self.exports.measured(name, &self.ledger);
         self.fetches.unpark(name);
         self.fetches.written(name, self.ledger.presence(name), retry_at);
         if let Some(length) = self.ledger.durable_length(name) {

@@ -21,6 +21,7 @@ use blockraft_types::{LogIndex, NodeId};
 use crate::arrivals::Arrivals;
 use crate::config::Config;
 use crate::effect::{Effect, Space};
+use crate::fetch_window::{FetchWindow, FetchWindows};
 use crate::ledger::{Ledger, Presence};
 use crate::message::{Fetch, Message, MissingReason};
 use crate::payload::{Named, Payload};
@@ -52,6 +53,7 @@ pub(crate) struct Fetches {
     gate: Credit,
     other: Credit,
     snapshot: Credit,
+    windows: FetchWindows,
     /// Bytes that may still be requested for a snapshot; overdrawn by at most one block.
     snapshot_tokens: i64,
     /// The tick of the last payload received from each peer.
@@ -193,13 +195,15 @@ impl Fetches {
     }
 
     /// Records a wanted payload, received by fetch or by push and now being written.
-    pub(crate) fn arrived(&mut self, from: NodeId, name: Multihash, now: u64) {
+    pub(crate) fn arrived(&mut self, from: NodeId, name: Multihash, now: u64, config: &Config) {
         self.heard.insert(from, now);
         let Some(want) = self.wants.get_mut(&name) else { return };
         match want.stage {
-            Stage::Asked { counter, pool, .. } => {
+            Stage::Asked { counter, pool, since, .. } => {
                 self.in_flight.remove(&counter);
                 want.stage = Stage::Storing { pool };
+                let in_flight = self.credit(pool).count;
+                self.window(pool).answered(in_flight, (since, now), config);
             }
             Stage::Idle | Stage::Storing { .. } => {}
         }
@@ -227,15 +231,15 @@ impl Fetches {
     }
 
     /// Handles a peer's refusal to deliver the payload.
-    pub(crate) fn missing(&mut self, from: NodeId, counter: u64, name: Multihash, reason: MissingReason) {
+    pub(crate) fn missing(&mut self, from: NodeId, counter: u64, name: Multihash, reason: MissingReason, now: u64) {
         if let Some(want) = self.wants.get_mut(&name)
-            && let Stage::Asked { counter: current, to, .. } = want.stage
+            && let Stage::Asked { counter: current, to, pool, .. } = want.stage
             && current == counter
             && to == from
         {
             match reason {
                 MissingReason::Absent | MissingReason::Damaged => drop(want.absent.insert(from)),
-                MissingReason::Busy => {}
+                MissingReason::Busy => self.window(pool).overrun(now),
             }
             self.give_up(name);
         }
@@ -267,11 +271,12 @@ impl Fetches {
         let rate = i64::try_from(config.snapshot_tick_bytes_max).unwrap_or(i64::MAX);
         self.snapshot_tokens = self.snapshot_tokens.saturating_add(rate).min(rate.saturating_mul(SNAPSHOT_BURST_TICKS));
         let (patience, heard) = (config.fetch_ticks_max, core::mem::take(&mut self.heard));
-        self.give_up_if(|to, since, pool| {
+        let overdue = self.give_up_if(|to, since, pool| {
             let moved_at = heard.get(&to).filter(|_| pool == Pool::Snapshot).copied().unwrap_or(since);
             let latest = since.saturating_add(patience.saturating_mul(QUEUED_PATIENCE));
             since.max(moved_at.min(latest)).saturating_add(patience) <= now
         });
+        overdue.into_iter().for_each(|pool| self.window(pool).overrun(now));
         self.heard = heard;
     }
 
@@ -298,12 +303,13 @@ impl Fetches {
         {
             self.looks += 1;
         }
+        let window = self.window(pool).fetches_max();
         let Some(want) = self.wants.get_mut(&name) else { return ControlFlow::Continue(()) };
         if want.must_wait(name, round) {
             self.parked.insert(name);
             return ControlFlow::Continue(());
         }
-        let (credit, limit) = match pool {
+        let (credit, (count_max, bytes_max)) = match pool {
             Pool::Gate => (&mut self.gate, (round.config.gate_fetches_max, round.config.gate_fetch_bytes_max)),
             Pool::Other => (&mut self.other, (round.config.other_fetches_max, round.config.other_fetch_bytes_max)),
             Pool::Snapshot => {
@@ -311,7 +317,7 @@ impl Fetches {
             }
         };
         let is_too_fast = pool == Pool::Snapshot && self.snapshot_tokens <= 0;
-        if is_too_fast || !credit.has_room(want.length, round.now, limit) {
+        if is_too_fast || !credit.has_room(want.length, round.now, (count_max.min(window), bytes_max)) {
             return ControlFlow::Break(());
         }
         let Some(to) = want.next_peer(round.view) else {
@@ -362,19 +368,20 @@ impl Fetches {
         self.other
     }
 
-    fn give_up_if(&mut self, overdue: impl Fn(NodeId, u64, Pool) -> bool) {
-        let names: Vec<Multihash> = self
+    /// Returns the pool of each fetch that was given up.
+    fn give_up_if(&mut self, overdue: impl Fn(NodeId, u64, Pool) -> bool) -> Vec<Pool> {
+        let (names, pools): (Vec<Multihash>, Vec<Pool>) = self
             .in_flight
             .values()
-            .filter(|name| match self.wants.get(name).map(|want| want.stage) {
-                Some(Stage::Asked { to, since, pool, .. }) => overdue(to, since, pool),
-                _ => false,
+            .filter_map(|name| match self.wants.get(name)?.stage {
+                Stage::Asked { to, since, pool, .. } => overdue(to, since, pool).then_some((*name, pool)),
+                Stage::Idle | Stage::Storing { .. } => None,
             })
-            .copied()
-            .collect();
+            .unzip();
         for name in names {
             self.give_up(name);
         }
+        pools
     }
 
     /// Returns the want to the queue, and the credit to its pool.
@@ -399,6 +406,14 @@ impl Fetches {
         if let Some(want) = self.wants.remove(&name) {
             self.parked.remove(&name);
             self.queues.remove(want.rank(), name);
+        }
+    }
+
+    const fn window(&mut self, pool: Pool) -> &mut FetchWindow {
+        match pool {
+            Pool::Gate => &mut self.windows.gate,
+            Pool::Other => &mut self.windows.other,
+            Pool::Snapshot => &mut self.windows.snapshot,
         }
     }
 

@@ -7,7 +7,7 @@
 //! No deletion starts before replay has rebuilt the set of names, and names leave the set only through a *synced*
 //! compaction.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
 
@@ -116,6 +116,7 @@ impl Reclamation {
         pause_until: u64,
         (ledger, out): (&mut Ledger<P>, &mut Vec<Effect<P>>),
     ) {
+        let absent: BTreeSet<Multihash> = absent.iter().copied().collect();
         match self.checks.remove(&ticket) {
             None => {}
             Some(Check::Due(names)) => {

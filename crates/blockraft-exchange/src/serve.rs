@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 
 use crate::config::Config;
@@ -17,6 +18,8 @@ use crate::tickets::Tickets;
 #[derive(Debug, Default)]
 pub(crate) struct Serves {
     open: BTreeMap<ServeTicket, (NodeId, Fetch)>,
+    /// The keys of `open`, by peer and block.
+    tickets: BTreeMap<(NodeId, Multihash), ServeTicket>,
     /// The total length of the requested payloads.
     bytes: u64,
 }
@@ -30,7 +33,7 @@ impl Serves {
         config: &Config,
         (ledger, tickets, out): (&mut Ledger<P>, &mut Tickets, &mut Vec<Effect<P>>),
     ) {
-        if let Some((_, open)) = self.open.values_mut().find(|(to, open)| *to == from && open.name == fetch.name) {
+        if let Some((_, open)) = self.tickets.get(&(from, fetch.name)).and_then(|serve| self.open.get_mut(serve)) {
             // A refusal that is still to come answers the newest question.
             open.ticket = fetch.ticket;
             return;
@@ -48,6 +51,7 @@ impl Serves {
         let serve = ServeTicket(tickets.draw());
         ledger.lease(fetch.name, Holder::Reader);
         self.bytes += u64::from(fetch.length);
+        self.tickets.insert((from, fetch.name), serve);
         self.open.insert(serve, (from, fetch));
         out.push(Effect::Serve { to: from, serve, ticket: fetch.ticket, name: fetch.name });
     }
@@ -61,6 +65,7 @@ impl Serves {
         out: &mut Vec<Effect<P>>,
     ) {
         let Some((to, fetch)) = self.open.remove(&serve) else { return };
+        self.tickets.remove(&(to, fetch.name));
         self.bytes -= u64::from(fetch.length);
         ledger.release(fetch.name, Holder::Reader);
         match outcome {

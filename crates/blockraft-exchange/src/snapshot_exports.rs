@@ -11,18 +11,24 @@
 
 use std::collections::BTreeMap;
 
+use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 
 use crate::config::Config;
 use crate::effect::Effect;
+use crate::kept_log::{Cost, KeptLog};
+use crate::ledger::{Ledger, Presence};
 use crate::manifest::Manifest;
 use crate::message::{ChunkWanted, ExportNeeded, ExportOpened, Message, SnapshotWanted};
+use crate::payload::Payload;
 use crate::ticket::ExportTicket;
 use crate::tickets::Tickets;
 
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotExports {
     open: BTreeMap<ExportTicket, Export>,
+    /// Deleted blocks whose length the store has yet to tell, with their delete entry.
+    unmeasured: BTreeMap<Multihash, LogIndex>,
 }
 
 #[derive(Debug)]
@@ -32,6 +38,7 @@ struct Export {
     asked: RemoteTicket,
     /// The log after this entry is kept.
     pinned: LogIndex,
+    kept: KeptLog,
     /// Set once the view is open.
     manifest: Option<Manifest>,
     reading: Reading,
@@ -72,9 +79,11 @@ impl SnapshotExports {
         }
         let ticket = ExportTicket(tickets.draw());
         // Pin the log before the view opens, so that no entry after the view can be compacted.
-        let (asked, pinned) = (wanted.ticket, applied);
-        self.open
-            .insert(ticket, Export { to: from, asked, pinned, manifest: None, reading: Reading::Idle, used_at: now });
+        let (asked, pinned, kept) = (wanted.ticket, applied, KeptLog::default());
+        self.open.insert(
+            ticket,
+            Export { to: from, asked, pinned, kept, manifest: None, reading: Reading::Idle, used_at: now },
+        );
         out.push(Effect::OpenExport { export: ticket });
     }
 
@@ -170,22 +179,58 @@ impl SnapshotExports {
         }
     }
 
-    /// Closes exports that are idle for too long or keep too much of the log. `kept` returns the payload bytes of
+    /// Adds to the cost of the applied entry at `index`.
+    pub(crate) fn charge(&mut self, index: LogIndex, cost: Cost) {
+        self.open.values_mut().for_each(|export| export.kept.add(index, cost));
+    }
+
+    /// Charges a deleted block to its delete entry. Asks the store for the length, if an export keeps the block.
+    pub(crate) fn deleted<P: Payload>(
+        &mut self,
+        name: Multihash,
+        index: LogIndex,
+        ledger: &mut Ledger<P>,
+        out: &mut Vec<Effect<P>>,
+    ) {
+        if self.open.values().any(|export| export.pinned < index) {
+            self.unmeasured.insert(name, index);
+            ledger.stat(name, out);
+            self.measured(name, ledger);
+        }
+    }
+
+    /// Charges a deleted block once no store operation on the block is in progress.
+    pub(crate) fn measured<P: Payload>(&mut self, name: Multihash, ledger: &Ledger<P>) {
+        if let Some(&index) = self.unmeasured.get(&name)
+            && ledger.presence(name) != Presence::Busy
+        {
+            self.unmeasured.remove(&name);
+            self.charge(index, Cost { bytes: ledger.durable_length(name).map_or(0, u64::from), deleted_blocks: 1 });
+        }
+    }
+
+    /// Closes exports that are idle for too long or keep too much of the log. `written` returns the payload bytes of
     /// applied entries after an index.
     pub(crate) fn tick<P>(
         &mut self,
         (now, applied, config): (u64, LogIndex, &Config),
-        kept: impl Fn(LogIndex) -> u64,
+        written: impl Fn(LogIndex) -> u64,
         out: &mut Vec<Effect<P>>,
     ) {
-        let is_over = |export: &Export| {
+        let is_over = |export: &mut Export| {
+            let kept = export.kept.keep_after(export.pinned);
+            // Deletes alone take no further space.
+            let bytes = kept.bytes.min(written(export.pinned));
             export.used_at.saturating_add(config.export_ticks_max) <= now
-                || config.pinned_entries_max < applied.since(export.pinned)
-                || config.pinned_payload_bytes_max < kept(export.pinned)
+                || config.pinned_entries_max < applied.since(export.pinned).max(kept.deleted_blocks)
+                || config.pinned_payload_bytes_max < bytes
         };
         let over: Vec<ExportTicket> =
-            self.open.iter().filter(|(_, export)| is_over(export)).map(|(ticket, _)| *ticket).collect();
+            self.open.iter_mut().filter_map(|(ticket, export)| is_over(export).then_some(*ticket)).collect();
         over.into_iter().for_each(|ticket| self.close(ticket, out));
+        if self.open.is_empty() {
+            self.unmeasured.clear();
+        }
     }
 
     /// Closes the exports that keep the entry at `index` in the log.

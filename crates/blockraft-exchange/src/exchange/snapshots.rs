@@ -74,8 +74,8 @@ impl<P: Payload> Exchange<P> {
         }
         // Count only applied entries: others stay in the log anyway, and may be waiting for the very member receiving
         // the snapshot.
-        let kept = |pinned| self.log.bytes_between(pinned, self.applied);
-        self.exports.tick((self.now, self.applied, &self.config), kept, &mut self.out);
+        let written = |pinned| self.log.bytes_between(pinned, self.applied);
+        self.exports.tick((self.now, self.applied, &self.config), written, &mut self.out);
         self.importing(SnapshotImport::tick);
     }
 

@@ -351,6 +351,57 @@ fn giving(bounds: Config) -> (Desk, ExportTicket, RemoteTicket) {
 }
 
 #[test]
+fn an_export_pays_for_inlined_and_deleted_blocks_but_not_for_visible_ones() {
+    let large = |index| Named { length: 10_000, ..block(index) };
+    let survives = |after_put: &dyn Fn(&mut Desk, u64, RemoteTicket)| {
+        let (mut desk, _, remote) = giving(Config { pinned_payload_bytes_max: 50_000, ..config() });
+        for index in (10..50).step_by(2) {
+            desk.appended(index, &[large(index)]);
+            desk.applied(index, &[large(index)], &[]);
+            after_put(&mut desk, index, remote);
+            desk.ticks(1);
+        }
+        desk.exchange.status().exports == 1
+    };
+    let delete = |desk: &mut Desk, index, length| {
+        desk.applied(index + 1, &[], &[block(index + 100)]);
+        desk.step(Input::Statted { name: block(index + 100).name, length: Some(length) });
+    };
+    assert!(survives(&|_, _, _| {}));
+    assert!(survives(&|desk, index, _| delete(desk, index, 100)));
+    assert!(!survives(&|desk, index, _| delete(desk, index, 10_000)));
+    assert!(!survives(&|desk, index, _| {
+        desk.step(Input::InlineApplied { index: LogIndex(index), payload: large(index) });
+    }));
+    // The receiver follows 19 entries behind, and the entries before cost nothing any more.
+    assert!(!survives(&|desk, index, _| delete(desk, index, 4_000)));
+    assert!(survives(&|desk, index, export| {
+        delete(desk, index, 4_000);
+        let needed = ExportNeeded { export, after: LogIndex(index.saturating_sub(18)) };
+        desk.step(Input::Message { from: B, message: Message::ExportNeeded(needed) });
+    }));
+}
+
+#[test]
+fn an_export_keeps_a_bounded_number_of_deleted_blocks() {
+    for (deleted, exports) in [(10, 1), (11, 0)] {
+        let (mut desk, ..) = giving(Config { pinned_entries_max: 10, ..config() });
+        desk.applied(9, &[], &blocks(0..deleted));
+        desk.store_knows_nothing();
+        desk.ticks(1);
+        assert_eq!(desk.exchange.status().exports, exports);
+    }
+}
+
+#[test]
+fn the_small_blocks_of_a_chunk_take_few_round_trips() {
+    let blocks = blocks(0..992);
+    let mut desk = pulling(&blocks, config());
+    desk.chunk(B, 1, chunk(None, &blocks, Rest::Nothing));
+    assert_eq!([1; 6].map(|ticks| desk.round_trip(ticks, usize::MAX)), [32, 64, 128, 256, 512, 0]);
+}
+
+#[test]
 fn a_member_gives_what_an_earlier_life_applied() {
     let mut desk = Desk::with(ME, config());
     desk.step(Input::ReplayFinished { applied: LogIndex(7) });

@@ -1,0 +1,52 @@
+//! The cost of the applied entries that an export keeps in the log.
+//!
+//! Entries cost their own bytes, inlined blocks included, and the blocks that they delete. Visible blocks cost nothing:
+//! they stay without an export too.
+
+use std::collections::BTreeMap;
+
+use blockraft_types::LogIndex;
+
+/// The cost of each kept entry, and the sum.
+#[derive(Debug, Default)]
+pub(crate) struct KeptLog {
+    entries: BTreeMap<LogIndex, Cost>,
+    total: Cost,
+}
+
+/// What a compaction would free.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Cost {
+    /// Bytes on the disk.
+    pub(crate) bytes: u64,
+    /// Each deleted block has a record in memory.
+    pub(crate) deleted_blocks: u64,
+}
+
+impl KeptLog {
+    pub(crate) fn add(&mut self, index: LogIndex, cost: Cost) {
+        for sum in [self.entries.entry(index).or_default(), &mut self.total] {
+            sum.bytes += cost.bytes;
+            sum.deleted_blocks += cost.deleted_blocks;
+        }
+    }
+
+    /// Forgets the entries up to `pinned`, and returns the cost of the others.
+    pub(crate) fn keep_after(&mut self, pinned: LogIndex) -> Cost {
+        while let Some(first) = self.entries.first_entry().filter(|first| *first.key() <= pinned) {
+            let cost = first.remove();
+            self.total.bytes -= cost.bytes;
+            self.total.deleted_blocks -= cost.deleted_blocks;
+        }
+        self.total
+    }
+}
+
+impl Cost {
+    pub(crate) const fn of_commands(count: usize) -> Self {
+        Self { bytes: count as u64 * COMMAND_BYTES, deleted_blocks: 0 }
+    }
+}
+
+/// An estimate for a put or a delete in the log, without inlined bytes.
+const COMMAND_BYTES: u64 = 64;
