@@ -1,5 +1,6 @@
 //! The promises of a whole cluster, over in-memory parts.
 
+mod catch_up;
 mod collections;
 mod deletes;
 mod leadership;

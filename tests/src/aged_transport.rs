@@ -22,6 +22,7 @@ pub struct Versions {
 #[derive(Debug, Default)]
 struct Receiver {
     newer_frames: u64,
+    transfers: u64,
     damages_next: bool,
 }
 
@@ -47,6 +48,12 @@ impl Versions {
     #[must_use]
     pub fn newer_frames(&self, peer: NodeId) -> u64 {
         self.receivers().entry(peer).or_default().newer_frames
+    }
+
+    /// How many bulk transfers were sent to `peer`.
+    #[must_use]
+    pub fn transfers(&self, peer: NodeId) -> u64 {
+        self.receivers().entry(peer).or_default().transfers
     }
 
     /// Inverts the bytes of the next transfer to `peer`.
@@ -77,6 +84,7 @@ impl<T: Transport> Transport for AgedTransport<T> {
     async fn bulk(&self, to: NodeId, mut transfer: Bulk) -> Result<(), BulkError> {
         let is_newer = is_newer(frame::decode::<BulkHeader>(Kind::Exchange, transfer.header.clone()));
         self.versions.receivers().entry(to).or_default().newer_frames += u64::from(is_newer);
+        self.versions.receivers().entry(to).or_default().transfers += 1;
         if core::mem::take(&mut self.versions.receivers().entry(to).or_default().damages_next) {
             transfer.body = transfer.body.iter().map(|byte| !byte).collect();
         }

@@ -25,7 +25,7 @@ use tracing::{debug, info, warn};
 use crate::driver::NodeDriver;
 use crate::peers::requests::Requests;
 use crate::peers::rollback_guard::RollbackGuard;
-use crate::plane::exchange_frame::{self, Pushed, Transfer, VOUCHED_ENTRIES_SINCE};
+use crate::plane::exchange_frame::{self, Delivery, Packed, Transfer, VOUCHED_ENTRIES_SINCE};
 use crate::plane::group_gate::Inputs;
 use crate::waiting::Waiting;
 use crate::write::verifier::Verifier;
@@ -213,38 +213,38 @@ impl Inbox {
     }
 
     /// Receives small blocks of one transfer.
-    async fn pushes(&self, from: Peer, pushes: Vec<Pushed>, mut body: Bytes) {
-        let length: u64 = pushes.iter().map(|pushed| u64::from(pushed.length)).sum();
+    async fn blocks(&self, from: Peer, delivery: Delivery, blocks: Vec<Packed>, mut body: Bytes) {
+        let length: u64 = blocks.iter().map(|packed| u64::from(packed.length)).sum();
         if length != body.len() as u64 {
             return warn!(peer = from.node.0, said = length, bytes = body.len(), "refused_transfer");
         }
-        let bytes = body.len().max(self.input_bytes_min.saturating_mul(pushes.len()));
-        let mut arrived = Vec::with_capacity(pushes.len());
-        let refuse = |pushed: &Pushed, error: &dyn core::error::Error| {
-            warn!(peer = from.node.0, header = ?pushed.header(), %error, "refused_payload");
+        let bytes = body.len().max(self.input_bytes_min.saturating_mul(blocks.len()));
+        let mut arrived = Vec::with_capacity(blocks.len());
+        let refuse = |packed: &Packed, error: &dyn core::error::Error| {
+            warn!(peer = from.node.0, header = ?delivery.header(packed.ticket, packed.name), %error, "refused_payload");
         };
         // The lengths add up to that of the body, so no block exceeds the body.
-        let mut bytes_of = |pushed: &Pushed| body.split_to(pushed.length as usize);
+        let mut bytes_of = |packed: &Packed| body.split_to(packed.length as usize);
         if self.keeps_checksums {
-            for pushed in &pushes {
-                match VouchedBlock::receive(pushed.name, bytes_of(pushed), pushed.checksum) {
-                    Ok(payload) => arrived.push((pushed.ticket, payload)),
-                    Err(error) => refuse(pushed, &error),
+            for packed in &blocks {
+                match VouchedBlock::receive(packed.name, bytes_of(packed), packed.checksum) {
+                    Ok(payload) => arrived.push((packed.ticket, payload)),
+                    Err(error) => refuse(packed, &error),
                 }
             }
         } else {
-            let said = pushes.iter().map(|pushed| (pushed.name, bytes_of(pushed))).collect();
+            let said = blocks.iter().map(|packed| (packed.name, bytes_of(packed))).collect();
             // Without an answer the runtime is shutting down.
             let Some(verified) = self.verifier.verify(said).await else { return };
-            for (pushed, block) in pushes.iter().zip(verified) {
+            for (packed, block) in blocks.iter().zip(verified) {
                 match block {
-                    Ok(block) => arrived.push((pushed.ticket, block.into())),
-                    Err(error) => refuse(pushed, &error),
+                    Ok(block) => arrived.push((packed.ticket, block.into())),
+                    Err(error) => refuse(packed, &error),
                 }
             }
         }
         let inputs = Inputs::each(arrived, move |(ticket, payload)| {
-            let header = BulkHeader::Push { ticket, name: *payload.multihash() };
+            let header = delivery.header(ticket, *payload.multihash());
             Input::Arrived { from: from.node, header, payload }
         });
         let _ = self.driver.gate_payload(inputs, bytes).await;
@@ -253,7 +253,7 @@ impl Inbox {
     async fn payload(&self, from: Peer, bulk: Bulk) {
         let (header, checksum) = match exchange_frame::decode_transfer(bulk.header) {
             Ok(Transfer::One(header, checksum)) => (header, checksum),
-            Ok(Transfer::Pushes(pushes)) => return self.pushes(from, pushes, bulk.body).await,
+            Ok(Transfer::Blocks(delivery, blocks)) => return self.blocks(from, delivery, blocks, bulk.body).await,
             Err(error) => {
                 warn!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_transfer");
                 return;

@@ -1,15 +1,15 @@
 //! The data plane's effects on their way from the consensus loop to the task that performs them.
 //!
-//! Effects that can share a write, a frame or a transfer wait in one list. The data plane bounds their number.
+//! Effects that can share a read, a write, a frame or a transfer wait in one list. The data plane bounds their number.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use blockraft_blocks::VouchedBlock;
+use blockraft_blocks::{Multihash, VouchedBlock};
 use blockraft_exchange::Effect;
 use blockraft_exchange::effect::Space;
 use blockraft_exchange::message::Message;
-use blockraft_exchange::ticket::PutId;
+use blockraft_exchange::ticket::{PutId, ServeTicket};
 use blockraft_types::{NodeId, RemoteTicket};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
@@ -22,6 +22,8 @@ pub(crate) struct Effects {
     pub(crate) parcels: BTreeMap<NodeId, Parcel>,
     /// Small blocks to store outside the reserve.
     pub(crate) stores: Vec<VouchedBlock>,
+    /// Blocks to look up in the store.
+    pub(crate) stats: Vec<Multihash>,
     /// Puts whose payload is durable on a quorum. Such a put gets no further report.
     pub(crate) ready: Vec<PutId>,
     pub(crate) others: Vec<Effect<VouchedBlock>>,
@@ -33,6 +35,16 @@ pub(crate) struct Parcel {
     pub(crate) messages: Vec<Message>,
     /// Small blocks.
     pub(crate) pushes: Vec<(RemoteTicket, VouchedBlock)>,
+    pub(crate) serves: Vec<Serve>,
+}
+
+/// A block to read for a peer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Serve {
+    pub(crate) id: ServeTicket,
+    /// The ticket of the peer's fetch.
+    pub(crate) ticket: RemoteTicket,
+    pub(crate) name: Multihash,
 }
 
 #[derive(Debug)]
@@ -64,6 +76,10 @@ impl Effects {
             Effect::Store { payload, space: Space::Common, .. } if payload.bytes().len() <= SMALL_BYTES_MAX => {
                 self.stores.push(payload);
             }
+            Effect::Serve { to, serve, ticket, name } => {
+                self.parcels.entry(to).or_default().serves.push(Serve { id: serve, ticket, name });
+            }
+            Effect::Stat { name } => self.stats.push(name),
             Effect::PutReady { op, .. } => self.ready.push(op),
             other => self.others.push(other),
         }

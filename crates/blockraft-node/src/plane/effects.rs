@@ -1,7 +1,7 @@
 //! The hands of the data plane: performs what the exchange wants done, and reports back.
 //!
 //! One task takes all waiting effects and starts them; the exchange bounds how many there are. Small blocks share
-//! their writes and transfers.
+//! their reads, writes and transfers.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use blockraft_exchange::effect::Space;
 use blockraft_exchange::input::{PushOutcome, ServeOutcome, StoreFailure};
 use blockraft_exchange::message::{BulkHeader, Message};
 use blockraft_exchange::payload::Named;
-use blockraft_exchange::ticket::{CheckTicket, ExportTicket, ServeTicket};
+use blockraft_exchange::ticket::{CheckTicket, ExportTicket};
 use blockraft_exchange::{Chunk, Effect, Input};
 use blockraft_member::applied_feed::AppliedFeed;
 use blockraft_member::inline_pending::InlinePending;
@@ -31,13 +31,16 @@ use tracing::{debug, error, warn};
 use crate::driver::NodeDriver;
 use crate::plane::block_writes::{write_one, write_together};
 use crate::plane::deferred_stores::DeferredStores;
-use crate::plane::effect_queue::{EffectReceiver, Effects, Parcel};
-use crate::plane::exchange_frame::{self, CHECKSUMS_SINCE, GROUP_MEMBERS_MAX, GROUPS_SINCE};
+use crate::plane::effect_queue::{EffectReceiver, Effects, Parcel, Serve};
+use crate::plane::exchange_frame::{
+    self, CHECKSUMS_SINCE, Delivery, FETCHED_GROUPS_SINCE, GROUP_MEMBERS_MAX, GROUPS_SINCE,
+};
 use crate::plane::group_gate::Inputs;
 use crate::plane::snapshot_tasks::Exports;
 use crate::waiting::{Repair, Waiting};
 use crate::work_tracker::WorkToken;
 use crate::write::put_timer::PutTimer;
+use crate::write::rounds::SMALL_BYTES_MAX;
 
 /// What performs the effects. Cheap to clone: every task gets a clone.
 #[derive(Clone, Debug)]
@@ -62,8 +65,11 @@ pub(crate) struct Plane {
 impl Plane {
     /// Performs effects until the exchange is gone.
     pub(crate) async fn run(self, mut effects: EffectReceiver) {
-        while let Some(Effects { parcels, stores, ready, others }) = effects.take().await {
+        while let Some(Effects { parcels, stores, stats, ready, others }) = effects.take().await {
             others.into_iter().for_each(|effect| self.perform(effect));
+            for names in in_groups(stats, STATS_TOGETHER_MAX) {
+                self.spawn(|plane| async move { plane.stat_together(names).await });
+            }
             ready.iter().for_each(|op| self.waiting.puts.settle(op, Ok(())));
             for (to, parcel) in parcels {
                 self.send_parcel(to, parcel);
@@ -105,9 +111,7 @@ impl Plane {
             Effect::Push { to, ticket, payload } => {
                 self.spawn(|plane| async move { plane.push(to, ticket, &payload).await });
             }
-            Effect::Serve { to, serve, ticket, name } => {
-                self.spawn(|plane| async move { plane.serve(to, serve, ticket, name).await });
-            }
+            Effect::Serve { to, serve, ticket, name } => self.serve_alone(to, Serve { id: serve, ticket, name }),
             Effect::InlineStored { index, name } => self.inline.stored(index, &name),
             Effect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
             Effect::PutFailed { op, reason } => self.waiting.puts.settle(&op, Err(reason)),
@@ -201,6 +205,17 @@ impl Plane {
         self.tell(Input::Statted { name, length });
     }
 
+    /// Looks blocks up with one call. If that fails, each is tried by itself.
+    async fn stat_together(&self, names: Vec<Multihash>) {
+        if let Ok(lengths) = self.blocks.stat_many(&names).await {
+            let found = names.into_iter().zip(lengths);
+            return self.tell(Inputs::each(found, |(name, length)| Input::Statted { name, length }));
+        }
+        for name in names {
+            self.stat(name).await;
+        }
+    }
+
     async fn delete(&self, name: Multihash) {
         let result = self.blocks.delete(name).await.map(|_| ());
         let result = result.map_err(|error| self.store_failure("delete", name, error));
@@ -241,8 +256,9 @@ impl Plane {
 
     /// Sends what goes to one peer at the same time: small blocks share transfers, and messages a frame, if the peer knows how
     /// to read that.
-    fn send_parcel(&self, to: NodeId, Parcel { messages, pushes }: Parcel) {
-        let shares = GROUPS_SINCE <= self.transport.wire_version(to);
+    fn send_parcel(&self, to: NodeId, Parcel { messages, pushes, serves }: Parcel) {
+        let version = self.transport.wire_version(to);
+        let shares = GROUPS_SINCE <= version;
         if shares && 1 < messages.len() {
             for group in in_groups(messages, GROUP_MEMBERS_MAX) {
                 self.send_frame(to, exchange_frame::encode_messages(group));
@@ -258,10 +274,16 @@ impl Plane {
                 }
             });
         }
+        for group in in_groups(serves, if FETCHED_GROUPS_SINCE <= version { GROUP_MEMBERS_MAX } else { 1 }) {
+            match group.as_slice() {
+                [serve] => self.serve_alone(to, *serve),
+                _ => self.spawn(|plane| async move { plane.serve_by_length(to, group).await }),
+            }
+        }
     }
 
     async fn push_together(&self, to: NodeId, pushes: Vec<(RemoteTicket, VouchedBlock)>) {
-        let outcome = match exchange_frame::encode_pushes(&pushes) {
+        let outcome = match exchange_frame::encode_blocks(Delivery::Push, &pushes) {
             Ok((header, body)) => self.transfer(to, Bulk { header, body }).await,
             Err(_) => PushOutcome::Failed,
         };
@@ -295,7 +317,60 @@ impl Plane {
         self.tell(Input::ChunkSent { export });
     }
 
-    async fn serve(&self, to: NodeId, serve: ServeTicket, ticket: RemoteTicket, name: Multihash) {
+    /// Divides the small blocks of the store into shared transfers, and serves each other block by itself.
+    async fn serve_by_length(&self, to: NodeId, serves: Vec<Serve>) {
+        let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
+        let mut lengths = self.blocks.stat_many(&names).await.unwrap_or_default().into_iter();
+        let (mut group, mut bytes) = (Vec::new(), 0);
+        for serve in serves {
+            match lengths.next().flatten().map(|length| length as usize) {
+                Some(length) if length <= SMALL_BYTES_MAX => {
+                    if SERVED_BYTES_MAX < bytes + length {
+                        let full = core::mem::take(&mut group);
+                        self.spawn(|plane| async move { plane.serve_together(to, full).await });
+                        bytes = 0;
+                    }
+                    group.push(serve);
+                    bytes += length;
+                }
+                Some(_) | None => self.serve_alone(to, serve),
+            }
+        }
+        if !group.is_empty() {
+            self.serve_together(to, group).await;
+        }
+    }
+
+    /// Serves small blocks with one read and one transfer. A block that the read doesn't yield is tried by itself.
+    async fn serve_together(&self, to: NodeId, serves: Vec<Serve>) {
+        let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
+        let mut found = self.blocks.get_many(&names).await.unwrap_or_default().into_iter();
+        let (mut blocks, mut sent) = (Vec::new(), Vec::new());
+        for serve in serves {
+            if let Some(Lookup::Present(block)) = found.next() {
+                blocks.push((serve.ticket, VouchedBlock::from(block)));
+                sent.push(serve.id);
+            } else {
+                self.serve_alone(to, serve);
+            }
+        }
+        if blocks.is_empty() {
+            return;
+        }
+        let encoded = exchange_frame::encode_blocks(Delivery::Fetched, &blocks);
+        // The body is a copy, and the data plane counts the bytes once.
+        drop(blocks);
+        if let Ok((header, body)) = encoded {
+            self.transfer(to, Bulk { header, body }).await;
+        }
+        self.tell(Inputs::each(sent, |ticket| Input::Served { ticket, outcome: ServeOutcome::Sent }));
+    }
+
+    fn serve_alone(&self, to: NodeId, serve: Serve) {
+        self.spawn(|plane| async move { plane.serve(to, serve).await });
+    }
+
+    async fn serve(&self, to: NodeId, Serve { id, ticket, name }: Serve) {
         let found = match self.inline.get(&name) {
             Some(block) => Ok(Lookup::Present(block)),
             None => self.blocks.get(name).await,
@@ -313,7 +388,7 @@ impl Plane {
                 ServeOutcome::Damaged
             }
         };
-        self.tell(Input::Served { ticket: serve, outcome });
+        self.tell(Input::Served { ticket: id, outcome });
     }
 
     async fn bulk(&self, to: NodeId, header: &BulkHeader, body: Bytes, checksum: Option<u32>) -> PushOutcome {
@@ -360,6 +435,12 @@ const BULK_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The most small blocks that begin their write together.
 const STORED_TOGETHER_MAX: usize = 1_024;
+
+/// The most blocks of one look-up, which may run on the runtime's thread.
+const STATS_TOGETHER_MAX: usize = 512;
+
+/// The most bytes of fetched blocks in one transfer: half a second on a line of 2 Mbit/s, well within a fetch's time-out.
+const SERVED_BYTES_MAX: usize = 128 << 10;
 
 #[cfg(test)]
 mod tests {

@@ -17,13 +17,13 @@ pub(crate) enum Transfer {
     /// The content named by the header; for a block with its checksum, if the sender gave it.
     One(BulkHeader, Option<u32>),
     /// Small blocks in sequence.
-    Pushes(Vec<Pushed>),
+    Blocks(Delivery, Vec<Packed>),
 }
 
 /// A small block in a shared transfer, to be stored by the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Pushed {
-    /// The ticket of the push, repeated in the receipt.
+pub(crate) struct Packed {
+    /// The ticket of the push or of the fetch.
     pub(crate) ticket: RemoteTicket,
     /// The block.
     pub(crate) name: Multihash,
@@ -33,17 +33,36 @@ pub(crate) struct Pushed {
     pub(crate) checksum: u32,
 }
 
-impl Pushed {
-    /// The header for a transfer of this block alone.
-    pub(crate) const fn header(&self) -> BulkHeader {
-        BulkHeader::Push { ticket: self.ticket, name: self.name }
+/// Why the blocks of a shared transfer are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    /// For peers of version [`GROUPS_SINCE`].
+    Push,
+    /// For peers of version [`FETCHED_GROUPS_SINCE`].
+    Fetched,
+}
+
+impl Delivery {
+    /// The header for a transfer of one block alone.
+    pub(crate) const fn header(self, ticket: RemoteTicket, name: Multihash) -> BulkHeader {
+        match self {
+            Self::Push => BulkHeader::Push { ticket, name },
+            Self::Fetched => BulkHeader::Fetched { ticket, name },
+        }
+    }
+
+    const fn mark(self) -> u8 {
+        match self {
+            Self::Push => GROUP_MARK,
+            Self::Fetched => FETCHED_MARK,
+        }
     }
 }
 
 /// Several messages or headers in one frame.
 #[derive(Serialize, Deserialize)]
 struct Group<T> {
-    /// [`GROUP_MARK`], the first byte of no message and no header.
+    /// [`GROUP_MARK`] or [`FETCHED_MARK`], the first byte of no message and no header.
     mark: u8,
     members: Vec<T>,
 }
@@ -61,36 +80,38 @@ pub(crate) fn encode_messages(messages: Vec<Message>) -> Result<Bytes, EncodeErr
 
 /// Reads the messages of a frame of the control lane.
 pub(crate) fn decode_messages(frame: Bytes) -> Result<Vec<Message>, DecodeError> {
-    if is_group(&frame) {
+    if has_mark(&frame, GROUP_MARK) {
         return decode_group(frame, "messages");
     }
     Ok(vec![without_bodies(frame::decode(Kind::Exchange, frame)?)?])
 }
 
-/// Writes the header for a transfer of at most [`GROUP_MEMBERS_MAX`] small blocks, and joins their bytes, for peers of
-/// version [`GROUPS_SINCE`].
-pub(crate) fn encode_pushes(pushes: &[(RemoteTicket, VouchedBlock)]) -> Result<(Bytes, Bytes), EncodeError> {
-    let mut body = BytesMut::with_capacity(pushes.iter().map(|(_, block)| block.bytes().len()).sum());
-    let pushed = |(ticket, block): &(RemoteTicket, VouchedBlock)| {
+/// Writes the header for a transfer of at most [`GROUP_MEMBERS_MAX`] small blocks, and joins their bytes.
+pub(crate) fn encode_blocks(
+    delivery: Delivery,
+    blocks: &[(RemoteTicket, VouchedBlock)],
+) -> Result<(Bytes, Bytes), EncodeError> {
+    let mut body = BytesMut::with_capacity(blocks.iter().map(|(_, block)| block.bytes().len()).sum());
+    let packed = |(ticket, block): &(RemoteTicket, VouchedBlock)| {
         body.extend_from_slice(block.bytes());
         let length = block.bytes().len() as u32; // a block is at most 64 MiB
-        Pushed { ticket: *ticket, name: *block.multihash(), length, checksum: block.checksum() }
+        Packed { ticket: *ticket, name: *block.multihash(), length, checksum: block.checksum() }
     };
-    let group = Group { mark: GROUP_MARK, members: pushes.iter().map(pushed).collect() };
+    let group = Group { mark: delivery.mark(), members: blocks.iter().map(packed).collect() };
     let header = frame::encode(Kind::Exchange, &group, Vec::new())?.into_contiguous();
     Ok((header, body.freeze()))
 }
 
 /// Reads the header of a bulk transfer.
 pub(crate) fn decode_transfer(frame: Bytes) -> Result<Transfer, DecodeError> {
-    if is_group(&frame) {
-        return decode_group(frame, "blocks").map(Transfer::Pushes);
+    if let Some(delivery) = [Delivery::Push, Delivery::Fetched].into_iter().find(|kind| has_mark(&frame, kind.mark())) {
+        return decode_group(frame, "blocks").map(|blocks| Transfer::Blocks(delivery, blocks));
     }
     decode_bulk_header(frame).map(|(header, checksum)| Transfer::One(header, checksum))
 }
 
-fn is_group(frame: &[u8]) -> bool {
-    frame.get(PRELUDE_BYTES) == Some(&GROUP_MARK)
+fn has_mark(frame: &[u8], mark: u8) -> bool {
+    frame.get(PRELUDE_BYTES) == Some(&mark)
 }
 
 /// Reads a group; errors call its members `what`.
@@ -126,7 +147,7 @@ fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, DecodeError> {
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=REQUESTS_SINCE;
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=FETCHED_GROUPS_SINCE;
 
 /// Since this version, a block's header may carry a checksum.
 pub(crate) const CHECKSUMS_SINCE: u16 = 2;
@@ -146,11 +167,17 @@ pub(crate) const VOUCHED_ENTRIES_SINCE: u16 = 5;
 /// Since this version, a member can apply request commands.
 pub(crate) const REQUESTS_SINCE: u16 = 6;
 
+/// Since this version, fetched blocks may share a transfer.
+pub(crate) const FETCHED_GROUPS_SINCE: u16 = 7;
+
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;
 
 /// The number of no message and of no header: neither has two hundred kinds.
 const GROUP_MARK: u8 = 0xff;
+
+/// As [`GROUP_MARK`], for fetched blocks.
+const FETCHED_MARK: u8 = 0xfe;
 
 #[cfg(test)]
 mod tests;

@@ -55,13 +55,23 @@ fn messages_come_back_whether_they_share_a_frame_or_not() {
 fn small_blocks_share_a_transfer() {
     let block = |text: &'static str| VouchedBlock::from(Block::hash(HashCode::Sha2_256, text));
     let pushes = [(ticket(1), block("one")), (ticket(2), block("")), (ticket(3), block("three"))];
-    let (header, body) = encode_pushes(&pushes).unwrap();
+    let (header, body) = encode_blocks(Delivery::Push, &pushes).unwrap();
     assert_eq!(body, "onethree");
     assert!(frame::decode::<BulkHeader>(Kind::Exchange, header.clone()).is_err());
-    let Transfer::Pushes(read) = decode_transfer(header).unwrap() else { panic!("it holds several") };
+    let Transfer::Blocks(Delivery::Push, read) = decode_transfer(header).unwrap() else { panic!("it holds several") };
     let said = read.iter().map(|pushed| (pushed.ticket, pushed.name, pushed.length, pushed.checksum));
     let expected = pushes
         .iter()
         .map(|(ticket, block)| (*ticket, *block.multihash(), block.bytes().len() as u32, block.checksum()));
     assert!(said.eq(expected));
+}
+
+#[test]
+fn fetched_blocks_differ_from_pushed_ones_by_their_mark() {
+    let blocks = [(ticket(1), VouchedBlock::from(Block::hash(HashCode::Sha2_256, "one")))];
+    let [pushed, fetched] = [Delivery::Push, Delivery::Fetched].map(|kind| encode_blocks(kind, &blocks).unwrap().0);
+    assert_eq!([pushed[PRELUDE_BYTES], fetched[PRELUDE_BYTES]], [0xff, 0xfe]);
+    assert!(frame::decode::<BulkHeader>(Kind::Exchange, fetched.clone()).is_err());
+    let Transfer::Blocks(_, packed) = decode_transfer(pushed).unwrap() else { panic!("a shared transfer") };
+    assert_eq!(decode_transfer(fetched).unwrap(), Transfer::Blocks(Delivery::Fetched, packed));
 }
