@@ -77,7 +77,8 @@ impl FillingPins {
             }
         }
         let is_recent = |moment: Instant| now.saturating_duration_since(moment) < PATIENCE;
-        if !is_list_read || self.missed.is_some_and(is_recent) {
+        // Missed changes, as after a snapshot, can hide only the progress of a known pin.
+        if !is_list_read || (!self.known.is_empty() && self.missed.is_some_and(is_recent)) {
             return Ok(true);
         }
         let mut roots = Vec::new();
