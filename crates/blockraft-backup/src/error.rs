@@ -38,7 +38,7 @@ pub enum BackupError {
         id: String,
     },
     /// The newest backup can't be told.
-    #[error("there are backups of several clusters, so one backup has to be named")]
+    #[error("the backups are of several clusters, or a clock or a cluster went back, so one backup has to be named")]
     Ambiguous,
     /// The manifest or the catalog of a backup can't be read.
     #[error("backup {id} can't be read, since {key} is damaged or missing")]
@@ -55,6 +55,12 @@ pub enum BackupError {
         blocks: u64,
         /// One of the blocks.
         first: Multihash,
+    },
+    /// A prune would keep a backup that lacks blocks, and perhaps remove the last whole one.
+    #[error("nothing is pruned while backup {id}, which is to stay, lacks blocks")]
+    KeptIncomplete {
+        /// The backup.
+        id: String,
     },
     /// A newer release wrote an object.
     #[error("{key} has the format of a newer release: use that release")]

@@ -12,7 +12,7 @@ use crate::layout::PackId;
 pub(crate) struct Index {
     /// The length of the pack.
     pub(crate) pack_bytes: u64,
-    /// Name, offset and length of each block's bytes, by offset.
+    /// Name, offset and length of each block's bytes.
     pub(crate) blocks: Vec<(Multihash, u32, u32)>,
 }
 

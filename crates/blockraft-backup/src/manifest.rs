@@ -1,5 +1,7 @@
 //! The manifest of a backup: a line of JSON, and a line with the multihash of the first line.
 
+use std::cmp::Ordering;
+
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::Position;
 use bytes::Bytes;
@@ -50,11 +52,6 @@ impl Backup {
         }
         serde_json::from_str(line).ok().filter(|backup: &Self| backup.id == id).ok_or_else(damaged)
     }
-
-    /// Orders the backups of one cluster, even if a clock was wrong.
-    pub(crate) const fn recency(&self) -> (Position, u64) {
-        (self.position, self.time)
-    }
 }
 
 pub(crate) fn new_id(time: u64) -> String {
@@ -74,5 +71,11 @@ pub(crate) fn key(id: &str) -> String {
 pub(crate) fn digest(bytes: &[u8]) -> String {
     Multihash::of(HashCode::Sha2_256, bytes).to_string()
 }
+
+/// The two orders of a cluster's backups. They differ after a wrong clock, or after a start from an old data directory.
+pub(crate) const ORDERS: [fn(&Backup, &Backup) -> Ordering; 2] = [
+    |one, other| (one.time, one.position).cmp(&(other.time, other.position)),
+    |one, other| (one.position, one.time).cmp(&(other.position, other.time)),
+];
 
 pub(crate) const FORMAT: u32 = 1;

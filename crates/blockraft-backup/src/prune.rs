@@ -16,7 +16,6 @@ use crate::lock::{Lock, Purpose};
 use crate::manifest::{self, Backup};
 use crate::pack_writer::{Check, PackWriter};
 use crate::repository::Repository;
-use crate::restore::{Lack, OnLack};
 use crate::retention::Retention;
 
 /// The result of a prune.
@@ -53,6 +52,7 @@ impl Repository {
     /// See [`BackupError`].
     pub async fn preview_prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
         let (kept, removed) = retention.split(self.list().await?, now())?;
+        self.needed(&*Inventory::load(&self.store, Access::Read).await?, &kept).await?;
         Ok(Pruned { removed, kept: kept.len(), freed_bytes: 0 })
     }
 
@@ -61,6 +61,8 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`]. Nothing is removed while a backup that is to stay can't be read, or lacks blocks.
     pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
+        // A wrong store gets no lock.
+        retention.split(self.list().await?, now())?;
         let lock = Lock::store(&*self.store, Purpose::Prune).await?;
         lock.around(self.lock_lifetime, self.prune_locked(retention, &lock)).await
     }
@@ -90,17 +92,16 @@ impl Repository {
     async fn needed(&self, inventory: &Inventory, backups: &[Backup]) -> Result<Vec<u8>, BackupError> {
         let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
         for backup in backups {
-            let (mut pages, mut copies, mut lack) = (self.catalog(backup), inventory.copies.cursor(), Lack::default());
+            let (mut pages, mut copies) = (self.catalog(backup), inventory.copies.cursor());
             while let Some(page) = pages.try_next().await? {
                 for row in page.rows() {
                     let number = copies.seek(&row.multihash)?.map(|_| copies.position() - 1);
                     match number.and_then(|number| Some((bits.get_mut((number / 8) as usize)?, number % 8))) {
                         Some((byte, bit)) => *byte |= 1 << bit,
-                        None => lack.add(row.multihash),
+                        None => return Err(BackupError::KeptIncomplete { id: backup.id.clone() }),
                     }
                 }
             }
-            lack.check(OnLack::Fail)?;
         }
         Ok(bits)
     }

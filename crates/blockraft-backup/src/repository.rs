@@ -73,7 +73,7 @@ impl Repository {
     /// The backup `id`, or the newest.
     ///
     /// # Errors
-    /// There is no such backup. Without an id: a manifest can't be read, or the backups are of several clusters.
+    /// There is no such backup. Without an id: a manifest can't be read, or the newest backup can't be told.
     pub async fn find(&self, id: Option<&str>) -> Result<Backup, BackupError> {
         let Listing { mut backups, unreadable } = self.list().await?;
         if let Some((_, error)) = unreadable.into_iter().find(|(other, _)| id.is_none_or(|id| id == other)) {
@@ -84,7 +84,9 @@ impl Repository {
             return Err(BackupError::Ambiguous);
         }
         let none = || id.map_or(BackupError::Empty, |id| BackupError::Unknown { id: id.to_owned() });
-        backups.into_iter().max_by_key(Backup::recency).ok_or_else(none)
+        let [by_time, by_position] =
+            manifest::ORDERS.map(|order| backups.iter().max_by(|one, other| order(one, other)));
+        if by_time == by_position { by_time.cloned().ok_or_else(none) } else { Err(BackupError::Ambiguous) }
     }
 
     /// The catalog of a backup, page by page.

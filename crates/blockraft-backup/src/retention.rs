@@ -1,11 +1,10 @@
 //! Which backups a prune keeps.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::error::BackupError;
-use crate::manifest::Backup;
+use crate::manifest::{Backup, ORDERS};
 use crate::repository::Listing;
 
 /// The rules of a prune. By default, all backups stay.
@@ -20,7 +19,7 @@ pub struct Retention {
 }
 
 impl Retention {
-    /// Keeps the newest `count` backups of each cluster.
+    /// Keeps the newest `count` backups of each cluster, both by time and by log position.
     pub fn keep_last(self, count: usize) -> Self {
         Self { last: Some(count), ..self }
     }
@@ -52,17 +51,19 @@ impl Retention {
             return Err(error);
         }
         backups.retain(|backup| !self.removed.contains(&backup.id));
-        backups.sort_by_key(|backup| Reverse(backup.recency()));
         let last = self.last.unwrap_or(if self.within.is_some() { 1 } else { usize::MAX }).max(1);
-        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-        backups.retain(|backup| {
-            let count = counts.entry(backup.cluster.clone()).or_default();
-            *count += 1;
-            *count <= last || self.within.is_some_and(|age| now.saturating_sub(backup.time) < age.as_secs())
-        });
-        for backup in &backups {
-            ids.remove(&backup.id);
+        for order in ORDERS {
+            backups.sort_by(order);
+            let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+            for backup in backups.iter().rev() {
+                let count = counts.entry(&backup.cluster).or_default();
+                *count += 1;
+                if *count <= last || self.within.is_some_and(|age| now.saturating_sub(backup.time) < age.as_secs()) {
+                    ids.remove(&backup.id);
+                }
+            }
         }
+        backups.retain(|backup| !ids.contains(&backup.id));
         Ok((backups, ids.into_iter().collect()))
     }
 }

@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use futures::TryStreamExt;
 
-use crate::entries::{Entries, Order, Sorter};
+use crate::entries::{Entries, Entry, Order, Sorter};
 use crate::error::BackupError;
 use crate::index::Index;
 use crate::inventory::{Access, Inventory};
+use crate::layout::read;
 use crate::manifest::Backup;
+use crate::pack::scan;
 use crate::repository::{Listing, Repository};
 use crate::restore::{Lack, OnLack};
 
@@ -21,7 +23,7 @@ pub enum Depth {
     Names,
     /// Also hashes every block.
     Blocks,
-    /// Also takes damaged copies out of the indexes, so that the next backup copies those blocks again.
+    /// Also makes the indexes list exactly the sound copies, so that the next backup copies the other blocks again.
     Repair,
 }
 
@@ -46,16 +48,16 @@ impl Repository {
         if backups.is_empty() && unreadable.is_empty() {
             return Err(BackupError::Empty);
         }
-        let access = if depth == Depth::Repair { Access::Write } else { Access::Read };
-        let inventory = Inventory::load(&self.store, access).await?;
+        let inventory = Inventory::load(&self.store, Access::Read).await?;
         let mut damaged = BTreeSet::from_iter(inventory.damaged.clone());
         let sound = match depth {
             Depth::Names => inventory.copies.clone(),
-            Depth::Blocks | Depth::Repair => self.sound_copies(&inventory, &mut damaged).await?,
+            Depth::Blocks => self.sound_copies(&inventory, &mut damaged).await?,
+            Depth::Repair => {
+                self.rewrite_indexes(&inventory, &mut damaged).await?;
+                Inventory::load(&self.store, Access::Write).await?.copies.clone()
+            }
         };
-        if depth == Depth::Repair && !damaged.is_empty() {
-            self.rewrite_indexes(&inventory, &sound, &damaged).await?;
-        }
         let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
         for backup in backups {
             match self.check(&backup, &sound).await {
@@ -91,21 +93,30 @@ impl Repository {
         Ok(sound.finish()?)
     }
 
-    async fn rewrite_indexes(
-        &self,
-        inventory: &Inventory,
-        sound: &Entries,
-        damaged: &BTreeSet<String>,
-    ) -> Result<(), BackupError> {
-        let mut sound = by_place(sound)?.cursor();
+    /// Makes each index list exactly the sound blocks of its pack, also those that an earlier repair took out.
+    async fn rewrite_indexes(&self, inventory: &Inventory, damaged: &mut BTreeSet<String>) -> Result<(), BackupError> {
+        let mut copies = by_place(&inventory.copies)?.cursor();
+        let (mut done, total) = (0, inventory.packs.iter().map(|pack| pack.bytes).sum());
         for (group, pack) in (0..).zip(&inventory.packs) {
-            let mut index = Index { pack_bytes: pack.bytes, blocks: Vec::new() };
-            while let Some(entry) = sound.next_if(|entry| entry.group == group)? {
-                index.blocks.push((entry.name, entry.offset, entry.length));
+            let key = pack.id.pack_key();
+            let bytes = read(&*self.store, &key, 0..pack.bytes).await?.unwrap_or_default();
+            let (mut sound, mut listed) = (BTreeSet::from_iter(scan(&bytes).blocks), 0);
+            while let Some(entry @ Entry { name, offset, length, .. }) = copies.next_if(|entry| entry.group == group)? {
+                listed += 1;
+                // A scan doesn't get past a damaged length.
+                let body = bytes.get(offset as usize..entry.end() as usize);
+                if sound.contains(&(name, offset, length)) || body.is_some_and(|body| name.names(body)) {
+                    sound.insert((name, offset, length));
+                } else {
+                    damaged.insert(key.clone());
+                }
             }
-            if damaged.contains(&pack.id.pack_key()) {
+            if damaged.contains(&key) || sound.len() != listed {
+                let index = Index { pack_bytes: pack.bytes, blocks: sound.into_iter().collect() };
                 self.store.put(&pack.id.index_key(), index.encode()).await?;
             }
+            done += pack.bytes;
+            (self.progress)(done, total);
         }
         Ok(())
     }

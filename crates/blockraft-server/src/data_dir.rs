@@ -468,6 +468,9 @@ pub(crate) const NODE_KEY: &str = "node.key";
 /// The name of `node.toml` until a restore has ended.
 pub(crate) const UNFINISHED_RESTORE: &str = "node.toml.restoring";
 
+/// Marks the folder above a data directory until a restore has formed the node.
+pub(crate) const UNFORMED_RESTORE: &str = "restore-begun";
+
 /// The file that marks a directory as rolled back.
 pub(crate) const ROLLBACK_VERDICT: &str = "rolled-back";
 

@@ -115,6 +115,15 @@ pub fn run(options: InitOptions) -> Result<Formed, InitError> {
 /// # Panics
 /// Never: the name of the first client is valid.
 pub fn form(dir: PathBuf, addresses: &[PeerAddress]) -> Result<Formed, InitError> {
+    form_with(dir, addresses, make_new)
+}
+
+/// As [`form`], with `prepare` in place of the making of the folder.
+pub(crate) fn form_with(
+    dir: PathBuf,
+    addresses: &[PeerAddress],
+    prepare: impl FnOnce(&Path) -> Result<(), DataDirError>,
+) -> Result<Formed, InitError> {
     check(addresses)?;
     let told: Whereabouts = (1..).map(NodeId).zip(addresses.iter().cloned()).collect();
     let has_names = addresses.iter().any(|address| ip_of(address).is_none());
@@ -132,7 +141,7 @@ pub fn form(dir: PathBuf, addresses: &[PeerAddress]) -> Result<Formed, InitError
         // Only a lone node reads the settings beside its data directory.
         return Err(DataDirError::Exists { path: dir.join("blockraft.toml") }.into());
     }
-    make_new(&dir)?;
+    prepare(&dir)?;
     let authority = Authority::generate(cluster)?;
     let secret = |path: PathBuf, bytes: &[u8]| {
         write_secret(&path, bytes).map_err(|source| DataDirError::Io { attempt: "writing", path, source })

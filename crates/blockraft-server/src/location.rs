@@ -8,13 +8,16 @@ use anyhow::{Context, bail};
 use rand::random_range;
 use tracing::info;
 
-use crate::data_dir::{DataDir, UNFINISHED_RESTORE};
+use crate::data_dir::{DataDir, UNFINISHED_RESTORE, UNFORMED_RESTORE};
 use crate::init::{self, InitOptions, lone_data_dir};
 
 /// The data directory: `folder` itself, or the only one inside.
 pub(crate) fn find(folder: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
     let lone = lone_data_dir(folder);
-    if [folder, &lone].iter().any(|path| path.join(UNFINISHED_RESTORE).exists()) {
+    if [folder.join(UNFORMED_RESTORE), folder.join(UNFINISHED_RESTORE), lone.join(UNFINISHED_RESTORE)]
+        .iter()
+        .any(|path| path.exists())
+    {
         bail!("{} holds an unfinished restore; repeat `blockraft backup restore`", folder.display());
     }
     let found =

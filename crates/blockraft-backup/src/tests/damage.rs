@@ -56,6 +56,7 @@ async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
         let store = copy_of(&sound).await;
         store.put(key, "?".into()).await.unwrap();
         let (before, rule) = (objects(&store, "").await, Retention::default().keep_last(1));
+        assert!(repository(&store).preview_prune(&rule).await.is_err(), "{key}");
         assert!(repository(&store).prune(&rule).await.is_err(), "{key}");
         assert_eq!(objects(&store, "").await, before);
         repository(&store).prune(&rule.remove(&newest.id)).await.unwrap();
@@ -80,5 +81,19 @@ async fn of_two_copies_the_sound_one_is_read_and_kept() {
         repository(&store).prune(&Retention::default()).await.unwrap();
         assert_eq!(objects(&store, "packs").await.len(), 1);
         assert_eq!(restored(&store, &backup).await.unwrap(), cluster.names());
+    }
+}
+
+#[tokio::test]
+async fn a_repair_finds_the_blocks_of_a_pack_that_was_put_back() {
+    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(1..4));
+    let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
+    let (key, pack) = objects(&store, "packs").await.pop_first().unwrap();
+    let mut without_length = pack.to_vec();
+    without_length[0] = 0xff;
+    for (bytes, is_whole) in [(flipped(&pack), false), (pack, true), (without_length.into(), true)] {
+        store.put(&key, bytes).await.unwrap();
+        repository(&store).verify(Depth::Repair).await.unwrap();
+        assert_eq!(restored(&store, &backup).await.is_ok(), is_whole);
     }
 }

@@ -104,3 +104,14 @@ async fn a_backup_yields_to_a_prune_until_its_lock_is_old() {
         assert_eq!(objects(&store, "manifests").await.is_empty(), is_locked);
     }
 }
+
+#[tokio::test]
+async fn a_backup_of_a_cluster_that_went_back_is_neither_pruned_nor_passed_over() {
+    let store = MemoryObjects::new();
+    let mut further = repository(&store).create(&mut Cluster::with(0..9)).await.unwrap().backup;
+    further.time -= 60;
+    store.put(&crate::manifest::key(&further.id), further.encode()).await.unwrap();
+    repository(&store).create(&mut Cluster::with([20])).await.unwrap();
+    assert_eq!(repository(&store).prune(&Retention::default().keep_last(1)).await.unwrap().kept, 2);
+    assert!(matches!(repository(&store).find(None).await, Err(BackupError::Ambiguous)));
+}

@@ -23,9 +23,10 @@ use blockraft_types::{ChainDigest, GroupId, HardState, PersistNumber, PersistTic
 use futures::TryStreamExt;
 
 use crate::address::{ip_of, listening_for};
-use crate::data_dir::{NodeFile, UNFINISHED_RESTORE};
+use crate::data_dir::{DataDirError, NodeFile, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
+use crate::durable_file;
 use crate::error::{ErrorKind, OrKind, ServerError};
-use crate::init::{form, lone_data_dir};
+use crate::init::{form_with, lone_data_dir};
 use crate::location::{LONE_ADDRESS, free_port};
 use crate::lost_keys::LOST_KEYS;
 use crate::open_files::OpenFiles;
@@ -87,9 +88,11 @@ fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File)
     let dir = lone_data_dir(folder);
     if !dir.join(UNFINISHED_RESTORE).exists() {
         let address = address.clone().unwrap_or_else(|| LONE_ADDRESS.into());
-        form(folder.to_owned(), &[ip_of(&address).map(free_port).transpose()?.map_or(address, PeerAddress::from)])?;
+        let address = ip_of(&address).map(free_port).transpose()?.map_or(address, PeerAddress::from);
+        form_with(folder.to_owned(), &[address], mark)?;
         rename(&dir, "node.toml", UNFINISHED_RESTORE)?;
     }
+    durable_file::remove(&folder.join(UNFORMED_RESTORE))?;
     let lock = File::options().write(true).open(dir.join("LOCK")).context("locking the folder")?;
     lock.try_lock().context("another restore is writing into the folder")?;
     let identity: NodeFile = toml::from_str(&fs::read_to_string(dir.join(UNFINISHED_RESTORE))?)?;
@@ -103,6 +106,19 @@ fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File)
         fs::remove_dir_all(store).with_context(|| format!("removing {}", store.display()))?;
     }
     Ok((identity, lock))
+}
+
+/// Makes and marks the folder, or removes the half-formed node from a marked one.
+fn mark(folder: &Path) -> Result<(), DataDirError> {
+    let marker = folder.join(UNFORMED_RESTORE);
+    if !marker.exists() {
+        make_new(folder)?;
+    }
+    let formed =
+        ["node-1", "client", "ca.pem", "ca.key", "cluster.toml", "addresses.toml"].map(|name| folder.join(name));
+    let remove = |path: &Path| if path.is_dir() { fs::remove_dir_all(path) } else { durable_file::remove(path) };
+    let marked = File::create(marker).and_then(|_| formed.iter().try_for_each(|path| remove(path)));
+    marked.map_err(|source| DataDirError::Io { attempt: "preparing", path: folder.to_owned(), source })
 }
 
 async fn write_catalog(

@@ -4,6 +4,7 @@ use std::fs;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 
+use lzma_rust2::XzReader;
 use serde_json::{Value, json};
 
 use crate::harness::run_in;
@@ -71,7 +72,8 @@ fn a_restored_node_has_the_whole_state_and_grows() {
     trio.done(&["members", "save"]);
     trio.kill(1);
     assert_eq!((state(&trio, &root), trio.done(&["token", "ls"])), (later, vec![]));
-    trio.done(&["gc", "--remove"]);
+    let collected = trio.run(&["gc", "--remove"]);
+    assert!(collected.code == 0 && !collected.stderr.contains("waiting"), "after a snapshot: {}", collected.stderr);
     assert_eq!(trio.run(&["cat", &format!("{root}/page")]).text(), "second".repeat(100_000));
 }
 
@@ -161,6 +163,14 @@ fn a_deleted_root_returns_with_its_pins() {
     assert_eq!(trio.done(&["pin", "ls", &root]), pins);
     assert_eq!(trio.run(&["cat", &format!("{root}/page")]).text(), "second".repeat(100_000));
     assert_eq!(trio.run(&["backup", "restore", "safe", "--root", &trio.put(b"never saved")]).code, 3);
+
+    trio.done(&["pin", "rm", &root]);
+    trio.done(&["pin", "add", "--direct", &root]);
+    trio.done(&["gc", "--remove"]);
+    trio.done(&["backup", "create", "safe"]);
+    assert!(trio.run(&["backup", "restore", "safe", "--root", &root]).stderr.contains("--recursive"));
+    trio.done(&["backup", "restore", "safe", "--root", &root, "--recursive"]);
+    assert_eq!(trio.run(&["cat", &format!("{root}/page")]).code, 0);
 }
 
 #[test]
@@ -170,11 +180,18 @@ fn refusals_and_a_damaged_pack_name_their_cure() {
         let run = trio.run(arguments);
         assert!(run.code == 1 && run.stderr.contains(cure), "{arguments:?}: {} {}", run.code, run.stderr);
     };
-    trio.put(b"precious");
+    let precious = trio.put(b"precious");
     trio.done(&["client", "issue", "guest", "--out", "guest"]);
     refused(&["backup", "create", "safe", "--client", "guest"], "only the client `admin`");
     refused(&["backup", "verify", "safe"], "there is no backup");
+    refused(&["backup", "restore", "safe", "--root", &precious], "there is no backup");
     trio.done(&["backup", "create", "safe"]);
+    // What a restore leaves if it is killed just after forming its node.
+    trio.done(&["init", "--nodes", "1", "--dir", "early"]);
+    fs::write(trio.folder().join("early/restore-begun"), "").unwrap();
+    refused(&["serve", "--data", "early"], "unfinished restore");
+    trio.done(&["backup", "restore", "safe", "--data", "early"]);
+    refused(&["backup", "restore", "safe", "--data", "early"], "name an empty or missing folder");
     refused(&["backup", "restore", "safe", "--data", "blockraft-data"], "name an empty or missing folder");
     refused(&["backup", "prune", "safe", "--remove", "yesterday"], "backup ls");
 
@@ -190,4 +207,20 @@ fn refusals_and_a_damaged_pack_name_their_cure() {
     trio.done(&["backup", "create", "safe"]);
     assert_eq!(trio.done(&["backup", "verify", "safe"]).len(), 2);
     assert_eq!(trio.done(&["backup", "restore", "safe", "--data", "new"])[0]["lost_blocks"], 0);
+}
+
+/// The archive has a target of format 1, and the cluster's answers at the time of its backup.
+#[test]
+fn a_backup_of_the_first_format_restores() {
+    let mut trio = Trio::start();
+    let archive = include_bytes!("../../../../tests/released/backup-1.tar.xz");
+    tar::Archive::new(XzReader::new(&archive[..], false)).unpack(trio.folder()).unwrap();
+    trio.done(&["backup", "verify", "safe"]);
+    replace(&mut trio, &[1, 2, 3], &["--with-tokens"]);
+    let root = text(&trio.done(&["ref", "get", "www"])[0]["cid"]);
+    let stored = fs::read_to_string(trio.folder().join("state.jsonl")).unwrap();
+    let stored: Vec<Value> = stored.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert_eq!(state(&trio, &root).concat(), stored);
+    assert_eq!(trio.done(&["token", "ls"]).len(), 1);
+    assert_eq!(trio.run(&["cat", &format!("{root}/page")]).text(), "second\n");
 }

@@ -42,11 +42,8 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
         retention = retention.keep_within(days * Duration::from_hours(24));
     }
     let (repository, progress) = target.open(output)?;
-    // The preview refuses a wrong target before a lock is written there.
-    let pruned = match repository.preview_prune(&retention).await {
-        Ok(_) if !dry_run => locks.apply(repository).prune(&retention).await,
-        preview => preview,
-    };
+    let repository = locks.apply(repository);
+    let pruned = if dry_run { repository.preview_prune(&retention).await } else { repository.prune(&retention).await };
     progress.finish();
     let Pruned { removed, kept, freed_bytes, .. } = pruned.map_err(|error| target.failure(&error))?;
     let (verb, freed) = if dry_run { ("would be removed", None) } else { ("removed", Some(freed_bytes)) };

@@ -42,6 +42,9 @@ pub(crate) struct Arguments {
     /// Put the graph below this CID into the running cluster, with its pins
     #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]
     root: Option<Cid>,
+    /// With --root: restore and pin the whole graph, even if the root had only direct pins
+    #[arg(long, conflicts_with = "data")]
+    recursive: bool,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -50,7 +53,9 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
     let Arguments { target, id, data, root, connection, .. } = &arguments;
     match (data, root) {
         (Some(folder), _) => new_node(&arguments, folder, output).await,
-        (_, Some(root)) => restore_root::run(target, id.as_deref(), root, connection, output).await,
+        (_, Some(root)) => {
+            restore_root::run(target, id.as_deref(), root, arguments.recursive, connection, output).await
+        }
         _ => Err(Failure::usage("name --data or --root")),
     }
 }
@@ -79,7 +84,7 @@ async fn new_node(arguments: &Arguments, folder: &Path, output: &mut Output) -> 
         }
     })?;
     if 0 < lack.blocks {
-        output.warn(format_args!("lost blocks: {}; once the node runs, `blockraft scrub` lists them", lack.blocks));
+        output.warn(format_args!("lost blocks: {}; once the node runs, `blockraft scrub` lists them. Put or delete them before the next backup", lack.blocks));
     }
     let (data_dir, client_dir) = (folder.display().to_string(), folder.join("client").display().to_string());
     let text = format!(

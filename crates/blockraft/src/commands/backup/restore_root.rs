@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use blockraft_backup::{Backup, Repository};
+use blockraft_backup::{Backup, BackupError, Repository};
 use blockraft_blocks::Cid;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_catalog::dump::DumpedPin;
@@ -29,23 +29,23 @@ pub(super) async fn run(
     target: &TargetArgument,
     id: Option<&str>,
     root: &Cid,
+    is_recursive: bool,
     connection: &ConnectionArguments,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let vertex = Vertex::of(root).ok_or_else(|| Failure::usage("--root: an identity CID names no stored block"))?;
     let (repository, _) = target.open(output)?;
     let client = connection.connect().await?;
-    let backups = match id {
-        Some(_) => repository.find(id).await.map(|backup| vec![backup]),
-        None => repository.list().await.map(|listing| listing.backups),
-    };
-    let backups = backups.map_err(|error| target.failure(&error))?;
+    let backups = candidates(&repository, id, output).await.map_err(|error| target.failure(&error))?;
     let mut pins = newest_pins(target, &repository, &backups, vertex).await?;
-    if pins.is_empty() {
+    let mut is_direct = pins.iter().all(|(_, options)| options.extent == PinExtent::Direct);
+    if is_direct && (is_recursive || pins.is_empty()) {
         pins.push((root.clone(), PinOptions::default()));
+        is_direct = false;
+    } else if is_direct && !vertex.is_raw() {
+        output.warn("the root had only direct pins, so only its own block is restored; --recursive restores the graph");
     }
     // A raw block has no links, so a direct pin gets its block alone.
-    let is_direct = pins.iter().all(|(_, options)| options.extent == PinExtent::Direct);
     let copied = if is_direct { Cid::v1(blockraft_blocks::Codec::RAW, vertex.multihash) } else { root.clone() };
     let blocks = repository.blocks().await.map_err(|error| target.failure(&error))?;
 
@@ -69,6 +69,20 @@ pub(super) async fn run(
     let bytes = size::human(bytes);
     output.remark(format_args!("{bytes} in {blocks} blocks: {created} created, {present} already present"));
     Ok(Exit::Done)
+}
+
+/// The backup `id`, or all readable backups.
+async fn candidates(repository: &Repository, id: Option<&str>, output: &Output) -> Result<Vec<Backup>, BackupError> {
+    if id.is_some() {
+        return Ok(vec![repository.find(id).await?]);
+    }
+    let listing = repository.list().await?;
+    listing.unreadable.iter().for_each(|(_, error)| output.warn(error));
+    if listing.backups.is_empty() && listing.unreadable.is_empty() {
+        Err(BackupError::Empty)
+    } else {
+        Ok(listing.backups)
+    }
 }
 
 /// The pins of `root` in the last backup that has any.

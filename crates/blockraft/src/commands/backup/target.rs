@@ -54,7 +54,9 @@ impl TargetArgument {
             BackupError::Damaged { id, .. } => {
                 failure.hint(format!("restore another backup with --id; `backup prune --remove {id}` removes this one"))
             }
-            BackupError::Incomplete { .. } => failure.hint("`blockraft backup verify` names the packs, and the cure"),
+            BackupError::Incomplete { .. } | BackupError::KeptIncomplete { .. } => {
+                failure.hint("`blockraft backup verify` names the packs, and the cure")
+            }
             BackupError::Locked { .. } => {
                 failure.hint("wait for that run; if it was killed, wait ten minutes or add --break-locks")
             }
