@@ -21,7 +21,7 @@ use blockraft_types::{LogIndex, NodeId};
 use crate::arrivals::Arrivals;
 use crate::config::Config;
 use crate::effect::{Effect, Space};
-use crate::fetch_window::{FetchWindow, FetchWindows};
+use crate::fetch_window::{FetchWindow, FetchWindows, SNAPSHOT_LEAST, snapshot_bytes_max};
 use crate::ledger::{Ledger, Presence};
 use crate::message::{Fetch, Message, MissingReason};
 use crate::payload::{Named, Payload};
@@ -316,6 +316,8 @@ impl Fetches {
                 (&mut self.snapshot, (round.config.snapshot_fetches_max, round.config.snapshot_fetch_bytes_max))
             }
         };
+        let is_wide = pool == Pool::Snapshot && SNAPSHOT_LEAST <= credit.count;
+        let bytes_max = if is_wide { bytes_max.min(snapshot_bytes_max(want.length)) } else { bytes_max };
         let is_too_fast = pool == Pool::Snapshot && self.snapshot_tokens <= 0;
         if is_too_fast || !credit.has_room(want.length, round.now, (count_max.min(window), bytes_max)) {
             return ControlFlow::Break(());

@@ -15,7 +15,7 @@ pub(crate) struct FetchWindows {
 
 impl Default for FetchWindows {
     fn default() -> Self {
-        Self { gate: FetchWindow::new(16), other: FetchWindow::new(16), snapshot: FetchWindow::new(32) }
+        Self { gate: FetchWindow::new(16), other: FetchWindow::new(16), snapshot: FetchWindow::new(SNAPSHOT_LEAST) }
     }
 }
 
@@ -58,3 +58,14 @@ impl FetchWindow {
         self.overrun_at = Some(now);
     }
 }
+
+/// The bytes in flight up to which the widened window of a snapshot asks for a block of `length`.
+///
+/// Long blocks need no wide window, and bytes in flight are sent again after a crash.
+pub(crate) fn snapshot_bytes_max(length: u32) -> u64 {
+    if length < LONG_BYTES_MIN { u64::MAX } else { SNAPSHOT_LEAST as u64 * u64::from(length) }
+}
+
+pub(crate) const SNAPSHOT_LEAST: usize = 32;
+
+const LONG_BYTES_MIN: u32 = 16 << 10;

@@ -101,8 +101,7 @@ fn a_node_that_joins_and_loses_its_power_is_sent_hardly_anything_twice() {
         assert!(caught.held_bytes_max < 64 << 20, "{caught:?}");
     }
     // With small blocks, names and positions are a part of the excess.
-    // The fetches of one tick, 1 MiB or a nineteenth of this state, are on their way together.
-    assert!(beyond * 25 < state_bytes, "{beyond} bytes beyond {state_bytes}");
+    assert!(beyond * 50 < state_bytes, "{beyond} bytes beyond {state_bytes}");
 }
 
 #[test]
