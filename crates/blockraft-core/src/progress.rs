@@ -448,8 +448,8 @@ impl Progress {
         }
         // The awaited payload may have been deleted since, on all members: a snapshot names the payloads that still
         // exist.
-        if self.state == State::Replicate && self.waiting_for.is_some_and(|index| index <= log.anchor().position.index)
-        {
+        let has_sent = matches!(self.state, State::Replicate | State::Probe(Wait::ForAnswer));
+        if has_sent && self.waiting_for.is_some_and(|index| index <= log.anchor().position.index) {
             self.probe();
             return Finding::Nothing;
         }
