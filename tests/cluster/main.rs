@@ -13,6 +13,7 @@ mod puts;
 mod reads;
 mod restarts;
 mod sessions;
+mod setbacks;
 mod snapshots;
 mod stops;
 mod stores;

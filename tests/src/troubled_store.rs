@@ -29,6 +29,11 @@ pub enum Trouble {
     None,
     /// Puts find room only in the reserve; deletes and reads go on.
     Full,
+    /// A store with so many blocks takes no more, not even into the reserve.
+    Small {
+        /// The capacity.
+        blocks: u64,
+    },
     /// Writes hang until the trouble changes; reads go on.
     Stalled,
     /// Writes fail, as after a failed sync; reads go on.
@@ -44,6 +49,7 @@ pub enum Trouble {
 /// Whether a put finds room.
 enum Room {
     Enough,
+    Reserve,
     None,
 }
 
@@ -94,7 +100,10 @@ impl TroubledStore {
             Trouble::None | Trouble::Stalled | Trouble::Unresponsive | Trouble::Rotten | Trouble::StalledClose => {
                 Ok(Room::Enough)
             }
-            Trouble::Full => Ok(Room::None),
+            Trouble::Full => Ok(Room::Reserve),
+            Trouble::Small { blocks } => {
+                Ok(if self.inner.count().await.is_ok_and(|count| blocks <= count) { Room::None } else { Room::Enough })
+            }
             Trouble::Broken => Err(WriteError::Poisoned { attempt: "sync in a test".to_owned() }),
         }
     }
@@ -104,7 +113,7 @@ impl TroubledStore {
 impl BlockStore for TroubledStore {
     async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
         match self.writable().await? {
-            Room::None => Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 }),
+            Room::Reserve | Room::None => Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 }),
             Room::Enough => {
                 self.written.fetch_add(blocks.len(), Ordering::Relaxed);
                 self.written_together.fetch_max(blocks.len(), Ordering::Relaxed);
@@ -114,8 +123,10 @@ impl BlockStore for TroubledStore {
     }
 
     async fn put_reserved(&self, block: Block) -> Result<PutOutcome, WriteError> {
-        self.writable().await?;
-        self.inner.put(block).await
+        match self.writable().await? {
+            Room::None => Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 }),
+            Room::Reserve | Room::Enough => self.inner.put(block).await,
+        }
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {

@@ -55,6 +55,13 @@ pub trait AppendGate: Send + 'static {
     /// The log is then compacted so far as soon as possible, however short it is. `None` while the gate can wait.
     fn compaction_wanted(&self) -> Option<LogIndex>;
 
+    /// The ticks that a follower's gate may hold a committed entry; without a limit by default.
+    ///
+    /// After this time a leader compacts its log through the entry, so that the follower is offered a snapshot.
+    fn held_ticks_max(&self) -> Option<u64> {
+        None
+    }
+
     /// Whether payloads can't be stored here for the time being, although other members may be able to store them.
     ///
     /// An obstructed leader hands over, since no entry enters without the leader's copy: at once, and not again for 30

@@ -170,6 +170,7 @@ mod inbox;
 mod inquiry;
 mod persists;
 mod ranges;
+mod stuck;
 mod writes;
 
 pub use blockraft_core::ready::{ChangeAnswer, ChangeOutcome, InForce, Standing};

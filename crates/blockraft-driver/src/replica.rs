@@ -35,6 +35,7 @@ use crate::proposal::NotProposed;
 use crate::ranges::Ranges;
 use crate::read::Following;
 use crate::status::{DriverStatus, RoleStatus};
+use crate::stuck::StuckFollowers;
 use crate::writes::Writes;
 
 /// A member of a group as a pure machine around the core.
@@ -51,6 +52,7 @@ pub struct Replica<G: AppendGate> {
     held: HeldAppends,
     ranges: Ranges,
     compaction: Compaction,
+    stuck: StuckFollowers,
     inquiry: Inquiry,
     handover: Handover,
     /// Proposals that wait for the gate.
@@ -117,6 +119,7 @@ impl<G: AppendGate> Replica<G> {
             held: HeldAppends::new(options.held_bytes_max),
             ranges: Ranges::new(anchor),
             compaction,
+            stuck: StuckFollowers::default(),
             inquiry: Inquiry::default(),
             handover: Handover::default(),
             waiting: BTreeMap::new(),
@@ -247,7 +250,7 @@ impl<G: AppendGate> Replica<G> {
         self.take_changes(changes);
         self.hand_over_if_obstructed();
         if self.tick.is_multiple_of(COMPACTION_TICKS) {
-            let wanted = if self.tick.is_multiple_of(WANTED_TICKS) { self.gate.compaction_wanted() } else { None };
+            let wanted = if self.tick.is_multiple_of(WANTED_TICKS) { self.compaction_wanted() } else { None };
             self.flush_if_due(wanted);
         }
     }
@@ -523,6 +526,10 @@ impl<G: AppendGate> Replica<G> {
             self.effects.push(Effect::ReadRefused { ticket: read.ticket, reason: read.reason });
         }
         if let Some(offer) = snapshot_wanted.take() {
+            // The payloads of held entries would take the room that the snapshot needs.
+            if self.held.waiting_index().is_some_and(|index| index <= offer.least.position.index) {
+                self.drop_held();
+            }
             self.gate.observe(LogEvent::SnapshotWanted(offer));
         }
         if let Some(position) = snapshot_unneeded.take() {

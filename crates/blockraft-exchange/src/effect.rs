@@ -108,7 +108,7 @@ pub enum Effect<P> {
     /// Write rows beside the state machine's state; answer with `ChunkImported`. Rows without an `after` begin a new
     /// snapshot. Earlier imported rows in the same range are replaced.
     ImportChunk {
-        /// The rows. All named blocks are durable on this node.
+        /// The rows. All named blocks are durable on this node, except blocks of which no member has a good copy.
         chunk: Chunk,
     },
     /// All rows are imported: make the import durable; answer with `ImportSealed`.
@@ -125,7 +125,8 @@ pub enum Effect<P> {
     /// Delete the data beside the state, an unneeded snapshot or the previous state; answer with `ImportCleared` if any
     /// data was deleted.
     ClearImport,
-    /// No reachable peer has a block named by two successive snapshots. The search continues without a time limit.
+    /// No reachable peer has a block named by two successive snapshots. The search continues while a member is away.
+    /// Otherwise the snapshot is installed without such blocks, and this effect is repeated after the installation.
     SnapshotStuck {
         /// The block.
         name: Multihash,

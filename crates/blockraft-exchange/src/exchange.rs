@@ -128,6 +128,7 @@ impl<P: Payload> Exchange<P> {
             }
             Input::PeerConnected { peer } => {
                 self.view.connect(peer);
+                self.import.end_rest();
                 self.fetches.connected();
                 self.may_fetch = true;
                 self.disseminate(|puts, round| puts.advance_all(round));
@@ -142,11 +143,7 @@ impl<P: Payload> Exchange<P> {
             Input::Stored { name, result } => self.ledger.stored(name, result),
             Input::Statted { name, length } => self.ledger.statted(name, length, &mut self.out),
             Input::Removed { name, result } => self.ledger.removed(name, result, &mut self.out),
-            Input::StoreListed { entries, next } => {
-                let until = self.now.saturating_add(self.config.sweep_ticks);
-                let rooms = (&mut self.ledger, &mut self.tickets, &mut self.out);
-                self.reclamation.listed(entries, next, until, rooms);
-            }
+            Input::StoreListed { entries, next } => self.store_listed(entries, next),
             Input::RowsChecked { ticket, absent } => {
                 let until = self.now.saturating_add(self.config.sweep_ticks);
                 self.reclamation.rows_checked(ticket, &absent, until, (&mut self.ledger, &mut self.out));
@@ -287,6 +284,7 @@ impl<P: Payload> Exchange<P> {
             self.ledger.log_gained(*named);
         }
         self.log.append(position, names);
+        self.import.log_reaches(position);
         self.gate.appended(position, &mut self.ledger);
     }
 

@@ -6,6 +6,7 @@
 
 mod outcomes;
 pub(crate) mod record;
+mod superseded;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -24,6 +24,8 @@ pub(crate) struct Reclamation {
     checks: BTreeMap<CheckTicket, Check>,
     checking: usize,
     sweep: Sweep,
+    /// Whether the next page of the store answers another component. Pages have no tickets.
+    is_lent: bool,
 }
 
 #[derive(Debug)]
@@ -53,7 +55,7 @@ enum Sweep {
 
 impl Reclamation {
     pub(crate) const fn new() -> Self {
-        Self { checks: BTreeMap::new(), checking: 0, sweep: Sweep::AwaitReplay }
+        Self { checks: BTreeMap::new(), checking: 0, sweep: Sweep::AwaitReplay, is_lent: false }
     }
 
     pub(crate) fn replay_finished(&mut self) {
@@ -81,11 +83,24 @@ impl Reclamation {
         }
         if let Sweep::Pause { after, until } = self.sweep
             && until <= now
+            && !self.is_lent
             && ledger.staged().0 < config.staged_blocks_max
         {
             self.sweep = Sweep::Page { again: None };
             out.push(Effect::ListStore { after, limit: config.sweep_page });
         }
+    }
+
+    /// Lets another component ask for a page of the store, unless a page is expected.
+    pub(crate) const fn lend_listing(&mut self) -> bool {
+        let is_free = !self.is_lent && matches!(self.sweep, Sweep::Pause { .. } | Sweep::Done);
+        self.is_lent |= is_free;
+        is_free
+    }
+
+    /// A page has arrived: tells whether the page answers another component.
+    pub(crate) const fn end_loan(&mut self) -> bool {
+        core::mem::replace(&mut self.is_lent, false)
     }
 
     /// Handles a page of the sweep.

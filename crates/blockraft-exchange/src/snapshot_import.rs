@@ -1,12 +1,15 @@
 //! The import of a snapshot: chunks of names from one peer, payloads from all peers.
 //!
 //! Names arrive in order, at most two chunks ahead. A chunk is passed to the state machine only when all named blocks
-//! are durable on this node, so a complete snapshot always has all its payloads. Blocks that are already durable are
+//! are durable on this node, or lost on all members. Blocks that are already durable are
 //! not fetched, whether they came from an earlier import, another snapshot or the log.
 //!
 //! The exporting peer may fail or close its export. The import then asks the current leader for a newer snapshot;
 //! chunks of different snapshots are never mixed, and received payloads are kept. While payloads arrive, and afterwards
 //! until the log has caught up, the exporting peer is regularly asked to keep its log.
+//!
+//! A node without room first reads the names of a snapshot only to drop other blocks. A block that no peer delivers is
+//! passed over. An import that can't finish for either reason begins again, with growing pauses.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -18,22 +21,48 @@ use crate::effect::Effect;
 use crate::fetch::{Fetches, Purpose};
 use crate::ledger::record::Holder;
 use crate::ledger::{Ledger, Presence};
+use crate::lost_blocks::LostBlocks;
 use crate::manifest::{Chunk, Manifest, Rest, Sealed};
 use crate::message::{ChunkWanted, ExportNeeded, ExportOpened, Message, SnapshotWanted};
-use crate::payload::Payload;
+use crate::payload::{Named, Payload};
+use crate::reclamation::Reclamation;
+use crate::shedding::{Need, Shedding};
 use crate::tickets::Tickets;
+use crate::view::View;
 
 #[derive(Debug)]
 pub(crate) struct SnapshotImport {
     /// The leader's last offer: the leader, and the last entry to be covered by the snapshot.
     offer: Option<(NodeId, LogIndex)>,
     stage: Stage,
-    /// The block found at no peer, and the last entry of the snapshot naming the block.
-    lost: Option<(Multihash, Position)>,
+    setbacks: Setbacks,
+    /// The greatest position that the log has held since the start.
+    newest: Position,
     leftovers: Leftovers,
     /// The installed snapshot; the exporting peer keeps its log after the snapshot until the local log has caught up.
     followed: Option<Followed>,
     imported: u64,
+}
+
+/// What the attempts since the first offer have met.
+#[derive(Debug)]
+struct Setbacks {
+    lost: LostBlocks,
+    /// Whether the store has dropped blocks since an import last stopped for lack of room.
+    has_shed: bool,
+    /// The bytes of a snapshot that didn't fit even so.
+    unfit_bytes: Option<u64>,
+    pauses: u32,
+}
+
+impl Setbacks {
+    const NONE: Self = Self { lost: LostBlocks::new(), has_shed: false, unfit_bytes: None, pauses: 0 };
+
+    /// The ticks before the next attempt. Each attempt reads all names, so a large state gets longer pauses.
+    fn pause(&self, manifest: &Manifest, config: &Config) -> u64 {
+        let doubled = config.fetch_ticks_max.saturating_mul(2 << self.pauses.min(16));
+        doubled.min(config.export_ticks_max / 2).max((manifest.blocks / 1_000).saturating_mul(config.sweep_ticks))
+    }
 }
 
 /// Whether rows of an interrupted earlier import may exist beside the state. Such rows protect their payloads from
@@ -53,7 +82,11 @@ enum Stage {
         counter: u64,
         asked_at: u64,
     },
-    Pulling(Pull),
+    Pulling(Box<Pull>),
+    /// All blocks are here, except some that only members that are away may have.
+    Resting {
+        until: u64,
+    },
     /// The state machine is making the import durable.
     Sealing(Source),
     /// The snapshot was passed to consensus, which decides.
@@ -89,6 +122,12 @@ struct Pull {
     questions: u32,
     /// When the exporting peer was last told that the snapshot is needed.
     told_at: u64,
+    /// When the last payload was found durable.
+    moved_at: u64,
+    /// Set if the names only serve to make room.
+    shedding: Option<Shedding>,
+    /// Whether rows were left out, so that the snapshot can't be installed.
+    has_gaps: bool,
 }
 
 /// Whether more chunks are expected.
@@ -125,6 +164,10 @@ enum Handed {
 pub(crate) struct Round<'a, P> {
     pub(crate) now: u64,
     pub(crate) config: &'a Config,
+    pub(crate) view: &'a View,
+    pub(crate) applied: LogIndex,
+    pub(crate) lacks_room: bool,
+    pub(crate) reclamation: &'a mut Reclamation,
     pub(crate) ledger: &'a mut Ledger<P>,
     pub(crate) fetches: &'a mut Fetches,
     pub(crate) tickets: &'a mut Tickets,
@@ -136,7 +179,8 @@ impl SnapshotImport {
         Self {
             offer: None,
             stage: Stage::Idle,
-            lost: None,
+            setbacks: Setbacks::NONE,
+            newest: Position::ZERO,
             leftovers: Leftovers::Possible,
             followed: None,
             imported: 0,
@@ -150,10 +194,10 @@ impl SnapshotImport {
         let covers = match &self.stage {
             Stage::Idle => false,
             Stage::Asking { from: asked, .. } => *asked == from,
-            Stage::Pulling(Pull { source, .. }) => least <= source.manifest.position.index,
+            Stage::Pulling(pull) => least <= pull.source.manifest.position.index,
             // The snapshot is about to be installed, and meanwhile no other import may write beside the state. If the
             // snapshot is too old, the leader's next offer will tell.
-            Stage::Sealing(_) | Stage::Complete(_) => true,
+            Stage::Resting { .. } | Stage::Sealing(_) | Stage::Complete(_) => true,
         };
         if !covers {
             self.ask(round);
@@ -163,12 +207,35 @@ impl SnapshotImport {
     /// Ends the import: the log grows without a snapshot.
     pub(crate) fn log_grows<P: Payload>(&mut self, round: &mut Round<'_, P>) {
         self.offer = None;
-        let is_under_way = matches!(self.stage, Stage::Asking { .. } | Stage::Pulling(_));
+        let is_under_way = matches!(self.stage, Stage::Asking { .. } | Stage::Pulling(_) | Stage::Resting { .. });
         if is_under_way {
+            self.setbacks = Setbacks::NONE;
             self.abandon(round);
         }
         if is_under_way || self.is_idle() && self.leftovers == Leftovers::Possible {
             self.clear(round);
+        }
+    }
+
+    /// Records an appended or replayed entry.
+    pub(crate) fn log_reaches(&mut self, position: Position) {
+        self.newest = self.newest.max(position);
+    }
+
+    /// A missed block may be available now.
+    pub(crate) const fn end_rest(&mut self) {
+        if let Stage::Resting { until } = &mut self.stage {
+            *until = 0;
+        }
+    }
+
+    /// Handles a page of the store.
+    pub(crate) fn listed<P: Payload>(&mut self, page: Vec<Named>, next: Option<Multihash>, round: &mut Round<'_, P>) {
+        if let Stage::Pulling(pull) = &mut self.stage
+            && let Some(shedding) = &mut pull.shedding
+        {
+            shedding.listed(page, next);
+            self.advance(round);
         }
     }
 
@@ -189,9 +256,21 @@ impl SnapshotImport {
         if self.offer.is_some_and(|(_, least)| opened.manifest.position.index < least) {
             return self.ask(round);
         }
-        let source = Source { from, export: opened.export, manifest: opened.manifest };
-        let (chunks, names, told_at) = (VecDeque::new(), Names::Next, round.now);
-        self.stage = Stage::Pulling(Pull { source, chunks, after: None, names, questions: 0, told_at });
+        // The offer may be outdated. A snapshot says nothing about the blocks of later entries.
+        let position = opened.manifest.position;
+        let supersedes = self.newest < position && round.applied < position.index;
+        self.setbacks.lost.begin();
+        self.stage = Stage::Pulling(Box::new(Pull {
+            source: Source { from, export: opened.export, manifest: opened.manifest },
+            chunks: VecDeque::new(),
+            after: None,
+            names: Names::Next,
+            questions: 0,
+            told_at: round.now,
+            moved_at: round.now,
+            shedding: (round.lacks_room && supersedes && !self.setbacks.has_shed).then(Shedding::new),
+            has_gaps: false,
+        }));
         self.advance(round);
     }
 
@@ -222,6 +301,9 @@ impl SnapshotImport {
 
     /// Handles a durable payload.
     pub(crate) fn durable<P: Payload>(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        if self.setbacks.lost.found(name) {
+            self.end_rest();
+        }
         let Stage::Pulling(pull) = &mut self.stage else { return };
         let mut found = false;
         for filling in &mut pull.chunks {
@@ -231,6 +313,7 @@ impl SnapshotImport {
             }
         }
         if found {
+            pull.moved_at = round.now;
             let waited = round.now.saturating_sub(pull.told_at);
             if round.config.export_ticks_max / 4 <= waited {
                 pull.told_at = round.now;
@@ -249,6 +332,16 @@ impl SnapshotImport {
         // Without this call the ledger would keep a record of every block until the end of the grace period.
         filling.chunk.rows.iter().for_each(|row| round.ledger.created(row.named.name));
         release(&filling, round.ledger);
+        if filling.chunk.rest == Rest::Nothing && pull.has_gaps {
+            if self.setbacks.lost.first().is_none() {
+                return self.ask(round);
+            }
+            let until = round.now.saturating_add(self.setbacks.pause(&pull.source.manifest, round.config));
+            self.setbacks.pauses = self.setbacks.pauses.saturating_add(1);
+            self.abandon(round);
+            self.stage = Stage::Resting { until };
+            return;
+        }
         if filling.chunk.rest == Rest::Nothing {
             let source = pull.source.clone();
             round.out.push(Effect::SealImport { manifest: source.manifest.clone() });
@@ -278,7 +371,8 @@ impl SnapshotImport {
             let (from, export, last) = (source.from, source.export, position.index);
             self.followed = Some(Followed { from, export, durable: last, told: last, told_at: round.now });
             self.stage = Stage::Idle;
-            (self.offer, self.lost) = (None, None);
+            round.out.extend(self.setbacks.lost.first().map(|name| Effect::SnapshotStuck { name, position }));
+            (self.offer, self.setbacks) = (None, Setbacks::NONE);
             self.clear(round);
         }
     }
@@ -287,29 +381,34 @@ impl SnapshotImport {
     pub(crate) fn unneeded<P: Payload>(&mut self, position: Position, round: &mut Round<'_, P>) {
         if matches!(&self.stage, Stage::Complete(source) if source.manifest.position == position) {
             self.abandon(round);
-            (self.offer, self.lost) = (None, None);
+            (self.offer, self.setbacks) = (None, Setbacks::NONE);
             self.clear(round);
         }
     }
 
     /// Handles a block missing at all reachable peers, including the leader.
     ///
-    /// If the block was deleted after the snapshot was made, a newer snapshot doesn't name the block. Otherwise the
-    /// block is lost: the operator must be told, and the search continues without a time limit.
+    /// The import goes on without the block. The row stays only if the block is lost for certain: an earlier snapshot
+    /// missed the same row, and no member is away.
     pub(crate) fn nobody_has<P: Payload>(&mut self, name: Multihash, round: &mut Round<'_, P>) {
-        let Stage::Pulling(pull) = &self.stage else { return };
-        let position = pull.source.manifest.position;
-        match self.lost {
-            Some((lost, _)) if lost == name => {
-                round.out.push(Effect::SnapshotStuck { name, position });
-                // Reported once per snapshot.
-                self.lost = Some((name, position));
-            }
-            _ => {
-                self.lost = Some((name, position));
-                self.ask(round);
-            }
+        let Stage::Pulling(pull) = &mut self.stage else { return };
+        let Some(filling) = pull.chunks.iter_mut().find(|filling| filling.missing.contains(&name)) else { return };
+        let Some(row) = filling.chunk.rows.iter().find(|row| row.named.name == name) else { return };
+        let is_again = self.setbacks.lost.missed(row);
+        let Manifest { position, membership, .. } = &pull.source.manifest;
+        if self.setbacks.lost.first() == Some(name) {
+            round.out.push(Effect::SnapshotStuck { name, position: *position });
         }
+        filling.missing.remove(&name);
+        round.fetches.unwant(name, Purpose::Snapshot);
+        let is_away = |node| node != round.view.me() && !round.view.is_connected(node);
+        if !is_again || membership.members().any(|(node, _)| is_away(node)) {
+            filling.chunk.rows.retain(|row| row.named.name != name);
+            filling.begun -= 1;
+            round.ledger.release(name, Holder::Transfer);
+            pull.has_gaps = true;
+        }
+        self.advance(round);
     }
 
     pub(crate) fn tick<P: Payload>(&mut self, round: &mut Round<'_, P>) {
@@ -324,6 +423,7 @@ impl SnapshotImport {
         let patience = round.config.fetch_ticks_max;
         match &mut self.stage {
             Stage::Asking { asked_at, .. } if asked_at.saturating_add(patience) <= round.now => self.ask(round),
+            Stage::Resting { until } if *until <= round.now => self.ask(round),
             Stage::Pulling(pull) => {
                 if matches!(pull.names, Names::Asked { at } if at.saturating_add(patience) <= round.now) {
                     if CHUNK_QUESTIONS_MAX <= pull.questions {
@@ -332,9 +432,34 @@ impl SnapshotImport {
                     pull.names = Names::Next;
                 }
                 self.advance(round);
+                self.watch_room(round);
             }
-            Stage::Idle | Stage::Asking { .. } | Stage::Sealing(_) | Stage::Complete(_) => {}
+            Stage::Idle | Stage::Asking { .. } | Stage::Resting { .. } | Stage::Sealing(_) | Stage::Complete(_) => {}
         }
+    }
+
+    /// Begins again after a pause if payloads find no room: a newer snapshot may name fewer blocks.
+    fn watch_room<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        let Stage::Pulling(pull) = &self.stage else { return };
+        if !round.lacks_room || pull.chunks.iter().all(|chunk| chunk.missing.is_empty()) {
+            return;
+        }
+        let Source { from, export, manifest } = &pull.source;
+        let (waited, pause) = (round.now.saturating_sub(pull.moved_at), self.setbacks.pause(manifest, round.config));
+        if pause <= waited {
+            if core::mem::take(&mut self.setbacks.has_shed) {
+                self.setbacks.unfit_bytes = Some(manifest.bytes);
+            }
+            self.setbacks.pauses = self.setbacks.pauses.saturating_add(1);
+            self.ask(round);
+        } else if waited == pause / 2 && self.setbacks.unfit_bytes.is_some() {
+            // A peer has few exports, and other members need their turn.
+            round.out.push(Effect::Send { to: *from, message: Message::ExportClosed(*export) });
+        }
+    }
+
+    pub(crate) const fn unfit_bytes(&self) -> Option<u64> {
+        self.setbacks.unfit_bytes
     }
 
     /// The number of names stored by the state machine.
@@ -365,9 +490,10 @@ impl SnapshotImport {
     /// Gives up the import, with its leases and fetches, and closes the peer's export.
     fn abandon<P: Payload>(&mut self, round: &mut Round<'_, P>) {
         let source = match core::mem::replace(&mut self.stage, Stage::Idle) {
-            Stage::Idle | Stage::Asking { .. } => return,
+            Stage::Idle | Stage::Asking { .. } | Stage::Resting { .. } => return,
             Stage::Sealing(source) | Stage::Complete(source) => source,
-            Stage::Pulling(Pull { source, chunks, .. }) => {
+            Stage::Pulling(pull) => {
+                let Pull { source, chunks, .. } = *pull;
                 for filling in &chunks {
                     release(filling, round.ledger);
                     filling.missing.iter().for_each(|name| round.fetches.unwant(*name, Purpose::Snapshot));
@@ -381,12 +507,25 @@ impl SnapshotImport {
     /// Starts all possible steps: requests names, examines rows, and passes a complete chunk on.
     fn advance<P: Payload>(&mut self, round: &mut Round<'_, P>) {
         let Stage::Pulling(pull) = &mut self.stage else { return };
+        while let (Some(shedding), Some(filling)) = (&mut pull.shedding, pull.chunks.front()) {
+            match shedding.compare(&filling.chunk, round.config, (round.ledger, round.reclamation, round.out)) {
+                Need::Store => break,
+                Need::NextChunk => drop(pull.chunks.pop_front()),
+                Need::Nothing => {
+                    self.setbacks.has_shed = true;
+                    return self.ask(round);
+                }
+            }
+        }
         if pull.names == Names::Next && pull.chunks.len() < CHUNKS_AHEAD {
             pull.names = Names::Asked { at: round.now };
             pull.told_at = round.now;
             pull.questions += 1;
             let wanted = ChunkWanted { export: pull.source.export, after: pull.after };
             round.out.push(Effect::Send { to: pull.source.from, message: Message::ChunkWanted(wanted) });
+        }
+        if pull.shedding.is_some() {
+            return;
         }
         let mut missing: usize = pull.chunks.iter().map(|filling| filling.missing.len()).sum();
         for filling in &mut pull.chunks {

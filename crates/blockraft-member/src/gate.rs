@@ -46,6 +46,8 @@ pub struct NodeGate<P = BlockPayload> {
     full_until: Option<u64>,
     /// Whether entries wait because the store has no room for their inlined blocks.
     holds_inlined: bool,
+    /// Whether the trace has reported that the present snapshot doesn't fit.
+    is_too_small: bool,
     bodies: Arc<DecodedBodies>,
 }
 
@@ -72,6 +74,7 @@ impl<P: MemberPayload> NodeGate<P> {
             full_since: None,
             full_until: None,
             holds_inlined: false,
+            is_too_small: false,
             bodies,
         }
     }
@@ -148,6 +151,11 @@ impl<P: MemberPayload> NodeGate<P> {
         if self.full_until.take_if(|until| *until <= self.ticks).is_some() {
             info!("block_store_has_room");
         }
+        let unfit = self.exchange.unfit_snapshot_bytes();
+        if let Some(bytes) = unfit.filter(|_| !self.is_too_small) {
+            warn!(bytes, "snapshot_lacks_room");
+        }
+        self.is_too_small = unfit.is_some();
         if self.holds_inlined && !self.lacks_room_for_inline() {
             self.pending.held = HeldChange::Recheck;
         }
@@ -291,6 +299,10 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
 
     fn compaction_wanted(&self) -> Option<LogIndex> {
         self.exchange.compaction_wanted()
+    }
+
+    fn held_ticks_max(&self) -> Option<u64> {
+        Some(self.exchange.held_ticks_max())
     }
 
     fn is_obstructed(&self) -> bool {

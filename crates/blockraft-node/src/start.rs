@@ -323,7 +323,7 @@ impl Wiring {
             reader.scrub.send_modify(|state| state.kept.note_damage());
         }
 
-        let mut tasks = self.data_plane_tasks(&driver, data_plane, &work_token, genesis);
+        let mut tasks = self.data_plane_tasks(&driver, data_plane, &work_token, reader.scrub.clone(), genesis);
         let inbox = self.inbox(&driver, config, requests.clone());
         tasks.extend((0..BULK_TASKS).map(|_| tokio::spawn(inbox.clone().run_bulk())));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
@@ -446,6 +446,7 @@ impl Wiring {
         driver: &NodeDriver,
         data_plane: DataPlane,
         work_token: &WorkToken,
+        scrub: watch::Sender<ScrubState>,
         genesis: Membership,
     ) -> Vec<JoinHandle<()>> {
         let DataPlane { importer, applied_feed, mut inputs, effects, gauges, named, .. } = data_plane;
@@ -462,6 +463,7 @@ impl Wiring {
             applied_feed,
             exports: Arc::new(Exports::new(work_token.clone(), self.rows.clone(), genesis)),
             put_timer: Arc::clone(&self.put_timer),
+            scrub,
             imports,
         };
         let teller = driver.clone();

@@ -146,14 +146,14 @@ fn buffer(backlog: Backlog) -> Bytes {
     words.collect::<Vec<u8>>().into()
 }
 
-fn leader(world: &mut World) -> Result<usize, Breach> {
+pub(crate) fn leader(world: &mut World) -> Result<usize, Breach> {
     let limit = world.stage.now + PUT_MICROS_MAX;
     world.run(limit, |world| world.stage.leading.iter().any(Option::is_some))?;
     world.stage.leading.iter().position(Option::is_some).ok_or_else(|| stuck(world, "nobody leads"))
 }
 
 /// Starts the new node, and adds it as a learner.
-fn join(world: &mut World) -> Result<(), Breach> {
+pub(crate) fn join(world: &mut World) -> Result<(), Breach> {
     let leader = leader(world)?;
     let World { stage, members, .. } = world;
     members[NEW].format();
@@ -194,7 +194,7 @@ fn serve(world: &mut World, names: &[Multihash]) -> Result<(), Breach> {
 }
 
 /// No faults and production's settings, except for a log too short to help the new node.
-fn fair() -> Weather {
+pub(crate) fn fair() -> Weather {
     let compaction = CompactionPolicy { entries_max: 200, entries_kept: 100, ..CompactionPolicy::default() };
     Weather {
         nodes: 3,
@@ -240,7 +240,7 @@ fn fair() -> Weather {
 }
 
 /// The place of the joining node.
-const NEW: usize = 3;
+pub(crate) const NEW: usize = 3;
 const NODE: NodeId = NodeId(NEW as u64 + 1);
 
 /// The distance between the windows of two blocks.

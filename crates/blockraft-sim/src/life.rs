@@ -99,6 +99,10 @@ pub(crate) struct Life {
     newest_operation: u64,
     /// Snapshots held still for other members.
     exports: BTreeMap<ExportTicket, (Vec<ExportRow>, Bytes)>,
+    /// Whether the store has refused a write.
+    was_full: bool,
+    /// The committed entries that the log lacked when the last rows of a snapshot arrived, if the store was full before.
+    lacked: core::ops::Range<u64>,
 }
 
 /// Whether the next run of a virtual thread is scheduled.
@@ -150,7 +154,7 @@ pub(crate) enum Asker {
 #[derive(Debug)]
 enum Operation {
     Store { block: Block, space: blockraft_exchange::effect::Space },
-    Remove { name: Multihash },
+    Remove { name: Multihash, is_superseded: bool },
 }
 
 /// An answer of a life to its requests.
@@ -268,6 +272,8 @@ impl Life {
             operations: BTreeMap::new(),
             newest_operation: 0,
             exports: BTreeMap::new(),
+            was_full: false,
+            lacked: 0..0,
         }
     }
 

@@ -53,6 +53,8 @@ marks! {
     Repaired = "a copy was repaired",
     /// A store had no room.
     StoreFull = "a store was full",
+    /// A full node dropped a block of its log or catalog that a later committed state lacks.
+    Shed = "a full node dropped a block for a snapshot",
     /// A put was refused for want of room.
     RefusedFull = "a write was refused for want of room",
     /// A log was compacted.

@@ -1,6 +1,7 @@
 //! Worlds without a breach, and judges that must reject wrong histories.
 
 mod pins;
+mod setbacks;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::{self, BatchLimits};

@@ -15,6 +15,13 @@ impl<G: AppendGate> Replica<G> {
         self.compaction.found(sizes);
     }
 
+    /// The entry that has to leave the log soon, for the sake of the gate or of a stuck follower.
+    pub(super) fn compaction_wanted(&mut self) -> Option<LogIndex> {
+        let overdue = |patience| self.stuck.overdue(self.tick, &self.raft.status(), patience);
+        let stuck = self.gate.held_ticks_max().and_then(overdue);
+        self.gate.compaction_wanted().max(stuck.filter(|index| *index <= self.gate.compaction_floor()))
+    }
+
     /// Lets the core judge a snapshot, and drops the state that the snapshot replaces.
     pub(super) fn install(&mut self, snapshot: Snapshot) {
         let point = snapshot.point;

@@ -98,6 +98,10 @@ impl<P: Payload> Exchange<P> {
         let mut round = Round {
             now: self.now,
             config: &self.config,
+            view: &self.view,
+            applied: self.applied,
+            lacks_room: self.room_watch.has_shortage(),
+            reclamation: &mut self.reclamation,
             ledger: &mut self.ledger,
             fetches: &mut self.fetches,
             tickets: &mut self.tickets,

@@ -301,6 +301,9 @@ fn what_nobody_has_is_looked_for_in_a_newer_snapshot_and_then_named() {
                 let missing = Missing { ticket, name, reason: MissingReason::Absent };
                 desk.step(Input::Message { from, message: Message::Missing(missing) });
             }
+            if effects.iter().any(|effect| matches!(effect, Effect::ImportChunk { .. })) {
+                desk.step(Input::ChunkImported);
+            }
             desk.ticks(1);
             let tells = |effect: &Effect<Named>| {
                 matches!(
@@ -322,6 +325,32 @@ fn what_nobody_has_is_looked_for_in_a_newer_snapshot_and_then_named() {
     desk.chunk(B, 2, chunk(None, &blocks, Rest::Nothing));
     let stuck = Effect::SnapshotStuck { name: blocks[0].name, position: at(1, 12) };
     assert_eq!(nobody_has(&mut desk), Some(stuck));
+}
+
+/// The blocks that a node deletes of `stored` for a snapshot at entry 9, with its log ending at `last`.
+fn shed(stored: &[Named], last: u64, write: Result<(), StoreFailure>) -> Vec<Multihash> {
+    let mut desk = Desk::led_by(B);
+    desk.appended(last, stored);
+    desk.exchange.lease(stored[5].name, crate::Holder::Reader);
+    desk.pushed(B, block(99), 1);
+    desk.step(Input::Stored { name: block(99).name, result: write });
+    desk.exchange.watch_room(|_| None);
+    desk.offered(B, 5);
+    let (_, wanted) = desk.asked();
+    desk.opened(B, wanted.ticket, 1, manifest(9, &[stored[1], stored[3]]));
+    desk.chunk(B, 1, chunk(None, &stored[1..2], Rest::More));
+    desk.step(Input::StoreListed { entries: stored[..4].to_vec(), next: Some(stored[3].name) });
+    desk.chunk(B, 1, chunk(Some(stored[1].name), &stored[3..4], Rest::Nothing));
+    desk.step(Input::StoreListed { entries: stored[4..].to_vec(), next: None });
+    super::desk::deletes(&desk.effects())
+}
+
+#[test]
+fn only_a_full_node_behind_a_snapshot_drops_the_unused_blocks_that_the_snapshot_lacks() {
+    let stored = blocks(0..6);
+    assert_eq!(shed(&stored, 4, Err(StoreFailure::Full)), [0, 2, 4].map(|place| stored[place].name));
+    assert_eq!(shed(&stored, 10, Err(StoreFailure::Full)), [], "the entry is newer than the snapshot");
+    assert_eq!(shed(&stored, 4, Ok(())), [], "the store has room");
 }
 
 #[test]

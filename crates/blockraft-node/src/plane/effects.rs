@@ -24,7 +24,7 @@ use blockraft_types::{BodyDigest, NodeId, RemoteTicket};
 use blockraft_wire::frame::EncodeError;
 use blockraft_wire::snapshot::{SnapshotRow, encode_rows};
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, warn};
 
@@ -37,6 +37,7 @@ use crate::plane::exchange_frame::{
 };
 use crate::plane::group_gate::Inputs;
 use crate::plane::snapshot_tasks::Exports;
+use crate::scrub::state::State as ScrubState;
 use crate::waiting::{Repair, Waiting};
 use crate::work_tracker::WorkToken;
 use crate::write::put_timer::PutTimer;
@@ -57,6 +58,8 @@ pub(crate) struct Plane {
     /// To whoever puts snapshots together. The data plane wants one thing at a time.
     pub(crate) imports: mpsc::UnboundedSender<Job>,
     pub(crate) put_timer: Arc<PutTimer>,
+    /// Told of a snapshot that was installed without some of its blocks.
+    pub(crate) scrub: watch::Sender<ScrubState>,
     /// Fields are dropped in their order: nothing of the disks is held any more when this goes.
     #[expect(dead_code, reason = "it is held, by each effect that is performed, and never read")]
     pub(crate) work_token: WorkToken,
@@ -130,7 +133,13 @@ impl Plane {
             Effect::ImportChunk { chunk } => self.import(Job::Import(chunk)),
             Effect::SealImport { manifest } => self.import(Job::Seal(manifest)),
             Effect::ClearImport => self.import(Job::Clear),
-            Effect::SnapshotStuck { name, position } => error!(%name, %position, "snapshot_lacks_block"),
+            Effect::SnapshotStuck { name, position } => {
+                if self.rows.state().position.index < position.index {
+                    error!(%name, %position, "snapshot_lacks_block");
+                } else {
+                    self.scrub.send_modify(|state| state.kept.note_damage());
+                }
+            }
             // The gate keeps these for the driver.
             Effect::GateMoved
             | Effect::ProposalReady { .. }

@@ -110,6 +110,10 @@ impl AppendGate for GroupGate {
         self.holds.limit(self.gate.compaction_floor())
     }
 
+    fn held_ticks_max(&self) -> Option<u64> {
+        self.gate.held_ticks_max()
+    }
+
     fn compaction_wanted(&self) -> Option<LogIndex> {
         self.gate.compaction_wanted()
     }

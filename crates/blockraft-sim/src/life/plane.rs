@@ -7,7 +7,7 @@ use blockraft_exchange::ticket::{CheckTicket, ServeTicket};
 use blockraft_exchange::{Effect as Wish, Input, Named};
 use blockraft_member::payload::BlockPayload;
 use blockraft_member::snapshot::Job;
-use blockraft_types::{NodeId, RemoteTicket};
+use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 use bytes::Bytes;
 
 use crate::fault::Fault;
@@ -24,7 +24,11 @@ impl Life {
         let read = stage.weather.store_read.draw(&mut self.chance);
         match wish {
             Wish::Store { payload, space, .. } => self.operate(stage, Operation::Store { block: payload.0, space }),
-            Wish::Delete { name } => self.operate(stage, Operation::Remove { name }),
+            Wish::Delete { name } => {
+                let mut lacked = self.lacked.clone().map(LogIndex).filter(|index| self.applied < *index);
+                let is_superseded = lacked.any(|index| stage.oracle.presence_at(&name, index) == Presence::Absent);
+                self.operate(stage, Operation::Remove { name, is_superseded });
+            }
             Wish::Stat { name } => stage.after(read, self.place, Some(self.boot), What::Stat { name }),
             Wish::ListStore { after, limit } => {
                 stage.after(read, self.place, Some(self.boot), What::List { after, limit });
@@ -97,10 +101,11 @@ impl Life {
                     stage.strike(Fault::StoreFull);
                     StoreFailure::Full
                 });
+                self.was_full |= result.is_err();
                 self.gate(stage, Input::Stored { name, result });
             }
-            Operation::Remove { name } => {
-                self.remove(stage, name);
+            Operation::Remove { name, is_superseded } => {
+                self.remove(stage, name, is_superseded);
                 self.gate(stage, Input::Removed { name, result: Ok(()) });
             }
         }
@@ -113,26 +118,30 @@ impl Life {
             if self.chance.permille(500) {
                 match operation {
                     Operation::Store { block, space } => drop(self.blocks.write(&block, space)),
-                    Operation::Remove { name } => self.remove(stage, name),
+                    Operation::Remove { name, is_superseded } => self.remove(stage, name, is_superseded),
                 }
             }
         }
     }
 
-    pub(super) fn remove(&self, stage: &mut Stage, name: Multihash) {
+    /// Removes a block. Entries and rows may name the block only if a committed state beyond the log lacks the block.
+    fn remove(&self, stage: &mut Stage, name: Multihash, is_superseded: bool) {
+        let object = |stage: &mut Stage, what| {
+            if is_superseded { stage.meet(Mark::Shed) } else { stage.breach(Law::ReclaimOnlyDead, what) }
+        };
         // A rolled-back log names fewer blocks than its shadow.
         if let Some(position) = stage.shadows.names(self.place, &name)
             && !stage.testimony.is_on_trial(self.place)
         {
             let what = format!("node {} removes {name}, which entry {position} of its log names", self.place + 1);
-            stage.breach(Law::ReclaimOnlyDead, what);
+            object(stage, what);
         }
         // A block may be put again, inlined in the log, during its removal: it is then stored again from the log.
         if stage.oracle.presence_at(&name, self.applied) == Presence::Present
             && stage.shadows.carries(self.place, &name).is_none()
         {
             let what = format!("node {} removes {name}, which has a row at {}", self.place + 1, self.applied);
-            stage.breach(Law::ReclaimOnlyDead, what);
+            object(stage, what);
         }
         if self.blocks.remove(&name) {
             stage.meet(Mark::Reclaimed);

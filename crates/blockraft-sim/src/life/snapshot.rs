@@ -8,7 +8,7 @@ use blockraft_exchange::ticket::ExportTicket;
 use blockraft_exchange::{Chunk, Input, Manifest, Rest};
 use blockraft_member::export_reader::ExportReader;
 use blockraft_member::snapshot::{self, Job};
-use blockraft_types::{BodyDigest, NodeId, RemoteTicket};
+use blockraft_types::{BodyDigest, LogIndex, NodeId, RemoteTicket};
 use blockraft_wire::snapshot::{SnapshotRow, encode_rows};
 use bytes::Bytes;
 
@@ -71,6 +71,11 @@ impl Life {
         let BulkHeader::Chunk { export, after, rest, digest } = header else { return };
         match snapshot::received_chunk(after, rest, body) {
             Ok(chunk) if BodyDigest::of(body) == digest => {
+                if self.was_full {
+                    let committed = stage.oracle.links(LogIndex(u64::MAX));
+                    let held = committed.partition_point(|(at, chain)| stage.shadows.holds(self.place, *at, *chain));
+                    self.lacked = held as u64 + 1..committed.len() as u64 + 1;
+                }
                 self.gate(stage, Input::ChunkArrived { from, export, chunk });
             }
             _ if stage.weather.faults.has(Fault::Garbling) => {}

@@ -1,0 +1,30 @@
+//! Followers whose gate holds the same committed entry for too long, as seen by the leader.
+
+use std::collections::BTreeMap;
+
+use blockraft_core::Status;
+use blockraft_types::{LogIndex, NodeId};
+
+#[derive(Debug, Default)]
+pub(crate) struct StuckFollowers {
+    /// For each waiting follower and its entry, the tick at which the wait was first seen.
+    waits: BTreeMap<(NodeId, LogIndex), u64>,
+}
+
+impl StuckFollowers {
+    /// The last applied entry in the log for which a follower has reported a wait for `patience` ticks.
+    pub(crate) fn overdue(&mut self, now: u64, status: &Status, patience: u64) -> Option<LogIndex> {
+        let (before, mut overdue) = (core::mem::take(&mut self.waits), None);
+        let in_log = status.anchor.index.next()..=status.applied_index;
+        for (&node, progress) in &status.progress {
+            let Some(index) = progress.waiting_for.filter(|index| in_log.contains(index)) else { continue };
+            let since = before.get(&(node, index)).copied().unwrap_or(now);
+            self.waits.insert((node, index), since);
+            let heard_at = now.saturating_sub(u64::from(progress.silent_ticks));
+            if since.saturating_add(patience) <= heard_at {
+                overdue = overdue.max(Some(index));
+            }
+        }
+        overdue
+    }
+}

@@ -1,0 +1,81 @@
+//! Room for a snapshot: a full store drops the blocks that the snapshot doesn't name.
+//!
+//! The store and the snapshot both list names in order, so a page of each is enough for the comparison.
+//! `docs/design/snapshots.md` tells why the node's own rows and entries needn't protect these blocks.
+
+use std::collections::VecDeque;
+
+use blockraft_blocks::Multihash;
+
+use crate::config::Config;
+use crate::effect::Effect;
+use crate::ledger::Ledger;
+use crate::manifest::{Chunk, Rest};
+use crate::payload::{Named, Payload};
+use crate::reclamation::Reclamation;
+
+/// A walk through the store.
+#[derive(Debug)]
+pub(crate) struct Shedding {
+    /// Stored blocks that are not compared yet.
+    page: VecDeque<Named>,
+    listing: Listing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Listing {
+    Next { after: Option<Multihash> },
+    Asked,
+    Over,
+}
+
+/// What the walk needs next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Need {
+    /// The store has to list or to delete.
+    Store,
+    NextChunk,
+    /// The walk is over.
+    Nothing,
+}
+
+impl Shedding {
+    pub(crate) const fn new() -> Self {
+        Self { page: VecDeque::new(), listing: Listing::Next { after: None } }
+    }
+
+    /// Takes a page of the store, unless an earlier walk asked for the page.
+    pub(crate) fn listed(&mut self, entries: Vec<Named>, next: Option<Multihash>) {
+        if self.listing == Listing::Asked {
+            self.page = entries.into();
+            self.listing = next.map_or(Listing::Over, |_| Listing::Next { after: next });
+        }
+    }
+
+    /// Drops the stored blocks in the range of `chunk` that the chunk doesn't name.
+    pub(crate) fn compare<P: Payload>(
+        &mut self,
+        chunk: &Chunk,
+        config: &Config,
+        (ledger, reclamation, out): (&mut Ledger<P>, &mut Reclamation, &mut Vec<Effect<P>>),
+    ) -> Need {
+        while let Some(&Named { name, .. }) = self.page.front() {
+            match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
+                Ok(_) => {}
+                // A store that lists out of order must not lose the blocks of earlier chunks.
+                Err(_) if Some(name) <= chunk.after => {}
+                Err(place) if place == chunk.rows.len() && chunk.rest == Rest::More => return Need::NextChunk,
+                Err(_) if config.reclaims_max <= ledger.reclaiming() + reclamation.checking() => return Need::Store,
+                Err(_) => ledger.shed(name, out),
+            }
+            self.page.pop_front();
+        }
+        if let Listing::Next { after } = self.listing
+            && reclamation.lend_listing()
+        {
+            self.listing = Listing::Asked;
+            out.push(Effect::ListStore { after, limit: config.sweep_page });
+        }
+        if self.listing == Listing::Over { Need::Nothing } else { Need::Store }
+    }
+}
