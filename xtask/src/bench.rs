@@ -24,6 +24,8 @@ mod samples;
 mod site;
 mod stage;
 mod stall;
+mod timed;
+pub(crate) mod upkeep;
 
 use std::fs;
 use std::path::PathBuf;

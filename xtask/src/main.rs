@@ -74,6 +74,7 @@ commands! {
     Cluster(cluster::Cluster),
     Sim(sim::Sim),
     Bench(bench::Bench),
+    Upkeep(bench::upkeep::Upkeep),
     Lines(lines::Lines),
     Dist(dist::Dist),
     Clients(clients::Clients),

@@ -1,11 +1,8 @@
 //! Imports of CAR files beside puts, the pin of a large graph, and look-ups among many pins.
 
 use std::fs;
-use std::process::{Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use clap::Args;
 
 use crate::bench::pairs::{Pairs, order};
@@ -13,11 +10,10 @@ use crate::bench::process_table::{forget_resident_bytes_max, resident_mib_max};
 use crate::bench::row::Row;
 use crate::bench::samples::Samples;
 use crate::bench::site::Site;
-use crate::bench::stage::{LOAD_TIME_MAX, PutLoad, Stage};
+use crate::bench::stage::{CAR, LOAD_TIME_MAX, PutLoad, Stage};
+use crate::bench::timed::seconds_and_mib;
 use crate::live::event::{value_of, values_of};
 use crate::live::members::Members;
-use crate::live::{signal, wait};
-use crate::process;
 
 /// The sizes of the part `imports`.
 #[derive(Clone, Debug, Args)]
@@ -41,7 +37,7 @@ impl Imports {
     pub(crate) fn measure(&self, stage: &mut Stage, repeats: u32, rows: &mut Vec<Row>) -> Result<()> {
         rows.extend(self.large_blocks(stage, repeats)?);
         eprintln!("import of {} blocks of 4 KiB", self.small_blocks);
-        let [root, leaf] = write_car(stage, self.small_blocks, 4 << 10)?;
+        let [root, leaf] = stage.write_car(self.small_blocks, 4 << 10)?;
         let site = Site::open(stage, "")?;
         let singly = PutLoad {
             block_bytes: 4 << 10,
@@ -74,7 +70,7 @@ impl Imports {
     fn large_blocks(&self, stage: &Stage, repeats: u32) -> Result<Vec<Row>> {
         let title = format!("{} MiB in blocks of 256 KiB", self.car_mib);
         eprintln!("import and put of {title}");
-        write_car(stage, self.car_mib * 4, 256 << 10)?;
+        stage.write_car(self.car_mib * 4, 256 << 10)?;
         let commands: [&[&str]; 2] = [&["import", CAR], &["put", "--chunk", "256KiB", CAR]];
         let (mut pace, mut memory) = (Pairs::default(), Pairs::default());
         for round in 0..repeats {
@@ -93,32 +89,9 @@ impl Imports {
     }
 }
 
-/// Writes [`CAR`], and returns the CIDs of the root and of a leaf.
-fn write_car(stage: &Stage, blocks: u64, block_bytes: u64) -> Result<[String; 2]> {
-    let mut command = Command::new(&stage.programs.load);
-    // The seeds of the stage begin at 1.
-    command.args(format!("car --seed 0 --blocks {blocks} --block-bytes {block_bytes}").split(' '));
-    let cids = process::capture(command.arg(stage.folder().join(CAR)))?;
-    serde_json::from_str(&cids).context("the load generator names no root and leaf")
-}
-
 /// Runs `blockraft` in the folder of the stage, and returns the seconds and the peak memory in MiB.
 fn timed(stage: &Stage, members: &Members, arguments: &[&str]) -> Result<(f64, f64)> {
-    let mut command = signal::bound_to_parent(&stage.programs.blockraft);
-    command.args(arguments).current_dir(stage.folder()).env("BLOCKRAFT_CLIENT", members.folder().join("client"));
-    let begun = Instant::now();
-    let child = command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().context("can't start blockraft")?;
-    let id = child.id();
-    let waiter = thread::spawn(move || process::wait(child, LOAD_TIME_MAX));
-    let mut peak = 0.0_f64;
-    // Linux forgets the peak when a process ends.
-    while !waiter.is_finished() {
-        peak = peak.max(resident_mib_max(id).unwrap_or_default());
-        wait::pause(Duration::from_millis(10));
-    }
-    let status = waiter.join().ok().context("lost track of blockraft")??;
-    ensure!(status.success(), "`blockraft {}` ended with {status}", arguments.join(" "));
-    Ok((begun.elapsed().as_secs_f64(), peak))
+    seconds_and_mib(stage.command(members.folder()).args(arguments))
 }
 
 /// Sets pins, and returns the numbers that [`LOOK_UPS`] names.
@@ -141,6 +114,3 @@ const LOOK_UPS: [(&str, &str); 4] = [
     ("median pin/ls of the first 1,000 at most", "ms"),
     ("peak memory of the largest node", "MiB"),
 ];
-
-/// The name of the CAR file in the folder of the stage.
-const CAR: &str = "graph.car";

@@ -61,6 +61,11 @@ impl Row {
     pub(crate) fn within(self, limit: f64) -> Self {
         Self { limit: Some(limit), ..self }
     }
+
+    /// Prints the row at once, in columns of a fixed width.
+    pub(crate) fn print(self) {
+        print!("{}", table(&[Self { name: format!("  {:<60}", self.name), ..self }]));
+    }
 }
 
 /// The rows as text for people.

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -12,6 +13,8 @@ use crate::live::load::Run;
 use crate::live::members::Members;
 use crate::live::node::Lifetime;
 use crate::live::programs::Programs;
+use crate::live::signal;
+use crate::process;
 
 /// Makes clusters, and loads with new blocks every time.
 #[derive(Debug)]
@@ -58,6 +61,23 @@ impl Stage {
         fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))
     }
 
+    /// Writes [`CAR`], and returns the CIDs of the root and of a leaf.
+    pub(crate) fn write_car(&self, blocks: u64, block_bytes: u64) -> Result<[String; 2]> {
+        let mut command = Command::new(&self.programs.load);
+        // The seeds of the stage begin at 1.
+        command.args(format!("car --seed 0 --blocks {blocks} --block-bytes {block_bytes}").split(' '));
+        let cids = process::capture(command.arg(self.folder().join(CAR)))?;
+        serde_json::from_str(&cids).context("the load generator names no root and leaf")
+    }
+
+    /// `blockraft` in the folder of the stage, without input or output, as a client of the cluster in `cluster`.
+    pub(crate) fn command(&self, cluster: &Path) -> Command {
+        let mut command = signal::bound_to_parent(&self.programs.blockraft);
+        command.current_dir(&self.folder).env("BLOCKRAFT_CLIENT", cluster.join("client"));
+        command.stdin(Stdio::null()).stdout(Stdio::null());
+        command
+    }
+
     /// Starts putting new blocks.
     pub(crate) fn put(&mut self, members: &Members, load: PutLoad) -> Result<Run> {
         self.put_on(&["--cluster".into(), members.folder().into()], load)
@@ -85,6 +105,9 @@ impl Stage {
         Run::start(&self.programs.load, command, words)
     }
 }
+
+/// The name of the CAR file in the folder of the stage.
+pub(crate) const CAR: &str = "graph.car";
 
 /// How long a cluster may take to elect a leader.
 pub(crate) const START_TIME_MAX: Duration = Duration::from_secs(30);
