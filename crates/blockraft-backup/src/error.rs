@@ -79,7 +79,7 @@ pub enum BackupError {
     /// Another run took this run for dead.
     #[error("another run broke the lock of this run; check the clocks of both machines, and repeat the command")]
     LockLost,
-    /// The store returned other bytes than it had accepted.
+    /// A new pack was read back with other bytes.
     #[error("{key} differs from what was just written: check the disks of the store")]
     NotStored {
         /// The object.

@@ -31,7 +31,7 @@ pub(crate) struct Pack {
     pub(crate) index_bytes: u64,
 }
 
-/// Whether an index that had to be built from its pack is stored.
+/// Whether a rebuilt index is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
     Read,

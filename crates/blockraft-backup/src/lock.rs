@@ -1,7 +1,7 @@
 //! Keeps pruning apart from other writers, without conditional writes.
 //!
-//! A run stores a lock and then lists all locks, so of two runs at least one sees the other. A run removes the locks that
-//! it takes for dead. No key is written twice, so the owner of a removed lock finds out at its next check.
+//! A run stores a lock and then lists all locks, so of two runs at least one sees the other. A run removes
+//! expired locks. No key is written twice, so the owner of a removed lock finds out at the next check.
 
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ impl<'a> Lock<'a> {
         Ok(Self { store, purpose, key: Mutex::new(put(store, purpose).await?) })
     }
 
-    /// Runs `work` unless another lock stands against this one, and removes this lock. Locks count as dead from
+    /// Runs `work` unless a conflicting lock exists, and unlocks. Locks count as dead from
     /// `lifetime` after their last renewal.
     pub(crate) async fn around<T>(
         &self,
@@ -40,7 +40,7 @@ impl<'a> Lock<'a> {
         work: impl Future<Output = Result<T, BackupError>>,
     ) -> Result<T, BackupError> {
         let guarded = async {
-            // The second listing finds a lock that was renewed while its older key was being removed.
+            // The second listing finds the new key of a lock renewed during the first listing.
             self.clear_others(lifetime).await?;
             self.clear_others(Duration::MAX).await?;
             // A renewal that is cut short would leave a lock behind.

@@ -1,6 +1,6 @@
-//! Removes backups, and the blocks that no other backup needs.
+//! Removes backups and unused blocks.
 //!
-//! Manifests go first. A pack goes once its needed blocks were read back from new packs.
+//! Manifests go first. A pack goes once the needed blocks were read back from new packs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub struct Pruned {
     pub freed_bytes: u64,
 }
 
-/// What becomes of the packs. Packs in neither list stay.
+/// The packs to remove. Packs in neither list stay.
 struct Plan {
     unused: Vec<Pack>,
     rewritten: Vec<Pack>,
@@ -40,13 +40,13 @@ struct Plan {
 
 #[derive(Default)]
 struct Usage {
-    /// The bytes that the needed blocks take in the pack.
+    /// The bytes of the needed blocks in the pack.
     bytes: u64,
     has_duplicates: bool,
 }
 
 impl Repository {
-    /// What [`prune`](Self::prune) would remove, without the number of bytes. Writes nothing.
+    /// A dry run of [`prune`](Self::prune), without the number of bytes.
     ///
     /// # Errors
     /// See [`BackupError`].
@@ -56,10 +56,10 @@ impl Repository {
         Ok(Pruned { removed, kept: kept.len(), freed_bytes: 0 })
     }
 
-    /// Removes the backups that `retention` doesn't keep, and what interrupted runs have left.
+    /// Removes backups according to `retention`, and the leftovers of interrupted runs.
     ///
     /// # Errors
-    /// See [`BackupError`]. Nothing is removed while a backup that is to stay can't be read, or lacks blocks.
+    /// See [`BackupError`]. No object is removed while a retained backup is unreadable or incomplete.
     pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
         // A wrong store gets no lock.
         retention.split(self.list().await?, now())?;
@@ -88,7 +88,7 @@ impl Repository {
         Ok(Pruned { removed, kept: kept.len(), freed_bytes: freed_bytes.saturating_sub(written) })
     }
 
-    /// A bit for each copy in the inventory, set for the first copy of each block that one of `backups` has.
+    /// A bit for each copy in the inventory, set for the first copy of each block in `backups`.
     async fn needed(&self, inventory: &Inventory, backups: &[Backup]) -> Result<Vec<u8>, BackupError> {
         let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
         for backup in backups {
@@ -147,7 +147,7 @@ impl Repository {
     }
 }
 
-/// Rewrites the packs that are more than half unused, and those that share a block: only a read tells which of two
+/// Rewrites mostly unused packs, and packs with duplicates: only a read tells which of two
 /// copies is sound.
 fn plan(inventory: &Inventory, needed: &[u8]) -> std::io::Result<Plan> {
     let needed_blocks = || {

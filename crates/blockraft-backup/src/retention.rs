@@ -9,7 +9,7 @@ use crate::repository::Listing;
 
 /// The rules of a prune. By default, all backups stay.
 ///
-/// A backup stays if any rule keeps it. The newest backup of each cluster goes only if it is [named](Self::remove).
+/// A backup stays if any rule matches. The newest backup of each cluster goes only [by name](Self::remove).
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct Retention {
@@ -29,7 +29,7 @@ impl Retention {
         Self { within: Some(age), ..self }
     }
 
-    /// Removes the backup `id`, even if it is damaged. The other rules don't count this backup.
+    /// Removes the backup `id`, sound or damaged, before the other rules apply.
     pub fn remove(mut self, id: impl Into<String>) -> Self {
         self.removed.insert(id.into());
         self

@@ -31,7 +31,7 @@ pub enum Depth {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Verified {
-    /// The id of each backup, and what would keep the backup from being restored.
+    /// The id of each backup, and any obstacle to a restore.
     pub backups: Vec<(String, Result<(), BackupError>)>,
     /// The keys of damaged or missing packs, and of damaged indexes.
     pub damaged: BTreeSet<String>,
@@ -93,7 +93,7 @@ impl Repository {
         Ok(sound.finish()?)
     }
 
-    /// Makes each index list exactly the sound blocks of its pack, also those that an earlier repair took out.
+    /// Makes each index list exactly the sound blocks of its pack, including blocks dropped by an earlier repair.
     async fn rewrite_indexes(&self, inventory: &Inventory, damaged: &mut BTreeSet<String>) -> Result<(), BackupError> {
         let mut copies = by_place(&inventory.copies)?.cursor();
         let (mut done, total) = (0, inventory.packs.iter().map(|pack| pack.bytes).sum());
