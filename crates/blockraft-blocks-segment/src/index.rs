@@ -13,6 +13,7 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_table::key_list::KeyList;
 use blockraft_table::table::Pair;
 use blockraft_table::{Change, KeyRange, Table, WriteBatch};
+use blockraft_table_rocksdb::Health;
 use smallvec::SmallVec;
 
 use crate::table::{io_error, next_key};
@@ -89,16 +90,22 @@ pub(crate) struct Grave {
 #[derive(Clone, Debug)]
 pub(crate) struct Index {
     table: Arc<dyn Table>,
+    health: Option<Arc<Health>>,
 }
 
 impl Index {
     pub(crate) fn new(table: Arc<dyn Table>) -> Self {
-        Self { table }
+        Self { table, health: None }
+    }
+
+    /// An index that reports undecodable rows to `health`.
+    pub(crate) fn watched(table: Arc<dyn Table>, health: Arc<Health>) -> Self {
+        Self { table, health: Some(health) }
     }
 
     pub(crate) fn get(&self, multihash: &Multihash) -> io::Result<Option<Location>> {
         let value = self.table.get(&row_key(multihash)).map_err(|error| io_error(error.source))?;
-        value.map(|value| decode_location(&value).ok_or_else(|| damaged("row"))).transpose()
+        value.map(|value| decode_location(&value).ok_or_else(|| self.damaged("row"))).transpose()
     }
 
     /// As [`get`](Self::get), for each block.
@@ -106,20 +113,20 @@ impl Index {
         let mut keys = KeyList::with_capacity(multihashes.len());
         multihashes.iter().for_each(|multihash| keys.push(&[ROW], multihash.as_bytes()));
         let values = self.table.view().get_many(&keys.as_slices()).map_err(|error| io_error(error.source))?;
-        let decode = |value: Vec<u8>| decode_location(&value).ok_or_else(|| damaged("row"));
+        let decode = |value: Vec<u8>| decode_location(&value).ok_or_else(|| self.damaged("row"));
         values.into_iter().map(|value| value.map(decode).transpose()).collect()
     }
 
     pub(crate) fn grave(&self, multihash: &Multihash) -> io::Result<Grave> {
         let value = self.table.get(&grave_key(multihash)).map_err(|error| io_error(error.source))?;
-        value.map_or_else(|| Ok(Grave::default()), |value| decode_grave(&value).ok_or_else(|| damaged("grave")))
+        value.map_or_else(|| Ok(Grave::default()), |value| decode_grave(&value).ok_or_else(|| self.damaged("grave")))
     }
 
     /// Blocks behind `after`, in order.
     pub(crate) fn list(&self, after: Option<Multihash>, limit: usize) -> io::Result<Vec<(Multihash, Location)>> {
         let first = after.map_or_else(|| vec![ROW], |after| next_key(&row_key(&after)));
         let rows = self.scan(&first, &[ROW + 1], limit)?;
-        rows.iter().map(|(key, value)| decode_row(key, value).ok_or_else(|| damaged("row"))).collect()
+        rows.iter().map(|(key, value)| decode_row(key, value).ok_or_else(|| self.damaged("row"))).collect()
     }
 
     /// `None` if the table is new, or was written in a later version.
@@ -130,7 +137,7 @@ impl Index {
 
     pub(crate) fn usages(&self) -> io::Result<Vec<(u64, Usage)>> {
         let rows = self.scan(&[USAGE], &[USAGE + 1], usize::MAX)?;
-        rows.iter().map(|(key, value)| decode_usage(key, value).ok_or_else(|| damaged("usage"))).collect()
+        rows.iter().map(|(key, value)| decode_usage(key, value).ok_or_else(|| self.damaged("usage"))).collect()
     }
 
     /// Empties the table before a rebuild.
@@ -162,6 +169,13 @@ impl Index {
 
     pub(crate) fn flush(&self) -> io::Result<()> {
         self.table.flush().map_err(|error| io_error(error.source))
+    }
+
+    fn damaged(&self, what: &str) -> io::Error {
+        if let Some(health) = &self.health {
+            health.condemn();
+        }
+        io::Error::new(io::ErrorKind::InvalidData, format!("a {what} of the block index is damaged"))
     }
 
     fn scan(&self, first: &[u8], end: &[u8], limit: usize) -> io::Result<Vec<Pair>> {
@@ -262,10 +276,6 @@ fn decode_covered(value: &[u8]) -> Option<Covered> {
     let blocks = u64::from_le_bytes(rest.try_into().ok()?);
     let up_to = Place { segment: u64::from_le_bytes(*segment), offset: u64::from_le_bytes(*offset) };
     (1..=VERSION).contains(&u16::from_le_bytes(*version)).then_some(Covered { up_to, blocks })
-}
-
-fn damaged(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("a {what} of the block index is damaged"))
 }
 
 /// Version 1 is upgraded in place. A later version is not read but rebuilt.

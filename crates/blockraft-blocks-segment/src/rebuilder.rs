@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use blockraft_blocks::ReadError;
+use blockraft_table_rocksdb::Health;
 use parking_lot::RwLock;
 use tracing::{error, warn};
 
@@ -18,7 +19,7 @@ use crate::options::{OpenFiles, Options};
 use crate::reader::{Reader, index_failed};
 use crate::recovery::OpenError;
 use crate::segments::Segments;
-use crate::table::{Health, MemoryTable, RocksTable};
+use crate::table::{MemoryTable, RocksTable};
 
 /// Opens the segments of a disk with their index in RocksDB.
 pub(crate) struct Rebuilder {
@@ -88,7 +89,8 @@ impl Rebuilder {
             || format!("open the block index of {}", self.health.path().parent().unwrap_or(Path::new("")).display());
         let table = RocksTable::open_watched(self.health.clone(), u32::try_from(self.files.index).unwrap_or(u32::MAX))
             .map_err(|source| OpenError::Failed { attempt: attempt(), source })?;
-        Segments::open_synced(self.disk.clone(), Arc::new(table), self.options, self.files, synced)
+        let index = Index::watched(Arc::new(table), self.health.clone());
+        Segments::open_synced(self.disk.clone(), index, self.options, self.files, synced)
     }
 }
 

@@ -107,19 +107,19 @@ impl Segments {
         options: Options,
         files: OpenFiles,
     ) -> Result<Self, OpenError> {
-        Self::open_synced(disk, table, options, files, None)
+        Self::open_synced(disk, Index::new(table), options, files, None)
     }
 
     /// As [`open_bounded`](Self::open_bounded). No data before `synced` counts as torn.
     pub(crate) fn open_synced(
         disk: Arc<dyn Disk>,
-        table: Arc<dyn blockraft_table::Table>,
+        index: Index,
         options: Options,
         files: OpenFiles,
         synced: Option<Place>,
     ) -> Result<Self, OpenError> {
         options.check()?;
-        let opening = Opening::begin(disk, table, options, files)?;
+        let opening = Opening::begin(disk, index, options, files)?;
         let synced = synced.unwrap_or(opening.covered.up_to).max(opening.covered.up_to);
         opening.run(synced)
     }
@@ -149,13 +149,7 @@ struct Segment {
 }
 
 impl Opening {
-    fn begin(
-        disk: Arc<dyn Disk>,
-        table: Arc<dyn blockraft_table::Table>,
-        options: Options,
-        files: OpenFiles,
-    ) -> Result<Self, OpenError> {
-        let index = Index::new(table);
+    fn begin(disk: Arc<dyn Disk>, index: Index, options: Options, files: OpenFiles) -> Result<Self, OpenError> {
         let covered = index.covered().map_err(Failure::of_index("read"))?;
         let covered = match covered {
             Some(covered) => covered,

@@ -3,7 +3,6 @@
 //! Since the index can be rebuilt from the segments, its table has no write-ahead log. After a crash the table holds a
 //! prefix of the written batches, with at least all flushed batches.
 
-mod health;
 mod memory;
 mod released;
 mod rocks;
@@ -12,5 +11,4 @@ pub use memory::MemoryTable;
 pub use released::{Change, Table};
 pub use rocks::RocksTable;
 
-pub(crate) use health::Health;
 pub(crate) use released::{Adapted, io_error, next_key};

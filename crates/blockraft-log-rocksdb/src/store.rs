@@ -11,7 +11,7 @@ use blockraft_log::{
     Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
-use blockraft_types::{GroupId, HardState, LogIndex, PersistReceipt, PersistTicket, Position};
+use blockraft_types::{GroupId, HardState, LogIndex, PersistNumber, PersistReceipt, PersistTicket, Position};
 use rocksdb::{WriteBatch, WriteOptions};
 use thiserror::Error;
 
@@ -115,6 +115,30 @@ impl RocksLog {
             eviction: TableEviction::new(config.memtable_bytes, &opened.shared.db),
             shared: opened.shared,
         })
+    }
+
+    /// Drops all entries of a group whose state machine is lost, so that the log starts again at `beginning`.
+    ///
+    /// The log first records the entries as [lost](LogState::lost_tail), and enters the next term without a vote. The
+    /// caller must know that the other voters can elect a leader. Durable on return, and safe to repeat after a crash.
+    ///
+    /// # Errors
+    ///
+    /// The group is unknown, or a write failed.
+    pub fn abandon(&mut self, group: GroupId, beginning: Anchor) -> Result<(), Cause> {
+        let LogState { hard_state, last, .. } = self.load(group)?.ok_or(ResetError::UnknownGroup { group })?;
+        let entering = |term| {
+            let ticket = PersistTicket::new(group, PersistNumber(1));
+            vec![Batch { hard_state: Some(HardState { term, voted_for: None }), ..Batch::new(ticket) }]
+        };
+        // A snapshot becomes durable before its term does.
+        let term = hard_state.term.max(last.position.term);
+        if hard_state.term < term {
+            self.persist(entering(term))?;
+        }
+        self.lose_tail(group, last.position.index)?;
+        self.persist(entering(term.next()))?;
+        Ok(self.reset(group, beginning)?)
     }
 
     /// Records durably that entries up to `index`, at least, were durable and are lost.

@@ -71,6 +71,11 @@ pub(crate) fn examine(
         return Err(LostTailError::TermLost { node, term, applied });
     }
     let Some(lost) = log.lost_tail else { return Ok(()) };
+    // The loss was accepted when the node left its term. A log that is refilled from the first entry passes through old
+    // configurations, which say nothing about today's voters.
+    if lost.term < term && log.anchor.position == Position::ZERO {
+        return Ok(());
+    }
     let in_log = log.memberships.last().map(|(position, membership)| (position.index, membership));
     let applied = catalog.membership().map(|(index, membership)| (*index, membership));
     let newest = in_log.into_iter().chain(applied).max_by_key(|(index, _)| *index);

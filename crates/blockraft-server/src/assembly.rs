@@ -8,6 +8,7 @@ use anyhow::Context;
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::table::Table;
 use blockraft_node::{Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
+use blockraft_table_rocksdb::Health;
 use blockraft_transport::{Peer, Transport};
 use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
 use blockraft_types::{BootNonce, NodeId};
@@ -21,6 +22,7 @@ use crate::members::{KnownMembers, NO_PEERS};
 use crate::parts::custom::{CustomParts, TransportContext};
 use crate::parts::guarded::Guarded;
 use crate::parts::stores::Stores;
+use crate::rebuild::held_sweep::HeldSweep;
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::whereabouts::Whereabouts;
@@ -40,6 +42,9 @@ pub(crate) struct Assembled {
     /// The keys that the data directory listed as lost.
     pub(crate) refused_keys: BTreeSet<KeyFingerprint>,
     pub(crate) scrub_file: ScrubFile,
+    pub(crate) catalog_health: Option<Arc<Health>>,
+    /// The block store, if the catalog is being rebuilt.
+    pub(crate) rebuild: Option<Arc<HeldSweep>>,
 }
 
 /// Starts the node of a data directory. After an error, no part stays open.
@@ -51,7 +56,7 @@ pub(crate) async fn assemble(
     let file = &directory.identity;
     let config = node_config(directory, settings)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
-    let Stores { log, blocks, table, record, damage } =
+    let Stores { log, blocks, table, record, damage, catalog_health, rebuild } =
         Stores::open(directory, custom.stores, &config, settings.disk_reserve_bytes).await?;
     let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
     checkpoint.note_report(damage.as_deref());
@@ -111,7 +116,19 @@ pub(crate) async fn assemble(
             policy.judge_starts_by(node.heard_starts());
             node.resume_scrub(checkpoint);
             Ok((
-                Assembled { node, policy, quic, transport, blocks, table, addresses, refused_keys, scrub_file },
+                Assembled {
+                    node,
+                    policy,
+                    quic,
+                    transport,
+                    blocks,
+                    table,
+                    addresses,
+                    refused_keys,
+                    scrub_file,
+                    catalog_health,
+                    rebuild,
+                },
                 clients,
             ))
         }

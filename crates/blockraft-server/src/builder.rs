@@ -195,6 +195,7 @@ impl ServerBuilder {
         let (cluster, id) = (file.cluster, file.node);
         let renew_from = beside.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
         let mut supervisor = Supervisor::new(directory, assembled, renew_from, started);
+        supervisor.scan_catalog(beside.scrub.period);
         if let Some(volume) = volume {
             supervisor.tasks.spawn(volume.keep_client(node.clone(), file));
         }

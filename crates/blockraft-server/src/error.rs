@@ -44,6 +44,20 @@ pub enum ErrorKind {
     Superseded,
     /// Any other failure of the node. Another start may succeed.
     Failed,
+    /// The running node found its catalog damaged. Start the node again: the start rebuilds the catalog where possible.
+    CatalogDamaged,
+}
+
+/// The context of an error that comes from a damaged catalog.
+#[derive(Clone, Copy, Debug, Error)]
+pub(crate) enum CatalogDamage {
+    #[error("the catalog is damaged; the next start rebuilds it, if the log or the other members can supply it")]
+    Found,
+    #[error(
+        "the catalog is damaged or missing, and can't be rebuilt: the log lacks the first entries, and the other voters \
+         aren't known to be a quorum"
+    )]
+    NoSource,
 }
 
 /// This node was removed from its cluster for ever, so starting the node again is useless.
@@ -102,6 +116,9 @@ impl ErrorKind {
     pub fn of(error: &anyhow::Error) -> Option<Self> {
         if rollback_verdict::is_in(error) {
             return Some(Self::RolledBack);
+        }
+        if matches!(error.downcast_ref(), Some(CatalogDamage::Found)) {
+            return Some(Self::CatalogDamaged);
         }
         error.chain().find_map(|cause| match cause.downcast_ref() {
             Some(DataDirError::Missing { .. }) => Some(Self::Missing),

@@ -63,6 +63,7 @@ pub mod whereabouts;
 
 mod assembly;
 mod builder;
+mod cure;
 mod durable_file;
 mod error;
 mod folders;
@@ -74,6 +75,7 @@ mod members;
 mod open_files;
 mod overrides;
 mod parts;
+mod rebuild;
 mod rollback_verdict;
 mod scrub_file;
 mod server;
@@ -92,6 +94,8 @@ pub use blockraft_node as node;
 pub use blockraft_transport as transport;
 pub use blockraft_types as types;
 pub use builder::ServerBuilder;
+#[doc(hidden)]
+pub use cure::cure_for;
 pub use error::{ErrorKind, Removed, ServerError};
 pub use folders::AddError;
 pub use formation::admission::{AdmitError, Admitted, admit};

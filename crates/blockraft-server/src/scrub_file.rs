@@ -41,6 +41,13 @@ impl ScrubFile {
         (Self { path, written }, checkpoint)
     }
 
+    /// Asks durably for a pass at the start of the node.
+    pub(crate) fn note_damage(directory: &Path) -> io::Result<()> {
+        let (file, mut checkpoint) = Self::open(directory);
+        checkpoint.note_damage();
+        durable_file::replace(&file.path, &checkpoint.encode())
+    }
+
     /// Writes the checkpoints of `node`. Never returns.
     pub(crate) async fn keep(self, node: Node) {
         loop {

@@ -18,10 +18,11 @@ use tracing::{info, warn};
 
 use crate::assembly::Assembled;
 use crate::data_dir::DataDir;
-use crate::error::{ErrorKind, Removed, ServerError};
+use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
 use crate::formation::{inquiry, newcomer};
 use crate::http_threads::HttpThreads;
 use crate::members::{Disowned, KnownMembers};
+use crate::rebuild::watch::{follow, rebuild_is_due, scan};
 use crate::whereabouts::Newcomer;
 use crate::{lost_keys, rollback_verdict, shown_certificate, upgrade, whereabouts, witness_file};
 
@@ -38,10 +39,11 @@ impl Supervisor {
     /// Starts the tasks that every server has.
     pub(crate) fn new(
         directory: Arc<DataDir>,
-        (assembled, clients): (Assembled, ClientListener),
+        (mut assembled, clients): (Assembled, ClientListener),
         renew_from: Option<PathBuf>,
         started: Instant,
     ) -> Self {
+        let held_sweep = assembled.rebuild.take();
         let Assembled { node, quic, transport, addresses, refused_keys, .. } = &assembled;
         let (path, file) = (directory.path(), &directory.identity);
         let about = About { release: env!("CARGO_PKG_VERSION").to_owned(), started, addresses: addresses.clone() };
@@ -50,6 +52,7 @@ impl Supervisor {
         tasks.spawn(service.clone().run_with(clients, inquiry::answerer(&directory, node)));
         tasks.spawn(upgrade::finish(node.clone()));
         tasks.spawn(assembled.scrub_file.clone().keep(node.clone()));
+        tasks.spawn(follow(node.clone(), path.to_owned(), held_sweep));
         tasks.spawn(witness_file::keep(node.clone(), directory.witness()));
         tasks.spawn(whereabouts::spread(Newcomer {
             path: path.to_owned(),
@@ -66,6 +69,13 @@ impl Supervisor {
         ));
         tasks.spawn(newcomer::become_voter(node.clone(), file.node, path.to_owned()));
         Self { assembled, service, tasks, http: None, directory }
+    }
+
+    /// Looks for damage in the catalog now and after each `period`.
+    pub(crate) fn scan_catalog(&mut self, period: Option<Duration>) {
+        if let Some(period) = period.filter(|_| self.assembled.catalog_health.is_some()) {
+            self.tasks.spawn(scan(Arc::clone(&self.assembled.table), period));
+        }
     }
 
     /// Serves until the receivers of `has_stopped` are gone, or the node has to stop. The stores close once both holds.
@@ -88,22 +98,33 @@ impl Supervisor {
     }
 
     async fn serve(&self, told_to_stop: impl Future<Output = ()>) -> Result<(), ServerError> {
-        let Assembled { node, policy, quic, .. } = &self.assembled;
+        let Assembled { node, policy, quic, catalog_health, .. } = &self.assembled;
         let id = self.directory.identity.node;
+        let damaged = async {
+            rebuild_is_due(node, catalog_health.as_ref()?).await;
+            Some(CatalogDamage::Found)
+        };
+        let explained = |error: ServerError| match catalog_health {
+            Some(health) if health.is_damaged() => {
+                error.kind().because(error.into_anyhow().context(CatalogDamage::Found))
+            }
+            Some(_) | None => error,
+        };
         let ended = tokio::select! {
             biased;
             Some(index) = follow_members(node, id, policy) => Err(ErrorKind::Removed.because(Removed::ByEntry { node: id, index })),
             why = policy.disowned(node.roles()) => Err(ended_by_others(id, why)),
             failed = quic.failed() => Err(ErrorKind::Network.because(failed)),
-            reason = node.stopped() => return report(reason),
+            reason = node.stopped() => return report(reason).map_err(explained),
             () = told_to_stop => Ok(()),
+            Some(damage) = damaged => Err(ErrorKind::CatalogDamaged.because(damage)),
         };
         info!(node = id.0, "stopping");
         // Answers the pending requests before the node stops; from here on, clients ask other members.
         tokio::join!(self.service.finish(LAST_ANSWERS_TIMEOUT), node.finish(LAST_ANSWERS_TIMEOUT));
         let _late = tokio::join!(timeout(ANSWERS_ARRIVE_TIMEOUT, quic.answers_arrived()), sleep(FRAMES_LEAVE));
         match timeout(STOP_TIMEOUT, node.shutdown()).await {
-            Ok(reason) => report(reason).and(ended),
+            Ok(reason) => report(reason).map_err(explained).and(ended),
             Err(_) => Err(ErrorKind::Failed
                 .because(anyhow!("the node did not stop within {STOP_TIMEOUT:?} and is ended as it is"))),
         }

@@ -3,6 +3,9 @@
 mod backups;
 mod custom_stores;
 mod custom_transport;
+mod damages;
 mod lifecycle;
 mod plans;
+mod rebuild;
 mod scrub;
+mod stored_cluster;

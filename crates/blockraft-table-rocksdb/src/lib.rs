@@ -44,14 +44,18 @@ mod bloom;
 mod buffer;
 pub mod buffered;
 mod buffered_view;
+mod health;
 mod key_filter;
 pub mod options;
 pub mod table;
+mod watched;
 mod worker;
 
 pub use buffered::BufferedTable;
+pub use health::Health;
 pub use options::{BackgroundErrors, Options};
 pub use table::{Missing, RocksTable};
+pub use watched::WatchedTable;
 
 #[cfg(test)]
 mod tests;

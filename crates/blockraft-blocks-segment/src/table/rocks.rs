@@ -1,25 +1,21 @@
 //! The production table: a separate RocksDB database, wiped and rebuilt if damaged.
 
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::{fs, io};
 
-use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{KeyRange, Table, View, WriteBatch};
-use blockraft_table_rocksdb::{BackgroundErrors, BufferedTable, Missing, Options, RocksTable as OrderedTable};
+use blockraft_table::table::{FlushError, ReadError, WriteError};
+use blockraft_table::{Table, View, WriteBatch};
+use blockraft_table_rocksdb::{
+    BackgroundErrors, BufferedTable, Health, Missing, Options, RocksTable as OrderedTable, WatchedTable,
+};
+use tracing::warn;
 
-use super::health::Health;
 use super::released::io_error;
 
 /// A separate RocksDB database.
 pub struct RocksTable {
-    table: BufferedTable,
-    health: Arc<Health>,
-}
-
-struct Watched<'a> {
-    view: Box<dyn View + 'a>,
-    health: &'a Health,
+    table: WatchedTable<BufferedTable>,
 }
 
 impl RocksTable {
@@ -55,16 +51,16 @@ impl RocksTable {
             OrderedTable::open(health.path(), &options, Missing::Made)
                 .map_err(|error| ReadError { source: error.into() })
         };
-        health.wipe_if_damaged()?;
+        wipe_if_damaged(&health)?;
         let table = match health.read(open) {
             Err(_) if health.is_damaged() => {
-                health.wipe_if_damaged()?;
+                wipe_if_damaged(&health)?;
                 open()
             }
             opened => opened,
         };
         let table = table.map_err(|error| io_error(error.source))?;
-        Ok(Self { table: BufferedTable::new(table, options.buffer_bytes()), health })
+        Ok(Self { table: WatchedTable::new(BufferedTable::new(table, options.buffer_bytes()), health) })
     }
 }
 
@@ -76,32 +72,30 @@ impl std::fmt::Debug for RocksTable {
 
 impl Table for RocksTable {
     fn view(&self) -> Box<dyn View + '_> {
-        Box::new(Watched { view: self.table.view(), health: &self.health })
+        self.table.view()
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
-        self.health.read(|| self.table.get(key))
+        self.table.get(key)
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
-        self.table.write(batch).inspect_err(|error| self.health.note(&error.source))
+        self.table.write(batch)
     }
 
     fn flush(&self) -> Result<(), FlushError> {
-        self.table.flush().inspect_err(|error| self.health.note(&error.source))
+        self.table.flush()
     }
 }
 
-impl View for Watched<'_> {
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
-        self.health.read(|| self.view.get(key))
+/// Removes the database, which must be closed, if it is damaged.
+fn wipe_if_damaged(health: &Health) -> io::Result<()> {
+    if !health.is_damaged() {
+        return Ok(());
     }
-
-    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
-        self.health.read(|| self.view.get_many(keys))
-    }
-
-    fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
-        self.health.read(|| self.view.scan(range, limit))
+    warn!(path = %health.path().display(), "damaged_block_index_wiped");
+    match fs::remove_dir_all(health.path()) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        Ok(()) | Err(_) => health.clear(),
     }
 }

@@ -167,3 +167,14 @@ fn a_running_store_refuses_an_index_that_lacks_records() {
         }
     }
 }
+
+#[test]
+fn an_undecodable_row_causes_a_rebuild() {
+    for key in [[b"m", names()[200].as_bytes()].concat(), b"u".to_vec()] {
+        let directory = filled();
+        let database = rocksdb::DB::open_default(directory.path().join("index")).unwrap();
+        database.put(key, "no row").and_then(|()| database.flush()).unwrap();
+        drop(database);
+        assert_whole(&open(&directory));
+    }
+}

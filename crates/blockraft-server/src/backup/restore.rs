@@ -73,9 +73,7 @@ pub async fn restore(
         let lack = restored?;
         closed.context("closing the block store")?;
         if 0 < lack.blocks {
-            let (file, mut checkpoint) = ScrubFile::open(&dir);
-            checkpoint.note_damage();
-            file.write(checkpoint).await;
+            ScrubFile::note_damage(&dir).context("asking for a scrub")?;
         }
         rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
         Ok::<_, anyhow::Error>(lack)

@@ -4,20 +4,26 @@ use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context, anyhow};
 use blockraft_blocks::BlockStore;
-use blockraft_blocks_segment::{Options as SegmentOptions, Recovered, SegmentStore};
+use blockraft_blocks_segment::{OpenError as BlocksError, Options as SegmentOptions, Recovered, SegmentStore};
+use blockraft_catalog::Catalog;
 use blockraft_catalog::table::Table;
-use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
+use blockraft_catalog_rocksdb::{OpenError as TableError, RocksTable, RocksTableOptions};
+use blockraft_driver::restore::RestoreFailure;
 use blockraft_log::{LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::{NodeConfig, lost_tail};
+use blockraft_table_rocksdb::{Health, WatchedTable};
 use tracing::warn;
 
 use crate::data_dir::DataDir;
-use crate::error::{ErrorKind, OrKind, ServerError, blocking};
+use crate::error::{CatalogDamage, ErrorKind, OrKind, ServerError, blocking};
 use crate::open_files::OpenFiles;
 use crate::parts::custom::{CustomStores, Opener, StoreContext};
 use crate::parts::record::Record;
+use crate::rebuild::held_sweep::HeldSweep;
+use crate::rebuild::{membership_file, replacement};
 use crate::recover;
+use crate::scrub_file::ScrubFile;
 
 /// The opened stores.
 pub(crate) struct Stores {
@@ -28,6 +34,10 @@ pub(crate) struct Stores {
     pub(crate) record: Option<Record>,
     /// The damage that the block store reported when it was opened.
     pub(crate) damage: Option<String>,
+    /// `None` with a custom log or table, which the server can't rebuild.
+    pub(crate) catalog_health: Option<Arc<Health>>,
+    /// The block store, if the catalog is being rebuilt.
+    pub(crate) rebuild: Option<Arc<HeldSweep>>,
 }
 
 impl Stores {
@@ -47,9 +57,20 @@ impl Stores {
         let opening = Opening { directory, is_new: !was_used };
         let files = OpenFiles::claim();
 
-        let table = opening.store("catalog", table, move |directory| open_table(directory, files)).await?;
-        let (judged, catalog) = (config.clone(), Arc::clone(&table));
-        let log = opening.store("log", log, move |directory| open_log(directory, files, &judged, &catalog)).await?;
+        let (table, log, catalog_health) = if log.is_none() && table.is_none() {
+            let (locked, config) = (Arc::clone(directory), config.clone());
+            let health = Arc::new(Health::of(&directory.catalog()));
+            blocking(move || {
+                let (table, log) = open_or_rebuild(&locked, files, &config, &health).or_kind(ErrorKind::Storage)?;
+                Ok((table, log, Some(health)))
+            })
+            .await?
+        } else {
+            let table = opening.store("catalog", table, move |directory| open_table(directory, files)).await?;
+            let (judged, catalog) = (config.clone(), Arc::clone(&table));
+            let log = opening.store("log", log, move |directory| open_log(directory, files, &judged, &catalog)).await?;
+            (table, log, None)
+        };
         if was_used && log.load(config.group).or_kind(ErrorKind::Storage)?.is_none() {
             return Err(ErrorKind::LogDamaged.because(anyhow!(
                 "the log is empty, although the node has run: without its votes the node must not take part; open the \
@@ -61,7 +82,10 @@ impl Stores {
         let blocks = opening
             .store("blocks", blocks, move |directory| open_blocks(directory, files, reserve_bytes, &report))
             .await?;
-        Ok(Self { log, blocks, table, record, damage: damage.get().cloned() })
+        let is_rebuilding = replacement::aside(directory.path()).try_exists().or_kind(ErrorKind::Storage)?;
+        let rebuild = is_rebuilding.then(|| Arc::new(HeldSweep::new(Arc::clone(&blocks))));
+        let blocks = rebuild.clone().map_or(blocks, |held| held as Arc<dyn BlockStore>);
+        Ok(Self { log, blocks, table, record, catalog_health, rebuild, damage: damage.get().cloned() })
     }
 }
 
@@ -82,6 +106,61 @@ impl Opening<'_> {
         let path = directory.path().join(name).with_extension("custom");
         open(StoreContext { path, is_new: self.is_new }).await.or_kind(ErrorKind::Storage)
     }
+}
+
+type TableAndLog = (Arc<dyn Table>, Box<dyn LogStore>);
+
+/// Opens the default table and log, and replaces a damaged catalog where that is safe.
+fn open_or_rebuild(
+    directory: &DataDir,
+    files: OpenFiles,
+    config: &NodeConfig,
+    health: &Arc<Health>,
+) -> Result<TableAndLog, anyhow::Error> {
+    let open = || open_watched(directory, files, config, health);
+    if !health.is_damaged() {
+        match open() {
+            Err(error) if health.is_damaged() => warn!(error = format!("{error:#}"), "catalog_not_opened"),
+            opened => return opened,
+        }
+    }
+    if replacement::replace(directory, files, config, health)? {
+        return open();
+    }
+    // The sound part of the only catalog is worth serving.
+    health.clear()?;
+    open().map_err(|error| if health.is_damaged() { error.context(CatalogDamage::NoSource) } else { error })
+}
+
+/// Opens the default table and log, and reports damage of the catalog to `health`.
+fn open_watched(
+    directory: &DataDir,
+    files: OpenFiles,
+    config: &NodeConfig,
+    health: &Arc<Health>,
+) -> Result<TableAndLog, anyhow::Error> {
+    let table = open_table(directory, files).inspect_err(|error| match error.downcast_ref() {
+        Some(TableError::Missing { .. } | TableError::Foreign { .. }) => health.condemn(),
+        Some(TableError::Damaged { source, .. } | TableError::Failed { source, .. }) => {
+            health.note(&source.clone().into());
+        }
+        _ => {}
+    })?;
+    let table: Arc<dyn Table> = Arc::new(WatchedTable::new(table, Arc::clone(health)));
+    let log = open_log(directory, files, config, &table)?;
+    let applied = match Catalog::open(Arc::clone(&table), config.group, replacement::beginning(config).chain) {
+        Ok(catalog) => catalog.state().position,
+        Err(error) if health.is_damaged() => return Err(error).context("opening the catalog"),
+        // The start of the node reports other errors.
+        Err(_) => return Ok((table, log)),
+    };
+    // With a truncated manifest, RocksDB opens an earlier state without an error.
+    let anchor = log.load(config.group)?.map(|log| log.anchor.position);
+    if let Some(anchor) = anchor.filter(|anchor| applied.index < anchor.index) {
+        health.condemn();
+        return Err(RestoreFailure::Gap { applied, anchor }.into());
+    }
+    Ok((table, log))
 }
 
 fn open_table(directory: &DataDir, files: OpenFiles) -> Result<Arc<dyn Table>, anyhow::Error> {
@@ -112,13 +191,27 @@ fn open_blocks(
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
     let defaults = SegmentOptions::default();
     let options = SegmentOptions { reserve_bytes: reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
-    let blocks = SegmentStore::open_existing_bounded(directory.blocks(), options, files.store())
-        .context("opening the block store")?;
+    let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files.store()) {
+        // The index shows that the disk is mounted.
+        Err(BlocksError::Missing { path }) if directory.blocks().join("index").is_dir() && has_peers(directory) => {
+            warn!(path, "all_segments_lost");
+            // The next start would find a sound store.
+            ScrubFile::note_damage(directory.path()).context("asking for a scrub")?;
+            SegmentStore::open_bounded(directory.blocks(), options, files.store())
+        }
+        opened => opened,
+    };
+    let blocks = blocks.context("opening the block store")?;
     if warn_of_damage(blocks.recovered()) {
         let Recovered { damaged, gaps, lost_segments, .. } = blocks.recovered();
         report.get_or_init(|| format!("{damaged:?} {gaps:?} {lost_segments:?}"));
     }
     Ok(Arc::new(blocks))
+}
+
+fn has_peers(directory: &DataDir) -> bool {
+    let membership = membership_file::read(directory.path()).ok().flatten();
+    1 < membership.unwrap_or_else(|| directory.identity.genesis()).members().count()
 }
 
 /// Reports damage in the block store, and returns whether there is any.

@@ -69,7 +69,7 @@ fn first_segment(folder: &Path) -> Option<PathBuf> {
     paths.filter_map(|path| if is_segment(&path) { Some(path) } else { first_segment(&path) }).min()
 }
 
-async fn until(holds: impl Fn() -> bool) {
+pub(super) async fn until(holds: impl Fn() -> bool) {
     let (begun, mut looks) = (Instant::now(), interval(Duration::from_millis(10)));
     while !holds() {
         assert!(begun.elapsed() < Duration::from_secs(60), "not in time");
@@ -77,7 +77,7 @@ async fn until(holds: impl Fn() -> bool) {
     }
 }
 
-async fn stop(servers: impl IntoIterator<Item = Server>) {
+pub(super) async fn stop(servers: impl IntoIterator<Item = Server>) {
     try_join_all(servers.into_iter().map(Server::shutdown)).await.expect("stopped");
 }
 

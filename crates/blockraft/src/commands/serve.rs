@@ -2,14 +2,16 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::task::{Context, Waker};
 
 use anyhow::anyhow;
 use blockraft::address;
 use blockraft::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
 use blockraft_server::data_dir::is_empty_folder;
-use blockraft_server::{ClusterPlan, ClusterSecret};
+use blockraft_server::{ClusterPlan, ClusterSecret, ErrorKind, cure_for};
 use clap::Args;
 use serde_json::json;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -78,15 +80,9 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
         listen: arguments.listen,
         block_bytes_max: arguments.block_bytes_max,
     };
-    let mut builder = options.builder().settings_from_env();
-    if let Some(plan) = plan {
-        builder = builder.member_of(plan);
-    }
-    // The parent process may ignore the output: a closed pipe must not stop the node.
-    let ready = |serving: &Serving| drop(announce(serving, output));
     let panicked = panics::first();
     let served = tokio::select! {
-        served = serve::run_server(builder, ready) => served,
+        served = serve_through_rebuilds(options, plan, output) => served,
         Ok(panicked) = panicked => Err(anyhow!("{panicked}, which is a bug; the node can't go on")),
     };
     let failed = |error: anyhow::Error| {
@@ -102,12 +98,50 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
             });
         }
         if serve::is_missing(&error) {
-            return failure.hint(FORM);
+            return failure.hint(cure_for(&error).unwrap_or(FORM));
         }
-        if serve::is_irrecoverable(&error) { failure.hint(FORCED_RECOVERY) } else { failure }
+        if serve::is_irrecoverable(&error) {
+            return failure.hint(FORCED_RECOVERY);
+        }
+        match cure_for(&error) {
+            Some(cure) => failure.hint(cure),
+            None => failure,
+        }
     };
     served.map_err(failed)?;
     Ok(Exit::Done)
+}
+
+/// Runs the node, and starts it again after it has stopped for a rebuild of its catalog.
+async fn serve_through_rebuilds(
+    mut options: ServeOptions,
+    plan: Option<ClusterPlan>,
+    output: &mut Output,
+) -> Result<(), anyhow::Error> {
+    let (mut rebuilds, mut signals) = (0, Vec::new());
+    loop {
+        let mut builder = options.clone().builder().settings_from_env();
+        if let Some(plan) = plan.clone() {
+            builder = builder.member_of(plan);
+        }
+        let ready = |serving: &Serving| {
+            if rebuilds == 0 {
+                // A signal during the stop for a rebuild must not be lost.
+                signals.extend([SignalKind::interrupt(), SignalKind::terminate()].into_iter().flat_map(signal));
+                // The parent process may ignore the output: a closed pipe must not stop the node.
+                drop(announce(serving, output));
+            }
+        };
+        match serve::run_server(builder, ready).await {
+            Err(error) if rebuilds < REBUILDS_MAX && ErrorKind::of(&error) == Some(ErrorKind::CatalogDamaged) => {}
+            served => return served,
+        }
+        if signals.iter_mut().any(|signal| signal.poll_recv(&mut Context::from_waker(Waker::noop())).is_ready()) {
+            return Ok(());
+        }
+        options.missing = WhenMissing::Refuse;
+        rebuilds += 1;
+    }
 }
 
 fn plan(arguments: &ServeArguments) -> Result<Option<ClusterPlan>, Failure> {
@@ -139,6 +173,9 @@ fn announce(serving: &Serving, output: &mut Output) -> Result<(), Failure> {
     })?;
     output.flush()
 }
+
+/// A failing disk must not keep a process rebuilding for ever.
+const REBUILDS_MAX: u32 = 3;
 
 const DEFAULT_DIR: &str = "blockraft-data";
 

@@ -32,6 +32,7 @@ mod pin_fronts;
 mod pin_scenarios;
 mod pin_table;
 mod pins;
+mod rebuild;
 mod recover;
 mod references;
 mod released;

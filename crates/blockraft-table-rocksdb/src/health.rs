@@ -1,4 +1,4 @@
-//! Tells damage of the index's database from errors that pass.
+//! Tells damage of a database from errors that pass.
 
 use std::fs::{self, File};
 use std::io;
@@ -8,32 +8,39 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use blockraft_table::table::{Cause, ReadError};
 use rocksdb::ErrorKind;
 use rustix::io::Errno;
-use tracing::warn;
 
 /// Whether a database was found damaged. A file beside its folder keeps the finding for the next process.
 #[derive(Debug)]
-pub(crate) struct Health {
+pub struct Health {
     path: PathBuf,
     is_damaged: AtomicBool,
 }
 
 impl Health {
-    pub(crate) fn of(path: &Path) -> Self {
+    /// The health of the database in the folder `path`, with the finding of an earlier process.
+    #[must_use]
+    pub fn of(path: &Path) -> Self {
         Self { path: path.to_owned(), is_damaged: path.with_extension(MARKER).exists().into() }
     }
 
     /// The folder of the database.
-    pub(crate) fn path(&self) -> &Path {
+    #[must_use]
+    pub fn path(&self) -> &Path {
         &self.path
     }
 
-    pub(crate) fn is_damaged(&self) -> bool {
+    /// Whether damage was found.
+    #[must_use]
+    pub fn is_damaged(&self) -> bool {
         self.is_damaged.load(Ordering::Acquire)
     }
 
     /// Runs `read`, and repeats it after an error of the device. The error is damage only if it stays while the disk
-    /// works otherwise: during an outage of the whole disk, a rebuild would take sound segments for lost.
-    pub(crate) fn read<T>(&self, read: impl Fn() -> Result<T, ReadError>) -> Result<T, ReadError> {
+    /// works otherwise: during an outage of the whole disk, a rebuild would take sound data for lost.
+    ///
+    /// # Errors
+    /// The last error of `read`.
+    pub fn read<T>(&self, read: impl Fn() -> Result<T, ReadError>) -> Result<T, ReadError> {
         let mut repeats = 0;
         loop {
             match read() {
@@ -50,31 +57,39 @@ impl Health {
     }
 
     /// Notes a failure. Wrong contents and missing files are damage.
-    pub(crate) fn note(&self, cause: &Cause) {
+    pub fn note(&self, cause: &Cause) {
         let kind = cause.downcast_ref::<rocksdb::Error>().map(rocksdb::Error::kind);
         let is_wrong =
             matches!(kind, Some(ErrorKind::Corruption | ErrorKind::InvalidArgument | ErrorKind::NotSupported));
-        if is_wrong || names(cause, Errno::NOENT) {
+        // RocksDB also reports a file that it can't reach as corruption.
+        let passes = PASSING.iter().any(|errno| names(cause, *errno));
+        if !passes && (is_wrong || names(cause, Errno::NOENT)) {
             self.condemn();
         }
     }
 
-    /// Removes the database, which must be closed, if it is damaged.
-    pub(crate) fn wipe_if_damaged(&self) -> io::Result<()> {
-        if self.is_damaged() {
-            warn!(path = %self.path.display(), "damaged_block_index_wiped");
-            let unless_gone =
-                |error: io::Error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) };
-            fs::remove_dir_all(&self.path).or_else(unless_gone)?;
-            fs::remove_file(self.path.with_extension(MARKER)).or_else(unless_gone)?;
-            self.is_damaged.store(false, Ordering::Release);
+    /// The file that keeps the finding.
+    #[must_use]
+    pub fn marker(&self) -> PathBuf {
+        self.path.with_extension(MARKER)
+    }
+
+    /// Forgets the finding, as after a replacement of the database.
+    ///
+    /// # Errors
+    /// The marker can't be removed.
+    pub fn clear(&self) -> io::Result<()> {
+        match fs::remove_file(self.marker()) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            Ok(()) | Err(_) => self.is_damaged.store(false, Ordering::Release),
         }
         Ok(())
     }
 
-    fn condemn(&self) {
+    /// Records that the database is damaged.
+    pub fn condemn(&self) {
         // Without the file, the next process finds the damage again.
-        let _ = File::create(self.path.with_extension(MARKER));
+        let _ = File::create(self.marker());
         self.is_damaged.store(true, Ordering::Release);
     }
 
@@ -100,6 +115,7 @@ fn names(cause: &Cause, errno: Errno) -> bool {
 
 /// The extension of the file that marks a database as damaged.
 const MARKER: &str = "damaged";
+const PASSING: [Errno; 5] = [Errno::ACCESS, Errno::IO, Errno::MFILE, Errno::NFILE, Errno::NOMEM];
 const REPEATS_MAX: usize = 3;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Which read errors condemn the index.
+//! Which read errors condemn a database.
 
 use std::cell::Cell;
 use std::io;

@@ -1,0 +1,58 @@
+//! What an operator can do about a damaged data directory.
+
+use std::error::Error;
+use std::io;
+
+use blockraft_blocks_segment::OpenError as BlocksError;
+use blockraft_log_rocksdb::OpenError as LogError;
+use blockraft_node::StartError;
+use blockraft_transport_quic::BindError;
+use blockraft_transport_quic::pki::files::ReadSecretError;
+
+use crate::data_dir::DataDirError;
+use crate::error::CatalogDamage;
+
+/// The cure for the damage that stopped a server; `None` for other errors.
+#[doc(hidden)]
+#[must_use]
+pub fn cure_for(error: &anyhow::Error) -> Option<&'static str> {
+    if error.is::<CatalogDamage>() { Some(CATALOG) } else { error.chain().find_map(of_cause) }
+}
+
+fn of_cause(cause: &(dyn Error + 'static)) -> Option<&'static str> {
+    if let Some(error) = cause.downcast_ref::<LogError>() {
+        return (!matches!(error, LogError::Locked { .. } | LogError::Newer { .. })).then_some(LOG);
+    }
+    if matches!(cause.downcast_ref(), Some(BlocksError::Missing { .. })) {
+        return Some(BLOCKS);
+    }
+    let is_of_identity = match cause.downcast_ref() {
+        Some(DataDirError::Malformed { .. } | DataDirError::Contradiction { .. }) => true,
+        Some(DataDirError::Missing { path }) => path.join("catalog").is_dir(),
+        Some(DataDirError::Io { source, .. } | DataDirError::Secret(ReadSecretError::Io { source, .. })) => {
+            matches!(source.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData)
+        }
+        _ => {
+            matches!(cause.downcast_ref(), Some(BindError::Credentials { .. }))
+                || matches!(cause.downcast_ref(), Some(StartError::ForeignLog { .. }))
+                || matches!(cause.downcast_ref(), Some(blockraft_catalog::OpenError::Foreign { .. }))
+        }
+    };
+    is_of_identity.then_some(IDENTITY)
+}
+
+pub(crate) const CATALOG: &str = "\
+check the disk. A node rebuilds its catalog if the other voters are a quorum. Where that fails, use `blockraft members \
+replace`; without such a quorum, run `blockraft recover` on a sound member; without a sound member, use `blockraft backup restore`";
+
+const LOG: &str = "\
+check the mount and the permissions of the folder `log`; if the log is damaged, use `blockraft members replace`, or \
+`blockraft backup restore` for a lone node";
+
+const BLOCKS: &str = "\
+mount the disk with the blocks; if the blocks are lost, make the empty folder `blocks/index`, and the node fetches them from \
+the other members; a lone node needs `blockraft backup restore`";
+
+const IDENTITY: &str = "\
+if node.toml, a key or another small file is damaged, put back a copy of that file alone; without a copy, use `blockraft \
+members replace`, or `blockraft backup restore` for a lone node";

@@ -1,0 +1,55 @@
+//! The file `membership`: a copy of the configuration in force, for a start without the catalog.
+//!
+//! The copy decides only whether a rebuild begins and whom the node dials. No vote is counted by the copy.
+
+use core::time::Duration;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use blockraft_node::Node;
+use blockraft_types::Membership;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::warn;
+
+use crate::durable_file;
+
+/// The copy in a data directory, unless it is missing or damaged.
+pub(crate) fn read(directory: &Path) -> io::Result<Option<Membership>> {
+    let mut bytes = Vec::new();
+    match File::open(directory.join(FILE)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file?.take(BYTES_MAX).read_to_end(&mut bytes)?,
+    };
+    let body = bytes.get(MAGIC.len() + Membership::default().digest().as_bytes().len()..);
+    Ok(body.and_then(|body| Membership::decode(body).ok()).filter(|membership| encode(membership) == bytes))
+}
+
+/// Writes each configuration of `node`, until the node stops.
+pub(crate) async fn keep(node: &Node, directory: PathBuf) {
+    let mut memberships = node.memberships();
+    loop {
+        let (directory, membership) = (directory.clone(), memberships.borrow_and_update().membership.clone());
+        let write = move || match read(&directory) {
+            Ok(Some(kept)) if kept == membership => Ok(()),
+            Ok(_) | Err(_) => durable_file::replace(&directory.join(FILE), &encode(&membership)),
+        };
+        if let Ok(Err(error)) = spawn_blocking(write).await {
+            warn!(error = &error as &dyn std::error::Error, "membership_not_kept");
+            sleep(RETRY_INTERVAL).await;
+        } else if memberships.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+fn encode(membership: &Membership) -> Vec<u8> {
+    [MAGIC, membership.digest().as_bytes(), &membership.encode()].concat()
+}
+
+const FILE: &str = "membership";
+/// Ends with the version.
+const MAGIC: &[u8] = b"brmembr\x01";
+const BYTES_MAX: u64 = 1 << 20;
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);

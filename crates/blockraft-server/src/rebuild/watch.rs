@@ -1,0 +1,87 @@
+//! Watches the catalog of a running node: looks for damage, and ends a rebuild.
+
+use core::time::Duration;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use blockraft_catalog::{KeyRange, Table};
+use blockraft_node::{Consistency, Node};
+use blockraft_table_rocksdb::Health;
+use blockraft_types::NodeId;
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use tracing::{error, info, warn};
+
+use crate::cure;
+use crate::rebuild::held_sweep::HeldSweep;
+use crate::rebuild::{membership_file, replacement};
+
+/// Ends the rebuild, if there is one, and then keeps the file `membership`: a rebuild passes through old configurations.
+pub(crate) async fn follow(node: Node, directory: PathBuf, rebuild: Option<Arc<HeldSweep>>) {
+    if let Some(sweep) = rebuild {
+        while timeout(PATIENCE, caught_up(&node)).await.is_err() {
+            if node.status().leader().is_none() {
+                warn!(advice = NO_LEADER, "catalog_rebuild_waits_for_leader");
+            }
+        }
+        sweep.release();
+        let aside = replacement::aside(&directory);
+        let _repeated_after_the_next_start = spawn_blocking(move || fs::remove_dir_all(aside)).await;
+        info!("catalog_rebuilt");
+    }
+    membership_file::keep(&node, directory).await;
+}
+
+async fn caught_up(node: &Node) {
+    while node.status().driver.core.lost_tail.is_some() || node.count(Consistency::Linearizable).await.is_err() {
+        sleep(PAUSE).await;
+    }
+}
+
+/// Reads the whole table now and after each `period`. The table itself reports damage. Never returns.
+pub(crate) async fn scan(table: Arc<dyn Table>, period: Duration) {
+    let mut first = Vec::new();
+    loop {
+        let (table, from) = (Arc::clone(&table), first.clone());
+        let page = spawn_blocking(move || table.view().scan(KeyRange { first: &from, end: END }, PAGE)).await;
+        let Ok(Ok(page)) = page else {
+            sleep(PATIENCE).await;
+            continue;
+        };
+        first = page.get(PAGE - 1).map_or_else(Vec::new, |(last, _)| [last.as_slice(), &[0]].concat());
+        drop(page);
+        sleep(if first.is_empty() { period } else { PAUSE }).await;
+    }
+}
+
+/// Resolves once the catalog is damaged and the cluster can do without this node. Until then, the sound part is served.
+pub(crate) async fn rebuild_is_due(node: &Node, health: &Health) {
+    while !health.is_damaged() {
+        sleep(LOOK_INTERVAL).await;
+    }
+    error!(advice = cure::CATALOG, "catalog_damaged");
+    while !others_are_ready(node) {
+        sleep(LOOK_INTERVAL).await;
+    }
+}
+
+/// Whether there is a leader, and the connected peers are a quorum.
+fn others_are_ready(node: &Node) -> bool {
+    let status = node.status();
+    let is_connected =
+        |voter: &&NodeId| status.peers.iter().any(|peer| peer.node == **voter && peer.connected.is_some());
+    let membership = &status.driver.core.membership;
+    let mut halves = [&membership.voters, &membership.outgoing].into_iter().filter(|half| !half.is_empty());
+    status.leader().is_some() && halves.all(|half| half.len() / 2 < half.keys().filter(is_connected).count())
+}
+
+const NO_LEADER: &str = "start the other members; if the sound members are no majority, run `blockraft recover` on one of \
+them; if no member is sound, see `blockraft backup restore --help`";
+
+/// After all keys of a catalog.
+const END: &[u8] = &[u8::MAX; 8];
+const PAGE: usize = 256;
+const PAUSE: Duration = Duration::from_millis(50);
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+const PATIENCE: Duration = Duration::from_secs(30);

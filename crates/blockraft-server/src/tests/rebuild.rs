@@ -1,0 +1,160 @@
+//! A damaged catalog is rebuilt where that is safe, and only there.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use blockraft_blocks::{Block, HashCode};
+use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
+use blockraft_exchange::status::SweepStatus;
+use blockraft_log::LogStore;
+use blockraft_log_rocksdb::RocksLog;
+use blockraft_node::{Consistency, NewMember};
+use blockraft_transport_quic::{Authority, Subject};
+use blockraft_types::{GroupId, Incarnation, NodeId};
+use tokio::time::{interval, timeout};
+
+use super::scrub::{stop, until};
+use super::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all};
+use crate::data_dir::{DataDir, NodeFile};
+use crate::rebuild::replacement::aside;
+use crate::{ErrorKind, Server, cure_for};
+
+async fn filled(nodes: &[u64], settings: &[(&str, u64)]) -> StoredCluster {
+    let cluster = StoredCluster::formed(nodes.len() as u16);
+    cluster.fill(nodes, &blocks(), settings).await;
+    cluster
+}
+
+async fn assert_heals(cluster: &StoredCluster, server: Server, peers: Vec<Server>) {
+    timeout(PATIENCE, cluster.healed(&server)).await.expect("healed in time");
+    until(|| server.node().status().exchange.sweep == SweepStatus::Done).await;
+    stop(peers).await;
+    assert!(serves_all(&server).await);
+    stop([server]).await;
+}
+
+/// Damages rows that the opening of the catalog doesn't read.
+fn damage_rows(dir: &Path) {
+    let tables =
+        files(&dir.join("catalog")).into_iter().filter(|path| path.extension().is_some_and(|end| end == "sst"));
+    let largest = tables.max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
+    let mut bytes = fs::read(&largest).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    fs::write(largest, bytes).unwrap();
+}
+
+fn many_blocks() -> Vec<Block> {
+    let small = |n: u32| Block::hash(HashCode::Sha2_256, n.to_le_bytes().to_vec());
+    (0..600).map(small).chain(blocks()).collect()
+}
+
+#[tokio::test]
+async fn a_rebuild_outlasts_restarts_without_a_vote_and_keeps_the_blocks() {
+    let cluster = filled(&[1, 2, 3], COMPACTING).await;
+    let dir = cluster.dir(3);
+    let before = RocksLog::open(dir.join("log")).unwrap().load(GroupId(0)).unwrap().unwrap();
+    fs::remove_file(dir.join("catalog/CURRENT")).unwrap();
+    for is_interrupted in [true, false, false] {
+        let third = cluster.serve(3, &[]).await.unwrap();
+        let status = third.node().status();
+        assert_eq!(status.driver.core.lost_tail.map(|lost| lost.term), Some(before.hard_state.term));
+        assert!(before.hard_state.term < status.term() && aside(&dir).join("IDENTITY").exists());
+        until(|| third.node().status().exchange.sweep == SweepStatus::Running).await;
+        assert_eq!(third.node().status().exchange.staged_blocks, 0, "blocks count as orphans");
+        stop([third]).await;
+        if is_interrupted {
+            fs::write(dir.join("catalog.damaged"), "").unwrap();
+        }
+    }
+    // The peers lose their segments, and so get every block from the rebuilt node.
+    for path in [1, 2].iter().flat_map(|node| files(&cluster.dir(*node))) {
+        if path.extension().is_some_and(|end| end == "segment") {
+            fs::remove_file(path).unwrap();
+        }
+    }
+    let mut servers = cluster.serve_all(&[1, 2, 3], &[]).await;
+    timeout(PATIENCE, cluster.healed(&servers[0])).await.expect("the peer healed in time");
+    assert_heals(&cluster, servers.remove(2), servers).await;
+}
+
+#[tokio::test]
+async fn damage_that_no_client_meets_stops_the_node_once_the_others_are_there() {
+    let cluster = StoredCluster::formed(3);
+    cluster.fill(&[1, 2, 3], &many_blocks(), COMPACTING).await;
+    damage_rows(&cluster.dir(3));
+    let third = cluster.serve(3, &[]).await.unwrap();
+    until(|| cluster.dir(3).join("catalog.damaged").exists()).await;
+    let peers = cluster.serve_all(&[1, 2], &[]).await;
+    timeout(PATIENCE, third.stopped()).await.expect("stopped in time");
+    assert_eq!(third.shutdown().await.unwrap_err().kind(), ErrorKind::CatalogDamaged);
+    assert_heals(&cluster, cluster.serve(3, &[]).await.unwrap(), peers).await;
+}
+
+#[tokio::test]
+async fn a_lone_node_rebuilds_from_a_whole_log_but_not_for_a_passing_error() {
+    let cluster = filled(&[1], &[]).await;
+    let catalog = cluster.dir(1).join("catalog");
+    let in_use = RocksTable::open(&catalog, &RocksTableOptions::default()).unwrap();
+    assert_eq!(cure_for(&cluster.serve(1, &[]).await.unwrap_err().into_anyhow()), None);
+    assert!(!aside(&cluster.dir(1)).exists() && !catalog.with_extension("damaged").exists());
+    drop(in_use);
+    fs::remove_dir_all(catalog).unwrap();
+    assert_heals(&cluster, cluster.serve(1, &[]).await.unwrap(), Vec::new()).await;
+}
+
+#[tokio::test]
+async fn without_a_quorum_of_others_the_node_refuses_and_loses_nothing() {
+    let cluster = StoredCluster::formed(3);
+    let servers = cluster.serve_all(&[1, 2], &[]).await;
+    servers[0].node().remove_member(NodeId(3)).await.unwrap();
+    stop(servers).await;
+    cluster.fill(&[1, 2], &blocks(), COMPACTING).await;
+    let (catalog, away) = (cluster.dir(1).join("catalog"), cluster.dir(1).join("away"));
+    fs::rename(&catalog, &away).unwrap();
+    for _with_and_without_the_membership in 0..2 {
+        let refused = cluster.serve(1, &[]).await.unwrap_err().into_anyhow();
+        assert!(cure_for(&refused).is_some_and(|cure| cure.contains("blockraft backup restore")), "{refused:#}");
+        fs::write(cluster.dir(1).join("membership"), "damaged").unwrap();
+    }
+    fs::rename(away, catalog).unwrap();
+    let mut servers = cluster.serve_all(&[1, 2], &[]).await;
+    assert_heals(&cluster, servers.remove(0), servers).await;
+}
+
+#[tokio::test]
+async fn the_founder_and_a_joiner_of_a_grown_cluster_rebuild_and_never_lead_alone() {
+    let cluster = StoredCluster::formed(1);
+    let mut servers = cluster.serve_all(&[1], &[]).await;
+    let read = |name: &str| fs::read_to_string(cluster.folder.path().join(name)).unwrap();
+    let founder = NodeFile::read(&cluster.dir(1)).unwrap();
+    let authority = Authority::from_pem(founder.cluster, &read("ca.pem"), &read("ca.key")).unwrap();
+    for id in [2_u8, 3] {
+        let (node, incarnation) = (NodeId(id.into()), Incarnation::from_bytes([id; 16]));
+        let address = SocketAddr::from(([127, 0, 0, 1], 4_000 + u16::from(id)));
+        let credentials = authority.issue(&Subject::Node { cluster: founder.cluster, node, incarnation }).unwrap();
+        let file = NodeFile { node, incarnation, joined: Some(founder.members[0].address), ..founder.clone() };
+        DataDir::format(&cluster.dir(node.0), &file, &credentials, &[id; 64]).unwrap();
+        servers[0].node().add_member(NewMember { node, incarnation, address: address.into() }).await.unwrap();
+        servers.push(cluster.serve(node.0, &[]).await.unwrap());
+        // A learner is promoted only once the leader has seen it catch up.
+        let mut looks = interval(PATIENCE / 1_000);
+        let promoted = async {
+            while servers[0].node().promote_member(node).await.is_err() {
+                looks.tick().await;
+            }
+        };
+        timeout(PATIENCE, promoted).await.expect("promoted in time");
+    }
+    stop(servers).await;
+    cluster.fill(&[1, 2, 3], &blocks(), COMPACTING).await;
+    for (node, others) in [(1, [2, 3]), (3, [1, 2])] {
+        fs::remove_dir_all(cluster.dir(node).join("catalog")).unwrap();
+        let server = cluster.serve(node, &[]).await.unwrap();
+        let count = server.node().count(Consistency::Linearizable);
+        assert!(!matches!(timeout(PATIENCE / 60, count).await, Ok(Ok(_))), "answered from an empty catalog");
+        assert!(!serves_all(&server).await);
+        assert_heals(&cluster, server, cluster.serve_all(&others, &[]).await).await;
+    }
+}

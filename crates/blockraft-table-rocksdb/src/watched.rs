@@ -1,0 +1,64 @@
+//! A table that reports damage.
+
+use std::sync::Arc;
+
+use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
+use blockraft_table::{KeyRange, Table, View, WriteBatch};
+
+use crate::health::Health;
+
+/// A table in RocksDB whose failures are judged by a [`Health`].
+#[derive(Debug)]
+pub struct WatchedTable<T> {
+    table: T,
+    health: Arc<Health>,
+}
+
+struct Watched<'a> {
+    view: Box<dyn View + 'a>,
+    health: &'a Health,
+}
+
+impl<T: Table> WatchedTable<T> {
+    /// Reports the failures of `table` to `health`.
+    #[must_use]
+    pub const fn new(table: T, health: Arc<Health>) -> Self {
+        Self { table, health }
+    }
+}
+
+impl<T: Table> Table for WatchedTable<T> {
+    fn view(&self) -> Box<dyn View + '_> {
+        Box::new(Watched { view: self.table.view(), health: &self.health })
+    }
+
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
+        self.health.read(|| self.table.get(key))
+    }
+
+    fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
+        self.table.write(batch).inspect_err(|error| self.health.note(&error.source))
+    }
+
+    fn has_room_in_memory(&self) -> bool {
+        self.table.has_room_in_memory()
+    }
+
+    fn flush(&self) -> Result<(), FlushError> {
+        self.table.flush().inspect_err(|error| self.health.note(&error.source))
+    }
+}
+
+impl View for Watched<'_> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
+        self.health.read(|| self.view.get(key))
+    }
+
+    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
+        self.health.read(|| self.view.get_many(keys))
+    }
+
+    fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
+        self.health.read(|| self.view.scan(range, limit))
+    }
+}
