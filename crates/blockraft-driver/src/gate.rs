@@ -62,6 +62,11 @@ pub trait AppendGate: Send + 'static {
         None
     }
 
+    /// Whether the store of payloads is full; never, by default. Held entries then give way to an offered snapshot.
+    fn lacks_room(&self) -> bool {
+        false
+    }
+
     /// Whether payloads can't be stored here for the time being, although other members may be able to store them.
     ///
     /// An obstructed leader hands over, since no entry enters without the leader's copy: at once, and not again for 30

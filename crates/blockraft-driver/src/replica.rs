@@ -527,7 +527,9 @@ impl<G: AppendGate> Replica<G> {
         }
         if let Some(offer) = snapshot_wanted.take() {
             // The payloads of held entries would take the room that the snapshot needs.
-            if self.held.waiting_index().is_some_and(|index| index <= offer.least.position.index) {
+            if self.gate.lacks_room()
+                && self.held.waiting_index().is_some_and(|index| index <= offer.least.position.index)
+            {
                 self.drop_held();
             }
             self.gate.observe(LogEvent::SnapshotWanted(offer));

@@ -426,7 +426,9 @@ impl SnapshotImport {
             Stage::Resting { until } if *until <= round.now => self.ask(round),
             Stage::Pulling(pull) => {
                 if matches!(pull.names, Names::Asked { at } if at.saturating_add(patience) <= round.now) {
-                    if CHUNK_QUESTIONS_MAX <= pull.questions {
+                    // On a slow line, the chunk may wait behind a long block, which a new beginning would discard.
+                    let awaits_blocks = pull.chunks.iter().any(|filling| !filling.missing.is_empty());
+                    if CHUNK_QUESTIONS_MAX <= pull.questions && !awaits_blocks {
                         return self.ask(round);
                     }
                     pull.names = Names::Next;
@@ -520,7 +522,7 @@ impl SnapshotImport {
         if pull.names == Names::Next && pull.chunks.len() < CHUNKS_AHEAD {
             pull.names = Names::Asked { at: round.now };
             pull.told_at = round.now;
-            pull.questions += 1;
+            pull.questions = pull.questions.saturating_add(1);
             let wanted = ChunkWanted { export: pull.source.export, after: pull.after };
             round.out.push(Effect::Send { to: pull.source.from, message: Message::ChunkWanted(wanted) });
         }

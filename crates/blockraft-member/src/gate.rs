@@ -305,6 +305,10 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         Some(self.exchange.held_ticks_max())
     }
 
+    fn lacks_room(&self) -> bool {
+        self.exchange.lacks_room()
+    }
+
     fn is_obstructed(&self) -> bool {
         // Without a quorum that has room, no other leader could take puts either.
         let gives_way = self.exchange.is_full() && !self.awaits_notices() && self.exchange.peers_have_room();

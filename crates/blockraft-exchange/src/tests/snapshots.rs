@@ -263,6 +263,21 @@ fn a_chunk_that_is_lost_is_asked_for_again_and_in_the_end_another_snapshot() {
 }
 
 #[test]
+fn a_chunk_that_waits_behind_a_slow_block_ends_no_import() {
+    let blocks = blocks(0..2);
+    let mut desk = pulling(&blocks, config());
+    desk.chunk(B, 1, chunk(None, &blocks[..1], Rest::More));
+    let (from, ticket, ..) = fetches(&desk.store_knows_nothing())[0];
+    let begins_again = |desk: &mut Desk| {
+        (0..6 * config().fetch_ticks_max).for_each(|_| desk.step(Input::Tick));
+        said(&desk.effects()).iter().any(|(_, message)| matches!(message, Message::SnapshotWanted(_)))
+    };
+    assert!(!begins_again(&mut desk));
+    desk.fetched(from, ticket, blocks[0]);
+    assert!(begins_again(&mut desk));
+}
+
+#[test]
 fn another_leader_changes_nothing_unless_it_needs_more() {
     let mut desk = pulling(&blocks(0..2), config());
     desk.step(Input::Leader { term: blockraft_types::Term(2), leader: Some(C) });

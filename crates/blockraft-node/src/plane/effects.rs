@@ -58,7 +58,7 @@ pub(crate) struct Plane {
     /// To whoever puts snapshots together. The data plane wants one thing at a time.
     pub(crate) imports: mpsc::UnboundedSender<Job>,
     pub(crate) put_timer: Arc<PutTimer>,
-    /// Told of a snapshot that was installed without some of its blocks.
+    /// Told of damaged copies, and of a snapshot that was installed without some of its blocks.
     pub(crate) scrub: watch::Sender<ScrubState>,
     /// Fields are dropped in their order: nothing of the disks is held any more when this goes.
     #[expect(dead_code, reason = "it is held, by each effect that is performed, and never read")]
@@ -391,7 +391,10 @@ impl Plane {
                 ServeOutcome::Sent
             }
             Ok(Lookup::Absent) => ServeOutcome::Absent,
-            Ok(Lookup::Damaged) => ServeOutcome::Damaged,
+            Ok(Lookup::Damaged) => {
+                self.scrub.send_modify(|scrub| scrub.found_if_room(name));
+                ServeOutcome::Damaged
+            }
             Err(error) => {
                 unreadable("get", &error);
                 ServeOutcome::Damaged

@@ -118,6 +118,10 @@ impl AppendGate for GroupGate {
         self.gate.compaction_wanted()
     }
 
+    fn lacks_room(&self) -> bool {
+        self.gate.lacks_room()
+    }
+
     fn is_obstructed(&self) -> bool {
         self.gate.is_obstructed()
     }

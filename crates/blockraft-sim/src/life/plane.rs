@@ -25,7 +25,10 @@ impl Life {
         match wish {
             Wish::Store { payload, space, .. } => self.operate(stage, Operation::Store { block: payload.0, space }),
             Wish::Delete { name } => {
-                let mut lacked = self.lacked.clone().map(LogIndex).filter(|index| self.applied < *index);
+                let committed = stage.oracle.links(LogIndex(self.lacked.end));
+                let held = committed.partition_point(|(at, chain)| stage.shadows.holds(self.place, *at, *chain));
+                let reached = self.applied.max(LogIndex(held as u64));
+                let mut lacked = self.lacked.clone().map(LogIndex).filter(|index| reached < *index);
                 let is_superseded = lacked.any(|index| stage.oracle.presence_at(&name, index) == Presence::Absent);
                 self.operate(stage, Operation::Remove { name, is_superseded });
             }
