@@ -47,8 +47,10 @@ impl Shedding {
     /// Takes a page of the store, unless an earlier walk asked for the page.
     pub(crate) fn listed(&mut self, entries: Vec<Named>, next: Option<Multihash>) {
         if self.listing == Listing::Asked {
+            // A store that withholds its listing would be asked for ever.
+            self.listing =
+                if next.is_none() || entries.is_empty() { Listing::Over } else { Listing::Next { after: next } };
             self.page = entries.into();
-            self.listing = next.map_or(Listing::Over, |_| Listing::Next { after: next });
         }
     }
 

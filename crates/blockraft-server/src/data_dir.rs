@@ -473,6 +473,9 @@ pub(crate) const UNFINISHED_RESTORE: &str = "node.toml.restoring";
 /// Marks the folder above a data directory until a restore has formed the node.
 pub(crate) const UNFORMED_RESTORE: &str = "restore-begun";
 
+/// The folder inside of `catalog` that keeps the old files during a rebuild.
+pub(crate) const DAMAGED_CATALOG: &str = "damaged";
+
 /// The file that marks a directory as rolled back.
 pub(crate) const ROLLBACK_VERDICT: &str = "rolled-back";
 

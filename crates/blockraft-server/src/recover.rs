@@ -19,7 +19,7 @@ use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::forced_recovery::Stopped;
 use blockraft_types::{ClusterId, GroupId, Membership, NodeId};
 
-use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
+use crate::data_dir::{DAMAGED_CATALOG, DataDir, ROLLBACK_VERDICT};
 use crate::{durable_file, rollback_verdict};
 
 /// The part of a cluster's state that a data directory holds.
@@ -97,6 +97,12 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     let log = &mut opened.log;
     let found = log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?;
     let before = stopped.survey(&found)?;
+    if before.lost_tail.is_some() && directory.catalog().join(DAMAGED_CATALOG).try_exists()? {
+        bail!(
+            "the node has dropped its log to rebuild its catalog, so a recovery would lose every block: recover another \
+             member, or see `blockraft backup restore --help`"
+        );
+    }
     let blocks = SegmentStore::open_existing(directory.blocks(), SegmentOptions::default())
         .context("opening the block store")?;
     let plan = stopped.recover(log, &blocks, lost).await?;

@@ -22,7 +22,7 @@ use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
 use crate::formation::{inquiry, newcomer};
 use crate::http_threads::HttpThreads;
 use crate::members::{Disowned, KnownMembers};
-use crate::rebuild::watch::{follow, rebuild_is_due, scan};
+use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::whereabouts::Newcomer;
 use crate::{lost_keys, rollback_verdict, shown_certificate, upgrade, whereabouts, witness_file};
 
@@ -106,6 +106,7 @@ impl Supervisor {
         };
         let explained = |error: ServerError| match catalog_health {
             Some(health) if health.is_damaged() => {
+                demand_rebuild(health);
                 error.kind().because(error.into_anyhow().context(CatalogDamage::Found))
             }
             Some(_) | None => error,

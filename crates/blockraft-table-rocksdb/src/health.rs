@@ -89,16 +89,20 @@ impl Health {
     /// Records that the database is damaged.
     pub fn condemn(&self) {
         // Without the file, the next process finds the damage again.
-        let _ = File::create(self.marker());
+        let _ = File::options().append(true).create(true).open(self.marker());
         self.is_damaged.store(true, Ordering::Release);
     }
 
     fn does_disk_work(&self) -> bool {
-        let probe = self.path.with_extension("probe");
-        let synced = File::create(&probe).and_then(|file| file.sync_all());
-        // A file that stays is empty, and serves the next probe.
-        let _ = fs::remove_file(probe);
-        synced.is_ok()
+        let works = |probe: PathBuf| {
+            let synced = File::create(&probe).and_then(|file| file.sync_all());
+            // A file that stays is empty, and serves the next probe.
+            let _ = fs::remove_file(probe);
+            synced.is_ok()
+        };
+        // The folder may be a disk of its own.
+        works(self.path.with_extension("probe"))
+            && (matches!(self.path.try_exists(), Ok(false)) || works(self.path.join("probe")))
     }
 }
 

@@ -135,7 +135,7 @@ pub(crate) enum Command {
 #[derive(Debug)]
 pub(crate) enum Asked {
     /// A command for users.
-    Command(Cli),
+    Command(Box<Cli>),
     /// The man pages and completions, in a new folder.
     Manual(PathBuf),
 }
@@ -160,7 +160,7 @@ impl Asked {
         {
             return Ok(Self::Manual(folder.clone()));
         }
-        Cli::from_arg_matches(&matches).map(Self::Command)
+        Cli::from_arg_matches(&matches).map(Box::new).map(Self::Command)
     }
 }
 

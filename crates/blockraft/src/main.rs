@@ -42,7 +42,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let cli = match Asked::read() {
-        Asked::Command(cli) => cli,
+        Asked::Command(cli) => *cli,
         Asked::Manual(folder) => return write_manual(&folder),
     };
     cli.trace();

@@ -1,8 +1,10 @@
 //! Opens the log, the catalog's table and the block store of a data directory.
 
+use std::fs;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, ensure};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{OpenError as BlocksError, Options as SegmentOptions, Recovered, SegmentStore};
 use blockraft_catalog::Catalog;
@@ -15,7 +17,7 @@ use blockraft_node::{NodeConfig, lost_tail};
 use blockraft_table_rocksdb::{Health, WatchedTable};
 use tracing::warn;
 
-use crate::data_dir::DataDir;
+use crate::data_dir::{DataDir, is_empty_folder};
 use crate::error::{CatalogDamage, ErrorKind, OrKind, ServerError, blocking};
 use crate::open_files::OpenFiles;
 use crate::parts::custom::{CustomStores, Opener, StoreContext};
@@ -118,7 +120,16 @@ fn open_or_rebuild(
     health: &Arc<Health>,
 ) -> Result<TableAndLog, anyhow::Error> {
     let open = || open_watched(directory, files, config, health);
+    if fs::read(health.marker()).is_ok_and(|marker| marker == replacement::POSTPONED) {
+        health.clear()?;
+    }
     if !health.is_damaged() {
+        ensure!(
+            !seems_unmounted(&directory.catalog()),
+            "{} holds no catalog's table: mount its disk; if the catalog is lost, make the empty file {}",
+            directory.catalog().display(),
+            health.marker().display()
+        );
         match open() {
             Err(error) if health.is_damaged() => warn!(error = format!("{error:#}"), "catalog_not_opened"),
             opened => return opened,
@@ -130,6 +141,10 @@ fn open_or_rebuild(
     // The sound part of the only catalog is worth serving.
     health.clear()?;
     open().map_err(|error| if health.is_damaged() { error.context(CatalogDamage::NoSource) } else { error })
+}
+
+fn seems_unmounted(folder: &Path) -> bool {
+    is_empty_folder(folder) || (folder.is_symlink() && !folder.exists())
 }
 
 /// Opens the default table and log, and reports damage of the catalog to `health`.

@@ -1,6 +1,7 @@
 //! Keeps the sweep for orphans from a block store whose catalog is being rebuilt.
 //!
-//! Until the rebuild ends, every block lacks its row and looks like an orphan. Only the sweep lists the store.
+//! Until the rebuild ends, every block lacks its row and looks like an orphan. Without a listing, a full store drops no
+//! block for a snapshot either.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

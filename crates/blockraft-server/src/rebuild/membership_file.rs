@@ -33,7 +33,9 @@ pub(crate) async fn keep(node: &Node, directory: PathBuf) {
         let (directory, membership) = (directory.clone(), memberships.borrow_and_update().membership.clone());
         let write = move || match read(&directory) {
             Ok(Some(kept)) if kept == membership => Ok(()),
-            Ok(_) | Err(_) => durable_file::replace(&directory.join(FILE), &encode(&membership)),
+            Ok(_) | Err(_) => durable_file::replace(&directory.join(FILE), &encode(&membership))
+                // An outdated copy could permit a rebuild without a source.
+                .inspect_err(|_| drop(durable_file::remove(&directory.join(FILE)))),
         };
         if let Ok(Err(error)) = spawn_blocking(write).await {
             warn!(error = &error as &dyn std::error::Error, "membership_not_kept");

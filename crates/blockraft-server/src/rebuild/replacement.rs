@@ -19,7 +19,7 @@ use blockraft_table_rocksdb::Health;
 use blockraft_types::{ChainDigest, Membership, Position};
 use tracing::warn;
 
-use crate::data_dir::DataDir;
+use crate::data_dir::{DAMAGED_CATALOG, DataDir};
 use crate::error::CatalogDamage;
 use crate::open_files::OpenFiles;
 use crate::rebuild::membership_file;
@@ -54,9 +54,11 @@ pub(crate) fn replace(
         Some(Source::Members(_)) => Ok(()),
         None => Err(Cause::from(CatalogDamage::NoSource)),
     };
-    let mut log = RocksLog::open_bounded(directory.log(), RocksLogConfig::default(), files.database, may_go_on)
-        .context("opening the log")?;
-    let Some(source) = log.load(config.group)?.as_ref().and_then(source) else { return Ok(false) };
+    let open_log = || {
+        RocksLog::open_bounded(directory.log(), RocksLogConfig::default(), files.database, may_go_on)
+            .context("opening the log")
+    };
+    let Some(source) = open_log()?.load(config.group)?.as_ref().and_then(source) else { return Ok(false) };
 
     let (place, aside) = (directory.catalog(), aside(directory.path()));
     warn!(kept = %aside.display(), keeps_log = matches!(source, Source::Log), "rebuilding_catalog");
@@ -70,7 +72,8 @@ pub(crate) fn replace(
             }
         }
         whereabouts::write(directory.path(), &told)?;
-        log.abandon(config.group, beginning(config)).map_err(io::Error::other).context("emptying the log")?;
+        copy_once(&directory.log(), &aside.join("log")).context("keeping a copy of the log")?;
+        open_log()?.abandon(config.group, beginning(config)).map_err(io::Error::other).context("emptying the log")?;
     }
     move_files(&place, &aside).with_context(|| format!("moving the damaged catalog to {}", aside.display()))?;
     RocksTable::create(&place, &RocksTableOptions::default())?;
@@ -80,13 +83,32 @@ pub(crate) fn replace(
 
 /// The folder with the damaged catalog of a data directory. It exists for as long as the rebuild takes.
 pub(crate) fn aside(directory: &Path) -> PathBuf {
-    directory.join("catalog").join("damaged")
+    directory.join("catalog").join(DAMAGED_CATALOG)
 }
 
 /// The place before the first entry of the node's log.
 pub(crate) fn beginning(config: &NodeConfig) -> Anchor {
     let chain = ChainDigest::genesis(config.identity.cluster, config.group, &config.genesis);
     Anchor { position: Position::ZERO, chain }
+}
+
+/// Copies the files of a folder durably, unless an earlier attempt has finished.
+fn copy_once(from: &Path, to: &Path) -> io::Result<()> {
+    if to.try_exists()? {
+        return Ok(());
+    }
+    let partial = to.with_extension("partial");
+    fs::create_dir_all(&partial)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            let copy = partial.join(entry.file_name());
+            fs::copy(entry.path(), &copy).and_then(|_| File::open(copy)?.sync_all())?;
+        }
+    }
+    File::open(&partial)?.sync_all()?;
+    fs::rename(partial, to)?;
+    File::open(to.join(".."))?.sync_all()
 }
 
 /// Moves the files of a folder durably. Files from an earlier attempt take precedence.
@@ -105,3 +127,6 @@ fn move_files(from: &Path, to: &Path) -> io::Result<()> {
     }
     [to, from].into_iter().try_for_each(|folder| File::open(folder)?.sync_all())
 }
+
+/// The content of the marker while the cluster can't do without the node's log. A start then tries the catalog again.
+pub(crate) const POSTPONED: &[u8] = b"postponed\n";

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use blockraft_catalog::{KeyRange, Table};
 use blockraft_node::{Consistency, Node};
 use blockraft_table_rocksdb::Health;
-use blockraft_types::NodeId;
+use blockraft_types::{LogIndex, NodeId};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
@@ -26,6 +26,10 @@ pub(crate) async fn follow(node: Node, directory: PathBuf, rebuild: Option<Arc<H
             }
         }
         sweep.release();
+        // A pass during the rebuild has seen few rows.
+        let mut checkpoint = node.scrub_checkpoint();
+        checkpoint.note_damage();
+        node.resume_scrub(checkpoint);
         let aside = replacement::aside(&directory);
         let _repeated_after_the_next_start = spawn_blocking(move || fs::remove_dir_all(aside)).await;
         info!("catalog_rebuilt");
@@ -61,9 +65,21 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &Health) {
         sleep(LOOK_INTERVAL).await;
     }
     error!(advice = cure::CATALOG, "catalog_damaged");
-    while !others_are_ready(node) {
+    let _or_the_next_start_rebuilds = fs::write(health.marker(), replacement::POSTPONED);
+    loop {
+        // A peer that is rebuilding too is connected, but lacks the log and has no vote.
+        let before = node.status();
         sleep(LOOK_INTERVAL).await;
+        let is_shared = before.commit_index().max(LogIndex(1)) <= node.status().driver.core.held_by_all;
+        if before.leader().is_some() && is_shared && others_are_ready(node) {
+            return demand_rebuild(health);
+        }
     }
+}
+
+/// Lets the next start rebuild the catalog.
+pub(crate) fn demand_rebuild(health: &Health) {
+    let _or_the_damage_is_found_again = fs::write(health.marker(), "");
 }
 
 /// Whether there is a leader, and the connected peers are a quorum.

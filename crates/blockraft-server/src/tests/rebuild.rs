@@ -17,7 +17,7 @@ use tokio::time::{interval, timeout};
 use super::scrub::{stop, until};
 use super::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all};
 use crate::data_dir::{DataDir, NodeFile};
-use crate::rebuild::replacement::aside;
+use crate::rebuild::replacement::{POSTPONED, aside};
 use crate::{ErrorKind, Server, cure_for};
 
 async fn filled(nodes: &[u64], settings: &[(&str, u64)]) -> StoredCluster {
@@ -68,6 +68,9 @@ async fn a_rebuild_outlasts_restarts_without_a_vote_and_keeps_the_blocks() {
             fs::write(dir.join("catalog.damaged"), "").unwrap();
         }
     }
+    assert_eq!(RocksLog::open(aside(&dir).join("log")).unwrap().load(GroupId(0)).unwrap().unwrap().last, before.last);
+    let refused = crate::recover::recover(&dir, &[NodeId(1), NodeId(2)].into()).await.unwrap_err();
+    assert!(refused.to_string().contains("would lose every block"), "{refused:#}");
     // The peers lose their segments, and so get every block from the rebuilt node.
     for path in [1, 2].iter().flat_map(|node| files(&cluster.dir(*node))) {
         if path.extension().is_some_and(|end| end == "segment") {
@@ -82,10 +85,16 @@ async fn a_rebuild_outlasts_restarts_without_a_vote_and_keeps_the_blocks() {
 #[tokio::test]
 async fn damage_that_no_client_meets_stops_the_node_once_the_others_are_there() {
     let cluster = StoredCluster::formed(3);
-    cluster.fill(&[1, 2, 3], &many_blocks(), COMPACTING).await;
+    // The first run leaves all rows in one file.
+    for settings in [&[], COMPACTING] {
+        cluster.fill(&[1, 2, 3], &many_blocks(), settings).await;
+    }
     damage_rows(&cluster.dir(3));
     let third = cluster.serve(3, &[]).await.unwrap();
-    until(|| cluster.dir(3).join("catalog.damaged").exists()).await;
+    until(|| fs::read(cluster.dir(3).join("catalog.damaged")).is_ok_and(|marker| marker == POSTPONED)).await;
+    stop([third]).await;
+    let third = cluster.serve(3, &[]).await.unwrap();
+    assert_eq!(third.node().status().driver.core.lost_tail, None, "a restart alone costs no log");
     let peers = cluster.serve_all(&[1, 2], &[]).await;
     timeout(PATIENCE, third.stopped()).await.expect("stopped in time");
     assert_eq!(third.shutdown().await.unwrap_err().kind(), ErrorKind::CatalogDamaged);
@@ -100,7 +109,10 @@ async fn a_lone_node_rebuilds_from_a_whole_log_but_not_for_a_passing_error() {
     assert_eq!(cure_for(&cluster.serve(1, &[]).await.unwrap_err().into_anyhow()), None);
     assert!(!aside(&cluster.dir(1)).exists() && !catalog.with_extension("damaged").exists());
     drop(in_use);
-    fs::remove_dir_all(catalog).unwrap();
+    fs::remove_dir_all(&catalog).unwrap();
+    fs::create_dir(&catalog).unwrap();
+    assert!(cluster.serve(1, &[]).await.unwrap_err().to_string().contains("mount its disk"));
+    fs::write(catalog.with_extension("damaged"), "").unwrap();
     assert_heals(&cluster, cluster.serve(1, &[]).await.unwrap(), Vec::new()).await;
 }
 
