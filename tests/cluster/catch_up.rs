@@ -46,7 +46,7 @@ async fn transfers(way: Way, version: Option<u16>) -> u64 {
     cluster.restart(late).await;
     cluster.level().await;
     for block in blocks {
-        assert_eq!(cluster.member(late).blocks.get(*block.multihash()).await.expect("done"), Lookup::Present(block));
+        assert_eq!(cluster.member(late).blocks.get(*block.multihash()).await.expect("read"), Lookup::Present(block));
     }
     let transfers = cluster.versions.transfers(late) - before;
     cluster.stop().await;

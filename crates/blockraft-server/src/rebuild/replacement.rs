@@ -92,23 +92,32 @@ pub(crate) fn beginning(config: &NodeConfig) -> Anchor {
     Anchor { position: Position::ZERO, chain }
 }
 
-/// Copies the files of a folder durably, unless an earlier attempt has finished.
+/// Copies a folder durably, unless an earlier attempt has finished.
 fn copy_once(from: &Path, to: &Path) -> io::Result<()> {
     if to.try_exists()? {
         return Ok(());
     }
     let partial = to.with_extension("partial");
-    fs::create_dir_all(&partial)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        if entry.file_type()?.is_file() {
-            let copy = partial.join(entry.file_name());
-            fs::copy(entry.path(), &copy).and_then(|_| File::open(copy)?.sync_all())?;
-        }
+    if partial.try_exists()? {
+        fs::remove_dir_all(&partial)?;
     }
-    File::open(&partial)?.sync_all()?;
+    copy_folder(from, &partial)?;
     fs::rename(partial, to)?;
     File::open(to.join(".."))?.sync_all()
+}
+
+fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let copy = to.join(entry.file_name());
+        if entry.file_type()?.is_file() {
+            fs::copy(entry.path(), &copy).and_then(|_| File::open(copy)?.sync_all())?;
+        } else if entry.file_type()?.is_dir() && entry.file_name() != "lost+found" {
+            copy_folder(&entry.path(), &copy)?;
+        }
+    }
+    File::open(to)?.sync_all()
 }
 
 /// Moves the files of a folder durably. Files from an earlier attempt take precedence.
