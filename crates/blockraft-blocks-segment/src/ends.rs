@@ -30,13 +30,18 @@ pub(crate) fn read_any_header(file: &dyn DiskFile) -> io::Result<HeaderFound> {
     Ok(SegmentHeader::decode(bytes.get(..read).unwrap_or_default()))
 }
 
-/// The footer of a sealed segment, if intact.
-pub(crate) fn read_table(file: &dyn DiskFile, mark: Mark) -> io::Result<Option<SealedTable>> {
+/// The trailer of a sealed segment, if intact and if the file has kept its length.
+pub(crate) fn read_trailer(file: &dyn DiskFile, mark: Mark) -> io::Result<Option<Trailer>> {
     let file_bytes = file.length()?;
     let Some(trailer_from) = file_bytes.checked_sub(TRAILER_BYTES as u64) else { return Ok(None) };
     let mut bytes = [0; TRAILER_BYTES];
     read_or_zero(file, &mut bytes, trailer_from)?;
-    let Some(trailer) = Trailer::decode(&bytes, mark, file_bytes) else { return Ok(None) };
+    Ok(Trailer::decode(&bytes, mark, file_bytes))
+}
+
+/// The footer of a sealed segment, if intact.
+pub(crate) fn read_table(file: &dyn DiskFile, mark: Mark) -> io::Result<Option<SealedTable>> {
+    let Some(trailer) = read_trailer(file, mark)? else { return Ok(None) };
     // The trailer is intact and says that the table fits the file, so the allocation is no larger than the file.
     let mut table = vec![0; trailer.table_bytes as usize];
     read_or_zero(file, &mut table, trailer.table_from)?;

@@ -29,7 +29,7 @@ use crate::active::{Active, file_name, segment_of};
 use crate::backfill::backfill;
 use crate::batch::Batch;
 use crate::disk::{Disk, DiskFile};
-use crate::ends::{read_any_header, read_table};
+use crate::ends::{read_any_header, read_table, read_trailer};
 use crate::failure::Failure;
 use crate::files::SegmentFiles;
 use crate::format::record::FIXED_BYTES;
@@ -183,6 +183,12 @@ impl Opening {
             // The store may have more segments than files that may be open at once.
             let file = self.reader.files().open(number).map_err(Failure::to(|| reading(number)))?;
             let segment = Segment { number, mark, file: Retrying::new(file) };
+            if self.is_indexed(number)
+                && let Some(trailer) = read_trailer(&segment.file, mark).map_err(Failure::to(|| reading(number)))?
+            {
+                self.space.seal(number, trailer.table_from.saturating_sub(RECORDS_FROM));
+                continue;
+            }
             let table = read_table(&segment.file, segment.mark).map_err(Failure::to(|| reading(segment.number)))?;
             match table {
                 Some(table) => {
@@ -208,6 +214,13 @@ impl Opening {
         let Self { disk, index, reader, options, covered, space, recovered, .. } = self;
         let blocks = covered.blocks;
         Ok(Segments::from_parts(Parts { disk, index, reader, options, active, space, blocks, recovered }))
+    }
+
+    /// Whether a [replay](Self::replay) of the segment's table would add nothing to the index.
+    fn is_indexed(&self, segment: u64) -> bool {
+        segment < self.covered.up_to.segment
+            && self.backfilled.is_empty()
+            && self.space.usage(segment).is_some_and(|usage| !usage.tracking.needs_backfill())
     }
 
     /// The numbers and marks of all segments with a readable header, in order.

@@ -1,6 +1,7 @@
 mod compaction;
 mod damage;
 mod files;
+mod footers;
 mod format;
 mod padding;
 mod poison;

@@ -53,6 +53,8 @@ struct State {
     power: Power,
     bad_sectors: Vec<BadSector>,
     counters: DiskCounters,
+    #[cfg(test)]
+    bytes_read: usize,
     open_files: usize,
     open_files_max: usize,
     preferred_page_bytes: Option<NonZeroU32>,
@@ -116,6 +118,8 @@ impl MemoryDisk {
                 power: Power::On,
                 bad_sectors: Vec::new(),
                 counters: DiskCounters::default(),
+                #[cfg(test)]
+                bytes_read: 0,
                 open_files: 0,
                 open_files_max: usize::MAX,
                 preferred_page_bytes: None,
@@ -168,6 +172,12 @@ impl MemoryDisk {
     #[must_use]
     pub fn counters(&self) -> DiskCounters {
         self.state.lock().counters
+    }
+
+    /// The bytes that reads have asked for since the last call.
+    #[cfg(test)]
+    pub(crate) fn take_bytes_read(&self) -> usize {
+        std::mem::take(&mut self.state.lock().bytes_read)
     }
 
     /// Cuts the power in the middle of the step that comes after `steps` others.
@@ -449,6 +459,10 @@ impl DiskFile for MemoryFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut state = self.state.lock();
         state.powered()?;
+        #[cfg(test)]
+        {
+            state.bytes_read += buffer.len();
+        }
         state.try_sectors(self.file, offset as usize..offset as usize + buffer.len())?;
         let file = state.file(self.file)?;
         let rest = file.current.get(offset as usize..).unwrap_or_default();
