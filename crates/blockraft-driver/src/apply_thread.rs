@@ -3,6 +3,7 @@
 use core::cell::RefCell;
 use core::ops::ControlFlow;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{Builder, JoinHandle};
@@ -16,7 +17,7 @@ use crate::effect::ApplyRange;
 use crate::handle::{Applying, Shared};
 use crate::inbox::Item;
 use crate::proposals::Promise;
-use crate::state_machine::StateMachine;
+use crate::state_machine::{FlushError, StateMachine};
 use crate::stop::StopReason;
 
 /// The loop's handle to the state machine.
@@ -70,7 +71,7 @@ impl ApplyThread {
         reader: Arc<dyn LogReader>,
         shared: Arc<Shared<SM::Output, E>>,
     ) -> io::Result<Self> {
-        let mut applier = Applier { machine, reader, shared };
+        let mut applier = Applier::new(machine, reader, shared, Flushes::InBackground);
         let (jobs, waiting) = mpsc::channel();
         let run = move || while next_jobs(&waiting).is_some_and(|jobs| carry_out_all(&mut applier, jobs)) {};
         Ok(Self::Own { jobs, thread: Builder::new().name("apply".into()).spawn(run)?, idle: None })
@@ -82,7 +83,10 @@ impl ApplyThread {
         reader: Arc<dyn LogReader>,
         shared: Arc<Shared<SM::Output, E>>,
     ) -> io::Result<Self> {
-        let idle = Arc::new(Mutex::new(Idle { applier: Some(Box::new(Applier { machine, reader, shared })), jobs: 0 }));
+        let idle = Arc::new(Mutex::new(Idle {
+            applier: Some(Box::new(Applier::new(machine, reader, shared, Flushes::InBackground))),
+            jobs: 0,
+        }));
         let (jobs, waiting) = mpsc::channel();
         let shared = Arc::clone(&idle);
         let thread = Builder::new().name("apply".into()).spawn(move || take_turns(&shared, &waiting))?;
@@ -95,7 +99,7 @@ impl ApplyThread {
         reader: Arc<dyn LogReader>,
         shared: Arc<Shared<SM::Output, E>>,
     ) -> Self {
-        Self::InLoop(RefCell::new(Some(Box::new(Applier { machine, reader, shared }))))
+        Self::InLoop(RefCell::new(Some(Box::new(Applier::new(machine, reader, shared, Flushes::InPlace)))))
     }
 
     /// Applies entries, now or soon.
@@ -178,9 +182,24 @@ struct Applier<SM: StateMachine, E: Send + 'static> {
     machine: SM,
     reader: Arc<dyn LogReader>,
     shared: Arc<Shared<SM::Output, E>>,
+    flushes: Flushes,
+    /// The thread `flush`, which reports to the loop itself, and returns whether the flush succeeded.
+    flushing: Option<JoinHandle<bool>>,
+}
+
+/// Where the flush before a compaction runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Flushes {
+    InPlace,
+    /// On the thread `flush`, if the state machine allows it.
+    InBackground,
 }
 
 impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
+    fn new(machine: SM, reader: Arc<dyn LogReader>, shared: Arc<Shared<SM::Output, E>>, flushes: Flushes) -> Self {
+        Self { machine, reader, shared, flushes, flushing: None }
+    }
+
     fn apply(&mut self, range: ApplyRange) -> Result<(), StopReason> {
         if let Some(entries) = range.entries {
             return self.apply_entries(&entries);
@@ -231,16 +250,27 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
     }
 
     fn flush(&mut self) -> Result<(), StopReason> {
-        let flushed = self.machine.flush();
-        let anchor = flushed.map_err(|source| StopReason::FlushFailed { source: Arc::new(source) })?;
-        self.tell(Item::Flushed(anchor.position.index));
-        Ok(())
+        report_flush(&self.shared, self.machine.flush())
     }
 
-    fn fail(&self, reason: StopReason) {
-        let (node, group) = (self.shared.node.0, self.shared.group.0);
-        self.tell(Item::Failed(reason.clone()));
-        error!(node, group, error = &reason as &dyn core::error::Error, "apply_failed");
+    fn begin_flush(&mut self) -> Result<(), StopReason> {
+        if self.flushes == Flushes::InBackground
+            && let Some(flush) = self.machine.background_flush()
+        {
+            let shared = Arc::clone(&self.shared);
+            let run = move || {
+                let done = catch_unwind(AssertUnwindSafe(|| report_flush(&shared, flush())));
+                let done = done.unwrap_or(Err(StopReason::Panicked { thread: "flush" }));
+                done.inspect_err(|reason| fail(&shared, reason)).is_ok()
+            };
+            self.flushing = Builder::new().name("flush".into()).spawn(run).ok();
+        }
+        if self.flushing.is_some() { Ok(()) } else { self.flush() }
+    }
+
+    /// Waits for a flush in the background. Returns whether the state machine goes on.
+    fn join_flush(&mut self) -> bool {
+        self.flushing.take().is_none_or(|thread| thread.join().unwrap_or(false))
     }
 
     /// Reports to the loop. A loop that has ended needs no report.
@@ -251,14 +281,17 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
 
 impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
     fn carry_out(&mut self, job: Job) -> ControlFlow<()> {
+        if !matches!(job, Job::Apply(_)) && !self.join_flush() {
+            return ControlFlow::Break(());
+        }
         let done = match job {
             Job::Apply(range) => self.apply(range),
             Job::Install(anchor) => self.install(anchor),
-            Job::Flush => self.flush(),
+            Job::Flush => self.begin_flush(),
             Job::End(Ending::Abrupt) => return ControlFlow::Break(()),
             Job::End(Ending::Graceful) => {
                 if let Err(reason) = self.flush() {
-                    self.fail(reason);
+                    fail(&self.shared, &reason);
                 }
                 return ControlFlow::Break(());
             }
@@ -266,14 +299,16 @@ impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
         match done {
             Ok(()) => ControlFlow::Continue(()),
             Err(reason) => {
-                self.fail(reason);
+                fail(&self.shared, &reason);
                 ControlFlow::Break(())
             }
         }
     }
 
     fn is_quick(&self, job: &Job) -> bool {
-        matches!(job, Job::Apply(ApplyRange { entries: Some(entries), .. }) if self.machine.is_quick(entries))
+        // A running flush may take a lock of the state at any time, and the loop must not wait for a disk.
+        self.flushing.as_ref().is_none_or(JoinHandle::is_finished)
+            && matches!(job, Job::Apply(ApplyRange { entries: Some(entries), .. }) if self.machine.is_quick(entries))
     }
 }
 
@@ -282,7 +317,20 @@ impl<SM: StateMachine, E: Send + 'static> Drop for Applier<SM, E> {
         if std::thread::panicking() {
             self.tell(Item::Failed(StopReason::Panicked { thread: "apply" }));
         }
+        self.join_flush();
     }
+}
+
+fn report_flush<O, E>(shared: &Shared<O, E>, flushed: Result<Anchor, FlushError>) -> Result<(), StopReason> {
+    let anchor = flushed.map_err(|source| StopReason::FlushFailed { source: Arc::new(source) })?;
+    let _ = shared.inbox.push(Item::Flushed(anchor.position.index));
+    Ok(())
+}
+
+fn fail<O, E>(shared: &Shared<O, E>, reason: &StopReason) {
+    let (node, group) = (shared.node.0, shared.group.0);
+    let _ = shared.inbox.push(Item::Failed(reason.clone()));
+    error!(node, group, error = reason as &dyn core::error::Error, "apply_failed");
 }
 
 /// How much is read and applied at once.

@@ -191,7 +191,7 @@ pub use proposal::{Committed, NotProposed, ProposeError, Unknown};
 pub use read::{Following, ReadError};
 pub use replica::Replica;
 pub use restore::{ReconcileError, Reconciled, Remains, RestoreFailure, reconcile, restore};
-pub use state_machine::{ApplyError, FlushError, InstallError, StateMachine};
+pub use state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 pub use status::{DriverStatus, RoleStatus};
 pub use stop::{StopReason, Stopped};
 

@@ -73,7 +73,22 @@ pub trait StateMachine: Send + 'static {
     ///
     /// [`FlushError`] is final: the driver stops.
     fn flush(&mut self) -> Result<Anchor, FlushError>;
+
+    /// A [`flush`](Self::flush) that another thread runs while later entries are applied. By default none.
+    ///
+    /// No entry counts as [quick](Self::is_quick) meanwhile.
+    ///
+    /// The flush ends before the next flush, an [`install`](Self::install) or the drop of the state machine. The
+    /// driver calls `flush` instead at a shutdown, without an apply thread, or if no thread can be started.
+    fn background_flush(&self) -> Option<BackgroundFlush> {
+        None
+    }
 }
+
+/// Makes the entries durable that were applied before its creation, and returns the last one.
+///
+/// An error is final: the driver stops.
+pub type BackgroundFlush = Box<dyn FnOnce() -> Result<Anchor, FlushError> + Send>;
 
 /// An entry that couldn't be applied.
 ///

@@ -6,6 +6,7 @@ mod clock;
 pub(crate) mod cluster;
 mod contradictions;
 mod fates;
+mod flushes;
 mod futures;
 mod held_appends;
 mod in_loop;

@@ -9,7 +9,7 @@ use blockraft_catalog::{
     AnyCommand, AnyOutcome, AnyRequest, AppliedAny, Catalog, CatalogFlusher, Command, Imports, Outcome, Sessions,
     Settled, StepLimits,
 };
-use blockraft_driver::state_machine::{ApplyError, FlushError, InstallError, StateMachine};
+use blockraft_driver::state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 use blockraft_exchange::Input;
 use blockraft_log::Anchor;
 use blockraft_types::{Entry, LogIndex};
@@ -127,6 +127,13 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
         self.flusher.flush().map_err(|source| FlushError { source: Box::new(source) })?;
         // The machine is the only writer: no entry was applied since the flush began.
         Ok(self.anchor())
+    }
+
+    fn background_flush(&self) -> Option<BackgroundFlush> {
+        let (flusher, anchor) = (self.flusher.clone(), self.anchor());
+        Some(Box::new(move || {
+            flusher.flush().map(|_| anchor).map_err(|source| FlushError { source: Box::new(source) })
+        }))
     }
 }
 

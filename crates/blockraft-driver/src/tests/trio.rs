@@ -20,22 +20,28 @@ use crate::gate::OpenGate;
 use crate::handle::DriverHandle;
 use crate::log_thread::LogThread;
 use crate::outbox::TransportOutbox;
-use crate::state_machine::{ApplyError, FlushError, StateMachine};
+use crate::state_machine::{ApplyError, BackgroundFlush, FlushError, StateMachine};
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};
 
 /// Answers each entry with its body, fails on `POISON`, and panics on `PANIC`. All bodies but `SLOW` are quick.
-#[derive(Debug)]
 pub(super) struct Echo {
     applied: Anchor,
     /// While locked, no entry is applied.
     applying: Arc<Mutex<()>>,
     /// The bodies that the thread `apply` has applied.
     on_thread: Arc<parking_lot::Mutex<Vec<Bytes>>>,
+    next_flush: Arc<parking_lot::Mutex<Option<BackgroundFlush>>>,
 }
 
 impl Echo {
     pub(super) fn at(applied: Anchor) -> Self {
-        Self { applied, applying: Arc::default(), on_thread: Arc::default() }
+        Self { applied, applying: Arc::default(), on_thread: Arc::default(), next_flush: Arc::default() }
+    }
+}
+
+impl fmt::Debug for Echo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Echo").finish_non_exhaustive()
     }
 }
 
@@ -67,7 +73,11 @@ impl StateMachine for Echo {
     }
 
     fn flush(&mut self) -> Result<Anchor, FlushError> {
-        Ok(self.applied)
+        self.background_flush().map_or(Ok(self.applied), |flush| flush())
+    }
+
+    fn background_flush(&self) -> Option<BackgroundFlush> {
+        self.next_flush.lock().take()
     }
 }
 
@@ -78,6 +88,8 @@ pub(super) struct Member {
     pub(super) faults: LogFaults,
     pub(super) applying: Arc<Mutex<()>>,
     pub(super) on_thread: Arc<parking_lot::Mutex<Vec<Bytes>>>,
+    /// Replaces the state machine's next flush.
+    pub(super) next_flush: Arc<parking_lot::Mutex<Option<BackgroundFlush>>>,
     /// The loop of a member without threads.
     pub(super) task: Option<JoinHandle<()>>,
     pump: JoinHandle<()>,
@@ -142,6 +154,7 @@ impl Trio {
         };
         let state_machine = Echo::at(birth(&self.membership));
         let (applying, on_thread) = (Arc::clone(&state_machine.applying), Arc::clone(&state_machine.on_thread));
+        let next_flush = Arc::clone(&state_machine.next_flush);
         let parts = DriverParts {
             node,
             group: GROUP,
@@ -170,7 +183,7 @@ impl Trio {
             }
         };
         let pump = tokio::spawn(pump(transport, handle.clone()));
-        self.members.insert(node, Member { handle, faults, applying, on_thread, task, pump });
+        self.members.insert(node, Member { handle, faults, applying, on_thread, next_flush, task, pump });
     }
 
     pub(super) fn handle(&self, node: NodeId) -> Handle {

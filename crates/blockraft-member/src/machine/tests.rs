@@ -1,4 +1,4 @@
-//! Which entries the consensus loop may apply itself.
+//! Which entries the consensus loop may apply itself, and what a flush confirms.
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::MemoryTable;
@@ -71,6 +71,16 @@ fn no_entry_is_quick_if_it_would_wait_for_table_or_store() {
     let behind_store = machine(true);
     behind_store.inline.add(LogIndex(1), &block(1).into());
     assert!(!behind_store.is_quick(&[entry(&behind_store, [put(0)])]));
+}
+
+#[test]
+fn a_background_flush_confirms_only_earlier_entries() {
+    let mut machine = machine(true);
+    let (before, early) = (machine.applied(), machine.background_flush().unwrap());
+    machine.apply(&[entry(&machine, [put(0)])]).unwrap();
+    assert_eq!(machine.background_flush().unwrap()().unwrap(), machine.applied());
+    assert_eq!(machine.flusher.flushed(), machine.applied().position);
+    assert_eq!(early().unwrap(), before);
 }
 
 const GENESIS: ChainDigest = ChainDigest::from_bytes([7; 16]);
