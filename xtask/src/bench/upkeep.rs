@@ -34,7 +34,7 @@ pub(crate) struct Upkeep {
     small_blocks: u64,
 
     /// How long the join may take, in seconds
-    #[arg(long, default_value_t = 300, value_parser = value_parser!(u64).range(1..=86_400))]
+    #[arg(long, default_value_t = 900, value_parser = value_parser!(u64).range(1..=86_400))]
     join_seconds: u64,
 
     #[command(flatten)]

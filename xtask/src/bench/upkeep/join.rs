@@ -20,7 +20,7 @@ use crate::process;
 /// Fails unless the new node needs a snapshot, and becomes a voter within `seconds_max`.
 pub(crate) fn measure(stage: &Stage, blocks: u64, seconds_max: u64) -> Result<()> {
     let settings = format!("log_bytes_max = {}", (blocks * LOG_BYTES_PER_BLOCK).max(64 << 10));
-    println!("\njoin: three nodes with {blocks} blocks of 1 KiB, {settings}; writes by `{PUT}`");
+    println!("\njoin: three nodes with {blocks} blocks of 1 KiB, filled with {settings}; writes by `{PUT}`");
     let mut members = stage.form()?;
     members.settings(&settings)?;
     members.start_all()?;
@@ -30,6 +30,11 @@ pub(crate) fn measure(stage: &Stage, blocks: u64, seconds_max: u64) -> Result<()
     let full = blocks as f64 / begun.elapsed().as_secs_f64();
     Row::new("full rate, during the fill", full, "blocks/s").print();
 
+    // The short log only stands in for the age of a cluster. The join runs with the default settings.
+    members.present().into_iter().for_each(|place| members.kill(place));
+    members.settings("")?;
+    members.start_all()?;
+    members.level(START_TIME_MAX)?;
     let place = members.join()?;
     let (command, ended) = (stage.command(members.folder()), AtomicBool::new(false));
     let numbers = (blocks..u64::MAX).take_while(|_| !ended.load(Ordering::Relaxed));
