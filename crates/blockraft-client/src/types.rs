@@ -26,7 +26,7 @@ pub use blockraft_types::{
 pub use blockraft_wire::EncodeError;
 pub use blockraft_wire::client::graph::{Note, Vertex};
 pub use blockraft_wire::client::{
-    Connection, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal, Reserve,
-    RetryElsewhereReason, RetryLaterReason,
+    Connection, DumpAnswer, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
+    Reserve, RetryElsewhereReason, RetryLaterReason,
 };
 pub use bytes::Bytes;
