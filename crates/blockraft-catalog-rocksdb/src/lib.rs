@@ -44,7 +44,7 @@
 //!
 //! # Limits
 //!
-//! [`RocksTableOptions`] limits the memory to two memtables, the write-behind buffers, a key filter of half a memtable
+//! [`RocksTableOptions`] limits the memory to two memtables, the write-behind buffers, a key filter of up to 16 memtables
 //! and the cache, plus a few MiB for RocksDB itself.
 //!
 //! Memory doesn't grow with the catalog. A cache of 32 MiB has room for the filters of about ten

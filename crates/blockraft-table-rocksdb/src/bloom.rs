@@ -36,14 +36,18 @@ impl Bloom {
         word.load(Ordering::Relaxed) & bits == bits
     }
 
+    pub(crate) fn bytes(&self) -> usize {
+        size_of_val(&*self.words)
+    }
+
     /// Whether the filter has a key per byte. Up to then, it rules out more than 95 % of the other keys.
     pub(crate) fn is_full(&self) -> bool {
-        size_of_val(&*self.words) <= self.keys.load(Ordering::Relaxed)
+        self.bytes() <= self.keys.load(Ordering::Relaxed)
     }
 
     /// Whether at least a quarter of the filter is free.
     pub(crate) fn has_headroom(&self) -> bool {
-        self.keys.load(Ordering::Relaxed) <= size_of_val(&*self.words) / 4 * 3
+        self.keys.load(Ordering::Relaxed) <= self.bytes() / 4 * 3
     }
 
     /// The hash's upper half chooses the word, and its lower half the bits.

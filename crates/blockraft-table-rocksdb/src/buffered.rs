@@ -62,12 +62,13 @@ impl BufferedTable {
     /// a full buffer takes up to about three times these bytes. There are two buffers, and an open view may keep two
     /// earlier ones.
     ///
-    /// After many writes, a Bloom filter of four times `bytes_max` answers most look-ups of absent keys. The filter holds
-    /// a key per byte, and is built only for a table that fills at most three quarters. An open view may keep an earlier
-    /// filter.
+    /// After many writes, a Bloom filter answers most look-ups of absent keys. The filter takes one to two bytes per key of
+    /// the table, and between 4 and 128 times `bytes_max`. A larger table has no filter. The earlier filter stays while its
+    /// successor is built, and for open views.
     #[must_use]
     pub fn new(table: RocksTable, bytes_max: usize) -> Self {
-        Self::over(table.filtered(4 * bytes_max.min(BYTES_MAX)), RocksTable::write_borrowed, bytes_max)
+        let bytes = bytes_max.min(BYTES_MAX);
+        Self::over(table.filtered(4 * bytes..=bytes.saturating_mul(128)), RocksTable::write_borrowed, bytes_max)
     }
 }
 

@@ -4,8 +4,10 @@
 //!
 //! The filter exists only in memory, and only for a table with many writes. Each write adds its own keys, and scans
 //! some of the table's earlier keys. Reads use the filter once that scan has reached the end. Removed keys stay in the
-//! filter, so a full filter is built again. A table with too many keys has no filter.
+//! filter, so a full filter gets a successor with room for twice the table's keys, and serves until the next scan
+//! has ended. A table with too many keys for the largest filter has none.
 
+use core::ops::RangeInclusive;
 use core::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
@@ -14,8 +16,9 @@ use parking_lot::{Mutex, RwLock};
 use crate::bloom::Bloom;
 
 pub(crate) struct KeyFilter {
-    bytes: usize,
-    /// Has every key of the table. Set exactly in [`Stage::Complete`].
+    /// The smallest and the largest size.
+    bytes: RangeInclusive<usize>,
+    /// Has every key of the table.
     complete: RwLock<Option<Arc<Bloom>>>,
     /// Locked for every write to the table.
     stage: Mutex<Stage>,
@@ -25,11 +28,9 @@ enum Stage {
     /// A scan begins after so many further keys are written.
     Waiting(usize),
     /// The filter has the keys before `next`, and all keys written since the scan began.
-    Scanning {
-        bloom: Arc<Bloom>,
-        next: Vec<u8>,
-    },
-    Complete(Arc<Bloom>),
+    Scanning { bloom: Arc<Bloom>, next: Vec<u8> },
+    /// The complete filter has room.
+    Complete,
 }
 
 /// How a part of a scan ended.
@@ -46,9 +47,10 @@ impl UnwindSafe for KeyFilter {}
 impl RefUnwindSafe for KeyFilter {}
 
 impl KeyFilter {
-    /// A filter of `bytes`, for up to as many keys.
-    pub(crate) fn new(bytes: usize) -> Self {
-        Self { bytes, complete: RwLock::default(), stage: Mutex::new(Stage::Waiting(bytes / BYTES_PER_FIRST_KEY)) }
+    /// A filter that grows within `bytes`, for up to a key per byte.
+    pub(crate) fn new(bytes: RangeInclusive<usize>) -> Self {
+        let stage = Mutex::new(Stage::Waiting(bytes.start() / BYTES_PER_FIRST_KEY));
+        Self { bytes, complete: RwLock::default(), stage }
     }
 
     /// Whether the table certainly lacks the key.
@@ -64,45 +66,52 @@ impl KeyFilter {
     }
 
     /// Runs `write`, which sets `keys`. Then `scan` may have to insert a number of keys, from a first key on.
+    /// `estimate` tells about how many keys the table has.
     pub(crate) fn write<'a, T>(
         &self,
         keys: impl Iterator<Item = &'a [u8]>,
         write: impl FnOnce() -> T,
         scan: impl FnOnce(&[u8], usize, &Bloom) -> Scanned,
+        estimate: impl FnOnce() -> usize,
     ) -> T {
         let mut stage = self.stage.lock();
-        let count = match &*stage {
-            Stage::Waiting(_) => keys.count(),
-            Stage::Scanning { bloom, .. } | Stage::Complete(bloom) => keys.inspect(|key| bloom.insert(key)).count(),
-        };
+        let complete = self.complete.read().clone();
+        let successor = if let Stage::Scanning { bloom, .. } = &*stage { Some(bloom) } else { None };
+        let count = keys.inspect(|key| complete.iter().chain(successor).for_each(|bloom| bloom.insert(key))).count();
         let written = write();
         match &mut *stage {
             Stage::Waiting(left) if count < *left => *left -= count,
-            Stage::Waiting(_) => *stage = Stage::Scanning { bloom: Arc::new(Bloom::new(self.bytes)), next: Vec::new() },
-            Stage::Complete(bloom) if bloom.is_full() => {
-                *self.complete.write() = None;
-                *stage = Stage::Waiting(0);
-            }
-            Stage::Complete(_) | Stage::Scanning { .. } => {}
+            Stage::Complete if complete.is_some_and(|bloom| !bloom.is_full()) => {}
+            Stage::Waiting(_) | Stage::Complete => *stage = self.scan_for(estimate()),
+            Stage::Scanning { .. } => {}
         }
         if let Stage::Scanning { bloom, next } = &mut *stage
             && 0 < count
         {
+            let wait = |keys| {
+                *self.complete.write() = None;
+                Stage::Waiting(keys)
+            };
             match scan(next, count.saturating_mul(SCANNED_PER_KEY), bloom) {
                 Scanned::Until(key) if bloom.has_headroom() => *next = key,
                 Scanned::All if bloom.has_headroom() => {
                     *self.complete.write() = Some(Arc::clone(bloom));
-                    *stage = Stage::Complete(Arc::clone(bloom));
-                }
-                // A filter without headroom would soon have to be built again.
-                Scanned::Until(_) | Scanned::All => {
-                    *stage = Stage::Waiting(self.bytes.saturating_mul(RETRY_KEYS_PER_BYTE));
+                    *stage = Stage::Complete;
                 }
                 // Without a filter, the reads report any damage themselves.
-                Scanned::Failed => *stage = Stage::Waiting(self.bytes),
+                Scanned::Failed => *stage = wait(bloom.bytes()),
+                // A filter without headroom would soon have to be built again.
+                _ if bloom.bytes() < *self.bytes.end() => *stage = self.scan_for(bloom.bytes()),
+                _ => *stage = wait(bloom.bytes().saturating_mul(RETRY_KEYS_PER_BYTE)),
             }
         }
         written
+    }
+
+    /// Begins a scan into a filter for twice so many keys.
+    fn scan_for(&self, keys: usize) -> Stage {
+        let bytes = keys.saturating_mul(2).max(*self.bytes.start()).min(*self.bytes.end());
+        Stage::Scanning { bloom: Arc::new(Bloom::new(bytes)), next: Vec::new() }
     }
 }
 

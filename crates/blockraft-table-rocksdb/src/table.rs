@@ -1,5 +1,6 @@
 //! A RocksDB database as an ordered table.
 
+use core::ops::RangeInclusive;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
@@ -70,7 +71,7 @@ impl RocksTable {
     }
 
     /// Adds a [`KeyFilter`] of `bytes`. From now on, only this value may write to the table.
-    pub(crate) fn filtered(self, bytes: usize) -> Self {
+    pub(crate) fn filtered(self, bytes: RangeInclusive<usize>) -> Self {
         Self { filter: Some(Arc::new(KeyFilter::new(bytes))), ..self }
     }
 
@@ -95,10 +96,20 @@ impl RocksTable {
     ) -> Result<(), WriteError> {
         let write = || self.database.write_opt(batch, &without_wal());
         let written = match &self.filter {
-            Some(filter) => filter.write(keys, write, |first, count, bloom| self.scan_keys(first, count, bloom)),
+            Some(filter) => filter.write(
+                keys,
+                write,
+                |first, count, bloom| self.scan_keys(first, count, bloom),
+                || self.estimate_keys(),
+            ),
             None => write(),
         };
         written.map_err(|source| WriteError { source: source.into() })
+    }
+
+    fn estimate_keys(&self) -> usize {
+        let keys = self.database.property_int_value(rocksdb::properties::ESTIMATE_NUM_KEYS).ok().flatten();
+        keys.and_then(|keys| keys.try_into().ok()).unwrap_or_default()
     }
 
     /// Inserts up to `count` keys from `first` on into `bloom`.

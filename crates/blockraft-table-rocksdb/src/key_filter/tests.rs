@@ -69,9 +69,20 @@ fn a_buffered_table_answers_for_absent_keys_once_its_writes_have_scanned_the_ear
 }
 
 #[test]
+fn a_filter_grows_with_its_table_and_serves_meanwhile() {
+    let (_folder, table) = table_of(0..0);
+    let table = BufferedTable::new(table, 512);
+    for first in (0..16_000).step_by(100) {
+        set(&table, first..first + 100);
+        assert!(first % 1_000 != 900 || percent_asked(&table) < 15, "at {first} keys");
+    }
+    assert!((0..16_000).all(|number| table.get(&key(number)).unwrap().is_some()));
+}
+
+#[test]
 fn a_filter_that_is_full_of_removed_keys_is_built_again() {
     let (_folder, table) = table_of(0..0);
-    let table = table.filtered(1_024);
+    let table = table.filtered(1_024..=1_024);
     for first in (0..5_000).step_by(100) {
         set(&table, first..first + 100);
         remove(&table, first..first + 100);
@@ -86,7 +97,7 @@ fn a_nearly_full_filter_and_a_long_run_of_removed_keys_end_the_scan() {
     for (kept, removed, is_filtered) in [(700, 1_000, true), (900, 0, false), (1, 2 * SKIPPED_KEYS_MAX, false)] {
         let (_folder, table) = table_of(0..kept);
         remove(&table, kept..kept + removed);
-        let table = table.filtered(1_024);
+        let table = table.filtered(1_024..=1_024);
         (0..10).for_each(|_| set(&table, 0..kept));
         assert_eq!(percent_asked(&table) < 10, is_filtered, "{kept} keys, {removed} removed");
     }
@@ -94,7 +105,7 @@ fn a_nearly_full_filter_and_a_long_run_of_removed_keys_end_the_scan() {
 
 #[test]
 fn a_table_with_too_many_keys_is_seldom_scanned() {
-    let (filter, mut scanned) = (KeyFilter::new(1_024), 0);
+    let (filter, mut scanned) = (KeyFilter::new(1_024..=1_024), 0);
     let written = 10 * 1_024 * RETRY_KEYS_PER_BYTE as u64;
     for number in 0..written {
         let endless = |_: &[u8], count, bloom: &super::Bloom| {
@@ -103,7 +114,7 @@ fn a_table_with_too_many_keys_is_seldom_scanned() {
             scanned += count as u64;
             Scanned::Until(Vec::new())
         };
-        filter.write([key(number).as_slice()].into_iter(), || (), endless);
+        filter.write([key(number).as_slice()].into_iter(), || (), endless, || 0);
         assert!(!filter.excludes(b"not scanned yet"));
     }
     assert!((written / 20..written / 5).contains(&scanned), "{scanned}");
@@ -117,7 +128,7 @@ fn a_key_in_a_damaged_file_is_never_reported_as_absent() {
     let mut bytes = fs::read(&path).unwrap();
     bytes[10_000] ^= 1;
     fs::write(&path, bytes).unwrap();
-    let table = table.filtered(1 << 16);
+    let table = table.filtered(1 << 16..=1 << 16);
     set(&table, 5_000..10_000);
     let found: Vec<_> = (0..10_000).map(|number| table.get(&key(number))).collect();
     assert!(found.iter().any(Result::is_err));
@@ -131,7 +142,7 @@ fn old_and_new_views_show_what_the_unfiltered_table_shows() {
     // The filters are too small, often full, and large enough.
     for bytes in [0, 64, 160, 1_024] {
         let (_folder, plain) = table_of(0..100);
-        let (table, mut views) = (plain.clone().filtered(bytes), VecDeque::new());
+        let (table, mut views) = (plain.clone().filtered(bytes..=2 * bytes), VecDeque::new());
         let mut chance = SplitMix64::seed_from_u64(bytes as u64);
         for _ in 0..600 {
             let first = chance.next_u64() % 380;
@@ -155,7 +166,7 @@ fn old_and_new_views_show_what_the_unfiltered_table_shows() {
 fn a_reader_finds_all_keys_while_a_writer_replaces_one() {
     // Key 0 stays.
     let (_folder, table) = table_of(0..2);
-    let (table, written) = (table.filtered(8), AtomicU64::new(1));
+    let (table, written) = (table.filtered(8..=8), AtomicU64::new(1));
     thread::scope(|scope| {
         let reader = scope.spawn(|| {
             let begun_at = written.load(Ordering::Acquire);
