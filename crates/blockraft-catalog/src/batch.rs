@@ -454,7 +454,7 @@ impl WireCommand {
                     GraphCommand::AdvancePin { .. }
                         | GraphCommand::CollectOlder { .. }
                         | GraphCommand::Renew { .. }
-                        | GraphCommand::Request(RequestCommand::RemovePins(_))
+                        | GraphCommand::Request(RequestCommand::RemovePins(_) | RequestCommand::ConvertPin(_))
                 )
         )
     }

@@ -20,7 +20,8 @@ pub struct Bond {
     pub linked: BTreeSet<Codec>,
     /// The pins whose root is the block.
     pub pins: BTreeSet<(Codec, PinMode)>,
-    /// The number of pins that cover the block, including its own pins. Above 0, the block can be neither deleted nor
+    /// The number of pins that cover the block, including its own pins. The recursive pins of
+    /// [requests](crate::RequestCommand) together count once per codec. Above 0, the block can be neither deleted nor
     /// collected.
     pub holders: u64,
 }
@@ -30,6 +31,11 @@ impl Bond {
     #[must_use]
     pub const fn is_held(&self) -> bool {
         0 < self.holders
+    }
+
+    /// Whether the block may have shared holds under several codecs.
+    pub(crate) fn may_have_twin(&self) -> bool {
+        1 < self.holders && !self.linked.is_empty()
     }
 
     /// Whether links or a pin can be recorded under `codec`: a block has at most [`CODECS_MAX`] codecs.

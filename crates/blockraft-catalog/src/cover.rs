@@ -1,4 +1,4 @@
-//! The pins that cover a block, read without a walk.
+//! The pins that cover a block.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,10 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::Table;
 
 use crate::gradual_pin::{GradualPin, PinPhase};
-use crate::moment::{RowError, bond_in};
-use crate::overlay::after_prefix;
+use crate::moment::{RowError, bond_in, pin_in};
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
-use crate::pin_reader::{pin_in, scan};
+use crate::pin_reader::holders_in;
 use crate::reader::{AsOf, CatalogReader};
 
 /// A page of the pins that cover a block.
@@ -36,13 +35,11 @@ impl<T: Table> CatalogReader<T> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let all = keys.holds_of(multihash);
-        let first = after.map_or_else(|| all.clone(), |after| after_prefix(keys.holds_by(multihash, &after)));
-        let pairs = scan(view.as_ref(), &first, &after_prefix(all), limit)?;
+        let last_hold = after.map(|id| (id, Codec(u64::MAX)));
+        let (holds, counted) = holders_in(view.as_ref(), keys, multihash, last_hold, limit)?;
         // A pin may hold a block under several codecs.
-        let ids = pairs.iter().map(|(key, _)| keys.holder(multihash, key).map(|(id, _)| id));
-        let ids = ids.collect::<Result<BTreeSet<PinId>, _>>().map_err(|source| RowError::Pin { source })?;
-        let mut cover = Cover { next: ids.last().copied().filter(|_| pairs.len() == limit), ..Cover::default() };
+        let ids: BTreeSet<PinId> = holds.items.iter().map(|(id, _)| *id).collect();
+        let mut cover = Cover { next: holds.next.map(|(id, _)| id), ..Cover::default() };
         for id in &ids {
             let pin = pin_in(view.as_ref(), keys, id)?;
             cover.gradual.extend(pin.filter(|pin| pin.phase != PinPhase::Releasing));
@@ -50,7 +47,7 @@ impl<T: Table> CatalogReader<T> {
         if after.is_none() {
             let bond = bond_in(view.as_ref(), keys, multihash)?.unwrap_or_default();
             if cover.next.is_none() {
-                cover.untraced = bond.holders.saturating_sub((ids.len() + bond.pins.len()) as u64);
+                cover.untraced = bond.holders.saturating_sub((counted + bond.pins.len()) as u64);
             }
             cover.immediate = bond.pins;
         }

@@ -192,6 +192,11 @@ impl<'a> DagRun<'a> {
         Ok(self.bond(multihash)?.is_held())
     }
 
+    /// Whether the block of a held vertex may have a shared hold under another codec too.
+    pub(crate) fn may_have_twin(&self, vertex: &Vertex) -> Result<bool, RowError> {
+        Ok(self.bond(&vertex.multihash)?.may_have_twin())
+    }
+
     /// One more gradual pin holds a visible block. Returns the length of the block.
     pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, RowError> {
         let mut bond = self.bond(&multihash)?;

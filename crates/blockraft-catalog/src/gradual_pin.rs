@@ -12,6 +12,8 @@ use crate::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 use crate::vertex::Vertex;
 
 /// A pin that takes hold of its blocks step by step.
+///
+/// The counts omit subgraphs that other pins held before, until the pin is [measured](Self::needs_measuring).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct GradualPin {
@@ -37,6 +39,42 @@ pub struct GradualPin {
     pub frontier: Frontier,
     #[serde(skip)]
     pub(crate) terms: Terms,
+    #[serde(skip)]
+    pub(crate) holding: Holding,
+}
+
+/// How a pin holds its blocks. The order of the variants belongs to the format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Holding {
+    /// The pin has a record at each vertex.
+    #[default]
+    Private,
+    /// Steps replace the private holds by shared holds.
+    Converting,
+    /// The pin has [shared holds](crate::sharing), and exact counts.
+    Shared,
+    /// The pin has shared holds, and its counts may omit or repeat blocks.
+    Unmeasured,
+}
+
+/// The size of a pinned graph.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PinSize {
+    /// The number of distinct vertices.
+    pub vertices: u64,
+    /// The number of distinct blocks.
+    pub blocks: u64,
+    /// The total length of these blocks in bytes.
+    pub bytes: u64,
+}
+
+impl PinSize {
+    /// A size from its parts.
+    #[must_use]
+    pub const fn new(vertices: u64, blocks: u64, bytes: u64) -> Self {
+        Self { vertices, blocks, bytes }
+    }
 }
 
 /// What a [request](crate::NewPin) adds to the record of a pin.
@@ -75,13 +113,19 @@ pub struct Frontier {
     /// The last vertex that a step examined in each part: the next step continues behind it.
     pub(crate) after_ahead: Option<Vertex>,
     pub(crate) after_lacking: Option<Vertex>,
+    #[serde(skip)]
+    visited: u64,
+    #[serde(skip)]
+    after_visited: Option<Vertex>,
 }
 
-/// The two parts of a frontier.
+/// The parts of a frontier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
     Ahead,
     Lacking,
+    /// Held vertices whose links a pin with shared holds has followed, and that aren't marked as whole yet.
+    Visited,
 }
 
 impl GradualPin {
@@ -89,7 +133,20 @@ impl GradualPin {
     pub(crate) fn new(root: PinRoot, mode: PinMode, name: Label, notes: Notes, opened: Position) -> Self {
         let (phase, frontier) = (PinPhase::Filling, Frontier::default());
         let (root, terms) = (root.vertex, Terms { version: root.version, ..Terms::default() });
-        Self { root, mode, name, notes, opened, phase, vertices: 0, blocks: 0, bytes: 0, frontier, terms }
+        Self {
+            root,
+            mode,
+            name,
+            notes,
+            opened,
+            phase,
+            vertices: 0,
+            blocks: 0,
+            bytes: 0,
+            frontier,
+            terms,
+            holding: Holding::Private,
+        }
     }
 
     /// The root with the spelling of its CID.
@@ -100,10 +157,18 @@ impl GradualPin {
 
     /// Encodes in the oldest version that can represent the record.
     pub(crate) fn encode(&self) -> Vec<u8> {
+        if self.holding != Holding::Private {
+            let Frontier { visited, after_visited, .. } = self.frontier;
+            return encode_as(SHARED_VERSION, &(self, self.terms, self.holding, visited, after_visited));
+        }
         if self.terms == Terms::default() { encode(self) } else { encode_as(TERMS_VERSION, &(self, self.terms)) }
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        if record.first() == Some(&SHARED_VERSION) {
+            let (pin, terms, holding, visited, after_visited): (Self, _, _, _, _) = decode_as(SHARED_VERSION, record)?;
+            return Ok(Self { terms, holding, frontier: Frontier { visited, after_visited, ..pin.frontier }, ..pin });
+        }
         if record.first() != Some(&TERMS_VERSION) {
             return decode(record);
         }
@@ -113,11 +178,56 @@ impl GradualPin {
     /// The number of known vertices that the pin does not hold yet, or has yet to give back.
     #[must_use]
     pub const fn wanted(&self) -> u64 {
-        self.frontier.ahead.saturating_add(self.frontier.lacking)
+        // The frontier of a complete pin belongs to its conversion.
+        if matches!(self.phase, PinPhase::Complete) { 0 } else { self.frontier.wanted() }
+    }
+
+    /// Whether the pin is complete, and waits for [`SetPinSize`](crate::RequestCommand::SetPinSize) to correct its counts.
+    #[must_use]
+    pub fn needs_measuring(&self) -> bool {
+        self.phase == PinPhase::Complete && self.holding == Holding::Unmeasured
+    }
+
+    /// Whether the pin is complete, and shares its graph with other pins only after steps of
+    /// [`ConvertPin`](crate::RequestCommand::ConvertPin).
+    #[must_use]
+    pub fn needs_converting(&self) -> bool {
+        // A single vertex has no subgraph to share.
+        self.phase == PinPhase::Complete
+            && 1 < self.vertices
+            && matches!(self.holding, Holding::Private | Holding::Converting)
+    }
+
+    pub(crate) const fn size(&self) -> PinSize {
+        PinSize::new(self.vertices, self.blocks, self.bytes)
     }
 }
 
 impl Frontier {
+    pub(crate) const fn wanted(&self) -> u64 {
+        self.ahead.saturating_add(self.lacking)
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.wanted() == 0 && self.visited == 0
+    }
+
+    pub(crate) const fn count(&self, part: Part) -> u64 {
+        match part {
+            Part::Ahead => self.ahead,
+            Part::Lacking => self.lacking,
+            Part::Visited => self.visited,
+        }
+    }
+
+    /// Returns the part for a step, and begins a new round over the lacking vertices if one is due.
+    pub(crate) const fn begin_step(&mut self) -> Part {
+        if self.ahead == 0 && self.is_round_over() {
+            self.missed = 0;
+        }
+        self.next_part()
+    }
+
     /// The part for the next step.
     pub(crate) const fn next_part(&self) -> Part {
         if 0 < self.ahead { Part::Ahead } else { Part::Lacking }
@@ -127,6 +237,7 @@ impl Frontier {
         match part {
             Part::Ahead => self.after_ahead,
             Part::Lacking => self.after_lacking,
+            Part::Visited => self.after_visited,
         }
     }
 
@@ -135,6 +246,7 @@ impl Frontier {
         match part {
             Part::Ahead => self.after_ahead = Some(vertex),
             Part::Lacking => self.after_lacking = Some(vertex),
+            Part::Visited => self.after_visited = Some(vertex),
         }
     }
 
@@ -142,6 +254,7 @@ impl Frontier {
         match part {
             Part::Ahead => self.ahead += 1,
             Part::Lacking => self.lacking += 1,
+            Part::Visited => self.visited += 1,
         }
     }
 
@@ -150,6 +263,7 @@ impl Frontier {
         match part {
             Part::Ahead => self.ahead = self.ahead.saturating_sub(1),
             Part::Lacking => self.lacking = self.lacking.saturating_sub(1),
+            Part::Visited => self.visited = self.visited.saturating_sub(1),
         }
     }
 
@@ -161,3 +275,5 @@ impl Frontier {
 
 /// The record of a pin with [`Terms`].
 const TERMS_VERSION: u8 = 2;
+/// The record of a pin with shared holds.
+const SHARED_VERSION: u8 = 3;

@@ -108,6 +108,7 @@ impl GraphCommand {
             // A block that was put in between is younger than the command's limit.
             Self::CollectOlder { .. } | Self::Renew { .. } => true,
             Self::Request(RequestCommand::Enable | RequestCommand::AbandonPin { .. }) => true,
+            Self::Request(RequestCommand::ConvertPin(_) | RequestCommand::SetPinSize { .. }) => true,
             Self::MoveReference(_) | Self::Publish { .. } | Self::Request(_) => false,
         }
     }

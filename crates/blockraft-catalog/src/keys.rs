@@ -18,7 +18,9 @@
 //! | `o`, `O` | ids of gradual pins by root | the root, the mode, the name, and 0xff with the version of the CID, if recorded |
 //! | `w`, `W` | frontiers of gradual pins | the id, the part, and the vertex |
 //! | `f`, `F` | references | their names |
-//! | `h`, `H` | holds of gradual pins | the multihash, the id, and the codec |
+//! | `h`, `H` | private holds of gradual pins | the multihash, the id, and the codec |
+//! | `v`, `V` | shares | the multihash and the codec |
+//! | `e`, `E` | referrers without room in their share | the multihash, the codec, and the encoded referrer |
 //!
 //! In each pair of letters, the lower case belongs to the first [`Slot`] and the upper case to the second.
 
@@ -57,6 +59,8 @@ pub(crate) enum Kind {
     Frontiers,
     Holds,
     References,
+    Shares,
+    Referrers,
 }
 
 impl Keys {
@@ -110,7 +114,20 @@ impl Keys {
     }
 
     pub(crate) fn links(self, vertex: &Vertex) -> Vec<u8> {
-        let mut key = self.of_block(Kind::Links, &vertex.multihash);
+        self.of_vertex(Kind::Links, vertex)
+    }
+
+    pub(crate) fn share(self, vertex: &Vertex) -> Vec<u8> {
+        self.of_vertex(Kind::Shares, vertex)
+    }
+
+    /// The start of all keys of a vertex's referrers.
+    pub(crate) fn referrers_of(self, vertex: &Vertex) -> Vec<u8> {
+        self.of_vertex(Kind::Referrers, vertex)
+    }
+
+    fn of_vertex(self, kind: Kind, vertex: &Vertex) -> Vec<u8> {
+        let mut key = self.of_block(kind, &vertex.multihash);
         key.extend_from_slice(&vertex.codec.0.to_be_bytes());
         key
     }
@@ -188,6 +205,7 @@ impl Keys {
         key.push(match part {
             Part::Ahead => 0,
             Part::Lacking => 1,
+            Part::Visited => 2,
         });
         key
     }
@@ -278,7 +296,7 @@ impl Keys {
 
 impl Kind {
     /// All kinds, rows first.
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::Rows,
         Self::Bonds,
         Self::Links,
@@ -290,6 +308,8 @@ impl Kind {
         Self::Frontiers,
         Self::Holds,
         Self::References,
+        Self::Shares,
+        Self::Referrers,
     ];
 
     /// The letter of the kind in snapshots, whatever the slot.
@@ -310,6 +330,8 @@ impl Kind {
             Self::Frontiers => b'w',
             Self::Holds => b'h',
             Self::References => b'f',
+            Self::Shares => b'v',
+            Self::Referrers => b'e',
         };
         match slot {
             Slot::First => letter,

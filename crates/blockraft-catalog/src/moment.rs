@@ -1,13 +1,16 @@
 //! Reading the state and its rows from one view of the table.
 
 use blockraft_blocks::Multihash;
+use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 use crate::bond::Bond;
+use crate::gradual_pin::GradualPin;
 use crate::keys::{Keys, Kind};
 use crate::links::Links;
+use crate::pin_id::PinId;
 use crate::reach::{Lack, Sight};
-use crate::record::DecodeRecordError;
+use crate::record::{DecodeRecordError, decode};
 use crate::row::{Row, Slot, StateRecord};
 use crate::vertex::Vertex;
 use blockraft_table::table::{KeyRange, Pair, ReadError, View};
@@ -160,4 +163,18 @@ pub(crate) fn sight_in(view: &dyn View, keys: Keys, vertex: &Vertex) -> Result<S
         return Ok(Sight::Known(Links::default()));
     }
     Ok(links_in(view, keys, vertex)?.map_or(Sight::Lacks(Lack::Links), Sight::Known))
+}
+
+pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
+    view.scan(KeyRange { first, end }, limit).map_err(|source| RowError::Table { source })
+}
+
+pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
+    let record = view.get(key).map_err(|source| RowError::Table { source })?;
+    record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+}
+
+pub(crate) fn pin_in(view: &dyn View, keys: Keys, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+    let record = view.get(&keys.pin(id)).map_err(|source| RowError::Table { source })?;
+    record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
 }

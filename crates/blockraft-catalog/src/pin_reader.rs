@@ -2,13 +2,13 @@
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
-use serde::de::DeserializeOwned;
+use blockraft_types::LogIndex;
 
 use crate::gradual::StepLimits;
 use crate::gradual_pin::{GradualPin, Part, PinPhase};
 use crate::keys::{Keys, Kind};
 use crate::label::Label;
-use crate::moment::{RowError, bonds_in, row_in, sight_in};
+use crate::moment::{RowError, bonds_in, pin_in, record_in, row_in, scan, sight_in};
 use crate::overlay::{after_prefix, behind};
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
@@ -16,9 +16,11 @@ use crate::pin_root::PinRoot;
 use crate::reach::{Lack, Missing, Sight};
 use crate::reader::{AsOf, CatalogReader};
 use crate::record::{DecodeRecordError, decode};
+use crate::sharing::ancestry::Ancestry;
+use crate::sharing::view::SharesView;
 use crate::totals::TotalsRecord;
 use crate::vertex::Vertex;
-use blockraft_table::table::{KeyRange, Pair, Table, View};
+use blockraft_table::table::{Pair, Table, View};
 
 /// A pin in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -189,8 +191,8 @@ impl<T: Table> CatalogReader<T> {
 
     /// Lists the gradual pins that hold a block, and the codecs under which they met the block.
     ///
-    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. The call walks through no graph. [`Bond::holders`] counts the
-    /// immediate pins too.
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. The cost grows with the held ancestors of the block, at
+    /// most. [`Bond::holders`] counts the immediate pins too.
     ///
     /// [`Bond::holders`]: crate::Bond::holders
     ///
@@ -205,13 +207,7 @@ impl<T: Table> CatalogReader<T> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let all = keys.holds_of(multihash);
-        let hold = |(id, codec)| behind(keys.hold(&Vertex { multihash: *multihash, codec }, &id));
-        let pairs = scan(view.as_ref(), &after.map_or_else(|| all.clone(), hold), &after_prefix(all), limit)?;
-        let holders = pairs.iter().map(|(key, _)| keys.holder(multihash, key)).collect::<Result<Vec<_>, _>>();
-        let items = holders.map_err(|source| RowError::Pin { source })?;
-        let next = items.last().copied().filter(|_| pairs.len() == limit);
-        Ok(AsOf { position, value: PinPage { items, next } })
+        Ok(AsOf { position, value: holders_in(view.as_ref(), keys, multihash, after, limit)?.0 })
     }
 
     /// Lists the missing parts that keep a gradual pin from its completion, in the order of the vertices.
@@ -272,6 +268,35 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
+/// A page of the pins that hold a block. If the page has all pins, the number is their part of the bond's holders.
+pub(crate) fn holders_in(
+    view: &dyn View,
+    keys: Keys,
+    multihash: &Multihash,
+    after: Option<Hold>,
+    limit: usize,
+) -> Result<(PinPage<Hold, Hold>, usize), RowError> {
+    let all = keys.holds_of(multihash);
+    let hold = |(id, codec)| behind(keys.hold(&Vertex { multihash: *multihash, codec }, &id));
+    let pairs = scan(view, &after.map_or_else(|| all.clone(), hold), &after_prefix(all), limit)?;
+    let private = pairs.iter().map(|(key, _)| keys.holder(multihash, key)).collect::<Result<Vec<_>, _>>();
+    let mut items = private.map_err(|source| RowError::Pin { source })?;
+    let shares = SharesView::new(view, keys);
+    let held = shares.held(*multihash, &shares.bond(multihash)?)?;
+    let counted = items.chunk_by(|one, other| one.0 == other.0).count() + held.len();
+    let first = after.map_or(PinId { opened: LogIndex(0), number: 0 }, |(id, _)| id);
+    for vertex in held {
+        let pins = Ancestry { vertex, first, limit: limit + 1 }.pins(&shares)?;
+        items.extend(pins.into_iter().map(|id| (id, vertex.codec)).filter(|hold| after < Some(*hold)));
+    }
+    items.sort();
+    // A pin may have both kinds of holds during its conversion.
+    items.dedup();
+    items.truncate(limit);
+    let next = items.last().copied().filter(|_| items.len() == limit);
+    Ok((PinPage { items, next }, counted))
+}
+
 /// The vertices without a block or without links.
 fn missing_of(view: &dyn View, keys: Keys, mode: PinMode, vertices: &[Vertex]) -> Result<Vec<Missing>, RowError> {
     let mut missing = Vec::new();
@@ -301,18 +326,4 @@ fn immediate_in(
     let pins = bonds.iter().flat_map(|(multihash, bond)| bond.pins.iter().map(|pin| (*multihash, *pin)));
     let listed = |(multihash, (codec, mode))| ListedPin::Immediate { root: Vertex { multihash, codec }, mode };
     Ok(PinPage { items: pins.map(listed).collect(), next })
-}
-
-pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
-    view.scan(KeyRange { first, end }, limit).map_err(|source| RowError::Table { source })
-}
-
-pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
-    let record = view.get(key).map_err(|source| RowError::Table { source })?;
-    record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Pin { source })
-}
-
-pub(crate) fn pin_in(view: &dyn View, keys: Keys, id: &PinId) -> Result<Option<GradualPin>, RowError> {
-    let record = view.get(&keys.pin(id)).map_err(|source| RowError::Table { source })?;
-    record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
 }

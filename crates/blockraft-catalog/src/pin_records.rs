@@ -9,6 +9,7 @@ use crate::moment::RowError;
 use crate::pin_id::PinId;
 use crate::record::{DecodeRecordError, decode};
 use crate::reference::Reference;
+use crate::sharing::share::Share;
 use crate::totals::{Totals, TotalsRecord};
 use blockraft_table::table::{Change, KeyRange, View};
 
@@ -91,7 +92,8 @@ impl ReceivedRecords {
                     decode::<Reference>(value)?;
                 }
                 Kind::Roots => drop(decode::<PinId>(value)?),
-                Kind::Frontiers | Kind::Holds => decode::<()>(value)?,
+                Kind::Shares => drop(decode::<Share>(value)?),
+                Kind::Frontiers | Kind::Holds | Kind::Referrers => decode::<()>(value)?,
                 _ => return Err(DecodeRecordError::Pin),
             }
             if let Some(found) = self.found.of(kind) {
@@ -122,7 +124,16 @@ fn place(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
 }
 
 /// The kinds in the order of a snapshot: the totals first.
-const KINDS: [Kind; 6] = [Kind::Totals, Kind::Pins, Kind::Roots, Kind::Frontiers, Kind::Holds, Kind::References];
+const KINDS: [Kind; 8] = [
+    Kind::Totals,
+    Kind::Pins,
+    Kind::Roots,
+    Kind::Frontiers,
+    Kind::Holds,
+    Kind::References,
+    Kind::Shares,
+    Kind::Referrers,
+];
 
 /// A page ends after this number of bytes.
 pub const PAGE_BYTES_MAX: usize = 512 * 1024;

@@ -4,7 +4,7 @@ use blockraft_types::Position;
 
 use crate::dag::DagRun;
 use crate::gradual::GradualRun;
-use crate::gradual_pin::{GradualPin, PinPhase};
+use crate::gradual_pin::{GradualPin, Holding, PinPhase};
 use crate::graph_outcome::GraphOutcome;
 use crate::label::Label;
 use crate::moment::RowError;
@@ -21,12 +21,13 @@ pub(crate) struct PinRules<'run, 'view> {
 }
 
 impl PinRules<'_, '_> {
-    /// Joins the requested pin, or opens the pin as `new_id`.
+    /// Joins the requested pin, or opens the pin as `new_id`. `holding` applies to a new recursive pin.
     pub(crate) fn add(
         &mut self,
         position: Position,
         new_id: PinId,
         request: &NewPin,
+        holding: Holding,
     ) -> Result<GraphOutcome, RowError> {
         let NewPin { root, mode, name, notes, is_exclusive, waits, .. } = request.clone();
         if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(request.scope())? {
@@ -46,6 +47,7 @@ impl PinRules<'_, '_> {
             pin.terms.replaces_direct = Some(request.scope());
         }
         let outcome = if id == new_id {
+            pin.holding = if mode == PinMode::Recursive { holding } else { Holding::Private };
             self.gradual.open(self.dag, id, pin)?
         } else {
             self.gradual.set_pin(&id, &pin);

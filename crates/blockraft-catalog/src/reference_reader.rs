@@ -3,9 +3,8 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 
 use crate::label::Label;
-use crate::moment::RowError;
+use crate::moment::{RowError, record_in, scan};
 use crate::overlay::{after_prefix, behind};
-use crate::pin_reader::{record_in, scan};
 use crate::reader::{AsOf, CatalogReader};
 use crate::record::{DecodeRecordError, decode};
 use crate::reference::Reference;

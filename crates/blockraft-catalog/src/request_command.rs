@@ -3,6 +3,7 @@
 use blockraft_types::ImportId;
 use serde::{Deserialize, Serialize};
 
+use crate::gradual_pin::PinSize;
 use crate::import_holder::ImportHolder;
 use crate::label::Label;
 use crate::notes::Notes;
@@ -26,8 +27,9 @@ pub enum RequestCommand {
     Enable,
     /// Open an import. Unlike with [`Command::OpenImport`](crate::Command::OpenImport), a repetition tells the id.
     OpenImport(ImportHolder),
-    /// Open a gradual pin, or join the pin with the same root, spelling, mode and name.
-    AddPin(NewPin),
+    /// Like [`AddPin`](Self::AddPin), but a new pin shares no subgraph. Only stored logs have this command.
+    #[doc(hidden)]
+    AddPrivatePin(NewPin),
     /// Release a pin whose request has failed, unless the pin is complete, waits for blocks, or has other notes.
     AbandonPin {
         /// The pin.
@@ -52,6 +54,19 @@ pub enum RequestCommand {
         import: ImportId,
         /// The change.
         change: ReferenceChange,
+    },
+    /// Open a gradual pin, or join the pin with the same root, spelling, mode and name. The steps of a new recursive pin
+    /// skip the subgraphs of complete pins.
+    AddPin(NewPin),
+    /// Do the next step for a pin that [needs converting](crate::GradualPin::needs_converting). The outcome is
+    /// `PinGoesOn` while steps are left. Needs no turn.
+    ConvertPin(PinId),
+    /// Correct the counts of a pin that [needs measuring](crate::GradualPin::needs_measuring). Needs no turn.
+    SetPinSize {
+        /// The pin.
+        pin: PinId,
+        /// The result of [`measure_pin`](crate::CatalogReader::measure_pin).
+        size: PinSize,
     },
 }
 

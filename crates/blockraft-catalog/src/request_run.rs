@@ -2,6 +2,7 @@
 
 use blockraft_types::{Position, Turn};
 
+use crate::gradual_pin::Holding;
 use crate::graph_outcome::GraphOutcome;
 use crate::imports::ImportsRun;
 use crate::moment::RowError;
@@ -48,6 +49,7 @@ impl RequestRun<'_, '_> {
 
     fn obey(&mut self, command: RequestCommand) -> Result<GraphOutcome, RowError> {
         let (pins, position) = (&mut self.pins, self.position);
+        let new_id = PinId { opened: position.index, number: self.number };
         match command {
             RequestCommand::Enable => Ok(GraphOutcome::Enabled),
             RequestCommand::OpenImport(holder) => {
@@ -55,9 +57,10 @@ impl RequestRun<'_, '_> {
                 let is_opened = !self.imports.is_open(&import) && self.imports.open(import) == Outcome::ImportOpened;
                 Ok(if is_opened { GraphOutcome::ImportOpened { import } } else { GraphOutcome::ImportsFull })
             }
-            RequestCommand::AddPin(request) => {
-                pins.add(position, PinId { opened: position.index, number: self.number }, &request)
-            }
+            RequestCommand::AddPin(request) => pins.add(position, new_id, &request, Holding::Shared),
+            RequestCommand::AddPrivatePin(request) => pins.add(position, new_id, &request, Holding::Private),
+            RequestCommand::ConvertPin(pin) => pins.gradual.convert(pins.dag, &pin),
+            RequestCommand::SetPinSize { pin, size } => pins.gradual.set_size(pins.dag, &pin, size),
             RequestCommand::AbandonPin { pin, notes } => pins.abandon(&pin, &notes),
             RequestCommand::RemovePins(selection) => pins.remove(&selection),
             RequestCommand::ReplacePin { old, new } => pins.replace(&old, &new),
@@ -86,7 +89,10 @@ impl RequestRun<'_, '_> {
             (RequestCommand::OpenImport(holder), Outcome::ImportOpened) => {
                 GraphOutcome::ImportOpened { import: holder.import(first.position.index, 0, self.turn.as_ref()) }
             }
-            (RequestCommand::AddPin(request), Outcome::Pinned | Outcome::AlreadyPinned) => {
+            (
+                RequestCommand::AddPin(request) | RequestCommand::AddPrivatePin(request),
+                Outcome::Pinned | Outcome::AlreadyPinned,
+            ) => {
                 match self.pins.joined(request)? {
                     None => GraphOutcome::PinAbsent,
                     // Another client has opened the pin anew.
@@ -115,7 +121,7 @@ fn code_of(outcome: GraphOutcome) -> Outcome {
 /// The codes under which a session stores outcomes without an id. The pairs belong to the format.
 ///
 /// The released type [`Outcome`] can't get further variants, so some codes have a second meaning here.
-const CODES: [(GraphOutcome, Outcome); 15] = [
+const CODES: [(GraphOutcome, Outcome); 16] = [
     (GraphOutcome::Enabled, Outcome::Nothing),
     (GraphOutcome::ImportsFull, Outcome::ImportsFull),
     (GraphOutcome::ImportExpired, Outcome::ImportExpired),
@@ -128,6 +134,7 @@ const CODES: [(GraphOutcome, Outcome); 15] = [
     (GraphOutcome::PinComplete, Outcome::ImportKept),
     (GraphOutcome::PinReleasing, Outcome::HeldByImport),
     (GraphOutcome::PinAbsent, Outcome::Absent),
+    (GraphOutcome::PinGoesOn { wanted: 0 }, Outcome::Created),
     (GraphOutcome::PinsRemoved { widest: None }, Outcome::NotPinned),
     (GraphOutcome::PinsRemoved { widest: Some(PinMode::Direct) }, Outcome::Collected),
     (GraphOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }, Outcome::Unpinned),

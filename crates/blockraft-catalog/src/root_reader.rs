@@ -7,10 +7,10 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 
 use crate::gradual_pin::PinPhase;
 use crate::keys::{Keys, Kind};
-use crate::moment::{RowError, bonds_in};
+use crate::moment::{RowError, bonds_in, pin_in, scan};
 use crate::overlay::{after_prefix, behind};
 use crate::pin::PinMode;
-use crate::pin_reader::{ListedPin, PinPage, pin_in, scan};
+use crate::pin_reader::{ListedPin, PinPage};
 use crate::reader::{AsOf, CatalogReader};
 use crate::record::{DecodeRecordError, decode};
 use crate::vertex::Vertex;

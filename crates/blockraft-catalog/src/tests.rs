@@ -22,6 +22,8 @@ mod references;
 mod requests;
 mod roots;
 mod sessions;
+mod sharing;
+mod sharing_random;
 mod snapshot;
 #[cfg(seeded_bugs)]
 mod teeth;

@@ -16,6 +16,10 @@ pub(crate) struct Totals {
     pub(crate) frontiers: u64,
     pub(crate) holds: u64,
     pub(crate) references: u64,
+    #[serde(skip)]
+    shares: u64,
+    #[serde(skip)]
+    referrers: u64,
 }
 
 /// The record of the totals.
@@ -34,7 +38,9 @@ impl TotalsRecord {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
+        let Totals { shares, referrers, .. } = self.totals;
         match self.collects_since {
+            since if 0 < shares => encode_as(SHARES_VERSION, &(self.totals, since, shares, referrers)),
             since if self.has_requests => encode_as(REQUESTS_VERSION, &(self.totals, since)),
             None => encode(&self.totals),
             Some(since) => encode_as(COLLECTS_VERSION, &(self.totals, since)),
@@ -42,6 +48,10 @@ impl TotalsRecord {
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        if record.first() == Some(&SHARES_VERSION) {
+            let (totals, collects_since, shares, referrers) = decode_as(SHARES_VERSION, record)?;
+            return Ok(Self { totals: Totals { shares, referrers, ..totals }, collects_since, has_requests: true });
+        }
         if record.first() == Some(&REQUESTS_VERSION) {
             let (totals, collects_since) = decode_as(REQUESTS_VERSION, record)?;
             return Ok(Self { totals, collects_since, has_requests: true });
@@ -62,9 +72,9 @@ impl TotalsRecord {
 
 impl Totals {
     /// The number of records of all kinds.
-    pub(crate) const fn sum(&self) -> u64 {
-        let Self { pins, roots, frontiers, holds, references } = *self;
-        pins.saturating_add(roots).saturating_add(frontiers).saturating_add(holds).saturating_add(references)
+    pub(crate) fn sum(&self) -> u64 {
+        let Self { pins, roots, frontiers, holds, references, shares, referrers } = *self;
+        [pins, roots, frontiers, holds, references, shares, referrers].into_iter().fold(0, u64::saturating_add)
     }
 
     /// The number for one kind; `None` for a kind that isn't counted.
@@ -75,6 +85,8 @@ impl Totals {
             Kind::Frontiers => Some(&mut self.frontiers),
             Kind::Holds => Some(&mut self.holds),
             Kind::References => Some(&mut self.references),
+            Kind::Shares => Some(&mut self.shares),
+            Kind::Referrers => Some(&mut self.referrers),
             Kind::Rows | Kind::Bonds | Kind::Links | Kind::Sessions | Kind::Imports | Kind::Totals => None,
         }
     }
@@ -84,3 +96,5 @@ impl Totals {
 const COLLECTS_VERSION: u8 = 2;
 /// A record of a catalog that had a request command.
 const REQUESTS_VERSION: u8 = 3;
+/// A record of a catalog with shared holds.
+const SHARES_VERSION: u8 = 4;

@@ -15,3 +15,4 @@ pub(crate) mod pin_info;
 pub(crate) mod pin_set;
 pub(crate) mod pin_watch;
 pub mod references;
+pub(crate) mod sharing;

@@ -23,6 +23,8 @@ use blockraft_member::start_error::StartError;
 use blockraft_member::write_batch;
 use blockraft_transport::Transport;
 use blockraft_types::{GroupId, Membership};
+use futures::FutureExt;
+use futures::future::join;
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 use tokio::task::JoinHandle;
@@ -47,6 +49,7 @@ use crate::peers::rollback_guard::{GuardedOutbox, RollbackGuard};
 use crate::pins::abandoned_pins::finish_pins;
 use crate::pins::linking::LINK_READS_MAX;
 use crate::pins::pin_watch::finish_releases;
+use crate::pins::sharing::do_chores;
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
@@ -386,7 +389,8 @@ impl Wiring {
             closed: OnceCell::new(),
         };
         let shared = Arc::new(shared);
-        let finished = tokio::spawn(work_token.at(finish_pins(Arc::downgrade(&shared))));
+        let pins = join(finish_pins(Arc::downgrade(&shared)), do_chores(Arc::downgrade(&shared)));
+        let finished = tokio::spawn(work_token.at(pins.map(drop)));
         shared.tasks.lock().push(finished);
         Node { shared }
     }

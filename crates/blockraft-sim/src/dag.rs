@@ -26,7 +26,7 @@ pub(crate) struct Dag {
 type Rows = BTreeMap<Multihash, Row>;
 
 impl Dag {
-    pub(crate) const fn new(steps: StepLimits) -> Self {
+    pub(crate) fn new(steps: StepLimits) -> Self {
         Self { imports: BTreeMap::new(), links: BTreeMap::new(), pins: BTreeSet::new(), gradual: Pins::new(steps) }
     }
 
@@ -103,6 +103,12 @@ impl Dag {
     pub(crate) fn advance(&mut self, rows: &Rows, id: PinId) -> GraphOutcome {
         let Self { gradual, links, .. } = self;
         gradual.advance(id, |vertex, mode| below(rows, links, vertex, mode))
+    }
+
+    /// Does a step of a pin's conversion to shared holds.
+    pub(crate) fn convert(&mut self, rows: &Rows, id: PinId) -> GraphOutcome {
+        let Self { gradual, links, .. } = self;
+        gradual.convert(id, |vertex| below(rows, links, vertex, PinMode::Recursive))
     }
 
     /// Whether a pin would miss the block or the links of a vertex.

@@ -107,7 +107,7 @@ impl Picture {
 
 impl Oracle {
     /// The empty history of a group with the members `genesis` and the limits `sessions` and `steps`.
-    pub(crate) const fn new(genesis: Membership, sessions: SessionLimits, steps: StepLimits) -> Self {
+    pub(crate) fn new(genesis: Membership, sessions: SessionLimits, steps: StepLimits) -> Self {
         Self {
             committed: Vec::new(),
             membership: genesis,

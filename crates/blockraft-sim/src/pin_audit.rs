@@ -20,7 +20,10 @@ impl PinAudit {
     pub(crate) fn of<T: Table>(rows: &CatalogReader<T>) -> Result<Self, RowError> {
         let mut audit = Self::default();
         for listed in rows.pins(None, LIST_LIMIT_MAX)?.value.items {
-            if let ListedPin::Gradual { id, pin } = listed {
+            if let ListedPin::Gradual { id, mut pin } = listed {
+                if let Some(size) = rows.measure_pin(&id, || true)? {
+                    (pin.vertices, pin.blocks, pin.bytes) = (size.vertices, size.blocks, size.bytes);
+                }
                 audit.pins.insert(id, *pin);
             }
         }
@@ -68,7 +71,7 @@ impl PinAudit {
             },
             phase: pin.phase,
             held: self.holds.get(id).cloned().unwrap_or_default(),
-            counts: (pin.vertices, pin.blocks, pin.bytes),
+            counts: (pin.phase == PinPhase::Complete).then_some((pin.vertices, pin.blocks, pin.bytes)),
             frontier: (pin.frontier.ahead, pin.frontier.lacking),
         };
         self.pins.iter().map(|(id, pin)| (*id, picture(id, pin))).collect()

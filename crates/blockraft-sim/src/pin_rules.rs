@@ -40,6 +40,7 @@ impl PinRules<'_> {
             Some(pin) => (pin, GraphOutcome::PinExists { pin }),
             None => (new_id, self.dag.gradual.open(new_id, PinRequest { root, mode, name, notes })),
         };
+        self.dag.gradual.share(new_id);
         if let Some(terms) = self.dag.gradual.terms(id) {
             terms.waits |= waits;
             if is_exclusive && mode == PinMode::Recursive {

@@ -16,9 +16,9 @@ use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, Table, View,
 
 /// Counts the rows that are read and written.
 #[derive(Debug, Default)]
-struct Counted {
+pub(super) struct Counted {
     table: MemoryTable,
-    rows: Arc<AtomicUsize>,
+    pub(super) rows: Arc<AtomicUsize>,
 }
 
 struct CountedView<'a> {
@@ -55,7 +55,7 @@ impl View for CountedView<'_> {
 }
 
 /// A root with `nodes` nodes, each with `leaves` leaves.
-fn two_floors<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, nodes: u64, leaves: u64) {
+pub(super) fn two_floors<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, nodes: u64, leaves: u64) {
     let leaf_of = |node, number| leaf(1 + nodes + node * leaves + number);
     for first in (1..=nodes).step_by(20) {
         let commands = (first..=nodes.min(first + 19)).flat_map(|parent| {

@@ -208,8 +208,8 @@ fn version_5_is_written_as_ever_and_survives_a_restart_and_a_snapshot() {
     let commands = [
         Enable,
         OpenImport(ImportHolder::Node),
-        AddPin(NewPin { is_exclusive: true, waits: true, ..recursive(v1()) }),
-        AddPin(NewPin { notes, ..recursive(v1()) }),
+        RequestCommand::AddPrivatePin(NewPin { is_exclusive: true, waits: true, ..recursive(v1()) }),
+        RequestCommand::AddPrivatePin(NewPin { notes, ..recursive(v1()) }),
         abandon(pin_id(300, 7)),
         RemovePins(PinSelection::new(v0(), PinModes::Widest, PinNames::Named)),
         ReplacePin { old: pin_id(2, 0), new: pin_id(3, 0) },

@@ -77,6 +77,10 @@ impl Entry {
         let (blocks, bytes) = self.pin.progress.map_or((0, 0), |held| (held.blocks, held.bytes));
         let held = json!({ "blocks": blocks.to_string(), "bytes": bytes.to_string() });
         let missing = match &self.status {
+            Status::Pinned if !self.pin.is_measured => {
+                let details = "all blocks are pinned, and the cluster is still counting them: ask again for the size";
+                return json!({ "blocks": held["blocks"], "bytes": held["bytes"], "status_details": details });
+            }
             Status::Queued | Status::Pinning | Status::Pinned => return held,
             Status::Unfit { reason } => return json!({ "status_details": reason }),
             Status::Failed { missing } => missing,

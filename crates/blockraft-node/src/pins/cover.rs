@@ -15,7 +15,7 @@ use crate::pins::linking::Pinning;
 use crate::read::read_error::ReadError;
 
 impl Node {
-    /// Lists the pins that cover a block, without a walk.
+    /// Lists the pins that cover a block.
     ///
     /// # Errors
     /// See [`ReadError`].

@@ -135,7 +135,10 @@ impl Node {
         loop {
             let (outcome, position) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
             let wanted = match outcome {
-                GraphOutcome::PinComplete => return Ok(PinProgress::Complete { position }),
+                GraphOutcome::PinComplete => {
+                    let position = Box::pin(self.measure_pin(pin, position, MEASURE_TIME_MAX)).await;
+                    return Ok(PinProgress::Complete { position });
+                }
                 GraphOutcome::PinGoesOn { wanted } => {
                     // Otherwise a step per thousand vertices would be in vain until the pin is stuck again.
                     let next = self.shared.reader.lacking_next(pin, position.index).await?;
@@ -280,6 +283,9 @@ impl Node {
 
 /// How long links are read between two steps, so that a collector and the leader see the pin get on.
 const READ_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// How long the answer waits for the size of a complete pin.
+const MEASURE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// How many blocks are read at once: as many commands ride in few entries.
 const SIDE_BY_SIDE_MAX: usize = 64;

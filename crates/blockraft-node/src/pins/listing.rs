@@ -76,7 +76,7 @@ impl PinSet {
         })
     }
 
-    /// A page of about `limit` (1 to 1,000) pins that cover a block, as of now, without a walk through any graph.
+    /// A page of about `limit` (1 to 1,000) pins that cover a block, as of now.
     ///
     /// # Errors
     /// See [`ReadError`].

@@ -19,6 +19,8 @@ pub struct PinInfo {
     pub notes: Notes,
     /// Whether the pin covers all its blocks.
     pub is_complete: bool,
+    /// Whether the pin is complete, and its [`progress`](Self::progress) counts each block exactly once.
+    pub is_measured: bool,
     /// The id; newer pins have higher ids. Some pins without a name from earlier releases have none.
     pub id: Option<PinId>,
     /// How far the pin has come, if the pin has an id.
@@ -52,6 +54,7 @@ impl PinInfo {
             root: pin.spelled_root(),
             extent: extent_of(pin.mode),
             is_complete: pin.phase == PinPhase::Complete,
+            is_measured: pin.phase == PinPhase::Complete && !pin.needs_measuring(),
             id: Some(id),
             progress: Some(PinProgress { blocks: pin.blocks, bytes: pin.bytes, wanted: pin.wanted() }),
             name: pin.name,
@@ -61,6 +64,6 @@ impl PinInfo {
 
     pub(crate) fn immediate(root: Vertex, mode: PinMode) -> Self {
         let (root, extent, name, notes) = (PinRoot::any(root), extent_of(mode), Label::default(), Notes::default());
-        Self { root, extent, name, notes, is_complete: true, id: None, progress: None }
+        Self { root, extent, name, notes, is_complete: true, is_measured: true, id: None, progress: None }
     }
 }

@@ -57,6 +57,7 @@ impl Oracle {
                 if is_opened { GraphOutcome::ImportOpened { import } } else { GraphOutcome::ImportsFull }
             }
             RequestCommand::AddPin(request) => self.rules().add(PinId { opened: position.index, number }, request),
+            RequestCommand::ConvertPin(pin) => self.dag.convert(&self.catalog, *pin),
             RequestCommand::AbandonPin { pin, notes } => self.rules().abandon(*pin, notes),
             RequestCommand::RemovePins(selection) => self.rules().remove(selection),
             RequestCommand::ReplacePin { old, new } => self.rules().replace(*old, *new),

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::{
-    AnyOutcome, AnyRequest, BatchBuilder, BatchLimits, Catalog, Command, GraphCommand, MemoryTable, RequestCommand,
-    SessionLimits, StepLimits,
+    AnyOutcome, AnyRequest, BatchBuilder, BatchLimits, Catalog, Command, GraphCommand, MemoryTable, NewPin, PinRoot,
+    RequestCommand, SessionLimits, StepLimits,
 };
 use blockraft_member::write_course::Done;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
@@ -130,6 +130,27 @@ fn a_catalog_and_the_model_agree_after_every_step_of_a_pin() {
         Mark::HeldByHalfDonePin,
     ] {
         assert!(met.contains(&mark), "never met: {}", mark.name());
+    }
+}
+
+#[test]
+fn a_catalog_and_the_model_agree_on_shared_holds_and_conversions() {
+    let blocks: Vec<Block> = (0..12_u8).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 7])).collect();
+    for seed in 0..48 {
+        let (mut pair, mut chance) = (Pair::new(seed), Chance::new(seed, 0));
+        let mut pinner = Pinner::new(Chance::new(seed, 1));
+        for _ in 0..300 {
+            let wanted = match pinner.ask(&pair.oracle, &blocks).expect("there are blocks") {
+                Wanted::Graph(GraphCommand::OpenPin { root, mode, name, notes }) if chance.permille(600) => {
+                    Wanted::Request(RequestCommand::AddPin(NewPin::new(PinRoot::any(root), mode, name, notes)), None)
+                }
+                Wanted::Graph(GraphCommand::Publish { pin: Some(pin), .. }) => {
+                    Wanted::Request(RequestCommand::ConvertPin(pin), None)
+                }
+                other => other,
+            };
+            assert_eq!(pair.commit(wanted).err(), None, "seed {seed}");
+        }
     }
 }
 

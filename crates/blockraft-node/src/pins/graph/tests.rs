@@ -361,6 +361,30 @@ async fn a_pin_takes_hold_of_a_block_that_came_while_others_are_absent() {
     node.shutdown().await;
 }
 
+#[tokio::test]
+async fn the_leader_converts_an_earlier_pin_and_a_pin_above_gets_its_exact_size() {
+    let node = lone_node(HOUR).await;
+    for seed in 0..4 {
+        node.put(block(seed)).await.expect("put");
+    }
+    let above = Vertex { codec: Codec::DAG_PB, ..leaf(3) };
+    node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
+    node.link(above, Links::new([root(), leaf(1)]).expect("few")).await.expect("linked");
+    let old = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened").pin;
+    node.advance_pin(old, HOUR).await.expect("complete");
+    let is_private = || node.shared.rows.gradual_pin(&old).expect("readable").value.expect("set").needs_converting();
+    assert!(is_private());
+    node.finish_upgrade().await.expect("alone");
+    until(|| !is_private()).await;
+
+    node.pin_set().add(&Cid::v1(above.codec, above.multihash), &crate::PinOptions::default()).await.expect("pinned");
+    node.release_pin(old, HOUR).await.expect("released");
+    let pins = node.pin_set().covering(leaf(2).multihash, None, 10).await.expect("listed").value.pins;
+    let told: Vec<_> = pins.iter().map(|pin| (pin.root.vertex(), pin.progress.map(|held| held.bytes))).collect();
+    assert_eq!(told, [(above, Some(4 * 300))]);
+    node.shutdown().await;
+}
+
 pub(crate) async fn until(mut holds: impl FnMut() -> bool) {
     let looking = async {
         let mut looks = interval(Duration::from_millis(5));

@@ -1,0 +1,105 @@
+//! Finds the shared pins that cover a vertex.
+//!
+//! Most vertices have few ancestors, and a walk up the referrers is short. A block such as the empty file may lie below
+//! millions of pins: a walk down from the oldest pins then fills a page sooner. The two walks take turns with growing
+//! budgets, so a page costs a small multiple of the cheaper walk.
+
+use std::collections::BTreeSet;
+
+use crate::moment::RowError;
+use crate::pin_id::PinId;
+use crate::sharing::share::Referrer;
+use crate::sharing::view::SharesView;
+use crate::vertex::Vertex;
+
+/// A request for the oldest pins that cover a held vertex.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Ancestry {
+    pub(crate) vertex: Vertex,
+    /// Pins with a lower id are left out.
+    pub(crate) first: PinId,
+    pub(crate) limit: usize,
+}
+
+impl Ancestry {
+    pub(crate) fn pins(self, shares: &SharesView<'_>) -> Result<Vec<PinId>, RowError> {
+        let mut budget = FIRST_BUDGET;
+        loop {
+            for walk in [Self::walk_up, Self::walk_down] {
+                if let Some(pins) = walk(self, shares, shares.reads().saturating_add(budget))? {
+                    return Ok(pins);
+                }
+            }
+            budget = budget.saturating_mul(4);
+        }
+    }
+
+    /// `None` if the reads reach `reads_max`.
+    pub(crate) fn walk_up(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
+        let (mut pins, mut met, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![self.vertex]);
+        while let Some(vertex) = ahead.pop() {
+            let Some(referrers) = shares.all_referrers(&vertex, reads_max)? else { return Ok(None) };
+            for referrer in referrers {
+                match referrer {
+                    Referrer::Pin(id) => pins.extend([id]),
+                    Referrer::Parent(parent) => ahead.extend(met.insert(parent).then_some(parent)),
+                }
+            }
+        }
+        Ok(Some(pins.range(self.first..).take(self.limit).copied().collect()))
+    }
+
+    /// `None` if the reads reach `reads_max`.
+    pub(crate) fn walk_down(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
+        let (mut pins, mut barren, mut first) = (Vec::new(), BTreeSet::new(), Some(self.first));
+        while let Some(from) = first {
+            let page = shares.pins(&from, PINS_PER_PAGE + 1)?;
+            first = page.get(PINS_PER_PAGE).map(|(id, _)| *id);
+            for (id, pin) in page.into_iter().take(PINS_PER_PAGE) {
+                if shares.has_referrer(&pin.root, Referrer::Pin(id))?
+                    && self.is_below(shares, pin.root, &mut barren, reads_max)?
+                {
+                    pins.push(id);
+                }
+                if reads_max <= shares.reads() {
+                    return Ok(None);
+                }
+                if pins.len() == self.limit {
+                    return Ok(Some(pins));
+                }
+            }
+        }
+        Ok(Some(pins))
+    }
+
+    /// Whether held vertices lead from `root` to the vertex. `barren` collects the vertices that don't. The answer is
+    /// void if the reads reach `reads_max`.
+    fn is_below(
+        self,
+        shares: &SharesView<'_>,
+        root: Vertex,
+        barren: &mut BTreeSet<Vertex>,
+        reads_max: usize,
+    ) -> Result<bool, RowError> {
+        if root == self.vertex {
+            return Ok(true);
+        }
+        let (mut met, mut ahead) = (BTreeSet::new(), vec![root]);
+        while let Some(vertex) = ahead.pop().filter(|_| shares.reads() < reads_max) {
+            if !barren.contains(&vertex) && shares.share(&vertex)?.is_parent() && met.insert(vertex) {
+                let links = shares.links(&vertex)?;
+                if links.as_slice().contains(&self.vertex) {
+                    return Ok(true);
+                }
+                ahead.extend(links.as_slice().iter().filter(|link| !link.is_raw()));
+            }
+        }
+        barren.extend(met);
+        Ok(false)
+    }
+}
+
+/// The reads of each walk's first turn.
+const FIRST_BUDGET: usize = 1_024;
+
+const PINS_PER_PAGE: usize = 64;

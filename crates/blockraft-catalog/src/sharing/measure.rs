@@ -1,0 +1,240 @@
+//! Measures a pin that has skipped subgraphs, so that each block counts once.
+//!
+//! The size follows from a similar pin, the *base*: the base's size, plus the vertices that only the new pin covers, minus
+//! those that only the base covers. A plain count of the whole graph runs in turns with that count, and ends first if the
+//! base is a poor choice. Both give the same size, so the choice isn't part of the replicated rules.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use blockraft_blocks::Multihash;
+use blockraft_table::table::Table;
+
+use crate::gradual_pin::{GradualPin, Holding, PinPhase, PinSize};
+use crate::moment::RowError;
+use crate::pin_id::PinId;
+use crate::reader::CatalogReader;
+use crate::sharing::share::Referrer;
+use crate::sharing::view::SharesView;
+use crate::vertex::Vertex;
+
+impl<T: Table> CatalogReader<T> {
+    /// The size of a pin that [needs measuring](GradualPin::needs_measuring), for
+    /// [`SetPinSize`](crate::RequestCommand::SetPinSize). `None` for other pins, and as soon as `goes_on` returns false.
+    ///
+    /// Beside a measured pin of a similar graph, the call reads about the difference, and otherwise the whole graph.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn measure_pin(&self, id: &PinId, goes_on: impl Fn() -> bool) -> Result<Option<PinSize>, RowError> {
+        let view = self.view();
+        let shares = SharesView::new(view.as_ref(), self.moment(view.as_ref())?.1);
+        let Some(pin) = shares.pin(id)?.filter(GradualPin::needs_measuring) else { return Ok(None) };
+        race(&shares, pin.root, &goes_on)
+    }
+}
+
+fn race(shares: &SharesView<'_>, root: Vertex, goes_on: &dyn Fn() -> bool) -> Result<Option<PinSize>, RowError> {
+    let mut plain = Count::new(root, None);
+    let mut difference = base_of(shares, root)?.map(|base| Difference::new(root, &base));
+    while goes_on() {
+        let before = shares.reads();
+        match difference.as_mut().map(|difference| difference.go_on(shares, TURN_READS)).transpose()? {
+            Some(Progress::Done(size)) => return Ok(Some(size)),
+            Some(Progress::TooCostly) => difference = None,
+            Some(Progress::GoesOn) | None => {}
+        }
+        if let Progress::Done(size) = plain.go_on(shares, TURN_READS.max(shares.reads() - before))? {
+            return Ok(Some(size));
+        }
+    }
+    Ok(None)
+}
+
+/// The measured pin that covers most of some shared vertices near `root`, the newest among equals.
+fn base_of(shares: &SharesView<'_>, root: Vertex) -> Result<Option<GradualPin>, RowError> {
+    let (mut votes, mut ahead, mut samples) = (BTreeMap::<PinId, usize>::new(), VecDeque::from([root]), 0);
+    while let Some(vertex) = ahead.pop_front().filter(|_| samples < SAMPLES_MAX && shares.reads() < SEARCH_READS_MAX) {
+        let share = shares.share(&vertex)?;
+        if 1 < share.referrers() {
+            samples += 1;
+            recent_pins_above(shares, vertex)?.into_iter().for_each(|id| *votes.entry(id).or_default() += 1);
+        }
+        // The other referrers of the root may be unmeasured too.
+        if share.is_parent() && (share.referrers() == 1 || vertex == root) {
+            ahead.extend(shares.links(&vertex)?.as_slice());
+        }
+    }
+    let mut candidates = BTreeMap::new();
+    for (id, votes) in votes {
+        let base = shares.pin(&id)?.filter(|pin| pin.phase == PinPhase::Complete && pin.holding == Holding::Shared);
+        candidates.extend(base.map(|base| ((base.root == root, votes, id), base)));
+    }
+    Ok(candidates.into_values().next_back())
+}
+
+/// Some pins that cover a vertex, found through the newest referrers.
+fn recent_pins_above(shares: &SharesView<'_>, vertex: Vertex) -> Result<BTreeSet<PinId>, RowError> {
+    let (mut pins, mut ahead, reads_max) = (BTreeSet::new(), vec![vertex], shares.reads() + SAMPLE_READS_MAX);
+    while let Some(vertex) = ahead.pop().filter(|_| shares.reads() < reads_max) {
+        for referrer in shares.referrers(&vertex, SAMPLE_FAR_MAX)? {
+            match referrer {
+                Referrer::Pin(id) => pins.extend([id]),
+                Referrer::Parent(parent) => ahead.push(parent),
+            }
+        }
+    }
+    Ok(pins)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    GoesOn,
+    Done(PinSize),
+    /// A vertex has more ancestors than the base has vertices.
+    TooCostly,
+}
+
+/// Counts the difference between a graph and a base.
+pub(crate) struct Difference {
+    base: PinSize,
+    added: Count,
+    removed: Count,
+}
+
+impl Difference {
+    pub(crate) fn new(root: Vertex, base: &GradualPin) -> Self {
+        let search_reads_max = usize::try_from(base.vertices).unwrap_or(usize::MAX).max(TURN_READS);
+        let only = |root, other| Count::new(root, Some(Graph::below(other, search_reads_max)));
+        Self { base: base.size(), added: only(root, base.root), removed: only(base.root, root) }
+    }
+
+    pub(crate) fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<Progress, RowError> {
+        Ok(match (self.added.go_on(shares, reads)?, self.removed.go_on(shares, reads)?) {
+            (Progress::Done(added), Progress::Done(removed)) => {
+                let sum = |of: fn(PinSize) -> u64| of(self.base).saturating_add(of(added)).saturating_sub(of(removed));
+                Progress::Done(PinSize::new(sum(|size| size.vertices), sum(|size| size.blocks), sum(|size| size.bytes)))
+            }
+            (Progress::TooCostly, _) | (_, Progress::TooCostly) => Progress::TooCostly,
+            _ => Progress::GoesOn,
+        })
+    }
+}
+
+/// Counts the vertices below a whole root that another graph lacks.
+struct Count {
+    other: Option<Graph>,
+    ahead: Vec<Vertex>,
+    /// The counted vertices with several referrers. No other vertex can be met twice.
+    vertices: BTreeSet<Vertex>,
+    /// The counted blocks that may be held under several codecs.
+    twins: BTreeSet<Multihash>,
+    size: PinSize,
+}
+
+impl Count {
+    fn new(root: Vertex, other: Option<Graph>) -> Self {
+        Self { other, ahead: vec![root], vertices: BTreeSet::new(), twins: BTreeSet::new(), size: PinSize::default() }
+    }
+
+    fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<Progress, RowError> {
+        let reads_max = shares.reads().saturating_add(reads);
+        while shares.reads() < reads_max {
+            let Some(vertex) = self.ahead.pop() else { return Ok(Progress::Done(self.size)) };
+            self.visit(shares, vertex)?;
+            if self.other.as_ref().is_some_and(|other| other.has_given_up) {
+                return Ok(Progress::TooCostly);
+            }
+        }
+        Ok(Progress::GoesOn)
+    }
+
+    fn visit(&mut self, shares: &SharesView<'_>, vertex: Vertex) -> Result<(), RowError> {
+        if self.vertices.contains(&vertex) || self.is_in_other(shares, vertex)? {
+            return Ok(());
+        }
+        let share = shares.share(&vertex)?;
+        if 1 < share.referrers() {
+            self.vertices.insert(vertex);
+        }
+        if share.is_parent() {
+            self.ahead.extend(shares.links(&vertex)?.as_slice());
+        }
+        self.size.vertices += 1;
+        let bond = shares.bond(&vertex.multihash)?;
+        let mut is_new_block = true;
+        if bond.may_have_twin() {
+            is_new_block = self.twins.insert(vertex.multihash);
+            for twin in shares.held(vertex.multihash, &bond)? {
+                is_new_block &= !self.is_in_other(shares, twin)?;
+            }
+        }
+        if is_new_block {
+            self.size.blocks += 1;
+            self.size.bytes = self.size.bytes.saturating_add(share.length);
+        }
+        Ok(())
+    }
+
+    fn is_in_other(&mut self, shares: &SharesView<'_>, vertex: Vertex) -> Result<bool, RowError> {
+        self.other.as_mut().map_or(Ok(false), |other| other.contains(shares, vertex))
+    }
+}
+
+/// The vertices below a whole root, as far as searches up the referrers have found them.
+struct Graph {
+    inside: BTreeSet<Vertex>,
+    outside: BTreeSet<Vertex>,
+    search_reads_max: usize,
+    /// Whether a search was cut short, which voids its answer.
+    has_given_up: bool,
+}
+
+impl Graph {
+    fn below(root: Vertex, search_reads_max: usize) -> Self {
+        Self { inside: BTreeSet::from([root]), outside: BTreeSet::new(), search_reads_max, has_given_up: false }
+    }
+
+    fn contains(&mut self, shares: &SharesView<'_>, start: Vertex) -> Result<bool, RowError> {
+        if self.inside.contains(&start) {
+            return Ok(true);
+        }
+        let reads_max = shares.reads().saturating_add(self.search_reads_max);
+        // Each ancestor, with the child through which the search came.
+        let (mut came_from, mut ahead) = (BTreeMap::new(), vec![start]);
+        while let Some(child) = ahead.pop() {
+            let Some(referrers) = shares.all_referrers(&child, reads_max)? else {
+                self.has_given_up = true;
+                return Ok(false);
+            };
+            for referrer in referrers {
+                let Referrer::Parent(mut parent) = referrer else { continue };
+                if parent == start || self.outside.contains(&parent) || came_from.contains_key(&parent) {
+                    continue;
+                }
+                came_from.insert(parent, child);
+                if self.inside.contains(&parent) {
+                    // The siblings along the path are likely to be asked for next.
+                    while let Some(child) = came_from.remove(&parent) {
+                        self.inside.extend(shares.links(&parent)?.as_slice());
+                        parent = child;
+                    }
+                    return Ok(true);
+                }
+                ahead.push(parent);
+            }
+        }
+        self.outside.extend(came_from.into_keys());
+        Ok(false)
+    }
+}
+
+/// The reads of a count before the other count has its turn.
+const TURN_READS: usize = 512;
+
+/// The search for a base ends after so many shared vertices, or reads.
+const SAMPLES_MAX: usize = 8;
+const SEARCH_READS_MAX: usize = 4_096;
+
+/// The reads for the pins above one shared vertex, and the older referrers that are followed from each ancestor.
+const SAMPLE_READS_MAX: usize = 64;
+const SAMPLE_FAR_MAX: usize = 2;

@@ -1,0 +1,107 @@
+//! The record of a vertex that shared pins hold or want.
+
+use blockraft_table::table::View;
+use serde::{Deserialize, Serialize};
+
+use crate::keys::{Keys, Kind};
+use crate::moment::RowError;
+use crate::pin_id::PinId;
+use crate::pin_store::PinStore;
+use crate::record::encode;
+use crate::vertex::Vertex;
+
+/// The state and the referrers of a vertex.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Share {
+    pub(crate) state: ShareState,
+    /// The length of the block, once the vertex is held.
+    pub(crate) length: u64,
+    /// The newest pin whose counts include the vertex.
+    pub(crate) counted_by: Option<PinId>,
+    /// The newest referrers, the newest last.
+    pub(crate) near: Vec<Referrer>,
+    /// The number of further referrers, each of which has a record.
+    pub(crate) far: u64,
+}
+
+/// The order of the variants belongs to the format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ShareState {
+    /// No step has found both block and links yet.
+    #[default]
+    Wanted,
+    /// Held, and without links.
+    Leaf,
+    /// Held, while vertices below may be missing.
+    Open,
+    /// Held together with all vertices below.
+    Whole,
+}
+
+/// A reason to hold a vertex. The order of the variants belongs to the format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Referrer {
+    Pin(PinId),
+    Parent(Vertex),
+}
+
+impl Share {
+    pub(crate) fn is_held(&self) -> bool {
+        self.state != ShareState::Wanted
+    }
+
+    /// Whether a pin has nothing to do below the vertex.
+    pub(crate) const fn is_whole(&self) -> bool {
+        matches!(self.state, ShareState::Leaf | ShareState::Whole)
+    }
+
+    /// Whether the vertex is a referrer of other vertices.
+    pub(crate) const fn is_parent(&self) -> bool {
+        matches!(self.state, ShareState::Open | ShareState::Whole)
+    }
+
+    pub(crate) const fn referrers(&self) -> u64 {
+        self.far.saturating_add(self.near.len() as u64)
+    }
+
+    /// Adds a new referrer. The caller stores the share.
+    pub(crate) fn add(&mut self, store: &mut PinStore, vertex: &Vertex, referrer: Referrer) {
+        if NEAR_MAX <= self.near.len() {
+            let oldest = self.near.remove(0);
+            store.add(Kind::Referrers, oldest.key(store.keys, vertex), encode(&()));
+            self.far += 1;
+        }
+        self.near.push(referrer);
+    }
+
+    /// Removes a referrer, and returns whether the share had that referrer. The caller stores the share.
+    pub(crate) fn remove(
+        &mut self,
+        store: &mut PinStore,
+        view: &dyn View,
+        vertex: &Vertex,
+        referrer: Referrer,
+    ) -> Result<bool, RowError> {
+        if let Some(place) = self.near.iter().position(|near| *near == referrer) {
+            self.near.remove(place);
+            return Ok(true);
+        }
+        let key = referrer.key(store.keys, vertex);
+        let is_far = 0 < self.far && store.has(view, &key)?;
+        if is_far {
+            store.take(Kind::Referrers, key);
+            self.far -= 1;
+        }
+        Ok(is_far)
+    }
+}
+
+impl Referrer {
+    /// The key of a referrer that has no room in the share of `vertex`.
+    pub(crate) fn key(&self, keys: Keys, vertex: &Vertex) -> Vec<u8> {
+        [keys.referrers_of(vertex), encode(self)].concat()
+    }
+}
+
+/// Referrers inside a share: enough for an old version of a graph, its successor, and one more.
+const NEAR_MAX: usize = 3;

@@ -1,0 +1,280 @@
+//! One bounded step of a pin with shared holds: filling, release, or the conversion of private holds.
+//!
+//! A step goes depth first through the vertices that it discovers, and leaves the rest on the frontier. A filling pin
+//! lists the open vertices that it has visited. Once no vertex is wanted, the last steps mark these vertices as whole.
+
+use std::collections::BTreeSet;
+
+use crate::dag::DagRun;
+use crate::gradual_pin::{GradualPin, Holding, Part, PinPhase};
+use crate::keys::Kind;
+use crate::links::Links;
+use crate::moment::RowError;
+use crate::pin::{PinMode, StepLimits};
+use crate::pin_id::PinId;
+use crate::pin_store::PinStore;
+use crate::reach::Sight;
+use crate::record::{DecodeRecordError, encode};
+use crate::sharing::share::{Referrer, Share, ShareState};
+use crate::vertex::Vertex;
+
+/// A step under way.
+pub(crate) struct Step<'run, 'view> {
+    store: &'run mut PinStore,
+    dag: &'run mut DagRun<'view>,
+    id: PinId,
+    pin: &'run mut GradualPin,
+    /// The unused part of the limits.
+    left: StepLimits,
+    /// Discovered vertices that wait for their turn, and aren't on the frontier.
+    stack: Vec<Vertex>,
+    stacked: BTreeSet<Vertex>,
+}
+
+impl<'run, 'view> Step<'run, 'view> {
+    pub(crate) const fn new(
+        store: &'run mut PinStore,
+        dag: &'run mut DagRun<'view>,
+        id: PinId,
+        pin: &'run mut GradualPin,
+        limits: StepLimits,
+    ) -> Self {
+        Self { store, dag, id, pin, left: limits, stack: Vec::new(), stacked: BTreeSet::new() }
+    }
+
+    /// Makes the pin a referrer of its root, before the first step.
+    pub(crate) fn refer_to_root(mut self) -> Result<(), RowError> {
+        let root = self.pin.root;
+        let (mut share, is_new) = self.find_or_new(&root)?;
+        share.add(self.store, &root, Referrer::Pin(self.id));
+        self.save(&root, &share, is_new);
+        Ok(())
+    }
+
+    /// Takes the step. The pin has no work left if its frontier is empty afterwards.
+    pub(crate) fn take(mut self) -> Result<(), RowError> {
+        // A conversion ends before a release begins, since the frontier can serve only one of the two.
+        if self.pin.holding == Holding::Converting {
+            self.walk(Self::convert)?;
+            self.drain_visited(Self::seal)?;
+            if !self.pin.frontier.is_empty() {
+                return Ok(());
+            }
+            self.pin.holding = Holding::Shared;
+        }
+        match self.pin.phase {
+            PinPhase::Filling => self.walk(Self::fill).and_then(|()| self.drain_visited(Self::seal)),
+            PinPhase::Complete => Ok(()),
+            PinPhase::Releasing => {
+                let root = self.pin.root;
+                self.withdraw(&root, Referrer::Pin(self.id))?;
+                self.walk(Self::release)?;
+                self.drain_visited(|_, _| Ok(()))
+            }
+        }
+    }
+
+    /// Examines vertices up to the limits. `examine` returns false for a vertex without block or links.
+    fn walk(&mut self, examine: impl Fn(&mut Self, &Vertex) -> Result<bool, RowError>) -> Result<(), RowError> {
+        let part = self.pin.frontier.begin_step();
+        let mut due = self.next(part)?.into_iter();
+        while 0 < self.left.vertices_max && 0 < self.left.links_max {
+            let (vertex, from) = if let Some(vertex) = self.stack.pop() {
+                self.stacked.remove(&vertex);
+                (vertex, Part::Ahead)
+            } else if let Some(vertex) = due.next() {
+                self.pin.frontier.pass(part, vertex);
+                if part == Part::Ahead {
+                    self.store.unwant(&self.id, &mut self.pin.frontier, part, &vertex);
+                }
+                (vertex, part)
+            } else {
+                break;
+            };
+            self.left.vertices_max -= 1;
+            let is_done = examine(self, &vertex)?;
+            let frontier = &mut self.pin.frontier;
+            frontier.missed = match is_done {
+                true => 0,
+                false => frontier.missed + u64::from(from == Part::Lacking || frontier.is_round_over()),
+            };
+            match (is_done, from) {
+                (true, Part::Lacking) => self.store.unwant(&self.id, frontier, Part::Lacking, &vertex),
+                (false, Part::Ahead) => self.store.want(&self.id, frontier, Part::Lacking, &vertex),
+                _ => {}
+            }
+        }
+        self.stacked.clear();
+        for vertex in self.stack.drain(..) {
+            self.store.want(&self.id, &mut self.pin.frontier, Part::Ahead, &vertex);
+        }
+        Ok(())
+    }
+
+    /// Takes visited vertices from the frontier, once no vertex is wanted.
+    fn drain_visited(&mut self, each: impl Fn(&mut Self, &Vertex) -> Result<(), RowError>) -> Result<(), RowError> {
+        if self.pin.frontier.wanted() == 0 {
+            for vertex in self.next(Part::Visited)? {
+                self.left.vertices_max -= 1;
+                self.pin.frontier.pass(Part::Visited, vertex);
+                self.store.unwant(&self.id, &mut self.pin.frontier, Part::Visited, &vertex);
+                each(self, &vertex)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn seal(&mut self, vertex: &Vertex) -> Result<(), RowError> {
+        let share = self.find(vertex)?.ok_or_else(contradiction)?;
+        self.save(vertex, &Share { state: ShareState::Whole, ..share }, false);
+        Ok(())
+    }
+
+    fn fill(&mut self, vertex: &Vertex) -> Result<bool, RowError> {
+        let mut share = self.find(vertex)?.ok_or_else(contradiction)?;
+        let links = if share.is_whole() { Some(Links::default()) } else { self.follow(vertex)? };
+        let Some(links) = links else { return Ok(false) };
+        let referrer = self.hold(vertex, &mut share, &links)?;
+        self.count(vertex, &mut share)?;
+        self.save(vertex, &share, false);
+        for link in links.as_slice() {
+            let (mut below, is_new) = self.find_or_new(link)?;
+            referrer.into_iter().for_each(|referrer| below.add(self.store, link, referrer));
+            if below.is_whole() {
+                self.count(link, &mut below)?;
+            } else {
+                // Each vertex on the frontier of a filling pin has a share.
+                self.discover(link, if is_new { &[] } else { &[Part::Visited, Part::Ahead, Part::Lacking] })?;
+            }
+            self.save(link, &below, is_new);
+        }
+        Ok(true)
+    }
+
+    /// Replaces a private hold of a complete pin. The counts of the pin stay.
+    fn convert(&mut self, vertex: &Vertex) -> Result<bool, RowError> {
+        let mut share = self.find(vertex)?.ok_or_else(contradiction)?;
+        let links = self.follow(vertex)?.ok_or_else(contradiction)?;
+        let referrer = self.hold(vertex, &mut share, &links)?;
+        self.save(vertex, &share, false);
+        self.store.drop_hold(self.dag, &self.id, vertex)?;
+        for link in links.as_slice() {
+            if let Some(referrer) = referrer {
+                let (mut below, is_new) = self.find_or_new(link)?;
+                below.add(self.store, link, referrer);
+                self.save(link, &below, is_new);
+            }
+            if self.store.holds(self.dag.view(), &self.id, link)? {
+                self.discover(link, &[Part::Ahead])?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Gives a vertex back, unless the vertex has a referrer: another pin may have come since the last step.
+    fn release(&mut self, vertex: &Vertex) -> Result<bool, RowError> {
+        let Some(share) = self.find(vertex)?.filter(|orphan| orphan.referrers() == 0) else { return Ok(true) };
+        self.store.take(Kind::Shares, self.store.keys.share(vertex));
+        if share.is_parent() {
+            for link in self.follow(vertex)?.ok_or_else(contradiction)?.as_slice() {
+                self.withdraw(link, Referrer::Parent(*vertex))?;
+            }
+        }
+        if share.is_held() {
+            let length = self.dag.give_back(vertex.multihash)?;
+            self.pin.vertices = self.pin.vertices.saturating_sub(1);
+            self.pin.blocks = self.pin.blocks.saturating_sub(1);
+            self.pin.bytes = self.pin.bytes.saturating_sub(length);
+        }
+        Ok(true)
+    }
+
+    /// Removes a referrer, if present. The pin that removes the last referrer gives the vertex back.
+    fn withdraw(&mut self, vertex: &Vertex, referrer: Referrer) -> Result<(), RowError> {
+        if let Some(mut share) = self.find(vertex)?
+            && share.remove(self.store, self.dag.view(), vertex, referrer)?
+        {
+            self.save(vertex, &share, false);
+            if share.referrers() == 0 {
+                self.discover(vertex, &[Part::Ahead, Part::Lacking])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Holds a vertex, and lists an open vertex as visited. Returns the referrer to add to the links, unless the vertex
+    /// was held before.
+    fn hold(&mut self, vertex: &Vertex, share: &mut Share, links: &Links) -> Result<Option<Referrer>, RowError> {
+        let is_first = !share.is_held();
+        if is_first {
+            share.length = self.dag.hold(vertex.multihash)?;
+            share.state = if links.as_slice().is_empty() { ShareState::Leaf } else { ShareState::Open };
+        }
+        if share.state == ShareState::Open {
+            self.store.want(&self.id, &mut self.pin.frontier, Part::Visited, vertex);
+        }
+        Ok(is_first.then_some(Referrer::Parent(*vertex)))
+    }
+
+    /// Adds a held vertex to the counts of the pin, and notices when the counts stop being exact: the pin skips the
+    /// vertices below, a newer pin has replaced the mark, or the pin may have counted the block under another codec.
+    fn count(&mut self, vertex: &Vertex, share: &mut Share) -> Result<(), RowError> {
+        let mark = Some(self.id);
+        if share.counted_by == mark {
+            return Ok(());
+        }
+        if self.pin.holding == Holding::Shared
+            && (share.state == ShareState::Whole || mark < share.counted_by || self.dag.may_have_twin(vertex)?)
+        {
+            self.pin.holding = Holding::Unmeasured;
+        }
+        share.counted_by = share.counted_by.max(mark);
+        self.pin.vertices += 1;
+        self.pin.blocks += 1;
+        self.pin.bytes = self.pin.bytes.saturating_add(share.length);
+        Ok(())
+    }
+
+    /// Puts a vertex on the stack, unless the vertex is there already or in one of `parts`.
+    fn discover(&mut self, vertex: &Vertex, parts: &[Part]) -> Result<(), RowError> {
+        for &part in parts {
+            if 0 < self.pin.frontier.count(part) && self.store.is_wanted(self.dag.view(), &self.id, part, vertex)? {
+                return Ok(());
+            }
+        }
+        if self.stacked.insert(*vertex) {
+            self.stack.push(*vertex);
+        }
+        Ok(())
+    }
+
+    /// The links of a vertex, charged to the step; `None` if block or links are missing.
+    fn follow(&mut self, vertex: &Vertex) -> Result<Option<Links>, RowError> {
+        let Sight::Known(links) = self.dag.sight(vertex, PinMode::Recursive)? else { return Ok(None) };
+        self.left.links_max = self.left.links_max.saturating_sub(links.as_slice().len());
+        Ok(Some(links))
+    }
+
+    fn next(&self, part: Part) -> Result<Vec<Vertex>, RowError> {
+        self.store.next(self.dag.view(), &self.id, &self.pin.frontier, part, self.left.vertices_max)
+    }
+
+    fn find(&self, vertex: &Vertex) -> Result<Option<Share>, RowError> {
+        self.store.record(self.dag.view(), &self.store.keys.share(vertex))
+    }
+
+    /// The share of a vertex, and whether the share is new.
+    fn find_or_new(&self, vertex: &Vertex) -> Result<(Share, bool), RowError> {
+        Ok(self.find(vertex)?.map_or_else(|| (Share::default(), true), |share| (share, false)))
+    }
+
+    fn save(&mut self, vertex: &Vertex, share: &Share, is_new: bool) {
+        let (key, record) = (self.store.keys.share(vertex), encode(share));
+        if is_new { self.store.add(Kind::Shares, key, record) } else { self.store.records.set(key, record) }
+    }
+}
+
+/// The error for records that break an invariant of shared holds.
+const fn contradiction() -> RowError {
+    RowError::Pin { source: DecodeRecordError::Pin }
+}

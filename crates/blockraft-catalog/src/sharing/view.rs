@@ -1,0 +1,108 @@
+//! Reads shares, referrers and links from one view of the table, and counts the cost.
+
+use core::cell::Cell;
+
+use blockraft_blocks::{Codec, Multihash};
+use blockraft_table::table::View;
+
+use crate::bond::Bond;
+use crate::gradual_pin::GradualPin;
+use crate::keys::{Keys, Kind};
+use crate::links::Links;
+use crate::moment::{RowError, bond_in, links_in, pin_in, record_in, scan};
+use crate::overlay::after_prefix;
+use crate::pin_id::PinId;
+use crate::record::decode;
+use crate::sharing::share::{Referrer, Share};
+use crate::vertex::Vertex;
+
+/// The shared holds at one moment.
+pub(crate) struct SharesView<'a> {
+    view: &'a dyn View,
+    keys: Keys,
+    reads: Cell<usize>,
+}
+
+impl<'a> SharesView<'a> {
+    pub(crate) const fn new(view: &'a dyn View, keys: Keys) -> Self {
+        Self { view, keys, reads: Cell::new(0) }
+    }
+
+    /// The number of records read so far. A long list of links counts as several records.
+    pub(crate) const fn reads(&self) -> usize {
+        self.reads.get()
+    }
+
+    /// The share of a vertex; an empty share if none is recorded.
+    pub(crate) fn share(&self, vertex: &Vertex) -> Result<Share, RowError> {
+        self.charge(1);
+        Ok(record_in(self.view, &self.keys.share(vertex))?.unwrap_or_default())
+    }
+
+    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<Bond, RowError> {
+        self.charge(1);
+        Ok(bond_in(self.view, self.keys, multihash)?.unwrap_or_default())
+    }
+
+    pub(crate) fn pin(&self, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+        self.charge(1);
+        pin_in(self.view, self.keys, id)
+    }
+
+    /// At most `limit` pins, from the id `first` on.
+    pub(crate) fn pins(&self, first: &PinId, limit: usize) -> Result<Vec<(PinId, GradualPin)>, RowError> {
+        let pairs = scan(self.view, &self.keys.pin(first), &self.keys.end(Kind::Pins), limit)?;
+        self.charge(1 + pairs.len());
+        let pins = pairs.iter().map(|(key, record)| Ok((self.keys.pin_id(key)?, GradualPin::decode(record)?)));
+        pins.collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+    }
+
+    pub(crate) fn links(&self, vertex: &Vertex) -> Result<Links, RowError> {
+        let links = links_in(self.view, self.keys, vertex)?.unwrap_or_default();
+        self.charge(1 + links.as_slice().len() / LINKS_PER_READ);
+        Ok(links)
+    }
+
+    /// The held vertices of a block with this bond.
+    pub(crate) fn held(&self, multihash: Multihash, bond: &Bond) -> Result<Vec<Vertex>, RowError> {
+        let mut held = Vec::new();
+        for &codec in [Codec::RAW].iter().chain(&bond.linked) {
+            let vertex = Vertex { multihash, codec };
+            held.extend(self.share(&vertex)?.is_held().then_some(vertex));
+        }
+        Ok(held)
+    }
+
+    /// At most `far_max` referrers from outside the share, and then the referrers inside, the newest last.
+    pub(crate) fn referrers(&self, vertex: &Vertex, far_max: usize) -> Result<Vec<Referrer>, RowError> {
+        let Share { near, far, .. } = self.share(vertex)?;
+        let limit = far_max.min(far.try_into().unwrap_or(usize::MAX));
+        if limit == 0 {
+            return Ok(near);
+        }
+        let first = self.keys.referrers_of(vertex);
+        let pairs = scan(self.view, &first, &after_prefix(first.clone()), limit)?;
+        self.charge(pairs.len());
+        let far = pairs.iter().map(|(key, _)| decode(key.get(first.len()..).unwrap_or_default()));
+        far.chain(near.into_iter().map(Ok)).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+    }
+
+    /// All referrers of a vertex; `None` if the [reads](Self::reads) reach `reads_max`.
+    pub(crate) fn all_referrers(&self, vertex: &Vertex, reads_max: usize) -> Result<Option<Vec<Referrer>>, RowError> {
+        let referrers = self.referrers(vertex, reads_max.saturating_sub(self.reads()))?;
+        Ok(Some(referrers).filter(|_| self.reads() < reads_max))
+    }
+
+    pub(crate) fn has_referrer(&self, vertex: &Vertex, referrer: Referrer) -> Result<bool, RowError> {
+        let Share { near, far, .. } = self.share(vertex)?;
+        Ok(near.contains(&referrer)
+            || (0 < far && record_in::<()>(self.view, &referrer.key(self.keys, vertex))?.is_some()))
+    }
+
+    fn charge(&self, reads: usize) {
+        self.reads.set(self.reads().saturating_add(reads));
+    }
+}
+
+/// Decoding so many links costs about as much as a look-up.
+const LINKS_PER_READ: usize = 32;

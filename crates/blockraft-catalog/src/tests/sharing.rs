@@ -1,0 +1,184 @@
+//! The costs and the format of shared holds.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use blockraft_table::memory::MemoryTable;
+
+use super::golden::{hex, lines};
+use super::gradual::{basic, graph, leaf, link, node, open_pin, pin_id, settle};
+use super::gradual_costs::{Counted, two_floors};
+use super::history::{GENESIS, GROUP, Log, delete, image, name, open, put};
+use crate::RequestCommand::{AddPin, ConvertPin, SetPinSize};
+use crate::{
+    Catalog, GradualPin, GraphCommand, GraphOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode, PinRoot, PinSize,
+    StepLimits, Vertex,
+};
+
+pub(super) fn add_pin(root: Vertex, name: &str) -> GraphCommand {
+    let name = Label::new(name).unwrap();
+    GraphCommand::Request(AddPin(NewPin::new(PinRoot::any(root), PinMode::Recursive, name, Notes::default())))
+}
+
+struct Scene {
+    catalog: Catalog<Counted>,
+    log: Log,
+    rows: Arc<AtomicUsize>,
+}
+
+impl Scene {
+    /// The root 0 above the nodes 1 to 10, each with so many leaves.
+    fn with_tree(leaves: u64) -> Self {
+        let table = Counted::default();
+        let rows = Arc::clone(&table.rows);
+        let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+        two_floors(&mut catalog, &mut log, 10, leaves);
+        Self { catalog, log, rows }
+    }
+
+    fn ask(&mut self, command: GraphCommand) -> GraphOutcome {
+        graph(&mut self.catalog, &mut self.log, command)
+    }
+
+    /// Stores a root above the nodes 1 to 10 and a leaf of its own.
+    fn version(&mut self, number: u64) -> Vertex {
+        let root = VERSIONS + 2 * number;
+        let links = link(node(root), (1..=10).map(node).chain([leaf(root + 1)]));
+        self.catalog.apply(&self.log.commands([put(root), put(root + 1), links])).unwrap();
+        node(root)
+    }
+
+    /// Completes and measures a pin, as a node does.
+    fn pin(&mut self, command: GraphCommand) -> PinId {
+        let GraphOutcome::PinOpened { pin } = self.ask(command) else { panic!("refused") };
+        assert_eq!(settle(&mut self.catalog, &mut self.log, pin), Some(GraphOutcome::PinComplete));
+        if let Some(size) = self.catalog.reader().measure_pin(&pin, || true).unwrap() {
+            self.ask(GraphCommand::Request(SetPinSize { pin, size }));
+        }
+        pin
+    }
+
+    fn release(&mut self, pin: PinId) {
+        self.ask(GraphCommand::ReleasePin { pin });
+        assert_eq!(settle(&mut self.catalog, &mut self.log, pin), Some(GraphOutcome::PinReleased));
+    }
+
+    fn record(&self, pin: PinId) -> GradualPin {
+        self.catalog.reader().gradual_pin(&pin).unwrap().value.unwrap()
+    }
+
+    /// The rows that were read or written since the last call.
+    fn cost(&self) -> usize {
+        self.rows.swap(0, Ordering::Relaxed)
+    }
+}
+
+/// The costs of the second version's pin, and of the first version's release.
+fn update_costs(leaves: u64, first_pin: impl Fn(&mut Scene, Vertex) -> PinId) -> (usize, usize) {
+    let mut scene = Scene::with_tree(leaves);
+    let (first, second) = (scene.version(0), scene.version(1));
+    let old = first_pin(&mut scene, first);
+    let before = scene.record(old);
+    scene.cost();
+    let new = scene.pin(add_pin(second, ""));
+    let pinning = scene.cost();
+    scene.release(old);
+    let releasing = scene.cost();
+    // Root and leaf are each two bytes longer.
+    assert_eq!(scene.record(new).size(), PinSize::new(12 + 10 * leaves, 12 + 10 * leaves, before.bytes + 4));
+    let deleted = [VERSIONS + 1, 11 + leaves].map(|block| basic(&mut scene.catalog, &mut scene.log, delete(block)));
+    assert_eq!(deleted, [Outcome::Deleted, Outcome::HeldByPin]);
+    (pinning, releasing)
+}
+
+fn private_pin(scene: &mut Scene, root: Vertex) -> PinId {
+    scene.pin(open_pin(root, PinMode::Recursive, ""))
+}
+
+#[test]
+fn a_new_version_and_the_release_of_the_old_one_cost_the_same_in_any_tree() {
+    let shared_pin = |scene: &mut Scene, root| scene.pin(add_pin(root, ""));
+    assert_eq!(update_costs(5, shared_pin), update_costs(500, shared_pin));
+    // The control: private holds share nothing.
+    assert!(10 * update_costs(5, private_pin).0 < update_costs(500, private_pin).0);
+}
+
+#[test]
+fn a_converted_pin_shares_its_graph() {
+    let converted_pin = |scene: &mut Scene, root| {
+        let pin = private_pin(scene, root);
+        while scene.ask(GraphCommand::Request(ConvertPin(pin))) != GraphOutcome::PinComplete {}
+        pin
+    };
+    assert_eq!(update_costs(5, converted_pin), update_costs(500, converted_pin));
+}
+
+#[test]
+fn a_subgraph_is_measured_without_a_walk_of_the_pin_above() {
+    let cost = |leaves| {
+        let mut scene = Scene::with_tree(leaves);
+        let (small, root) = (node(VERSIONS), node(VERSIONS + 1));
+        let commands = [put(VERSIONS), put(VERSIONS + 1), link(small, [leaf(0)]), link(root, [small, node(0)])];
+        scene.catalog.apply(&scene.log.commands(commands)).unwrap();
+        scene.pin(add_pin(root, ""));
+        scene.cost();
+        let pin = scene.pin(add_pin(small, ""));
+        assert_eq!(scene.record(pin).blocks, 2);
+        scene.cost()
+    };
+    assert!(cost(1_000) < 2 * cost(100));
+}
+
+#[test]
+fn a_page_of_the_pins_above_a_popular_block_costs_the_same_with_more_pins() {
+    let cost = |versions| {
+        let mut scene = Scene::with_tree(1);
+        let pin = |number| {
+            let root = scene.version(number);
+            let GraphOutcome::PinOpened { pin } = scene.ask(add_pin(root, "")) else { panic!("refused") };
+            assert_eq!(scene.ask(GraphCommand::AdvancePin { pin }), GraphOutcome::PinComplete);
+            scene.catalog.flusher().flush().unwrap();
+            pin
+        };
+        let pins: Vec<PinId> = (0..versions).map(pin).collect();
+        scene.cost();
+        let cover = scene.catalog.reader().cover(&name(12), Some(pins[99]), 10).unwrap().value;
+        assert_eq!((cover.gradual.len(), cover.next), (10, Some(pins[109])));
+        scene.cost()
+    };
+    assert!(cost(1_500) <= cost(600) + 2);
+}
+
+#[test]
+fn each_step_is_bounded() {
+    let mut scene = Scene::with_tree(30);
+    scene.catalog.limit_steps(StepLimits { vertices_max: 4, links_max: 10 });
+    let GraphOutcome::PinOpened { pin } = scene.ask(add_pin(node(0), "")) else { panic!("refused") };
+    for end in [GraphOutcome::PinComplete, GraphOutcome::PinReleased] {
+        scene.cost();
+        while scene.ask(GraphCommand::AdvancePin { pin }) != end {
+            // For each vertex 13 rows and for each link 5.
+            assert!(scene.cost() <= 20 + 4 * 13 + 30 * 5);
+        }
+        scene.ask(GraphCommand::ReleasePin { pin });
+    }
+}
+
+#[test]
+fn shared_holds_are_written_as_ever() {
+    let (table, mut log) = (MemoryTable::new(), Log::new());
+    let mut catalog = open(&table);
+    let links = [link(node(1), [node(2), leaf(4)]), link(node(2), [leaf(3)])];
+    catalog.apply(&log.commands([1, 2, 3].map(put).into_iter().chain(links))).unwrap();
+    let commands = ["a", "b", "c"].map(|name| add_pin(node(2), name)).into_iter().chain([add_pin(node(1), "")]);
+    let steps = (0..4).map(|number| GraphCommand::AdvancePin { pin: pin_id(2, number) });
+    let chores = [SetPinSize { pin: pin_id(2, 1), size: PinSize::new(2, 2, 205) }, ConvertPin(pin_id(2, 0))];
+    let entry = log.any(commands.chain(steps).chain(chores.map(GraphCommand::Request)));
+    catalog.apply(&entry).unwrap();
+    let written = [hex(&entry.body), lines(&table).join("\n")].join("\n");
+    assert_eq!(written, include_str!("golden/sharing.hex").trim_end());
+    assert_eq!(image(&open(&table)), image(&catalog));
+}
+
+/// The first block that no tree has.
+const VERSIONS: u64 = 100_000;

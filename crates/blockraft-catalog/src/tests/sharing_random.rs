@@ -1,0 +1,178 @@
+//! Shared and private pins in random graphs, with interleaved steps, against walks of the whole graph.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Codec;
+use blockraft_table::memory::MemoryTable;
+use proptest::prelude::*;
+
+use super::gradual::{carry_out, link, open_pin, pin_id, settle};
+use super::history::{Log, delete, image, name, open, pin_records, put, vertex};
+use super::sharing::add_pin;
+use super::snapshot::take_over;
+use crate::RequestCommand::{ConvertPin, SetPinSize};
+use crate::gradual_pin::Holding;
+use crate::sharing::ancestry::Ancestry;
+use crate::sharing::measure::{Difference, Progress};
+use crate::sharing::view::SharesView;
+use crate::{
+    AnyRequest, Catalog, Command, GradualPin, GraphCommand, GraphOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
+    StepLimits, Vertex,
+};
+
+const BLOCKS: u64 = 10;
+
+/// The commands that store a block. Links lead to higher blocks, some of them under two codecs.
+fn store(block: u64, shape: &[u32]) -> [Command; 2] {
+    let below = (block + 1..BLOCKS).flat_map(|below| {
+        let codecs: &[Codec] = match (shape[block as usize] >> (3 * below)) % 8 {
+            0 | 1 => &[Codec::DAG_PB],
+            2 if below % 3 == 0 => &[Codec::RAW, Codec::DAG_PB],
+            3 if 6 < below => &[Codec::RAW],
+            _ => &[],
+        };
+        codecs.iter().map(move |codec| vertex(below, *codec))
+    });
+    [put(block), link(vertex(block, Codec::DAG_PB), below)]
+}
+
+fn pins(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, GradualPin> {
+    let listed = catalog.reader().pins(None, 1_000).unwrap().value.items.into_iter();
+    listed.filter_map(|pin| if let ListedPin::Gradual { id, pin } = pin { Some((id, *pin)) } else { None }).collect()
+}
+
+fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<MemoryTable>) -> Vec<AnyRequest> {
+    let (block, pins) = (u64::from(first) % BLOCKS, pins(catalog));
+    let (root, name) = (vertex(block / 2, Codec::DAG_PB), (second % 4).to_string());
+    let command = match (kind % 32, pins.keys().nth(usize::from(first) % pins.len().max(1)).copied()) {
+        (0..2, _) => return store(block, shape).map(Into::into).into(),
+        (2, _) => return vec![delete(block).into()],
+        (3, _) => open_pin(root, if second < 30 { PinMode::Direct } else { PinMode::Recursive }, &name),
+        (4..7, _) | (_, None) => add_pin(root, &name),
+        (7..10, Some(pin)) => GraphCommand::ReleasePin { pin },
+        (10..14, Some(pin)) => GraphCommand::Request(ConvertPin(pin)),
+        (_, Some(pin)) => match catalog.reader().measure_pin(&pin, || true).unwrap() {
+            Some(size) => GraphCommand::Request(SetPinSize { pin, size }),
+            None => GraphCommand::AdvancePin { pin },
+        },
+    };
+    vec![command.into()]
+}
+
+/// The present vertices that a pin should hold, and the absent ones.
+fn reach(catalog: &Catalog<MemoryTable>, pin: &GradualPin) -> (BTreeSet<Vertex>, BTreeSet<Vertex>) {
+    let (mut found, mut absent, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![pin.root]);
+    while let Some(vertex) = ahead.pop() {
+        if catalog.reader().visible(&vertex.multihash).unwrap().value.is_none() {
+            absent.insert(vertex);
+        } else if found.insert(vertex) && pin.mode == PinMode::Recursive {
+            ahead.extend(catalog.reader().links(&vertex).unwrap().value.unwrap_or_default().as_slice());
+        }
+    }
+    (found, absent)
+}
+
+fn size_of(vertices: &BTreeSet<Vertex>) -> PinSize {
+    let blocks = (0..BLOCKS).filter(|block| vertices.iter().any(|vertex| vertex.multihash == name(*block)));
+    PinSize::new(vertices.len() as u64, blocks.clone().count() as u64, blocks.map(|block| 100 + block).sum())
+}
+
+/// What each pin holds, read in small pages.
+fn holds(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, BTreeSet<Vertex>> {
+    let (mut holds, reader) = (BTreeMap::<PinId, BTreeSet<Vertex>>::new(), catalog.reader());
+    for block in 0..BLOCKS {
+        assert_eq!(reader.cover(&name(block), None, 1_000).unwrap().value.untraced, 0);
+        let mut after = None;
+        loop {
+            let page = reader.holders(&name(block), after, 3).unwrap().value;
+            for (id, codec) in page.items {
+                assert!(holds.entry(id).or_default().insert(vertex(block, codec)));
+                assert!(reader.bond(&name(block)).unwrap().value.unwrap().is_held());
+            }
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+    }
+    holds
+}
+
+fn check(catalog: &Catalog<MemoryTable>) {
+    let (pins, mut holds, reader) = (pins(catalog), holds(catalog), catalog.reader());
+    let view = reader.view();
+    let shares = SharesView::new(view.as_ref(), reader.moment(view.as_ref()).unwrap().1);
+    for (id, pin) in &pins {
+        let ((found, absent), held) = (reach(catalog, pin), holds.remove(id).unwrap_or_default());
+        assert!(pin.phase == PinPhase::Releasing || held.is_subset(&found));
+        if pin.phase == PinPhase::Complete {
+            assert_eq!((&held, absent.len(), pin.wanted()), (&found, 0, 0));
+            assert_eq!(reader.measure_pin(id, || true).unwrap().unwrap_or(pin.size()), size_of(&found));
+        }
+        let is_base = |base: &&GradualPin| (base.phase, base.holding) == (PinPhase::Complete, Holding::Shared);
+        for base in pins.values().filter(|base| pin.needs_measuring() && is_base(base)) {
+            let counted = Difference::new(pin.root, base).go_on(&shares, usize::MAX).unwrap();
+            assert_eq!(counted, Progress::Done(size_of(&found)));
+        }
+    }
+    assert_eq!(holds, BTreeMap::new());
+    for vertex in (0..BLOCKS).flat_map(|block| shares.held(name(block), &shares.bond(&name(block)).unwrap()).unwrap()) {
+        let ancestry = Ancestry { vertex, first: pin_id(9, 0), limit: 3 };
+        assert_eq!(ancestry.walk_up(&shares, usize::MAX).unwrap(), ancestry.walk_down(&shares, usize::MAX).unwrap());
+    }
+}
+
+/// Takes all possible steps. Then exactly the present blocks below the pins are held.
+fn check_at_rest(catalog: &mut Catalog<MemoryTable>, log: &mut Log) {
+    let mut covered = BTreeSet::new();
+    for (id, pin) in pins(catalog) {
+        if settle(catalog, log, id).unwrap() != GraphOutcome::PinReleased {
+            let (found, absent) = reach(catalog, &pin);
+            let lacking = absent.len() as u64;
+            let expected = if lacking == 0 { GraphOutcome::PinComplete } else { GraphOutcome::PinStuck { lacking } };
+            assert_eq!(settle(catalog, log, id), Some(expected));
+            covered.extend(found.iter().map(|vertex| vertex.multihash));
+        }
+    }
+    let is_held = |name: &_| catalog.reader().bond(name).unwrap().value.is_some_and(|bond| bond.is_held());
+    assert_eq!((0..BLOCKS).map(name).filter(is_held).collect::<BTreeSet<_>>(), covered);
+    check(catalog);
+}
+
+proptest! {
+    #[test]
+    fn pins_hold_and_count_exactly_their_graphs(
+        shape in prop::collection::vec(any::<u32>(), BLOCKS as usize),
+        choices in prop::collection::vec(any::<[u8; 3]>(), 1..240),
+        vertices_max in 1..8_usize,
+        links_max in 1..12_usize,
+    ) {
+        let limited = || {
+            let mut catalog = open(&MemoryTable::new());
+            catalog.limit_steps(StepLimits { vertices_max, links_max });
+            catalog
+        };
+        let (mut catalog, mut behind, mut log) = (limited(), limited(), Log::new());
+        let mut entries = vec![log.commands((0..BLOCKS).flat_map(|block| store(block, &shape)))];
+        catalog.apply_many(&entries).unwrap();
+        for (number, choices) in choices.chunks(4).enumerate() {
+            let entry = log.any(choices.iter().flat_map(|choice| requests(*choice, &shape, &catalog)));
+            entries.push(entry.clone());
+            carry_out(&mut catalog, entry);
+            check(&catalog);
+            if number % 7 == 6 {
+                take_over(&mut behind, &catalog);
+                core::mem::swap(&mut behind, &mut catalog);
+            }
+        }
+        let mut at_once = limited();
+        at_once.apply_many(&entries).unwrap();
+        assert_eq!((image(&at_once), pin_records(&at_once)), (image(&catalog), pin_records(&catalog)));
+        check_at_rest(&mut catalog, &mut log);
+        for pin in pins(&catalog).into_keys() {
+            carry_out(&mut catalog, log.any([GraphCommand::ReleasePin { pin }]));
+            check_at_rest(&mut catalog, &mut log);
+        }
+        assert!(pin_records(&catalog).len() <= 1);
+    }
+}

@@ -1,0 +1,166 @@
+//! One gradual pin of the model, and the steps of private holds.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::{Label, Links, Notes, PinMode, PinPhase, PinRoot, Row, StepLimits, Vertex};
+
+/// A gradual pin.
+#[derive(Clone, Debug)]
+pub(crate) struct Pin {
+    pub(crate) request: PinRequest,
+    pub(crate) phase: PinPhase,
+    /// The private holds.
+    pub(crate) held: BTreeSet<Vertex>,
+    pub(crate) terms: Terms,
+    pub(super) is_shared: bool,
+    pub(super) is_converting: bool,
+    /// The vertices with links that a sharing pin has yet to mark as whole.
+    pub(super) visited: Round,
+    /// The vertices that no step has examined yet.
+    pub(super) ahead: Round,
+    /// The vertices that a step found without block or without links.
+    pub(super) lacking: Round,
+    /// How many lacking vertices in a row were examined without success.
+    pub(super) missed: usize,
+}
+
+/// The choices of the client that opened a pin.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PinRequest {
+    pub(crate) root: PinRoot,
+    pub(crate) mode: PinMode,
+    pub(crate) name: Label,
+    pub(crate) notes: Notes,
+}
+
+/// What the requests for a pin have added.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Terms {
+    /// Whether the pin stays after a failed request.
+    pub(crate) waits: bool,
+    /// The root whose direct pins without a name go when the pin is complete.
+    pub(crate) replaces_direct: Option<PinRoot>,
+}
+
+/// A gradual pin as a catalog shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PinPicture {
+    pub(crate) request: PinRequest,
+    pub(crate) phase: PinPhase,
+    pub(crate) held: BTreeSet<Vertex>,
+    /// The numbers of held vertices, blocks and bytes, for a complete pin.
+    pub(crate) counts: Option<(u64, u64, u64)>,
+    /// The numbers of vertices ahead and of lacking vertices.
+    pub(crate) frontier: (u64, u64),
+}
+
+/// Vertices that steps examine in turn.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Round {
+    pub(super) vertices: BTreeSet<Vertex>,
+    /// The vertex examined last.
+    pub(super) last: Option<Vertex>,
+}
+
+impl Pin {
+    /// The frontier.
+    pub(crate) fn wanted(&self) -> impl Iterator<Item = Vertex> {
+        self.ahead.vertices.iter().chain(&self.lacking.vertices).copied()
+    }
+
+    /// The held blocks.
+    pub(crate) fn blocks(&self) -> BTreeSet<Multihash> {
+        self.held.iter().map(|vertex| vertex.multihash).collect()
+    }
+
+    pub(super) fn wants(&self, vertex: &Vertex) -> bool {
+        self.wanted().any(|wanted| wanted == *vertex)
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        0 < self.wanted().count() + self.visited.vertices.len()
+    }
+
+    /// Whether the step examines lacking vertices, and the vertices in their order.
+    pub(super) fn begin_step(&mut self) -> (bool, Vec<Vertex>) {
+        let is_retry = self.ahead.vertices.is_empty();
+        if is_retry && self.has_missed_all() {
+            self.missed = 0;
+        }
+        (is_retry, if is_retry { self.lacking.in_turn() } else { self.ahead.in_turn() })
+    }
+
+    pub(super) fn step(&mut self, limits: StepLimits, below: impl Fn(Vertex, PinMode) -> Option<Links>) {
+        let (is_retry, due) = self.begin_step();
+        let mut followed = 0;
+        for vertex in due.into_iter().take(limits.vertices_max) {
+            if limits.links_max <= followed {
+                break;
+            }
+            let round = if is_retry { &mut self.lacking } else { &mut self.ahead };
+            round.pass(vertex);
+            let links = below(vertex, self.request.mode);
+            if self.phase == PinPhase::Releasing {
+                followed += self.give_back(vertex, links.unwrap_or_default().as_slice());
+            } else if let Some(links) = links {
+                followed += self.hold(vertex, links.as_slice());
+            } else {
+                self.missed += usize::from(is_retry || self.has_missed_all());
+                self.lacking.vertices.insert(vertex);
+            }
+        }
+    }
+
+    /// Returns the number of followed links.
+    pub(super) fn hold(&mut self, vertex: Vertex, links: &[Vertex]) -> usize {
+        self.missed = 0;
+        self.held.insert(vertex);
+        for link in links {
+            if !self.held.contains(link) && !self.lacking.vertices.contains(link) {
+                self.ahead.vertices.insert(*link);
+            }
+        }
+        links.len()
+    }
+
+    /// Returns the number of followed links.
+    pub(super) fn give_back(&mut self, vertex: Vertex, links: &[Vertex]) -> usize {
+        if !self.held.remove(&vertex) {
+            return 0;
+        }
+        self.ahead.vertices.extend(links.iter().copied().filter(|link| self.held.contains(link)));
+        links.len()
+    }
+
+    pub(super) fn has_missed_all(&self) -> bool {
+        self.lacking.vertices.len() <= self.missed
+    }
+
+    pub(super) fn picture(&self, rows: &BTreeMap<Multihash, Row>, held: BTreeSet<Vertex>) -> PinPicture {
+        let blocks: BTreeSet<Multihash> = held.iter().map(|vertex| vertex.multihash).collect();
+        let bytes: u64 = blocks.iter().filter_map(|name| rows.get(name)).map(|row| u64::from(row.length)).sum();
+        PinPicture {
+            request: self.request.clone(),
+            phase: self.phase,
+            counts: (self.phase == PinPhase::Complete).then_some((held.len() as u64, blocks.len() as u64, bytes)),
+            held,
+            frontier: (self.ahead.vertices.len() as u64, self.lacking.vertices.len() as u64),
+        }
+    }
+}
+
+impl Round {
+    pub(super) fn pass(&mut self, vertex: Vertex) {
+        self.vertices.remove(&vertex);
+        self.last = Some(vertex);
+    }
+
+    /// The vertices behind the one examined last, and then the others.
+    pub(super) fn in_turn(&self) -> Vec<Vertex> {
+        let mut vertices: Vec<Vertex> = self.vertices.iter().copied().collect();
+        let passed = vertices.partition_point(|vertex| Some(*vertex) <= self.last);
+        vertices.rotate_left(passed);
+        vertices
+    }
+}

@@ -1,0 +1,120 @@
+//! Shared holds as every replica must have them.
+//!
+//! The model searches all held links, where a catalog records the referrers of each vertex.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_catalog::{Links, PinId, PinPhase, StepLimits, Vertex};
+
+use crate::pins::pin::Pin;
+
+/// The vertices that the sharing pins hold together.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Shares {
+    pub(super) held: BTreeMap<Vertex, Links>,
+    /// The root of each sharing pin, until its release gives the root up.
+    pub(super) roots: BTreeMap<PinId, Vertex>,
+    /// The held vertices that later pins skip.
+    whole: BTreeSet<Vertex>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Work {
+    Fill,
+    Convert,
+    Release,
+}
+
+type Below<'a> = &'a dyn Fn(Vertex) -> Option<Links>;
+
+impl Shares {
+    /// The held vertices that the root of a pin leads to.
+    pub(super) fn of(&self, id: PinId) -> BTreeSet<Vertex> {
+        let (mut found, mut ahead) = (BTreeSet::new(), Vec::from_iter(self.roots.get(&id).copied()));
+        while let Some(vertex) = ahead.pop() {
+            if let Some(links) = self.held.get(&vertex).filter(|_| found.insert(vertex)) {
+                ahead.extend(links.as_slice());
+            }
+        }
+        found
+    }
+
+    pub(super) fn step(&mut self, id: PinId, pin: &mut Pin, mut left: StepLimits, below: Below<'_>) {
+        if pin.is_converting {
+            self.walk(pin, Work::Convert, None, &mut left, below);
+            pin.is_converting = pin.has_work();
+        }
+        if pin.phase == PinPhase::Filling {
+            self.walk(pin, Work::Fill, None, &mut left, below);
+        } else if pin.phase == PinPhase::Releasing && !pin.is_converting {
+            let root = self.roots.remove(&id).filter(|root| !self.is_needed(root) && !pin.wants(root));
+            self.walk(pin, Work::Release, root, &mut left, below);
+        }
+    }
+
+    fn walk(&mut self, pin: &mut Pin, work: Work, first: Option<Vertex>, left: &mut StepLimits, below: Below<'_>) {
+        let (is_retry, due) = pin.begin_step();
+        let (mut due, mut stack) = (due.into_iter(), Vec::from_iter(first));
+        while 0 < left.vertices_max && 0 < left.links_max {
+            let is_due = stack.is_empty();
+            let Some(vertex) = stack.pop().or_else(|| due.next()) else { break };
+            if is_due {
+                let round = if is_retry { &mut pin.lacking } else { &mut pin.ahead };
+                round.pass(vertex);
+            }
+            left.vertices_max -= 1;
+            let Some(links) = self.examine(pin, work, vertex, below) else {
+                pin.missed += usize::from((is_due && is_retry) || pin.has_missed_all());
+                pin.lacking.vertices.insert(vertex);
+                continue;
+            };
+            pin.missed = 0;
+            left.links_max = left.links_max.saturating_sub(links.as_slice().len());
+            for link in links.as_slice() {
+                let is_next = match work {
+                    Work::Fill => !self.whole.contains(link) && !pin.visited.vertices.contains(link),
+                    Work::Convert => pin.held.contains(link),
+                    Work::Release => !self.is_needed(link),
+                };
+                if is_next && !pin.wants(link) && !stack.contains(link) {
+                    stack.push(*link);
+                }
+            }
+        }
+        pin.ahead.vertices.extend(stack);
+        if pin.wanted().count() == 0 {
+            for vertex in pin.visited.in_turn().into_iter().take(left.vertices_max) {
+                left.vertices_max -= 1;
+                pin.visited.pass(vertex);
+                self.whole.extend((work != Work::Release).then_some(vertex));
+            }
+        }
+    }
+
+    /// Holds a vertex or gives it back. Returns the links to follow, or `None` if block or links are missing.
+    fn examine(&mut self, pin: &mut Pin, work: Work, vertex: Vertex, below: Below<'_>) -> Option<Links> {
+        match work {
+            Work::Fill if self.whole.contains(&vertex) => Some(Links::default()),
+            Work::Release if self.is_needed(&vertex) => Some(Links::default()),
+            Work::Release => {
+                self.whole.remove(&vertex);
+                Some(self.held.remove(&vertex).unwrap_or_default())
+            }
+            Work::Fill | Work::Convert => {
+                let links = below(vertex)?;
+                pin.held.remove(&vertex);
+                self.held.insert(vertex, links.clone());
+                if links.as_slice().is_empty() {
+                    self.whole.insert(vertex);
+                } else if !self.whole.contains(&vertex) {
+                    pin.visited.vertices.insert(vertex);
+                }
+                Some(links)
+            }
+        }
+    }
+
+    fn is_needed(&self, vertex: &Vertex) -> bool {
+        self.roots.values().chain(self.held.values().flat_map(Links::as_slice)).any(|needed| needed == vertex)
+    }
+}
