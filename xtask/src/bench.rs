@@ -9,8 +9,10 @@ mod catch_up;
 mod collection;
 mod compare;
 mod floors;
+mod growth;
 mod http;
 mod imports;
+mod jobs;
 mod kind;
 mod leader_kills;
 mod memory;
@@ -24,6 +26,7 @@ mod samples;
 mod site;
 mod stage;
 mod stall;
+mod svg;
 mod timed;
 pub(crate) mod upkeep;
 
@@ -35,9 +38,12 @@ use clap::{Args, ValueEnum};
 
 use crate::bench::compare::Compare;
 use crate::bench::imports::Imports;
+use crate::bench::jobs::Jobs;
 use crate::bench::row::{Row, table};
 use crate::bench::stage::Stage;
+use crate::clients::kubo::{self, Kubo};
 use crate::live::disk;
+use crate::live::network::Network;
 use crate::live::programs::{Choice, Profile, Programs};
 use crate::live::scratch::Scratch;
 use crate::workspace::Workspace;
@@ -49,12 +55,16 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
 
+    /// Draw the parts compare, jobs and growth into this SVG file
+    #[arg(long, value_name = "FILE")]
+    plot: Option<PathBuf>,
+
     /// Measure only these parts, instead of the comparison
     #[arg(long = "only", value_enum, value_name = "PART")]
     only: Vec<Part>,
 
     /// How long each measurement of puts or gets takes, in seconds; in a comparison, at most
-    #[arg(long, default_value_t = 5)]
+    #[arg(long, default_value_t = 5, default_value_if("hosts", "true", "10"))]
     seconds: u64,
 
     /// How often each measurement of puts, gets or a large import is made
@@ -89,7 +99,12 @@ pub(crate) struct Bench {
     #[arg(long, default_value_t = 10_000)]
     connections: u32,
 
-    /// Create the run's folder here instead of in the system's folder for temporary files; it takes up to 30 GB
+    /// How many blocks the node of the part growth holds at the end
+    #[arg(long, default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(10_000..))]
+    growth_blocks: u64,
+
+    /// Create the run's folder here instead of in the system's folder for temporary files; it takes up to 30 GB, and with
+    /// --hosts all that the systems write in their rounds
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 
@@ -105,6 +120,9 @@ pub(crate) struct Bench {
 
     #[command(flatten)]
     imports: Imports,
+
+    #[command(flatten)]
+    jobs: Jobs,
 }
 
 /// A part of the benchmark.
@@ -130,6 +148,17 @@ enum Part {
     Collection,
     /// Gets over the gateway beside the native client, and beside idle and slow connections (only if named)
     Http,
+    /// Adds, imports, pins and gets over Kubo's RPC; with --peers beside Kubo (only if named, or with --hosts)
+    Jobs,
+    /// The speed of puts while a node fills (only if named, or with --hosts)
+    Growth,
+}
+
+impl Part {
+    /// Whether the part compares systems, runs on hosts, and has bars in the plot.
+    const fn compares(self) -> bool {
+        matches!(self, Self::Compare | Self::Jobs | Self::Growth)
+    }
 }
 
 impl Bench {
@@ -137,9 +166,12 @@ impl Bench {
         if self.rafts {
             return rafts::run(workspace);
         }
+        self.check()?;
         let programs = Programs::find_or_build(workspace, &self.choice, Profile::Release)?;
+        let network = self.network()?;
         let scratch = Scratch::claim(self.dir.as_deref(), "bench")?;
         let mut stage = Stage::new(programs, scratch.path());
+        stage.network = network;
         let mut compared = Vec::new();
         let mut rows = Vec::new();
         let mut failed = Vec::new();
@@ -159,19 +191,51 @@ impl Bench {
             let text = serde_json::to_string_pretty(&rows)?;
             fs::write(file, text + "\n").with_context(|| format!("can't write {}", file.display()))?;
         }
+        if let Some(file) = &self.plot {
+            fs::write(file, svg::plot(&rows)).with_context(|| format!("can't write {}", file.display()))?;
+        }
         if !failed.is_empty() {
             bail!("not measured: {}", failed.join("; "));
         }
         Ok(())
     }
 
+    /// Refuses options that the chosen parts would ignore.
+    fn check(&self) -> Result<()> {
+        if self.compare.hosts && !self.only.iter().all(|part| part.compares()) {
+            bail!("--hosts works with the parts compare, jobs and growth: measure other parts without --hosts");
+        }
+        if self.plot.is_some() && !Part::value_variants().iter().any(|part| part.compares() && self.wants(*part)) {
+            bail!("--plot draws the parts compare, jobs and growth: choose one with --only");
+        }
+        Ok(())
+    }
+
+    /// Fetches the other systems before the machine's network is left.
+    fn network(&self) -> Result<Network> {
+        if !self.compare.hosts {
+            return Ok(Network::Loopback);
+        }
+        if self.wants(Part::Compare) {
+            self.compare.fetch()?;
+        }
+        if self.wants(Part::Jobs) {
+            Kubo::install()?.context(kubo::LACKING)?;
+        }
+        Network::enter_hosts()
+    }
+
     /// The comparison is measured if no part is chosen, or if an option asks for a comparison. With a file alone, the
     /// parts from puts to stall are measured: programs read their rows.
     fn wants(&self, part: Part) -> bool {
-        if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
-            return !matches!(part, Part::Compare | Part::Imports | Part::Collection | Part::Http);
+        if self.only.is_empty() && self.compare.hosts {
+            return part.compares();
         }
-        let is_implied = part == Part::Compare && (self.only.is_empty() || self.compare.is_wanted());
+        if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
+            return !part.compares() && !matches!(part, Part::Imports | Part::Collection | Part::Http);
+        }
+        let lacks_part = self.compare.is_wanted() && !self.only.iter().any(|part| part.compares());
+        let is_implied = part == Part::Compare && (self.only.is_empty() || lacks_part || self.compare.is_special());
         is_implied || self.only.contains(&part)
     }
 
@@ -197,6 +261,8 @@ impl Bench {
             }
             Part::Collection => collection::measure(stage, self.seconds, self.repeats, self.collect_rate),
             Part::Http => http::measure(stage, self.seconds, self.repeats, self.connections),
+            Part::Jobs => self.jobs.measure(stage, &self.compare, self.seconds, self.repeats),
+            Part::Growth => growth::measure(stage, &self.compare.releases(&stage.programs)?, self.growth_blocks),
             Part::Stall => match disk::lacking() {
                 None => stall::measure(stage, self.stall_seconds),
                 Some(lacking) => {
@@ -223,6 +289,7 @@ mod tests {
     fn parts(line: &str) -> Option<Vec<Part>> {
         let words = ["bench"].into_iter().chain(line.split_whitespace());
         let Line { bench } = Line::try_parse_from(words).ok()?;
+        bench.check().ok()?;
         Some(Part::value_variants().iter().copied().filter(|part| bench.wants(*part)).collect())
     }
 
@@ -247,6 +314,13 @@ mod tests {
     }
 
     #[test]
+    fn hosts_bring_the_three_comparisons_and_long_rounds() {
+        assert_eq!(parts("--hosts --json rows.json"), Some(vec![Part::Compare, Part::Jobs, Part::Growth]));
+        assert_eq!(parts("--hosts --only jobs --peers"), Some(vec![Part::Jobs]));
+        assert_eq!(Line::parse_from(["bench", "--hosts"]).bench.seconds, 10);
+    }
+
+    #[test]
     fn what_could_not_be_measured_is_refused_at_once() {
         for line in [
             "--minutes 0",
@@ -259,6 +333,10 @@ mod tests {
             "--goals --clients 1",
             "--goals --minutes 5",
             "--only peers",
+            "--hosts --only kills",
+            "--hosts --goals",
+            "--fill-blocks 5",
+            "--only kills --plot a.svg",
         ] {
             assert_eq!(parts(line), None, "{line}");
         }

@@ -9,7 +9,7 @@
 pub(crate) mod kit;
 
 mod client;
-mod kubo;
+pub(crate) mod kubo;
 mod nginx;
 mod options;
 mod relay;

@@ -73,7 +73,7 @@ commands! {
     Demo(demo::Demo),
     Cluster(cluster::Cluster),
     Sim(sim::Sim),
-    Bench(bench::Bench),
+    Bench(Box<bench::Bench>),
     Upkeep(bench::upkeep::Upkeep),
     Lines(lines::Lines),
     Dist(dist::Dist),

@@ -24,7 +24,8 @@ use blockraft_load::target::Target;
 use blockraft_load::verify::VerifyOptions;
 use blockraft_load::workload::WorkloadOptions;
 use blockraft_load::{
-    car, crowd, floors, history, judge, measure, pins, recorded_client, status, store, turnover, verify, workload,
+    car, crowd, dataset, floors, history, judge, measure, pins, recorded_client, status, store, turnover, uploads,
+    verify, workload,
 };
 use clap::{Args, Parser, Subcommand};
 
@@ -156,6 +157,24 @@ enum Command {
         file: PathBuf,
         #[command(flatten)]
         leaves: Leaves,
+    },
+    /// Write a CAR file with a folder of small files, and print the CID of the root
+    Dataset {
+        file: PathBuf,
+        #[command(flatten)]
+        leaves: Leaves,
+        /// Change one file, and write only the blocks that revision 0 lacks
+        #[arg(long, default_value_t = 0)]
+        revision: u32,
+    },
+    /// Upload new files over Kubo's RPC as fast as possible
+    Uploads {
+        /// The `http_api` of a node, or the RPC of Kubo
+        api: SocketAddr,
+        /// `add` or `block/put`
+        command: String,
+        #[command(flatten)]
+        load: LoadArguments,
     },
     /// Set many pins, and time look-ups over HTTP
     Pins {
@@ -353,6 +372,12 @@ impl Cli {
                 file.sync_all()?;
                 Ok(writeln!(io::stdout(), r#"["{root}","{leaf}"]"#)?)
             }
+            Command::Dataset { file, leaves, revision } => {
+                let file = File::create(&file).with_context(|| format!("can't create {}", file.display()))?;
+                let root = dataset::write(&mut BufWriter::new(file), leaves, revision)?;
+                Ok(writeln!(io::stdout(), "{root}")?)
+            }
+            Command::Uploads { api, command, load } => uploads::run(api, &command, load.options()).await,
             Command::Pins { cluster, options } => pins::run(recorded_client::load(&cluster.dir)?, options).await,
             Command::Crowd { manner, address, connections } => crowd::run(address, manner, connections).await,
             Command::Floors { dir, seconds } => floors::run(&dir, Duration::from_secs(seconds)).await,

@@ -54,6 +54,7 @@
 pub mod car;
 pub mod clock;
 pub mod crowd;
+pub mod dataset;
 pub mod disks;
 pub mod etcd;
 pub mod files;
@@ -80,6 +81,7 @@ pub mod store;
 pub mod target;
 pub mod tree;
 pub mod turnover;
+pub mod uploads;
 pub mod verify;
 pub mod workload;
 pub mod writes;

@@ -45,7 +45,7 @@ pub(crate) fn overlapping_blocks(seed: u64, count: usize, bytes: usize) -> Vec<B
     Block::hash_many(HashCode::Sha2_256, starts.map(|start| buffer.slice(start..start + bytes)))
 }
 
-fn content(seed: u64, number: u64, bytes: usize) -> Vec<u8> {
+pub(crate) fn content(seed: u64, number: u64, bytes: usize) -> Vec<u8> {
     let mut content = vec![0; bytes];
     generator(seed ^ number.rotate_left(32), number).fill_bytes(&mut content);
     let name = [seed.to_le_bytes(), number.to_le_bytes()].concat();

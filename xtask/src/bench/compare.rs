@@ -7,7 +7,7 @@ mod contestant;
 mod etcd;
 mod goals;
 mod method;
-mod nodes;
+pub(crate) mod nodes;
 mod pipe;
 mod plan;
 mod plot;
@@ -30,6 +30,7 @@ use crate::bench::compare::rounds::Rounds;
 use crate::bench::compare::score::Compared;
 use crate::bench::kind::Kind;
 use crate::bench::stage::Stage;
+use crate::live::programs::Programs;
 use crate::live::words;
 
 /// The systems, the operations and the time of a comparison.
@@ -40,9 +41,18 @@ pub(crate) struct Compare {
     #[arg(long, conflicts_with_all = ["beside", "minutes", "operations", "block_kib", "block_bytes", "clients"])]
     goals: bool,
 
-    /// Compare with an etcd of three members too; on Debian it is fetched if missing
+    /// Measure the parts compare, jobs and growth under real conditions: servers on hosts of their own with an MTU of 1,500,
+    /// filled stores, rounds of 10 seconds. Compares blocks of 1 and 256 KiB with 1 and 64 clients, unless told otherwise
+    #[arg(long, conflicts_with_all = ["goals", "naive", "minutes"])]
+    pub(crate) hosts: bool,
+
+    /// With --hosts: how many small blocks each system holds before the comparison
+    #[arg(long, default_value_t = 500_000, requires = "hosts", value_parser = clap::value_parser!(u64).range(1..))]
+    fill_blocks: u64,
+
+    /// Compare with an etcd of three members too, and jobs with Kubo; both are fetched if missing
     #[arg(long)]
-    peers: bool,
+    pub(crate) peers: bool,
 
     /// Compare with an older program too: a folder with `blockraft`, or a checkout with its release build
     #[arg(long, value_name = "DIR")]
@@ -62,7 +72,7 @@ pub(crate) struct Compare {
     operations: Vec<Kind>,
 
     /// The lengths of the blocks, in KiB
-    #[arg(long, value_delimiter = ',', default_value = "1,256,1024", value_parser = clap::value_parser!(u64).range(1..=4_096))]
+    #[arg(long, value_delimiter = ',', default_value = "1,256,1024", default_value_if("hosts", "true", "1,256"), value_parser = clap::value_parser!(u64).range(1..=4_096))]
     block_kib: Vec<u64>,
 
     /// The lengths of the blocks in bytes, instead of --block-kib
@@ -70,15 +80,19 @@ pub(crate) struct Compare {
     block_bytes: Vec<u64>,
 
     /// How many clients work at once
-    #[arg(long, value_delimiter = ',', default_value = "1,16,64", value_parser = clap::value_parser!(u32).range(1..=4_096))]
+    #[arg(long, value_delimiter = ',', default_value = "1,16,64", default_value_if("hosts", "true", "1,64"), value_parser = clap::value_parser!(u32).range(1..=4_096))]
     clients: Vec<u32>,
 }
 
 impl Compare {
     /// Whether another system was named, or an option that only comparisons have.
     pub(crate) fn is_wanted(&self) -> bool {
-        let is_special = self.operations != [Kind::Put] || !self.block_bytes.is_empty();
-        self.goals || self.peers || self.naive || is_special || !self.beside.is_empty()
+        self.peers || !self.beside.is_empty() || self.is_special()
+    }
+
+    /// Whether an option was given that neither the jobs nor the growth use.
+    pub(crate) fn is_special(&self) -> bool {
+        self.goals || self.naive || self.operations != [Kind::Put] || !self.block_bytes.is_empty()
     }
 
     /// Measures each contestant `rounds` times in each cell, for at most `seconds_max`, and prints a table for every
@@ -91,6 +105,9 @@ impl Compare {
         let end = Instant::now() + limit;
         let contestants = self.contestants(stage)?;
         let contestants: Vec<&dyn Contestant> = contestants.iter().map(Box::as_ref).collect();
+        if self.hosts {
+            return self.measure_filled(stage, &contestants, seconds_max, rounds);
+        }
         let count = u32::try_from(contestants.len()).context("contestants are few")?;
         let mut plan = Plan::new(self.cells(), count, rounds, seconds_max);
         let seconds = plan.seconds(plan.cells.len(), limit.saturating_sub(SPARE_TIME)).with_context(|| {
@@ -105,7 +122,7 @@ impl Compare {
             words::time(plan.time(plan.cells.len(), seconds)),
             words::time(limit),
         );
-        println!("{}\n", method::words(stage.folder(), rounds));
+        println!("{}\n", method::words(stage, rounds));
         let mut compared = Compared::default();
         let mut all = Vec::new();
         for (number, cell) in plan.cells.clone().into_iter().enumerate() {
@@ -131,6 +148,47 @@ impl Compare {
         Ok(compared)
     }
 
+    /// Fills the contestants once, and measures all cells on the same servers.
+    fn measure_filled(
+        &self,
+        stage: &mut Stage,
+        contestants: &[&dyn Contestant],
+        seconds: u64,
+        rounds: u32,
+    ) -> Result<Compared> {
+        println!(
+            "{}\nRounds of {seconds} s. The stores begin with {} blocks, and keep all blocks.\n",
+            method::words(stage, rounds),
+            self.fill_blocks
+        );
+        let warm_up = Cell { kind: Kind::Put, block_bytes: SMALL_BYTES, clients: 16 };
+        let mut measured =
+            Rounds::begin(stage, contestants, warm_up, rounds::BYTES_MAX, Instant::now() + FILLED_TIME_MAX)?;
+        measured.fill(self.fill_blocks);
+        let mut compared = Compared::default();
+        for cell in self.cells() {
+            measured.move_to(cell);
+            (0..rounds).for_each(|_| measured.measure(seconds));
+            let (scores, failed) = measured.take_scores();
+            println!("{}", score::table(cell, &scores));
+            compared.rows.extend(score::rows(cell, &scores));
+            compared.failed.extend(failed);
+        }
+        measured.end()?;
+        Ok(compared)
+    }
+
+    /// Fetches etcd, if wanted and missing.
+    pub(crate) fn fetch(&self) -> Result<()> {
+        self.peers.then(Etcd::find_or_fetch).transpose().map(drop)
+    }
+
+    /// The current program, and the older ones.
+    pub(crate) fn releases(&self, programs: &Programs) -> Result<Vec<Nodes>> {
+        let older = self.beside.iter().map(|folder| Nodes::beside(folder, programs));
+        [Ok(Nodes::present(programs))].into_iter().chain(older).collect()
+    }
+
     /// Every operation with every length and every number of clients. Operations without payload have a single length.
     fn cells(&self) -> Vec<Cell> {
         let lengths = match self.block_bytes.as_slice() {
@@ -149,8 +207,11 @@ impl Compare {
     /// All contestants, in the order of the tables.
     fn contestants(&self, stage: &Stage) -> Result<Vec<Box<dyn Contestant>>> {
         let programs = &stage.programs;
-        let mut contestants: Vec<Box<dyn Contestant>> =
-            vec![Box::new(Pipe::new(&programs.load)), Box::new(Nodes::present(programs))];
+        let mut contestants: Vec<Box<dyn Contestant>> = vec![Box::new(Nodes::present(programs))];
+        // The receivers of the pipe share a process, and so a host.
+        if !self.hosts {
+            contestants.insert(0, Box::new(Pipe::new(&programs.load)));
+        }
         if self.naive {
             contestants.push(Box::new(Pipe::naive(&programs.load)));
         }
@@ -166,6 +227,8 @@ impl Compare {
 
 /// The length of blocks for deletes and for requests of absent blocks.
 const SMALL_BYTES: u64 = 1 << 10;
+
+const FILLED_TIME_MAX: Duration = Duration::from_secs(12 * 3_600);
 
 /// Unplanned time, in case the last cell takes longer than all cells before.
 const SPARE_TIME: Duration = Duration::from_secs(40);

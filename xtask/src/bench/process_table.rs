@@ -1,10 +1,12 @@
 //! Linux's counters for the nodes' processes: disk writes, memory and processor time.
 
 use std::fs;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
 use crate::live::members::Members;
+use crate::live::wait;
 
 /// Bytes that all nodes together have caused to be written to disks.
 pub(crate) fn written_bytes(members: &Members) -> Result<u64> {
@@ -48,6 +50,19 @@ pub(crate) fn cpu_seconds(id: u32) -> Result<f64> {
     let text = fs::read_to_string(&path).with_context(|| format!("can't read {path}: Linux tells such things"))?;
     let ticks = ticks(&text).with_context(|| format!("{path} tells no processor time"))?;
     Ok(ticks as f64 / TICKS_PER_SECOND)
+}
+
+/// Waits until the processes take less than a fifth of a core, for at most half a minute.
+pub(crate) fn await_idle(ids: &[u32]) -> Result<()> {
+    let spent = || ids.iter().copied().map(cpu_seconds).sum::<Result<f64>>();
+    let (look, end) = (Duration::from_millis(200), Instant::now() + Duration::from_secs(30));
+    loop {
+        let before = spent()?;
+        wait::pause(look);
+        if spent()? - before < look.as_secs_f64() / 5.0 || end <= Instant::now() {
+            return Ok(());
+        }
+    }
 }
 
 /// The time in user mode and in the kernel. The program's name, which may have spaces, ends with the last bracket.

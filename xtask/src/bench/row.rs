@@ -29,6 +29,9 @@ pub(crate) struct Row {
     /// The limit for the value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limit: Option<f64>,
+    /// The work and the system, if the plot has a bar for the row.
+    #[serde(skip)]
+    pub(crate) bar: Option<[String; 2]>,
 }
 
 impl Row {
@@ -57,6 +60,11 @@ impl Row {
         }
     }
 
+    /// Gives the row a bar in the plot.
+    pub(crate) fn drawn(self, work: &str, system: &str) -> Self {
+        Self { bar: Some([work.to_owned(), system.to_owned()]), ..self }
+    }
+
     /// Adds the limit.
     pub(crate) fn within(self, limit: f64) -> Self {
         Self { limit: Some(limit), ..self }
@@ -72,7 +80,7 @@ impl Row {
 pub(crate) fn table(rows: &[Row]) -> String {
     let width = rows.iter().map(|row| row.name.len()).max().unwrap_or(0);
     let mut text = String::new();
-    for Row { name, value, unit, min, max, floor, floor_min, floor_max, ratio, limit } in rows {
+    for Row { name, value, unit, min, max, floor, floor_min, floor_max, ratio, limit, bar: _ } in rows {
         let mut beside = String::new();
         if let (Some(min), Some(max)) = (min, max) {
             beside.push_str(&format!("  {min:.2} to {max:.2}"));

@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use crate::bench::kind::Kind;
+use crate::live::event::value_of;
 use crate::live::load::Run;
 use crate::live::members::Members;
+use crate::live::network::Network;
 use crate::live::node::Lifetime;
 use crate::live::programs::Programs;
 use crate::live::signal;
@@ -20,6 +22,7 @@ use crate::process;
 #[derive(Debug)]
 pub(crate) struct Stage {
     pub(crate) programs: Programs,
+    pub(crate) network: Network,
     folder: PathBuf,
     loads: u64,
 }
@@ -36,7 +39,7 @@ pub(crate) struct PutLoad {
 
 impl Stage {
     pub(crate) fn new(programs: Programs, folder: &Path) -> Self {
-        Self { programs, folder: folder.to_owned(), loads: 0 }
+        Self { programs, network: Network::Loopback, folder: folder.to_owned(), loads: 0 }
     }
 
     /// The folder for temporary files, removed after the run.
@@ -88,6 +91,22 @@ impl Stage {
         self.run_on(target, Kind::Put, load)
     }
 
+    /// Puts so many blocks of [`FILL_BYTES`] with many clients, and returns the blocks per second.
+    pub(crate) fn fill(&mut self, target: &[OsString], blocks: u64) -> Result<f64> {
+        let load = PutLoad {
+            block_bytes: FILL_BYTES,
+            clients: 1_024,
+            seconds: None,
+            bytes_max: Some(blocks.saturating_mul(FILL_BYTES)),
+        };
+        let events = self.put_on(target, load)?.finish(LOAD_TIME_MAX)?;
+        ensure!(
+            value_of(&events, "puts without acknowledgement")? == 0.0,
+            "puts have failed while the store was filled"
+        );
+        value_of(&events, "throughput")
+    }
+
     /// Starts a load of any kind.
     pub(crate) fn run_on(&mut self, target: &[OsString], kind: Kind, load: PutLoad) -> Result<Run> {
         self.loads += 1;
@@ -105,6 +124,9 @@ impl Stage {
         Run::start(&self.programs.load, command, words)
     }
 }
+
+/// The length of the blocks that fill a store.
+pub(crate) const FILL_BYTES: u64 = 128;
 
 /// The name of the CAR file in the folder of the stage.
 pub(crate) const CAR: &str = "graph.car";

@@ -1,4 +1,4 @@
-//! Kubo's own command line, with an empty repository and without a daemon.
+//! Kubo's own command line, with an empty repository.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -8,6 +8,8 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 
 use crate::clients::script;
+use crate::live::network::Network;
+use crate::live::server::Server;
 use crate::{cache, process};
 
 /// The program `ipfs`.
@@ -18,12 +20,12 @@ pub(crate) struct Kubo {
 }
 
 impl Kubo {
-    /// Installs Kubo once per machine, and creates `repository`. `None` without micromamba.
-    pub(crate) fn prepare(repository: &Path) -> Result<Option<Self>> {
+    /// Installs Kubo once per machine, and returns the program. `None` without micromamba.
+    pub(crate) fn install() -> Result<Option<PathBuf>> {
         let _lock = cache::lock("kubo")?;
         let folder = cache::folder()?.join(format!("kubo-{VERSION}"));
-        let kubo = Self { program: folder.join("bin/ipfs"), repository: repository.to_owned() };
-        if !kubo.program.is_file() {
+        let program = folder.join("bin/ipfs");
+        if !program.is_file() {
             if !process::exists("micromamba") {
                 return Ok(None);
             }
@@ -31,8 +33,24 @@ impl Kubo {
             create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"]);
             process::run(create.arg(&folder).arg(format!("kubo={VERSION}")), TIME_MAX)?;
         }
+        Ok(Some(program))
+    }
+
+    /// Installs Kubo, and creates `repository`. `None` without micromamba.
+    pub(crate) fn prepare(repository: &Path) -> Result<Option<Self>> {
+        let Some(program) = Self::install()? else { return Ok(None) };
+        let kubo = Self { program, repository: repository.to_owned() };
         process::capture(kubo.offline().args(["init", "--empty-repo", "--profile=test"]))?;
         Ok(Some(kubo))
+    }
+
+    /// Starts the daemon on the first host, offline, with the RPC at `api`.
+    pub(crate) fn serve(&self, network: Network, api: SocketAddr) -> Result<Server> {
+        let address = format!("/ip4/{}/tcp/{}", api.ip(), api.port());
+        process::capture(self.offline().args(["config", "Addresses.API", &address]))?;
+        process::capture(self.offline().args(["config", "--json", "AutoConf.Enabled", "false"]))?;
+        let mut daemon = self.with_repository(network.command(0, &self.program));
+        Server::start(daemon.args(["daemon", "--offline"]), &self.repository.join("daemon.log"))
     }
 
     /// `ipfs` by itself.
@@ -57,7 +75,10 @@ impl Kubo {
     }
 
     fn command(&self, program: &Path) -> Command {
-        let mut command = Command::new(program);
+        self.with_repository(Command::new(program))
+    }
+
+    fn with_repository(&self, mut command: Command) -> Command {
         command.env("IPFS_PATH", &self.repository).env("IPFS_TELEMETRY", "off");
         command
     }
@@ -74,5 +95,5 @@ pub(crate) fn output(command: Command) -> Result<String> {
 
 pub(crate) const LACKING: &str = "micromamba is needed to install Kubo from conda-forge";
 
-const VERSION: &str = "0.40.1";
+pub(crate) const VERSION: &str = "0.40.1";
 const TIME_MAX: Duration = Duration::from_secs(20 * 60);

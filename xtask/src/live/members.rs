@@ -13,6 +13,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::live::event::{Event, NodeReport};
 use crate::live::load::Loader;
+use crate::live::network::Network;
 use crate::live::node::{Launch, Lifetime, Node};
 use crate::live::programs::Programs;
 use crate::live::wait;
@@ -25,6 +26,7 @@ pub(crate) struct Members {
     old: Option<Old>,
     folder: PathBuf,
     lifetime: Lifetime,
+    network: Network,
     preload: Option<PathBuf>,
     threads: Vec<u16>,
     settings: Option<String>,
@@ -51,9 +53,20 @@ pub(crate) enum Load {
 impl Members {
     /// Forms a cluster of `count` nodes in `folder`, which must not exist yet. The nodes don't run yet.
     pub(crate) fn form(programs: &Programs, folder: &Path, count: usize, lifetime: Lifetime) -> Result<Self> {
+        Self::form_on(Network::Loopback, programs, folder, count, lifetime)
+    }
+
+    /// As [`form`](Self::form), on any network.
+    pub(crate) fn form_on(
+        network: Network,
+        programs: &Programs,
+        folder: &Path,
+        count: usize,
+        lifetime: Lifetime,
+    ) -> Result<Self> {
         let mut init = Command::new(&programs.blockraft);
         init.arg("init").arg("--dir").arg(folder).args(["--nodes", &count.to_string()]);
-        for address in free_addresses(count)? {
+        for address in network.spread(free_addresses(count)?) {
             init.args(["--address", &address.to_string()]);
         }
         process::capture(&mut init).context("can't form a cluster")?;
@@ -64,6 +77,7 @@ impl Members {
             old: None,
             folder: folder.to_owned(),
             lifetime,
+            network,
             preload: None,
             threads: Vec::new(),
             settings: None,
@@ -218,6 +232,7 @@ impl Members {
             preload: self.preload.clone(),
             threads: self.threads.iter().cycle().nth(place).copied(),
             lifetime: self.lifetime,
+            host: (self.network, place),
         };
         let slot = self.nodes.get_mut(place).context("no such node")?;
         if slot.is_none() {

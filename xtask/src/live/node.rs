@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
+use crate::live::network::Network;
 use crate::live::signal::{self, Signal};
 use crate::live::wait;
 
@@ -39,13 +40,15 @@ pub(crate) struct Launch {
     /// The number of threads for tasks; `None` leaves the choice to the node.
     pub(crate) threads: Option<u16>,
     pub(crate) lifetime: Lifetime,
+    /// The network, and the place of the host.
+    pub(crate) host: (Network, usize),
 }
 
 impl Node {
     /// Starts a node, which needs a moment to be ready.
     pub(crate) fn start(launch: &Launch) -> Result<Self> {
         let mut command = match launch.lifetime {
-            Lifetime::Ours => signal::bound_to_parent(&launch.program),
+            Lifetime::Ours => launch.host.0.command(launch.host.1, &launch.program),
             Lifetime::ItsOwn => Command::new(&launch.program),
         };
         command.arg("serve").arg("--data").arg(&launch.data);

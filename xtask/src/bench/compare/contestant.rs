@@ -9,6 +9,7 @@ use std::path::Path;
 use anyhow::Result;
 
 use crate::bench::kind::Kind;
+use crate::live::network::Network;
 
 /// A system with servers that can be started again and again.
 pub(crate) trait Contestant: Debug {
@@ -22,7 +23,7 @@ pub(crate) trait Contestant: Debug {
 
     /// Starts fresh servers that write only to `folder`, which doesn't exist yet. The servers may need time to take
     /// puts.
-    fn start(&self, folder: &Path) -> Result<Box<dyn Servers>>;
+    fn start(&self, folder: &Path, network: Network) -> Result<Box<dyn Servers>>;
 }
 
 /// Running servers, ended when dropped.

@@ -1,11 +1,11 @@
-//! An etcd of three members on loopback, with syncs enabled.
+//! An etcd of three members, with syncs enabled.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -16,7 +16,9 @@ use crate::bench::compare::contestant::{Contestant, Servers};
 use crate::bench::stage::START_TIME_MAX;
 use crate::cache;
 use crate::live::members::free_addresses;
-use crate::live::{signal, wait};
+use crate::live::network::Network;
+use crate::live::server::Server;
+use crate::live::wait;
 use crate::process;
 
 /// A working etcd program.
@@ -31,14 +33,10 @@ pub(crate) struct Etcd {
 /// The running members.
 #[derive(Debug)]
 struct Cluster {
-    members: Vec<Member>,
+    members: Vec<Server>,
     /// The addresses for clients, in the order of the load generator's connections.
     clients: Vec<SocketAddr>,
 }
-
-/// A member, killed when dropped.
-#[derive(Debug)]
-struct Member(Child);
 
 impl Etcd {
     /// Finds etcd, or fetches Debian's package only to unpack it: an installation would start a service.
@@ -70,15 +68,16 @@ impl Contestant for Etcd {
         &self.name
     }
 
-    fn start(&self, folder: &Path) -> Result<Box<dyn Servers>> {
+    fn start(&self, folder: &Path, network: Network) -> Result<Box<dyn Servers>> {
         fs::create_dir(folder).with_context(|| format!("can't create {}", folder.display()))?;
-        let addresses = free_addresses(2 * MEMBERS)?;
+        let addresses = network.spread(free_addresses(2 * MEMBERS)?);
         let (peers, clients) = addresses.split_at(MEMBERS);
         let cluster: Vec<String> = (1..).zip(peers).map(|(number, peer)| format!("{number}=http://{peer}")).collect();
         let members = (1..).zip(peers.iter().zip(clients));
-        let members = members
-            .map(|(number, (peer, client))| self.start_member(folder, number, *peer, *client, &cluster.join(",")));
-        let members = members.collect::<Result<Vec<Member>>>()?;
+        let members = members.map(|(number, (peer, client))| {
+            self.start_member(network, folder, number, *peer, *client, &cluster.join(","))
+        });
+        let members = members.collect::<Result<Vec<Server>>>()?;
         let mut cluster = Cluster { members, clients: clients.to_vec() };
         if self.is_at_leader {
             cluster.seat_client(0)?;
@@ -95,7 +94,7 @@ impl Servers for Cluster {
     }
 
     fn processes(&self) -> Vec<u32> {
-        self.members.iter().map(|Member(child)| child.id()).collect()
+        self.members.iter().map(Server::id).collect()
     }
 
     fn seat_client(&mut self, steps: usize) -> Result<()> {
@@ -118,31 +117,22 @@ fn is_leader(client: SocketAddr) -> io::Result<bool> {
 impl Etcd {
     fn start_member(
         &self,
+        network: Network,
         folder: &Path,
         number: usize,
         peer: SocketAddr,
         client: SocketAddr,
         cluster: &str,
-    ) -> Result<Member> {
+    ) -> Result<Server> {
         let (peer, client) = (format!("http://{peer}"), format!("http://{client}"));
-        let log = File::create(folder.join(format!("{number}.log"))).context("can't create etcd's log")?;
-        let mut command = signal::bound_to_parent(&self.program);
+        let mut command = network.command(number - 1, &self.program);
         command.arg("--name").arg(number.to_string()).arg("--data-dir").arg(folder.join(number.to_string()));
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--initial-cluster", cluster, "--initial-cluster-state", "new"]);
         command.args(["--max-request-bytes", REQUEST_BYTES_MAX, "--quota-backend-bytes", STORE_BYTES_MAX]);
         command.args(["--logger", "zap", "--log-level", "error"]);
-        let child = command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn();
-        Ok(Member(child.context("can't start etcd")?))
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        // An error only means that the process has ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        Server::start(&mut command, &folder.join(format!("{number}.log")))
     }
 }
 

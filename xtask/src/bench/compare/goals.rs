@@ -38,7 +38,7 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64, rounds: u32) -> Result<Co
             Arm::EtcdAtLeader => &etcd_at_leader,
         }
     };
-    println!("{}\n", method::words(stage.folder(), rounds));
+    println!("{}\n", method::words(stage, rounds));
     let goals = goal::all();
     let cells = goal::cells(&goals);
     let (mut compared, mut results) = (Compared::default(), Results::default());

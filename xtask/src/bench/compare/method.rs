@@ -3,13 +3,16 @@
 use std::fs;
 use std::path::Path;
 
-/// The conditions for all contestants, on the disk of `folder`.
-pub(crate) fn words(folder: &Path, rounds: u32) -> String {
+use crate::bench::stage::Stage;
+
+/// The conditions for all contestants, on the disk and the network of the stage.
+pub(crate) fn words(stage: &Stage, rounds: u32) -> String {
+    let (folder, network) = (stage.folder(), stage.network.words());
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let disk = disk_of(&mounts, folder).unwrap_or_else(|| "an unknown disk".to_owned());
     format!(
         "Medians of {rounds} rounds (lowest to highest); in each round every contestant is measured once, in turn.\n\
-         Three copies each, all on {disk} and loopback; a put is answered when a majority has synced it.\n\
+         Three copies each, all on {disk} and {network}; a put is answered when a majority has synced it.\n\
          Clients are tasks of one process on up to 15 connections, spread over the members; each does one thing, and waits.\n\
          Each connection puts 32 short blocks before the clock starts.\n\
          New blocks are overlapping slices of random bytes, hashed before the clock starts: 250 MiB for each second, at \
@@ -23,7 +26,7 @@ pub(crate) fn words(folder: &Path, rounds: u32) -> String {
          etcd: gRPC without TLS, its own settings but for the limits of request and store. Its gets are linearizable; \
          blockraft's are as the client asks by default, and may miss a delete of the last moments.\n\
          Costs are those of one operation: processor time of the three servers, flushes of the disk, bytes that each \
-         server writes, bytes on loopback with the client's.\n\
+         server writes, bytes on the network with the client's.\n\
          Disk writes are the pages that Linux charges to the servers; device writes are the sectors that the disk counts, \
          with those of the file system and of any other program."
     )

@@ -9,14 +9,15 @@ use anyhow::{Context, Result, bail};
 use crate::bench::compare::contestant::{Contestant, Servers};
 use crate::bench::stage::START_TIME_MAX;
 use crate::live::members::Members;
+use crate::live::network::Network;
 use crate::live::node::Lifetime;
 use crate::live::programs::Programs;
 
 /// Three nodes of the same program.
 #[derive(Debug)]
 pub(crate) struct Nodes {
-    name: String,
-    programs: Programs,
+    pub(crate) name: String,
+    pub(crate) programs: Programs,
 }
 
 impl Nodes {
@@ -43,8 +44,8 @@ impl Contestant for Nodes {
         &self.name
     }
 
-    fn start(&self, folder: &Path) -> Result<Box<dyn Servers>> {
-        let mut members = Members::form(&self.programs, folder, 3, Lifetime::Ours)?;
+    fn start(&self, folder: &Path, network: Network) -> Result<Box<dyn Servers>> {
+        let mut members = Members::form_on(network, &self.programs, folder, 3, Lifetime::Ours)?;
         members.settings("block_bytes_max = 4194304\n")?;
         members.start_all()?;
         Ok(Box::new(members))

@@ -10,6 +10,7 @@ use crate::bench::compare::contestant::{Contestant, Servers};
 use crate::bench::kind::Kind;
 use crate::live::event::Event;
 use crate::live::load::{Next, Run};
+use crate::live::network::Network;
 
 /// `blockraft-load pipe`.
 #[derive(Debug)]
@@ -45,7 +46,7 @@ impl Contestant for Pipe {
         matches!(kind, Kind::Put | Kind::Get | Kind::Absent) || kind == Kind::Duplicate && !self.is_naive
     }
 
-    fn start(&self, folder: &Path) -> Result<Box<dyn Servers>> {
+    fn start(&self, folder: &Path, _loopback: Network) -> Result<Box<dyn Servers>> {
         let naive = self.is_naive.then_some(Path::new("--naive"));
         let run = Run::start(&self.load, "pipe", [Path::new("--dir"), folder].into_iter().chain(naive))?;
         match run.next(START_TIME_MAX) {

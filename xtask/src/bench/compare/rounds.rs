@@ -14,6 +14,7 @@ use crate::bench::kind::Kind;
 use crate::bench::stage::{PutLoad, Stage};
 use crate::live::event::Event;
 use crate::live::load::Next;
+use crate::live::network::Network;
 use crate::live::wait;
 
 /// The remaining contestants. All servers run while a single contestant is measured, but the others are idle.
@@ -68,7 +69,7 @@ impl<'a> Rounds<'a> {
         let (cell, end, folder) = (self.cell, self.end, self.stage.folder().join(FOLDER));
         fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
         for (place, score) in scores {
-            match contestants[place].start(&folder.join(place.to_string())) {
+            match contestants[place].start(&folder.join(place.to_string()), self.stage.network) {
                 Ok(started) => self.entrants.push((place, started, score)),
                 Err(error) => self.failed.push(format!("{}, {cell}: {error:#}", score.name)),
             }
@@ -101,6 +102,26 @@ impl<'a> Rounds<'a> {
         self.each(|stage, started, _| measure(stage, started, cell, AGEING_SECONDS_MAX, AGEING_BYTES, end).map(drop));
     }
 
+    /// Puts so many small blocks into each contestant.
+    pub(crate) fn fill(&mut self, blocks: u64) {
+        self.each(|stage, started, _| {
+            stage.fill(&started.target(), blocks)?;
+            Counters::settled(&started.processes(), stage.folder()).map(drop)
+        });
+    }
+
+    /// Goes on with the same servers in another cell.
+    pub(crate) fn move_to(&mut self, cell: Cell) {
+        self.cell = cell;
+    }
+
+    /// Takes the scores so far, and the contestants that dropped out.
+    pub(crate) fn take_scores(&mut self) -> (Vec<Score>, Vec<String>) {
+        self.entrants.sort_by_key(|(place, ..)| *place);
+        let scores = self.entrants.iter_mut().map(|(.., score)| std::mem::replace(score, Score::of(&score.name)));
+        (scores.collect(), std::mem::take(&mut self.failed))
+    }
+
     /// Measures each contestant once, for `seconds`.
     pub(crate) fn measure(&mut self, seconds: u64) {
         let (cell, end) = (self.cell, self.end);
@@ -115,15 +136,17 @@ impl<'a> Rounds<'a> {
             if cell.clients < MEMBERS {
                 started.seat_client(steps)?;
             }
-            score.add(&measure(stage, started, cell, seconds, BYTES_MAX, end)?)
+            // Between hosts, a round lasts its full time.
+            let bytes_max = if stage.network == Network::Hosts { u64::MAX } else { BYTES_MAX };
+            score.add(&measure(stage, started, cell, seconds, bytes_max, end)?)
         });
     }
 
     /// Ends the servers and removes their files. Returns the scores, and the contestants that dropped out.
     pub(crate) fn end(mut self) -> Result<(Vec<Score>, Vec<String>)> {
-        let mut scores = self.stop()?;
-        scores.sort_by_key(|(place, _)| *place);
-        Ok((scores.into_iter().map(|(_, score)| score).collect(), self.failed))
+        let scores = self.take_scores();
+        self.stop()?;
+        Ok(scores)
     }
 
     /// Calls `act` for each contestant in turn. After a failure a contestant is out, with all its measurements in the

@@ -129,6 +129,7 @@ pub(crate) fn rows(cell: Cell, scores: &[Score]) -> Vec<Row> {
         let title = format!("{}, {}", cell.load(), score.name);
         let kind = cell.kind.name();
         let throughput = Row::of(format!("{kind} throughput, {title}"), &samples(&score.throughput), "blocks/s");
+        let throughput = throughput.map(|row| row.drawn(&format!("{kind}, {}", cell.load()), &score.name));
         let latency = Row::of(format!("median {kind} latency, {title}"), &samples(&score.latency_ms), "ms");
         let share = Row::of(format!("{kind} throughput as a share of pipe's, {title}"), &score.shares(&floor), "share");
         let failed =

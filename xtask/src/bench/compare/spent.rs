@@ -61,7 +61,7 @@ impl Counters {
         let mut counters = Self {
             device_bytes: column(&disk, SECTORS_COLUMN).map(|sectors| sectors * SECTOR_BYTES),
             flushes: column(&disk, FLUSHES_COLUMN).filter(|flushes| 0 < *flushes),
-            network_bytes: fs::read_to_string("/proc/net/dev").ok().and_then(|text| loopback_bytes(&text)),
+            network_bytes: fs::read_to_string("/proc/net/dev").ok().and_then(|text| network_bytes(&text)),
             ..Self::default()
         };
         for id in ids {
@@ -116,9 +116,14 @@ fn column(text: &str, place: usize) -> Option<u64> {
     text.split_whitespace().nth(place)?.parse().ok()
 }
 
-/// The bytes carried by loopback, from the kernel's table.
-fn loopback_bytes(text: &str) -> Option<u64> {
-    column(text.lines().find_map(|line| line.trim_start().strip_prefix("lo:"))?, 0)
+/// The bytes sent over loopback, by the hosts and to their bridge, from the kernel's table.
+fn network_bytes(text: &str) -> Option<u64> {
+    let count = |name: &str, place| column(text.lines().find_map(|line| line.trim_start().strip_prefix(name))?, place);
+    let hosts: Option<u64> = [("port1:", 0), ("port2:", 0), ("port3:", 0), ("lan:", 8)]
+        .into_iter()
+        .map(|(name, place)| count(name, place))
+        .sum();
+    hosts.or_else(|| count("lo:", 0))
 }
 
 /// The places among a disk's counters, see Linux' `Documentation/block/stat.rst`.
@@ -141,7 +146,7 @@ const QUIET_BYTES: u64 = 1 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::{Counters, Spent, column, loopback_bytes};
+    use super::{Counters, Spent, column, network_bytes};
 
     #[test]
     fn costs_are_told_for_each_operation() {
@@ -167,8 +172,9 @@ mod tests {
     #[test]
     fn the_tables_of_linux_are_understood() {
         let network = "Inter-|   Receive  |\n face |bytes    packets\n  eth0: 7 1\n    lo: 4096 12 0 0\n";
-        assert_eq!(loopback_bytes(network), Some(4_096));
-        assert_eq!(loopback_bytes(""), None);
+        assert_eq!(network_bytes(network), Some(4_096));
+        assert_eq!(network_bytes(""), None);
+        assert_eq!(network_bytes("lo: 0\nlan: 99 0 0 0 0 0 0 0 8\nport1: 1\nport2: 2\nport3: 4\n"), Some(15));
         let disk = " 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 847 1183\n";
         assert_eq!(column(disk, super::FLUSHES_COLUMN), Some(847));
         assert_eq!(column(disk, super::SECTORS_COLUMN), Some(7));

@@ -91,6 +91,7 @@ fn restore(stage: &Stage, root: &str) -> Result<()> {
         preload: None,
         threads: None,
         lifetime: Lifetime::Ours,
+        host: (stage.network, 0),
     })?;
     let (start, _) = seconds_and_mib(client().args(["status", "--wait", "300"]))?;
     Row::new("first start of the restored node", start, "s").print();

@@ -1,0 +1,33 @@
+//! Uploads new small files to the RPC of a node or of Kubo, as fast as possible.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use anyhow::Result;
+use futures::future::try_join_all;
+
+use crate::http_client::HttpClient;
+use crate::material;
+use crate::measure::LoadOptions;
+use crate::report::Event;
+
+/// Calls `command` with one file per request, and reports the throughput.
+///
+/// # Errors
+/// An upload failed.
+pub async fn run(api: SocketAddr, command: &str, options: LoadOptions) -> Result<()> {
+    let (rpc, count, begun) = (HttpClient::new(api), AtomicU64::new(0), Instant::now());
+    let count_max = options.bytes_max / options.block_bytes.max(1) as u64;
+    let client = async |_| {
+        while begun.elapsed() < options.time && count.load(Ordering::Relaxed) < count_max {
+            let number = count.fetch_add(1, Ordering::Relaxed);
+            rpc.upload(command, &material::content(options.seed, number, options.block_bytes)).await?;
+        }
+        anyhow::Ok(())
+    };
+    try_join_all((0..options.clients).map(client)).await?;
+    let value = count.into_inner() as f64 / begun.elapsed().as_secs_f64();
+    Event::Measured { name: "throughput".to_owned(), value, unit: "files/s".to_owned() }.tell();
+    Ok(())
+}

@@ -1,0 +1,65 @@
+//! A plot of the systems' speeds, as SVG.
+
+use crate::bench::row::Row;
+
+/// A panel for each kind of work, with a bar for each system. The fastest system has the longest bar.
+pub(crate) fn plot(rows: &[Row]) -> String {
+    let mut panels: Vec<(&str, Vec<(&str, &Row)>)> = Vec::new();
+    for row in rows {
+        let Some([work, system]) = &row.bar else { continue };
+        match panels.iter_mut().find(|(known, _)| known == work) {
+            Some((_, bars)) => bars.push((system, row)),
+            None => panels.push((work, vec![(system, row)])),
+        }
+    }
+    let (mut shapes, mut top) = (vec![text(10, LINE, "A longer bar is faster.")], 3 * LINE);
+    for pair in panels.chunks(2) {
+        for ((work, bars), left) in pair.iter().zip([10, 10 + WIDTH / 2]) {
+            shapes.push(format!(r#"<g font-weight="bold">{}</g>"#, text(left, top, work)));
+            let fastest = bars.iter().map(|(_, row)| speed(row)).fold(f64::MIN_POSITIVE, f64::max);
+            for ((system, row), y) in bars.iter().zip((top + LINE..).step_by(LINE)) {
+                let (x, length) = (left + 150, (speed(row) / fastest * BAR_MAX).ceil() as usize);
+                let colour = if system.starts_with("blockraft") { "#1f6feb" } else { "#9aa4af" };
+                shapes.push(text(left, y, system));
+                shapes.push(format!(r#"<rect x="{x}" y="{}" width="{length}" height="11" fill="{colour}"/>"#, y - 10));
+                shapes.push(text(x + length + 5, y, &format!("{:.0} {}", row.value, row.unit)));
+            }
+        }
+        top += LINE * (2 + pair.iter().map(|(_, bars)| bars.len()).max().unwrap_or(0));
+    }
+    format!(
+        r#"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{top}" font-family="sans-serif" font-size="12">
+<rect width="100%" height="100%" fill="white"/>
+{}
+</svg>
+"#,
+        shapes.join("\n")
+    )
+}
+
+/// A rate, or the inverse of a time.
+fn speed(row: &Row) -> f64 {
+    if row.unit.ends_with("/s") { row.value } else { row.value.recip() }
+}
+
+fn text(x: usize, y: usize, words: &str) -> String {
+    format!(r#"<text x="{x}" y="{y}">{}</text>"#, words.replace('&', "&amp;").replace('<', "&lt;"))
+}
+
+const WIDTH: usize = 880;
+const LINE: usize = 15;
+const BAR_MAX: f64 = 170.0;
+
+#[cfg(test)]
+mod tests {
+    use super::{Row, plot};
+
+    #[test]
+    fn the_higher_rate_and_the_shorter_time_have_the_longer_bar() {
+        let rows = [(1.0, "puts/s"), (2.0, "puts/s"), (1.0, "ms"), (2.0, "ms")];
+        let svg = plot(&rows.map(|(value, unit)| Row::new("", value, unit).drawn(unit, "a<b")));
+        let bars = svg.lines().filter(|line| line.starts_with("<rect x"));
+        assert_eq!(bars.filter_map(|bar| bar.split('"').nth(5)).collect::<Vec<_>>(), ["85", "170", "170", "85"]);
+        assert!(svg.contains(">a&lt;b<"));
+    }
+}
