@@ -3,7 +3,6 @@
 //! All calls block. [`DirectoryDisk`] is a real directory; [`MemoryDisk`] loses power on demand, so that tests and
 //! simulators put the production code through power cuts.
 
-mod direct;
 mod directory;
 mod memory;
 mod seam;

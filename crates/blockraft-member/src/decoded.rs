@@ -102,11 +102,6 @@ impl Decoded {
         self.requests.iter().flatten().any(|request| matches!(request.command, AnyCommand::Graph(_)))
     }
 
-    /// The number of commands, if all are puts.
-    pub(crate) fn puts_alone(&self) -> Option<usize> {
-        self.requests().map(<[AnyRequest]>::len).filter(|commands| self.puts().count() == *commands)
-    }
-
     /// The inlined blocks, except those that were found to have another hash.
     #[must_use]
     pub fn inlined(&self) -> &[VouchedBlock] {
@@ -182,12 +177,6 @@ impl DecodedBodies {
             EntryKind::Command => self.keep(entry.head.body_digest, &entry.body),
             EntryKind::Blank | EntryKind::Membership(_) => Arc::new(Decoded::nothing()),
         }
-    }
-
-    /// The decoded body of an entry with commands, if cached.
-    pub(crate) fn peek(&self, entry: &Entry) -> Option<Arc<Decoded>> {
-        let kept = self.kept().bodies.get(&entry.head.body_digest).map(|(decoded, _)| Arc::clone(decoded));
-        kept.filter(|_| entry.head.kind == EntryKind::Command)
     }
 
     /// Removes and returns the decoded body of an entry that is being applied.

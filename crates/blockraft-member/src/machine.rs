@@ -110,14 +110,6 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
         Ok(applied.into_iter().map(|applied| applied.outcomes).collect())
     }
 
-    /// A few puts take a row each, and a look-up like that of a client's read, which may go to the disk. Other
-    /// commands may walk a graph.
-    fn is_quick(&self, entries: &[Entry]) -> bool {
-        let puts = |entry: &Entry| self.bodies.peek(entry)?.puts_alone();
-        let puts: Option<usize> = entries.iter().map(puts).sum();
-        puts.is_some_and(|puts| puts <= QUICK_PUTS_MAX) && self.inline.has_room() && self.catalog.has_room_in_memory()
-    }
-
     fn install(&mut self, anchor: Anchor) -> Result<(), InstallError> {
         let installed = self.catalog.install(anchor.position, anchor.chain);
         installed.map_err(|source| InstallError { index: anchor.position.index, source: Box::new(source) })
@@ -167,9 +159,6 @@ fn inputs_of<P: MemberPayload>(applied: &AppliedAny, body: &Decoded) -> Vec<Inpu
     let inlined = inlined.map(|payload| Input::InlineApplied { index, payload });
     inlined.chain([Input::Applied { index, created, deleted }]).collect()
 }
-
-/// So many puts are applied in about the time of a switch to another thread and back.
-const QUICK_PUTS_MAX: usize = 8;
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! quinn, configured: windows, timeouts, datagram size, keys.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use quinn::congestion::CubicConfig;
@@ -15,8 +15,8 @@ use rand::Rng;
 use ring::hmac;
 
 use crate::limits::{
-    BULK_WINDOW_BYTES, CLIENT_STREAM_WINDOW_BYTES, CLIENT_WINDOW_BYTES, CONTROL_WINDOW_BYTES, LOOPBACK_MTU_BYTES_MAX,
-    MTU_BYTES_MAX, QuicLimits, SEND_WINDOW_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
+    BULK_WINDOW_BYTES, CLIENT_STREAM_WINDOW_BYTES, CLIENT_WINDOW_BYTES, CONTROL_WINDOW_BYTES, MTU_BYTES_MAX,
+    QuicLimits, SEND_WINDOW_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
 };
 use crate::socket::{self, PortReleased, SharedSocket};
 
@@ -73,7 +73,7 @@ pub(crate) fn endpoint(
     let id_key = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
     config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
     let (socket, released) = SharedSocket::new(socket::bind(listen, limits.socket_buffer_bytes)?)?;
-    config.max_udp_payload_size(socket.datagram_bytes_max).map_err(io::Error::other)?;
+    config.max_udp_payload_size(MTU_BYTES_MAX).map_err(io::Error::other)?;
     let endpoint = Endpoint::new_with_abstract_socket(config, server, socket, Arc::new(TokioRuntime))?;
     Ok((endpoint, released))
 }
@@ -89,12 +89,11 @@ pub(crate) fn leave_port(endpoint: &Endpoint) {
 
 pub(crate) fn server_config(
     tls: rustls::ServerConfig,
-    listen: IpAddr,
     limits: &QuicLimits,
 ) -> Result<ServerConfig, NoInitialCipherSuite> {
     let mut config = ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
     config
-        .transport_config(transport_config(Purpose::Unknown, listen, limits))
+        .transport_config(transport_config(Purpose::Unknown, limits))
         // Clients change address with the network, and routers forget port mappings.
         .migration(true)
         .max_incoming(limits.handshakes_max)
@@ -103,15 +102,13 @@ pub(crate) fn server_config(
     Ok(config)
 }
 
-/// `address` is that of either end: the connection is on loopback if the address is.
 pub(crate) fn client_config(
     tls: rustls::ClientConfig,
     purpose: Purpose,
-    address: IpAddr,
     limits: &QuicLimits,
 ) -> Result<ClientConfig, NoInitialCipherSuite> {
     let mut config = ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls)?));
-    config.transport_config(transport_config(purpose, address, limits));
+    config.transport_config(transport_config(purpose, limits));
     Ok(config)
 }
 
@@ -125,16 +122,11 @@ pub(crate) fn widen(connection: &quinn::Connection, purpose: Purpose) {
 /// Congestion control is CUBIC: between nodes of a local network BBR gains nothing, and on a lossy path it starves
 /// beside other traffic. The initial window is ten datagrams of our largest size, more than RFC 9002 recommends.
 /// A window of two datagrams lets only one leave, and the receiver delays the acknowledgement of a single datagram.
-fn transport_config(purpose: Purpose, address: IpAddr, limits: &QuicLimits) -> Arc<TransportConfig> {
-    let is_loopback = address.to_canonical().is_loopback();
-    let mtu_bytes_max = if is_loopback { LOOPBACK_MTU_BYTES_MAX } else { MTU_BYTES_MAX };
+fn transport_config(purpose: Purpose, limits: &QuicLimits) -> Arc<TransportConfig> {
     let mut mtu = MtuDiscoveryConfig::default();
-    mtu.upper_bound(mtu_bytes_max);
-    if is_loopback {
-        mtu.minimum_change(LOOPBACK_MTU_STEP_BYTES);
-    }
+    mtu.upper_bound(MTU_BYTES_MAX);
     let mut congestion = CubicConfig::default();
-    congestion.initial_window(10 * u64::from(mtu_bytes_max));
+    congestion.initial_window(10 * u64::from(MTU_BYTES_MAX));
     let mut config = TransportConfig::default();
     let idle = IdleTimeout::try_from(limits.idle_time_max).unwrap_or_else(|_| IdleTimeout::from(VarInt::MAX));
     config
@@ -184,7 +176,3 @@ fn unidirectional_streams(purpose: Purpose) -> VarInt {
         Purpose::Bulk => STREAMS_MAX,
     })
 }
-
-/// The smallest step of path MTU discovery on loopback. quinn reads the padding of a probe byte by byte, so the dozen
-/// probes of a fine search take each end milliseconds. This step needs four, and still reaches [`MTU_BYTES_MAX`].
-const LOOPBACK_MTU_STEP_BYTES: u16 = 5_000;

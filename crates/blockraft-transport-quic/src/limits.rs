@@ -111,13 +111,12 @@ pub const CLIENT_WINDOW_BYTES: u32 = 4 << 20;
 /// Bytes sent and not acknowledged, per connection.
 pub const SEND_WINDOW_BYTES: u64 = 10 << 20;
 
-/// The largest datagram that path MTU discovery tries on a network, in bytes.
+/// The largest datagram that path MTU discovery tries, in bytes.
 ///
 /// quinn hands over ten datagrams at once, and Linux takes 65,507 bytes in one call. With 6,500 bytes, the CPU time per
 /// byte is a third of the time with quinn's default of 1,452.
 pub const MTU_BYTES_MAX: u16 = 6_500;
 
-/// The same on loopback: nearly UDP's limit.
-///
-/// On a network, probes of this size would only be lost, and fill the congestion window meanwhile.
+/// The largest datagram that release 0.1.0 sends on loopback.
+#[deprecated(since = "0.2.0", note = "`MTU_BYTES_MAX` applies to loopback too")]
 pub const LOOPBACK_MTU_BYTES_MAX: u16 = 65_000;

@@ -4,15 +4,14 @@ use std::io::{self, IoSliceMut};
 use std::net::{SocketAddr, UdpSocket};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use quinn::udp::{RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, Runtime, TokioRuntime, UdpPoller};
-use socket2::{Domain, Protocol, SockRef, Socket, Type};
+use socket2::{Domain, Protocol, Socket, Type};
 use tokio::sync::watch;
 
-use crate::limits::{LOOPBACK_MTU_BYTES_MAX, MTU_BYTES_MAX};
+use crate::limits::MTU_BYTES_MAX;
 
 /// A socket for quinn, shared by connections, their tasks and the endpoint's task. The last of them closes the socket
 /// when dropped, which is later than quinn reports.
@@ -21,38 +20,6 @@ pub(crate) struct SharedSocket {
     // Fields are dropped in order of declaration: once the sender is gone, so is the socket.
     inner: Arc<dyn AsyncUdpSocket>,
     _open: watch::Sender<()>,
-    /// The largest datagram that peers may send.
-    pub(crate) datagram_bytes_max: u16,
-    sent: Sent,
-}
-
-/// The kinds of datagrams that a socket has ever sent, on any connection.
-#[derive(Debug, Default)]
-struct Sent {
-    /// A datagram so long that two don't fit into a system call.
-    long: AtomicBool,
-    /// A datagram to an address outside loopback.
-    remote: AtomicBool,
-}
-
-impl Sent {
-    fn record(&self, transmit: &Transmit<'_>) {
-        let kind = if !transmit.destination.ip().to_canonical().is_loopback() {
-            &self.remote
-        } else if SENT_BYTES_MAX < 2 * datagram_bytes(transmit) {
-            &self.long
-        } else {
-            return;
-        };
-        if !kind.load(Ordering::Relaxed) {
-            kind.store(true, Ordering::Relaxed);
-        }
-    }
-
-    /// Whether a batch of datagrams may save system calls.
-    fn gains_from_batches(&self) -> bool {
-        self.remote.load(Ordering::Relaxed) || !self.long.load(Ordering::Relaxed)
-    }
 }
 
 /// Signals the close of a [`SharedSocket`].
@@ -63,9 +30,8 @@ impl SharedSocket {
     /// Registers `socket` with the current tokio runtime.
     pub(crate) fn new(socket: UdpSocket) -> io::Result<(Arc<Self>, PortReleased)> {
         let (open, released) = watch::channel(());
-        let datagram_bytes_max = datagram_bytes_max(&socket)?;
         let inner = TokioRuntime.wrap_udp_socket(socket)?;
-        Ok((Arc::new(Self { inner, _open: open, datagram_bytes_max, sent: Sent::default() }), PortReleased(released)))
+        Ok((Arc::new(Self { inner, _open: open }), PortReleased(released)))
     }
 }
 
@@ -81,14 +47,8 @@ impl AsyncUdpSocket for SharedSocket {
         Box::pin(SharedPoller { inner: Arc::clone(&self.inner).create_io_poller(), _socket: self })
     }
 
-    /// quinn passes up to ten datagrams at once whatever their size, so long ones take several system calls.
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
-        self.sent.record(transmit);
-        let mut parts = parts(transmit);
-        parts.next().map_or(Ok(()), |first| self.inner.try_send(&first))?;
-        // After an error quinn would send the first part again. QUIC repeats the rest like any lost datagrams.
-        let _lost = parts.try_for_each(|part| self.inner.try_send(&part));
-        Ok(())
+        self.inner.try_send(transmit)
     }
 
     fn poll_recv(
@@ -104,42 +64,19 @@ impl AsyncUdpSocket for SharedSocket {
         self.inner.local_addr()
     }
 
-    /// quinn builds a batch in a buffer per connection. Ten long datagrams would push other data out of the processor's
-    /// cache, and save no system call.
     fn max_transmit_segments(&self) -> usize {
-        if self.sent.gains_from_batches() { self.inner.max_transmit_segments() } else { 1 }
+        self.inner.max_transmit_segments()
     }
 
     /// quinn multiplies this number by the largest datagram to size its buffers. The kernel joins no more datagrams
     /// than fit into 64 KiB.
     fn max_receive_segments(&self) -> usize {
-        self.inner.max_receive_segments().min(u16::MAX.div_ceil(self.datagram_bytes_max).into())
+        self.inner.max_receive_segments().min(u16::MAX.div_ceil(MTU_BYTES_MAX).into())
     }
 
     fn may_fragment(&self) -> bool {
         self.inner.may_fragment()
     }
-}
-
-/// The largest datagram to accept. In a small receive buffer, a few of loopback's datagrams would cause losses.
-fn datagram_bytes_max(socket: &UdpSocket) -> io::Result<u16> {
-    let buffer_bytes = payload_bytes(SockRef::from(socket).recv_buffer_size()?);
-    Ok(if buffer_bytes < LOOPBACK_BUFFER_BYTES_MIN { MTU_BYTES_MAX } else { LOOPBACK_MTU_BYTES_MAX })
-}
-
-/// The length of the first datagram of a batch.
-fn datagram_bytes(transmit: &Transmit<'_>) -> usize {
-    transmit.segment_size.unwrap_or(transmit.contents.len())
-}
-
-/// Splits a batch of datagrams into batches that the kernel accepts.
-fn parts<'a>(transmit: &Transmit<'a>) -> impl Iterator<Item = Transmit<'a>> {
-    let datagram_bytes = datagram_bytes(transmit).max(1);
-    let part_bytes = (SENT_BYTES_MAX / datagram_bytes).max(1) * datagram_bytes;
-    transmit.contents.chunks(part_bytes).map(move |contents| {
-        let segment_size = transmit.segment_size.filter(|size| *size < contents.len());
-        Transmit { contents, segment_size, ..*transmit }
-    })
 }
 
 /// A poller also keeps the inner socket open, so `inner` is dropped before `_socket`, which signals the close.
@@ -176,12 +113,6 @@ pub(crate) fn bind(listen: SocketAddr, buffer_bytes: usize) -> io::Result<UdpSoc
 const fn payload_bytes(said: usize) -> usize {
     if cfg!(target_os = "linux") { said / 2 } else { said }
 }
-
-/// The most bytes that Linux sends in one call: the payload of the largest IPv4 packet.
-const SENT_BYTES_MAX: usize = 65_507;
-
-/// The smallest receive buffer for datagrams of [`LOOPBACK_MTU_BYTES_MAX`].
-const LOOPBACK_BUFFER_BYTES_MIN: usize = 2 << 20;
 
 #[cfg(test)]
 mod tests;

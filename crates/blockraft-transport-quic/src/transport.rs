@@ -3,7 +3,7 @@
 use core::fmt;
 use core::ops::RangeInclusive;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -121,8 +121,7 @@ impl QuicTransport {
     /// [`BindError`].
     pub fn bind(config: QuicConfig) -> Result<(Self, ClientListener), BindError> {
         let QuicConfig { listen, credentials, cluster, node, incarnation, boot, limits, .. } = config;
-        let Tls { server, control, bulk } =
-            Tls::of_node(&credentials, cluster, (node, incarnation), listen.ip(), &limits)?;
+        let Tls { server, control, bulk } = Tls::of_node(&credentials, cluster, (node, incarnation), &limits)?;
         let (endpoint, released) = endpoint::endpoint(listen, &config.reset_key, Some(server), &limits)
             .map_err(|source| BindError::Listen { listen, source })?;
         let local = endpoint.local_addr().map_err(|source| BindError::Listen { listen, source })?;
@@ -168,8 +167,7 @@ impl QuicTransport {
     pub fn renew(&self, credentials: &Credentials) -> Result<(), BindError> {
         let shared = &self.shared;
         let Ourselves { cluster, peer, .. } = &shared.ourselves;
-        let tls =
-            Tls::of_node(credentials, *cluster, (peer.node, peer.incarnation), shared.local.ip(), &shared.limits)?;
+        let tls = Tls::of_node(credentials, *cluster, (peer.node, peer.incarnation), &shared.limits)?;
         let Tls { server, control, bulk } = tls;
         *shared.dials.lock() = DialConfigs { control, bulk };
         *shared.certificate_ends.lock() = credentials.ends();
@@ -475,25 +473,22 @@ impl Tls {
         credentials: &Credentials,
         cluster: ClusterId,
         (node, incarnation): (NodeId, Incarnation),
-        listen: IpAddr,
         limits: &QuicLimits,
     ) -> Result<Self, BindError> {
-        Self::new(credentials, Subject::Node { cluster, node, incarnation }, listen, limits).map_err(
-            |error| match error {
-                TlsError::Credentials(source) => BindError::Credentials { node, source },
-                TlsError::Quic(source) => BindError::Quic(source),
-            },
-        )
+        Self::new(credentials, Subject::Node { cluster, node, incarnation }, limits).map_err(|error| match error {
+            TlsError::Credentials(source) => BindError::Credentials { node, source },
+            TlsError::Quic(source) => BindError::Quic(source),
+        })
     }
 
-    fn new(credentials: &Credentials, subject: Subject, listen: IpAddr, limits: &QuicLimits) -> Result<Self, TlsError> {
+    fn new(credentials: &Credentials, subject: Subject, limits: &QuicLimits) -> Result<Self, TlsError> {
         let cluster = subject.cluster();
         credentials.check_subject(subject)?;
         let client = tls::config::client(credentials, cluster, tls::config::PEER_ALPN)?;
         Ok(Self {
-            server: endpoint::server_config(tls::config::server(credentials, cluster)?, listen, limits)?,
-            control: endpoint::client_config(client.clone(), Purpose::Control, listen, limits)?,
-            bulk: endpoint::client_config(client, Purpose::Bulk, listen, limits)?,
+            server: endpoint::server_config(tls::config::server(credentials, cluster)?, limits)?,
+            control: endpoint::client_config(client.clone(), Purpose::Control, limits)?,
+            bulk: endpoint::client_config(client, Purpose::Bulk, limits)?,
         })
     }
 }

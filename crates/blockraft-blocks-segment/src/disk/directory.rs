@@ -1,8 +1,6 @@
 //! A real directory.
 
-use core::num::NonZeroU32;
 use core::ops::Range;
-use core::sync::atomic::{AtomicBool, Ordering};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -12,8 +10,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::direct::{Direct, Support};
-use super::seam::{Disk, DiskFile, write_each};
+use super::seam::{Disk, DiskFile};
 use super::streaming::Streaming;
 
 /// A directory of a file system, locked against other processes until dropped.
@@ -100,15 +97,11 @@ impl Disk for DirectoryDisk {
 struct RealFile {
     file: File,
     streaming: Mutex<Streaming>,
-    /// Released with the first write outside a stream, and when the segment is sealed.
-    direct: Mutex<Option<Direct>>,
-    /// False once the system has refused a direct write to this file.
-    takes_direct_writes: AtomicBool,
 }
 
 impl RealFile {
     fn new(file: File) -> Self {
-        Self { file, streaming: Mutex::default(), direct: Mutex::default(), takes_direct_writes: AtomicBool::new(true) }
+        Self { file, streaming: Mutex::default() }
     }
 }
 
@@ -132,29 +125,6 @@ impl DiskFile for RealFile {
         Ok(())
     }
 
-    fn write_parts_at(&self, parts: &[&[u8]], offset: u64) -> io::Result<()> {
-        let length: u64 = parts.iter().map(|part| part.len() as u64).sum();
-        let Some(page_bytes) = self.preferred_page_bytes() else {
-            *self.direct.lock() = None;
-            return write_each(self, parts, offset);
-        };
-        let has_whole_pages = [offset, length].iter().all(|bytes| bytes.is_multiple_of(page_bytes.get().into()));
-        if length < DIRECT_BYTES_MIN && !has_whole_pages {
-            return write_each(self, parts, offset);
-        }
-        if self.direct.lock().get_or_insert_default().write(&self.file, parts, offset)? == Support::Refused {
-            self.takes_direct_writes.store(false, Ordering::Relaxed);
-        }
-        self.streaming.lock().written(offset..offset + length, Instant::now());
-        Ok(())
-    }
-
-    fn preferred_page_bytes(&self) -> Option<NonZeroU32> {
-        let is_direct =
-            self.takes_direct_writes.load(Ordering::Relaxed) && self.streaming.lock().goes_on(Instant::now());
-        NonZeroU32::new(rustix::param::page_size().try_into().ok()?).filter(|_| is_direct)
-    }
-
     fn sync_data(&self) -> io::Result<()> {
         self.file.sync_data()?;
         let streamed = self.streaming.lock().synced();
@@ -173,8 +143,6 @@ impl DiskFile for RealFile {
     }
 
     fn truncate(&self, length: u64) -> io::Result<()> {
-        // Sealing truncates a segment, whose file then stays open only for reads.
-        *self.direct.lock() = None;
         self.file.set_len(length)
     }
 
@@ -205,9 +173,6 @@ fn write_out_or_evict(file: &File, bytes: Range<u64>) {
 
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 fn write_out_or_evict(_file: &File, _bytes: Range<u64>) {}
-
-/// Shorter writes with partial pages go through the cache: these pages would cost a direct write extra requests.
-const DIRECT_BYTES_MIN: u64 = 512 << 10;
 
 /// The name of the directory's lock file.
 const LOCK: &str = "LOCK";

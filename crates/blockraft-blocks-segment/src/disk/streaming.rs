@@ -1,4 +1,4 @@
-//! Detects streaming writes, whose bytes should bypass the page cache, or leave the cache once they are durable.
+//! Detects streaming writes, whose bytes should leave the page cache once they are durable.
 //!
 //! A stream that stays in the cache displaces the blocks that clients read. The kernel also has to find a free page for
 //! every 4 KiB, which in a virtual machine can cost more than the write itself. Other writes stay cached.
@@ -12,8 +12,6 @@ use std::time::Instant;
 pub(super) struct Streaming {
     /// The written bytes, and the time of the first write.
     window: Option<(Range<u64>, Instant)>,
-    /// When a write last showed a stream.
-    seen: Option<Instant>,
 }
 
 impl Streaming {
@@ -25,14 +23,6 @@ impl Streaming {
             }
             window => *window = Some((bytes, now)),
         }
-        if self.window.as_ref().is_some_and(|(window, _)| is_stream(window)) {
-            self.seen = Some(now);
-        }
-    }
-
-    /// Whether a write at `now` would continue a stream.
-    pub(super) fn goes_on(&self, now: Instant) -> bool {
-        self.seen.is_some_and(|seen| now - seen < WINDOW_TIME_MAX)
     }
 
     /// Records a sync, and returns the bytes to drop from the cache.
@@ -75,21 +65,6 @@ mod tests {
     #[test]
     fn a_stream_leaves_the_cache_without_gaps() {
         assert_eq!(dropped(Duration::from_millis(10)), [0..4 * MIB + 99, 4 * MIB..8 * MIB + 99]);
-    }
-
-    #[test]
-    fn a_stream_goes_on_across_syncs_and_ends_with_a_pause() {
-        let (mut streaming, start) = (Streaming::default(), Instant::now());
-        let at = |milliseconds| start + Duration::from_millis(milliseconds);
-        let write = |number: u64| {
-            let goes_on = streaming.goes_on(at(50 * number));
-            streaming.written(number * MIB..(number + 1) * MIB, at(50 * number));
-            streaming.synced();
-            goes_on
-        };
-        let seen: Vec<bool> = (0..12).map(write).collect();
-        assert_eq!(seen, [[false; 4], [true; 4], [true; 4]].concat());
-        assert!(!streaming.goes_on(at(1_050)));
     }
 
     #[test]

@@ -79,7 +79,7 @@ fn a_follower_takes_the_checksums_of_inlined_blocks_and_trusts_the_leaders_hash(
 fn a_received_body_with_another_digest_is_trusted_under_neither_digest() {
     let (bodies, sent) = (DecodedBodies::default(), entry(1, body(1)));
     bodies.receive(&sent.head, &false_body());
-    assert!(bodies.peek(&sent).is_none());
+    assert!(!bodies.kept().bodies.contains_key(&sent.head.body_digest));
     assert!(!bodies.decode(&false_body()).is_true());
 }
 

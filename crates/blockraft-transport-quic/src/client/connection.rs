@@ -150,7 +150,7 @@ impl ClientConnection {
             };
             let endpoint = endpoint::endpoint(unspecified, &ResetKey::random(), None, &limits);
             let (endpoint, _released) = endpoint.map_err(dial)?;
-            let config = endpoint::client_config(tls.clone(), Purpose::Client, remote.ip(), &limits);
+            let config = endpoint::client_config(tls.clone(), Purpose::Client, &limits);
             let config = config.map_err(|error| dial(std::io::Error::other(error)))?;
             let connecting = endpoint.connect_with(config, remote, handshake::SERVER_NAME);
             let connecting = connecting.map_err(|error| dial(std::io::Error::other(error)))?;

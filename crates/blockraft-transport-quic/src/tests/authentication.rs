@@ -27,7 +27,7 @@ async fn raw(
     protocol: &[u8],
 ) -> Result<(quinn::Endpoint, quinn::Connection), quinn::ConnectionError> {
     let tls = tls::config::client(credentials, CLUSTER, protocol).unwrap();
-    let config = endpoint::client_config(tls, Purpose::Bulk, loopback().ip(), &QuicLimits::default()).unwrap();
+    let config = endpoint::client_config(tls, Purpose::Bulk, &QuicLimits::default()).unwrap();
     raw_with(node, config).await
 }
 
@@ -177,7 +177,7 @@ async fn a_server_with_a_clients_certificate_is_refused_by_who_dials_it() {
     let cluster = Cluster::new();
     let limits = QuicLimits::default();
     let tls = tls::config::server(&cluster.client("mallory"), CLUSTER).unwrap();
-    let server = endpoint::server_config(tls, loopback().ip(), &limits).unwrap();
+    let server = endpoint::server_config(tls, &limits).unwrap();
     let false_node = endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), Some(server), &limits).unwrap().0;
     let address = false_node.local_addr().unwrap().into();
     let client = cluster.client("alice");
@@ -196,7 +196,7 @@ async fn whoever_shows_no_certificate_is_refused() {
     let with = tls::config::client(&cluster.credentials(peer(2, 1)), CLUSTER, tls::config::PEER_ALPN).unwrap();
     let mut without = with.clone();
     without.client_auth_cert_resolver = Arc::new(NoCertificate);
-    let config = endpoint::client_config(without, Purpose::Control, loopback().ip(), &QuicLimits::default()).unwrap();
+    let config = endpoint::client_config(without, Purpose::Control, &QuicLimits::default()).unwrap();
     if let Ok((_endpoint, connection)) = raw_with(&node, config).await {
         assert_eq!(Refusal::of(&soon("a close", connection.closed()).await), Some(Refusal::Handshake));
     }
@@ -416,7 +416,7 @@ async fn early_data_and_resumption_are_refused_on_a_second_connection_too() {
     // A client that tries to resume and to send early data.
     eager.enable_early_data = true;
     eager.resumption = rustls::client::Resumption::in_memory_sessions(8);
-    let config = endpoint::client_config(eager, Purpose::Control, loopback().ip(), &QuicLimits::default()).unwrap();
+    let config = endpoint::client_config(eager, Purpose::Control, &QuicLimits::default()).unwrap();
     for _ in 0..2 {
         let limits = QuicLimits::default();
         let endpoint = endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), None, &limits).unwrap().0;

@@ -18,9 +18,9 @@ use tokio::time::timeout;
 
 use crate::client::connection::{ClientConnection, RequestError};
 use crate::endpoint::{self, ResetKey};
+use crate::limits::MTU_BYTES_MAX;
 use crate::limits::{QuicLimits, STREAMS_MAX};
 use crate::refusal::Refusal;
-use crate::socket::{self, SharedSocket};
 use crate::tests::harness::{CLUSTER, Cluster, Node, loopback, peer, soon};
 use crate::tests::line::line;
 use crate::transport::SocketFailed;
@@ -256,16 +256,13 @@ async fn transfers_that_wait_for_a_stream_need_no_later_transfer() {
 async fn the_path_grows_to_large_datagrams_and_is_told_in_the_status() {
     let cluster = Cluster::new();
     let (one, two) = connected(&cluster).await;
-    // The bound depends on the receive buffer that this system grants.
-    let socket = socket::bind(loopback(), QuicLimits::default().socket_buffer_bytes).unwrap();
-    let mtu_bytes_max = SharedSocket::new(socket).unwrap().0.datagram_bytes_max;
     let grown = async {
         loop {
             let transfer = Bulk { header: Bytes::new(), body: vec![1; 1 << 20].into() };
             let (sent, received) = tokio::join!(two.transport.bulk(NodeId(1), transfer), one.transport.receive_bulk());
             assert_eq!((sent, received.is_some()), (Ok(()), true));
             let path = two.transport.peers()[0].path.expect("a connected peer has a path");
-            if mtu_bytes_max - 100 <= path.mtu_bytes {
+            if MTU_BYTES_MAX - 100 <= path.mtu_bytes {
                 return path;
             }
         }

@@ -29,37 +29,3 @@ fn a_stream_of_long_and_short_writes_is_read_back_from_a_new_handle() {
     let length = disk.open("stream").expect("created").read_at(&mut read, 0).expect("a sound disk");
     assert!(read[..length] == written);
 }
-
-/// `/dev/null` refuses direct writes, so the refusal shows which write was the first attempt.
-#[test]
-fn only_long_writes_and_whole_pages_within_a_stream_go_directly() {
-    let (long, page) = (DIRECT_BYTES_MIN as usize, rustix::param::page_size());
-    for (is_stream, length, is_tried) in
-        [(false, long, false), (true, long - 1, false), (true, long + 1, true), (true, page, true)]
-    {
-        let file = RealFile::new(OpenOptions::new().write(true).open("/dev/null").expect("a device"));
-        if is_stream {
-            // The time lies ahead, so that the stream doesn't end on a slow machine.
-            file.streaming.lock().written(0..64 << 20, Instant::now() + core::time::Duration::from_secs(3_600));
-        }
-        file.write_parts_at(&[&vec![1; length]], 0).expect("written through the cache");
-        assert_eq!(!file.takes_direct_writes.load(Ordering::Relaxed), is_tried, "{length} bytes, stream: {is_stream}");
-    }
-}
-
-#[test]
-fn the_handle_for_direct_writes_lasts_until_the_seal_or_the_end_of_the_stream() {
-    for is_sealed in [false, true] {
-        let file = RealFile::new(tempfile::tempfile().expect("a file"));
-        file.streaming.lock().written(0..64 << 20, Instant::now() + core::time::Duration::from_secs(3_600));
-        file.write_parts_at(&[&vec![1; 1 << 20]], 0).expect("room");
-        assert!(file.direct.lock().is_some());
-        if is_sealed {
-            file.truncate(1 << 20).expect("a sound disk");
-        } else {
-            *file.streaming.lock() = Streaming::default();
-            file.write_parts_at(&[&[1]], 1 << 20).expect("room");
-        }
-        assert!(file.direct.lock().is_none(), "sealed: {is_sealed}");
-    }
-}
