@@ -7,8 +7,10 @@ use crate::gradual::GradualRun;
 use crate::gradual_pin::{GradualPin, Holding, PinPhase};
 use crate::graph_outcome::GraphOutcome;
 use crate::label::Label;
+use crate::links::Links;
 use crate::moment::RowError;
 use crate::notes::Notes;
+use crate::outcome::Outcome;
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
 use crate::pin_root::PinRoot;
@@ -54,6 +56,26 @@ impl PinRules<'_, '_> {
             GraphOutcome::PinExists { pin: id }
         };
         Ok(if was_pinned { GraphOutcome::AlreadyPinned { pin: id } } else { outcome })
+    }
+
+    /// Pins a present block without links.
+    pub(crate) fn add_leaf(
+        &mut self,
+        position: Position,
+        new_id: PinId,
+        request: &NewPin,
+    ) -> Result<GraphOutcome, RowError> {
+        if matches!(self.dag.link(request.root.vertex, Links::default())?, Outcome::Absent | Outcome::TooManyCodecs) {
+            return Ok(GraphOutcome::PinAbsent);
+        }
+        match self.add(position, new_id, request, Holding::Shared)? {
+            GraphOutcome::PinOpened { pin } | GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
+                // Links that were recorded earlier stay, and may need further steps.
+                let is_complete = self.advance(&pin)? == GraphOutcome::PinComplete;
+                Ok(if is_complete { GraphOutcome::PinComplete } else { GraphOutcome::PinIncomplete })
+            }
+            refusal => Ok(refusal),
+        }
     }
 
     /// The existing pin that serves a request.

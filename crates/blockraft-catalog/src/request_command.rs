@@ -68,6 +68,9 @@ pub enum RequestCommand {
         /// The result of [`measure_pin`](crate::CatalogReader::measure_pin).
         size: PinSize,
     },
+    /// Record that the root has no links, add the pin, and take its only step. The outcome is `PinComplete`, or a refusal
+    /// of [`AddPin`](Self::AddPin). For an absent root nothing changes, and the outcome is `PinAbsent`.
+    PinLeaf(NewPin),
 }
 
 /// A requested pin.

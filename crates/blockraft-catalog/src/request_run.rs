@@ -59,6 +59,7 @@ impl RequestRun<'_, '_> {
             }
             RequestCommand::AddPin(request) => pins.add(position, new_id, &request, Holding::Shared),
             RequestCommand::AddPrivatePin(request) => pins.add(position, new_id, &request, Holding::Private),
+            RequestCommand::PinLeaf(request) => pins.add_leaf(position, new_id, &request),
             RequestCommand::ConvertPin(pin) => pins.gradual.convert(pins.dag, &pin),
             RequestCommand::SetPinSize { pin, size } => pins.gradual.set_size(pins.dag, &pin, size),
             RequestCommand::AbandonPin { pin, notes } => pins.abandon(&pin, &notes),

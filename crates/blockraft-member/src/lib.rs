@@ -70,6 +70,8 @@ pub mod batch_course;
 pub mod forwarding;
 pub mod freshness;
 pub mod import_watch;
+#[doc(hidden)]
+pub mod pacing;
 pub mod pin_course;
 pub mod read_course;
 pub mod write_batch;

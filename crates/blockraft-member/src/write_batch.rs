@@ -3,7 +3,8 @@
 //! A batch is accepted or refused as a whole, and a leader with a full disk refuses puts. Puts therefore never share a
 //! batch with other commands: a refusal would also hit the deletes that make room, and the commands that open the
 //! sessions of puts. Commands for gradual pins and references are apart as well, since a leader refuses them while a
-//! member runs an earlier release.
+//! member runs an earlier release. Only [`RequestCommand::PinLeaf`] counts as a put: the command follows the put of its
+//! block, in a cluster that has enabled request commands.
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits, PushError};
 use blockraft_catalog::{AnyCommand, AnyRequest, Command, GraphCommand, RequestCommand};
@@ -46,7 +47,8 @@ enum Kind {
 /// other commands the fourth.
 pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
     let kind = |submission: &Submission<T>| match submission.request.command {
-        AnyCommand::Basic(Command::Put { .. }) => Kind::Put,
+        AnyCommand::Basic(Command::Put { .. })
+        | AnyCommand::Graph(GraphCommand::Request(RequestCommand::PinLeaf(_))) => Kind::Put,
         AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)) => Kind::Enable,
         AnyCommand::Graph(_) => Kind::Graph,
         _ => Kind::Other,

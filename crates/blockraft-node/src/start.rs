@@ -305,7 +305,7 @@ impl Wiring {
             rows: self.rows.clone(),
         });
         let distance = Distance::over(&self.transport);
-        let requests = self.requests(&releases, distance.clone());
+        let requests = self.requests(&releases);
         let put_timer = Arc::clone(&self.put_timer);
         let (writer, commands) = Writer::new(
             limits,
@@ -395,9 +395,9 @@ impl Wiring {
         Node { shared }
     }
 
-    fn requests(&self, releases: &Arc<Releases>, distance: Distance) -> Requests {
+    fn requests(&self, releases: &Arc<Releases>) -> Requests {
         let (waiting, decoded) = (Arc::clone(&self.waiting), Arc::clone(&self.decoded));
-        Requests::new(self.identity, self.group, waiting, decoded, self.limits.request_timeout, releases, distance)
+        Requests::new(self.identity, self.group, waiting, decoded, self.limits.request_timeout, releases)
     }
 
     fn reader(

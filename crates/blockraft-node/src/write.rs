@@ -1,7 +1,6 @@
 //! Writes: from a client's call to the entry in the log.
 
 pub(crate) mod distance;
-pub(crate) mod inlining;
 pub(crate) mod late_puts;
 pub(crate) mod once;
 pub(crate) mod put_timer;

@@ -2,6 +2,7 @@
 //!
 //! Production's courses make all decisions; virtual time replaces waiting.
 
+mod pacing;
 mod reads;
 mod surveys;
 mod writes;
@@ -22,6 +23,7 @@ use blockraft_member::write_course::WriteCourse;
 use blockraft_types::{LogIndex, NodeId, RemoteTicket, Turn};
 use blockraft_wire::node::{ForwardReply, ForwardResult, NodeMessage, ReadIndexResult};
 
+use crate::desk::pacing::Pacing;
 use crate::happening::{Frame, Poke, What};
 use crate::law::Law;
 use crate::life::{Asker, Found, GROUP, Life, Said, Waiter};
@@ -66,6 +68,7 @@ pub(crate) struct Desk {
     gathered: Vec<Submission<u64>>,
     entries: BTreeMap<u64, Entry>,
     newest_entry: u64,
+    pacing: Pacing,
     forwards: BTreeMap<(u64, NodeId), u64>,
     questions: BTreeMap<(u64, NodeId), u64>,
 }

@@ -82,6 +82,10 @@ pub(crate) enum What {
         id: u64,
         poke: Poke,
     },
+    /// A round of writes may be due.
+    Round,
+    /// Held commit notices may be overdue.
+    Notices,
     /// The node starts.
     Start,
     /// Two nodes learn the state of their connection.
@@ -237,6 +241,8 @@ impl What {
             Self::Session { .. } => 18,
             Self::Client { .. } => 19,
             Self::Stroke => 20,
+            Self::Round => 21,
+            Self::Notices => 22,
         }
     }
 }

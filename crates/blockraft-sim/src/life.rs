@@ -7,6 +7,7 @@ mod apply;
 mod bounds;
 mod introductions;
 mod log;
+mod notices;
 mod plane;
 mod snapshot;
 
@@ -34,6 +35,7 @@ use blockraft_member::freshness::{Freshness, Moment};
 use blockraft_member::gate::NodeGate;
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::machine::CatalogMachine;
+use blockraft_member::pacing::notices::Notices;
 use blockraft_member::payload::BlockPayload;
 use blockraft_member::rollback_check::RolledBack;
 use blockraft_types::{GroupId, LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Role, Term};
@@ -95,6 +97,8 @@ pub(crate) struct Life {
     jobs: VecDeque<Job>,
     apply: Clockwork,
     tell: Clockwork,
+    notices: Notices,
+    overdue: Clockwork,
     operations: BTreeMap<u64, Operation>,
     newest_operation: u64,
     /// Snapshots held still for other members.
@@ -269,6 +273,8 @@ impl Life {
             jobs: VecDeque::new(),
             apply: Clockwork::Idle,
             tell: Clockwork::Idle,
+            notices: Notices::default(),
+            overdue: Clockwork::Idle,
             operations: BTreeMap::new(),
             newest_operation: 0,
             exports: BTreeMap::new(),
@@ -400,6 +406,9 @@ impl Life {
     fn perform(&mut self, stage: &mut Stage, effect: Effect) {
         match effect {
             Effect::Send { to, message, bodies } => {
+                if self.holds_back(stage, to, &message) {
+                    return;
+                }
                 let carries_entries = !bodies.is_empty();
                 let sent = self.may_talk(stage, to) && self.send(stage, to, Frame::Raft { message, bodies });
                 if !sent && carries_entries {

@@ -211,6 +211,12 @@ marks! {
     RequestRepeated = "a request command was repeated in a later term",
     /// A request for a pin was committed again after the release of its pin.
     RepeatedAfterRelease = "a repeated request found its pin gone",
+    /// A write waited for its round.
+    WaitedForRound = "a write waited for its round",
+    /// A block that could ride in the log was spread because of the load.
+    Diverted = "the load kept a small block out of the log",
+    /// The leader held a commit notice back.
+    NoticeHeld = "a commit notice was held back",
 }
 
 impl Mark {

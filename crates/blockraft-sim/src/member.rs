@@ -275,6 +275,8 @@ impl Member {
                 }
             }
             What::Request { id, poke } => desk.poke(stage, life, id, poke),
+            What::Round => desk.begin_rounds(stage, life),
+            What::Notices => life.send_overdue(stage),
             What::Start | What::Session { .. } | What::Client { .. } | What::Stroke => {}
         }
         Ok(())

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    GraphOutcome, Label, NewPin, Notes, PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, Row,
+    GraphOutcome, Label, Links, NewPin, Notes, Outcome, PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot,
+    PinSelection, Row,
 };
 
 use crate::dag::Dag;
@@ -48,6 +49,18 @@ impl PinRules<'_> {
             }
         }
         if was_pinned { GraphOutcome::AlreadyPinned { pin: id } } else { outcome }
+    }
+
+    pub(crate) fn add_leaf(&mut self, new_id: PinId, request: &NewPin) -> GraphOutcome {
+        let linked = self.dag.link(self.rows, request.root.vertex(), &Links::default());
+        if !matches!(linked, Outcome::Linked | Outcome::AlreadyPresent) {
+            return GraphOutcome::PinAbsent;
+        }
+        if let refusal @ (GraphOutcome::PinnedRecursively | GraphOutcome::OtherNotes) = self.add(new_id, request) {
+            return refusal;
+        }
+        let step = self.joined(request).map(|pin| self.advance(pin));
+        step.filter(|step| *step == GraphOutcome::PinComplete).unwrap_or(GraphOutcome::PinIncomplete)
     }
 
     /// The existing pin that serves a request.

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{Block, Codec, Multihash};
-use blockraft_catalog::{Command, GraphCommand, Label, Links, Names, Notes, PinId, PinMode, PinPhase, Vertex};
+use blockraft_catalog::{
+    Command, GraphCommand, Label, Links, Names, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand,
+    Vertex,
+};
 use blockraft_types::LogIndex;
 
 use crate::chance::Chance;
@@ -48,6 +51,7 @@ impl Pinner {
             0 => GraphCommand::ReleasePin { pin: id },
             1 | 2 if pin.phase == PinPhase::Complete => GraphCommand::ReleasePin { pin: id },
             3 if has_room => self.open(root),
+            4 | 5 if pin.phase == PinPhase::Complete => GraphCommand::Request(RequestCommand::ConvertPin(id)),
             4 => GraphCommand::AdvancePin { pin: id },
             5..=7 => {
                 let import = oracle.oldest_import().map(|(import, _)| import).filter(|_| self.chance.permille(300));
@@ -58,11 +62,16 @@ impl Pinner {
         }))
     }
 
-    /// Draws a pin of `root`. Names are few, so that some pins exist already.
+    /// Draws a pin of `root`, with private or shared holds. Names are few, so that some pins exist already.
     fn open(&mut self, root: Vertex) -> GraphCommand {
         let mode = if self.chance.permille(100) { PinMode::Direct } else { PinMode::Recursive };
         let notes: BTreeMap<Label, Label> = (0..self.chance.below(3)).map(|_| (self.label(), self.label())).collect();
-        GraphCommand::OpenPin { root, mode, name: self.label(), notes: Notes::new(notes).unwrap_or_default() }
+        let (name, notes) = (self.label(), Notes::new(notes).unwrap_or_default());
+        if self.chance.permille(500) {
+            GraphCommand::OpenPin { root, mode, name, notes }
+        } else {
+            GraphCommand::Request(RequestCommand::AddPin(NewPin::new(PinRoot::any(root), mode, name, notes)))
+        }
     }
 
     fn label(&mut self) -> Label {

@@ -185,6 +185,7 @@ impl Requester {
             }
             5 | 6 => Wanted::Graph(graph.collection()),
             7..=12 => Wanted::Request(RequestCommand::RemovePins(graph.draw_removal(chance)), None),
+            13 => Wanted::Request(RequestCommand::PinLeaf(NewPin::new(root, mode, name, notes)), None),
             // A real leader takes these steps.
             _ => {
                 pins.retain(|pin| oracle.pins().phase(*pin) != Some(PinPhase::Complete));

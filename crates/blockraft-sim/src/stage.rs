@@ -29,6 +29,8 @@ pub(crate) struct Stage {
     pub(crate) weather: Weather,
     /// The limits for a step of a gradual pin, on all nodes.
     pub(crate) steps: StepLimits,
+    /// For pacing, a write counts as so many. With zero, no write or notice waits, and no block is diverted.
+    pub(crate) crowd: usize,
     pub(crate) queue: Queue,
     pub(crate) network: Network,
     pub(crate) shadows: Shadows,
@@ -129,6 +131,7 @@ impl Stage {
         Self {
             now: Time::default(),
             steps,
+            crowd: chance.pick(&[0, 0, 0, 1, 4, 48]).unwrap_or(0),
             queue: Queue::new(Chance::new(seed, 2)),
             network: Network::new(places, Chance::new(seed, 3)),
             shadows: Shadows::new(places, genesis(weather.nodes)),

@@ -107,6 +107,19 @@ fn a_failed_request_releases_only_a_pin_that_nobody_relies_on() {
 }
 
 #[test]
+fn a_leaf_is_pinned_at_once_or_not_at_all() {
+    let mut scene = Scene::new();
+    let pin = || RequestCommand::PinLeaf(recursive(PinRoot::any(node(3))));
+    assert_eq!(hex(&postcard::to_allocvec(&pin()).unwrap()[..1]), "0b", "the tag belongs to the format");
+    assert_eq!(scene.ask(pin()), GraphOutcome::PinAbsent);
+    assert_eq!(scene.remove(PinRoot::any(node(3)), PinModes::Both), removed(None));
+    scene.basic(put(3));
+    assert_eq!([scene.ask(pin()), scene.ask(pin())], [GraphOutcome::PinComplete; 2]);
+    assert_eq!(scene.basic(delete(3)), Outcome::HeldByPin);
+    assert_eq!(scene.ask(RequestCommand::PinLeaf(recursive(v0()))), GraphOutcome::PinIncomplete, "recorded links stay");
+}
+
+#[test]
 fn two_spellings_are_two_pins_and_an_older_pin_answers_to_both() {
     let mut scene = Scene::new();
     scene.basic(put(2));

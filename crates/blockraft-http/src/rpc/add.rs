@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::{
-    AddedEntry, BlockAccess, BlockSink, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file, keep, write,
+    AddedEntry, BlockAccess, BlockSink, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file, write,
 };
 use blockraft_graph::directory::symlink;
 use blockraft_graph::profile::{Leaves, Profile};
@@ -18,7 +18,9 @@ use crate::rpc::call::Call;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::output::Output;
+use crate::rpc::paid_access::PaidAccess;
 use crate::rpc::part_headers::PartKind;
+use crate::rpc::pinned_upload::PinnedUpload;
 use crate::rpc::pins;
 use crate::rpc::query::Query;
 use crate::rpc::upload::Upload;
@@ -36,11 +38,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
         pin: pins::options(PinExtent::Recursive, call.query.text("pin-name"))?,
     };
     let access = call.paid_access();
-    call.receive(|mut upload, output| async move {
-        let access: &dyn BlockAccess = if adding.only_hash { &HashOnly } else { &access };
-        adding.run(access, &mut upload, output).await
-    })
-    .await
+    call.receive(|mut upload, output| async move { adding.run(access, &mut upload, output).await }).await
 }
 
 /// The choices behind the CIDs, with Kubo's defaults.
@@ -86,17 +84,19 @@ struct Adding {
 
 impl Adding {
     /// Files are told of only when all blocks are stored, and pinned if wished.
-    async fn run(&self, access: &dyn BlockAccess, upload: &mut Upload, output: Output) -> Result<(), Failure> {
+    async fn run(&self, access: PaidAccess, upload: &mut Upload, output: Output) -> Result<(), Failure> {
         let output = Arc::new(output);
         let produce = |sink: BlockSink| {
             let output = Arc::clone(&output);
             async move { self.read(&sink, upload, output).await }
         };
-        let store = async { write(access, &|_| {}, produce).await?.0 };
         let added = if self.keep && !self.only_hash {
-            keep(self.node.pin_set(), &self.pin, store).await?
+            let pinned = PinnedUpload::new(access);
+            let read = async { write(&pinned, &|_| {}, produce).await?.0 }.await;
+            pinned.finish(read, &self.pin).await?
         } else {
-            store.await?.0
+            let access: &dyn BlockAccess = if self.only_hash { &HashOnly } else { &access };
+            write(access, &|_| {}, produce).await?.0?.0
         };
         for AddedEntry { path, cid, total_size, .. } in added {
             let path = String::from_utf8_lossy(&path);

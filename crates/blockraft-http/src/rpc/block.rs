@@ -48,8 +48,12 @@ pub(crate) async fn store(access: &PaidAccess, block: Block, cid: &Cid, keep: bo
     if !keep {
         return access.put(block).await;
     }
+    let options = pins::options(PinExtent::Recursive, None)?;
+    if access.try_put_leaf(&block, cid, &options).await? {
+        return Ok(());
+    }
     let put = async { access.put(block).await.map(|()| ((), vec![cid.clone()])) };
-    blockraft_files::keep(access.access.node.pin_set(), &pins::options(PinExtent::Recursive, None)?, put).await
+    blockraft_files::keep(access.access.node.pin_set(), &options, put).await
 }
 
 /// The choices behind the CID of a block.

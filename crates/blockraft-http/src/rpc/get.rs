@@ -2,18 +2,17 @@
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_files::{Content, ListError, cat, list, open};
+use blockraft_files::{Content, cat, open};
 use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
 use blockraft_graph::path::ContentPath;
 use futures::StreamExt;
-use futures::stream::BoxStream;
 use tar::{EntryType, Header};
 
-use crate::node_access::NodeAccess;
 use crate::rpc::call::Call;
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
 use crate::rpc::output::{Form, Output};
+use crate::rpc::read_ahead::{Entries, EntryAccess};
 
 pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     let (access, path) = (call.access(), call.query.argument()?.to_owned());
@@ -24,16 +23,16 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
         return Err(UnsafeName { name }.into());
     }
     call.stream(Form::Bytes("application/x-tar"), |output| async move {
-        let archive = Archive { access, output };
+        let archive = Archive { output };
         let mut way: Vec<Directory> = Vec::new();
-        way.extend(archive.add(name.to_vec(), root).await?);
+        way.extend(archive.add(name.to_vec(), root, EntryAccess::new(access), 0).await?);
         // The directories from the root down to here, each read as far as the archive has come.
         while let Some((path, entries)) = way.last_mut() {
             let Some(entry) = entries.next().await else {
                 way.pop();
                 continue;
             };
-            let Entry { name, cid, .. } = entry?;
+            let (Entry { name, cid, .. }, access) = entry?;
             if !is_safe_name(&name) {
                 return Err(UnsafeName { name }.into());
             }
@@ -41,7 +40,7 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
             if PATH_BYTES_MAX < path.len() {
                 return Err(Failure::new(format!("a path has more than {PATH_BYTES_MAX} bytes")));
             }
-            way.extend(archive.add(path, cid).await?);
+            way.extend(archive.add(path, cid, access, way.len()).await?);
         }
         // Two empty records are the end.
         archive.output.bytes(vec![0; 2 * RECORD_BYTES]).await;
@@ -51,20 +50,25 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
 }
 
 struct Archive {
-    access: NodeAccess,
     output: Output,
 }
 
 /// A path, and the entries yet to come.
-type Directory = (Vec<u8>, BoxStream<'static, Result<Entry, ListError>>);
+type Directory = (Vec<u8>, Entries);
 
 impl Archive {
     /// Writes a file or symlink, or the head of a directory with entries to follow.
-    async fn add(&self, path: Vec<u8>, cid: Cid) -> Result<Option<Directory>, Failure> {
-        match open(&self.access, &cid).await? {
+    async fn add(
+        &self,
+        path: Vec<u8>,
+        cid: Cid,
+        access: EntryAccess,
+        depth: usize,
+    ) -> Result<Option<Directory>, Failure> {
+        match open(&access, &cid).await? {
             Content::Directory => {
                 self.head(EntryType::Directory, &path, b"", 0).await?;
-                Ok(Some((path, list(self.access.clone(), cid).boxed())))
+                Ok(Some((path, access.list(cid, depth))))
             }
             Content::Symlink { target } => {
                 self.head(EntryType::Symlink, &path, &target, 0).await?;
@@ -72,7 +76,7 @@ impl Archive {
             }
             Content::File { bytes } => {
                 self.head(EntryType::Regular, &path, b"", bytes).await?;
-                let (mut pieces, mut written) = (cat(self.access.clone(), cid, 0..bytes), 0);
+                let (mut pieces, mut written) = (cat(access, cid, 0..bytes), 0);
                 while let Some(piece) = pieces.next().await {
                     let piece = piece?;
                     written += piece.len() as u64;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_blocks::{Block, Multihash, PutOutcome};
+use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node::{Node, Outcome, WriteError, Written};
+use blockraft_node::{Node, Outcome, PinOptions, WriteError, Written};
 
 use crate::node_access::{NodeAccess, outcomes};
 use crate::rpc::account::{Account, ChargeError};
@@ -25,6 +25,16 @@ impl PaidAccess {
             written?;
         }
         Ok(())
+    }
+
+    /// As [`PinSet::try_put_leaf`](blockraft_node::PinSet::try_put_leaf). A quota needs the outcome of an ordinary put.
+    pub(crate) async fn try_put_leaf(
+        &self,
+        block: &Block,
+        root: &Cid,
+        options: &PinOptions,
+    ) -> Result<bool, WriteError> {
+        Ok(self.account.is_none() && self.access.node.pin_set().try_put_leaf(block.clone(), root, options).await?)
     }
 
     async fn put_each(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {

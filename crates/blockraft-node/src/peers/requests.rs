@@ -33,8 +33,6 @@ use crate::peers::answer_time::AnswerTime;
 use crate::peers::releases::Releases;
 use crate::plane::exchange_frame::ASKER_STATE_SINCE;
 use crate::waiting::Waiting;
-use crate::write::distance::Distance;
-use crate::write::rounds::{Rounds, writes_in};
 
 /// Sends requests to the leader, and answers those of other nodes.
 #[derive(Clone, Debug)]
@@ -58,8 +56,6 @@ struct Shared {
     releases: Weak<Releases>,
     /// Limits the requests of peers being answered: forwards, read indexes and changes of members.
     serving: Arc<Semaphore>,
-    /// Lets the entries of all nodes share their messages and syncs.
-    proposals: Rounds,
 }
 
 impl Requests {
@@ -70,7 +66,6 @@ impl Requests {
         decoded: Arc<DecodedBodies>,
         request_timeout: Duration,
         releases: &Arc<Releases>,
-        distance: Distance,
     ) -> Self {
         let serving = Arc::new(Semaphore::new(SERVING_MAX));
         let (driver, transport) = (releases.driver.clone(), Arc::clone(&releases.transport));
@@ -87,7 +82,6 @@ impl Requests {
             answer_time,
             releases: Arc::downgrade(releases),
             serving,
-            proposals: Rounds::start(distance),
         };
         Self { shared: Arc::new(shared) }
     }
@@ -387,7 +381,6 @@ impl Shared {
             debug!("refused_commands_for_old_member");
             return BatchFate::NotProposed { reason: NotProposed::Invalid, leader: Some(self.identity.node) };
         }
-        let _round = self.proposals.join(writes_in(decoded.requests().unwrap_or_default())).await;
         BatchFate::of_proposal(self.driver.propose_in(term, body).await)
     }
 }

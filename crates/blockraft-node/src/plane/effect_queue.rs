@@ -10,11 +10,10 @@ use blockraft_exchange::Effect;
 use blockraft_exchange::effect::Space;
 use blockraft_exchange::message::Message;
 use blockraft_exchange::ticket::{PutId, ServeTicket};
+use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_types::{NodeId, RemoteTicket};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
-
-use crate::write::rounds::SMALL_BYTES_MAX;
 
 /// Waiting effects. Each list keeps the data plane's order.
 #[derive(Debug, Default)]

@@ -18,6 +18,7 @@ use blockraft_exchange::ticket::{CheckTicket, ExportTicket};
 use blockraft_exchange::{Chunk, Effect, Input};
 use blockraft_member::applied_feed::AppliedFeed;
 use blockraft_member::inline_pending::InlinePending;
+use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_member::snapshot::{Job, sent_row};
 use blockraft_transport::{Bulk, Transport};
 use blockraft_types::{BodyDigest, NodeId, RemoteTicket};
@@ -41,7 +42,6 @@ use crate::scrub::state::State as ScrubState;
 use crate::waiting::{Repair, Waiting};
 use crate::work_tracker::WorkToken;
 use crate::write::put_timer::PutTimer;
-use crate::write::rounds::SMALL_BYTES_MAX;
 
 /// What performs the effects. Cheap to clone: every task gets a clone.
 #[derive(Clone, Debug)]

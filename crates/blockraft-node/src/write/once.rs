@@ -131,7 +131,7 @@ impl Node {
     }
 
     /// The current session, or a new one.
-    async fn own_session(&self, own: &OwnSession) -> Result<Arc<Register>, WriteError> {
+    pub(crate) async fn own_session(&self, own: &OwnSession) -> Result<Arc<Register>, WriteError> {
         let mut own = timeout(self.shared.request_timeout, own.lock()).await.map_err(|_| self.unwritten())?;
         if let Some(register) = own.as_ref().filter(|register| register.is_usable()) {
             return Ok(Arc::clone(register));
@@ -158,7 +158,9 @@ impl Node {
 
 /// Runs a write in a task that ends with the caller's future. A caller that isn't polled, such as the request of a slow
 /// HTTP client, would otherwise keep its turn open, and soon stall all writes of the session.
-async fn driven<T: Send + 'static>(write: impl Future<Output = T> + Send + 'static) -> Result<T, WriteError> {
+pub(crate) async fn driven<T: Send + 'static>(
+    write: impl Future<Output = T> + Send + 'static,
+) -> Result<T, WriteError> {
     let ended = AbortOnDropHandle::new(tokio::spawn(write)).await;
     ended.map_err(|_| WriteError::Unknown { reason: "the node stopped while the write was under way" })
 }

@@ -4,6 +4,7 @@ pub(crate) mod put_group;
 
 use core::num::NonZeroU64;
 use core::ops::Range;
+use core::pin::pin;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
@@ -16,13 +17,16 @@ use blockraft_exchange::ticket::PutId;
 use blockraft_member::config::NodeLimits;
 use blockraft_member::forwarding::BatchFate;
 use blockraft_member::freshness::Moment;
+use blockraft_member::pacing::inlining::Inlining;
+use blockraft_member::pacing::rounds::{SMALL_BYTES_MAX, writes_of};
 use blockraft_member::write_batch::{self, Filled};
 use blockraft_member::write_course::{CommandFate, Confirmed, Copy, Done, Step, View, WriteCourse};
 use blockraft_member::write_error::WriteError;
 use blockraft_transport::{PeerStatus, Transport};
 use blockraft_types::{SessionId, Turn};
 use blockraft_wire::node::NotProposed;
-use tokio::sync::{Semaphore, SemaphorePermit, mpsc, oneshot};
+use futures::FutureExt;
+use tokio::sync::{Notify, Semaphore, SemaphorePermit, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
@@ -35,10 +39,9 @@ use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
 use crate::waiting::{Place, Waiting};
 use crate::write::distance::Distance;
-use crate::write::inlining::Inlining;
 use crate::write::late_puts::LatePuts;
 use crate::write::put_timer::{Counts, PutTimer};
-use crate::write::rounds::{Pacer, Rounds, SMALL_BYTES_MAX, writes_of};
+use crate::write::rounds::{Pacer, Rounds};
 
 /// A command waiting for the next batch.
 pub(crate) type Submission = write_batch::Submission<Asker>;
@@ -85,6 +88,8 @@ pub(crate) struct Writer {
 struct Put<'a> {
     block: &'a Block,
     reader: &'a Reader,
+    /// Notified once the put's command waits for an entry.
+    queued: Option<&'a Notify>,
 }
 
 /// A place among the writes under way, and room for the bytes of the block.
@@ -130,10 +135,33 @@ impl Writer {
 
     /// Puts a block. See [`Node::put`](crate::Node::put) and [`Node::put_in`](crate::Node::put_in).
     pub(crate) async fn put(&self, reader: &Reader, turn: Option<Turn>, block: Block) -> Result<Written, WriteError> {
-        let begun = Instant::now();
+        self.perform(turn, Put { block: &block, reader, queued: None }).await
+    }
+
+    /// Puts a block in `turn`, and carries out a command in the next turn. Mostly both share an entry, but the command
+    /// may be applied without the put, or before. The result of the command is `None` if the command wasn't begun.
+    pub(crate) async fn put_before(
+        &self,
+        reader: &Reader,
+        turn: Turn,
+        block: Block,
+        command: AnyCommand,
+    ) -> (Result<Written, WriteError>, Option<Result<Done, WriteError>>) {
+        let queued = Notify::new();
+        let mut put = pin!(self.perform(Some(turn), Put { block: &block, reader, queued: Some(&queued) }));
+        let next = self.run_in(Some(turn.plus(1)), command);
+        tokio::select! {
+            biased;
+            put = &mut put => if put.is_ok() { (put, Some(next.await)) } else { (put, None) },
+            () = queued.notified() => tokio::join!(put, next.map(Some)),
+        }
+    }
+
+    async fn perform(&self, turn: Option<Turn>, put: Put<'_>) -> Result<Written, WriteError> {
+        let (Put { block, reader, .. }, begun) = (put, Instant::now());
         let (mut course, step) = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &self.limits);
         course.divert_above(self.inline_bytes_max_beside(0, 0));
-        let done = self.follow((course, step), Some(Put { block: &block, reader })).await?;
+        let done = self.follow((course, step), Some(put)).await?;
         self.put_timer.put.end(begun);
         Ok(done.settled.into())
     }
@@ -256,7 +284,7 @@ impl Writer {
     }
 
     async fn confirm(&self, put: Option<Put<'_>>) -> (Confirmed, View) {
-        let Some(Put { block, reader }) = put else { return (Confirmed::Absent, self.view()) };
+        let Some(Put { block, reader, .. }) = put else { return (Confirmed::Absent, self.view()) };
         let present = tokio::select! {
             biased;
             present = reader.confirmed_present(*block.multihash()) => present,
@@ -331,6 +359,9 @@ impl Writer {
             Ok(Err(_)) => return (not_proposed(NotProposed::Stopping), self.stopping()),
             Err(_) => return (not_proposed(NotProposed::Overloaded), self.view()),
         }
+        if let Some(queued) = put.and_then(|put| put.queued) {
+            queued.notify_one();
+        }
         match timeout_at(deadline, fate).await {
             Ok(Ok(fate)) => (fate, self.view()),
             Ok(Err(_)) => (STOPPED, self.stopping()),
@@ -370,7 +401,7 @@ const fn not_proposed(reason: NotProposed) -> CommandFate {
 /// Checks this node's copy of the block.
 async fn check_copy(put: Option<Put<'_>>) -> Copy {
     match put {
-        Some(Put { block, reader }) => reader.check_copy(block).await,
+        Some(Put { block, reader, .. }) => reader.check_copy(block).await,
         None => Copy::Doubtful,
     }
 }

@@ -14,6 +14,7 @@ use blockraft_exchange::{Input, PutId};
 use blockraft_member::config::NodeLimits;
 use blockraft_member::forwarding::{BatchFate, Route};
 use blockraft_member::freshness::Moment;
+use blockraft_member::pacing::rounds::writes_of;
 use blockraft_member::payload::BlockPayload;
 use blockraft_member::write_batch::{self, Filled, Submission};
 use blockraft_member::write_course::{CommandFate, Confirmed, Copy, Done, Step, View, WriteCourse};
@@ -34,7 +35,7 @@ impl Desk {
     pub(super) fn write(&mut self, stage: &mut Stage, life: &mut Life, id: u64) {
         let Some(request) = self.requests.get(&id) else { return };
         let limits = limits(stage);
-        let (course, step) = match &request.wanted {
+        let (mut course, step) = match &request.wanted {
             Wanted::Put(block, turn) => {
                 let visible = life.rows.visible(block.multihash());
                 WriteCourse::put(*turn, block.clone(), visible.is_ok_and(|row| row.value.is_some()), &limits)
@@ -48,6 +49,7 @@ impl Desk {
             Wanted::Request(command, turn) => WriteCourse::command(*turn, command.clone(), &limits),
             Wanted::Read(..) | Wanted::Batch(..) | Wanted::List { .. } | Wanted::Count(_) => return,
         };
+        course.divert_above(self.pacing.inline_bytes_max(stage, life, self.courses.len()));
         self.courses.insert(id, course);
         self.go_on(stage, life, id, |_, _| step);
     }
@@ -94,11 +96,12 @@ impl Desk {
                 }
                 Step::Spread(block) => {
                     self.courses.insert(id, course);
-                    let op = PutId(id);
                     request.stage = At::Spreading;
-                    request.put = Some(op);
-                    self.puts.insert(op, id);
-                    return life.gate(stage, Input::Put { op, payload: BlockPayload(block) });
+                    if block.bytes().len() <= stage.weather.inline_bytes_max as usize {
+                        stage.meet(Mark::Diverted);
+                    }
+                    self.pacing.blocks.insert(id, block);
+                    return self.begin_transfers(stage, life);
                 }
                 Step::Submit(command) => {
                     if matches!(command.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. })) {
@@ -191,13 +194,36 @@ impl Desk {
         self.end(stage, life, id, End::Answered(Some(position)));
     }
 
+    /// Begins the rounds that are due.
+    pub(crate) fn begin_rounds(&mut self, stage: &mut Stage, life: &mut Life) {
+        self.begin_transfers(stage, life);
+        self.make_entries(stage, life);
+    }
+
+    fn begin_transfers(&mut self, stage: &mut Stage, life: &mut Life) {
+        let waiting = vec![1; self.pacing.blocks.len()];
+        if self.pacing.transfers.waits(stage, life, |id| self.requests.contains_key(id), &waiting) {
+            return;
+        }
+        while let Some((id, block)) = self.pacing.blocks.pop_first() {
+            let Some(request) = self.requests.get_mut(&id) else { continue };
+            let op = *request.put.insert(PutId(id));
+            self.puts.insert(op, id);
+            self.pacing.transfers.begin(stage, life, id, 1);
+            life.gate(stage, Input::Put { op, payload: BlockPayload(block) });
+        }
+    }
+
     /// Forms entries from the waiting commands, as long as more entries may be under way.
     fn make_entries(&mut self, stage: &mut Stage, life: &mut Life) {
         let limits = BatchLimits { commands_max: COMMANDS_MAX, ..write_batch::limits(&limits(stage)) };
         while self.entries.len() < stage.weather.entries_max {
             // Commands of ended requests are dropped, so that they don't take effect later.
             self.gathered.retain(|waiting| self.requests.contains_key(&waiting.asker));
-            if self.gathered.is_empty() {
+            let waiting: Vec<usize> = self.gathered.iter().map(|waiting| writes_of(&waiting.request)).collect();
+            if self.pacing.entries.waits(stage, life, |entry| self.entries.contains_key(entry), &waiting)
+                || waiting.is_empty()
+            {
                 return;
             }
             let Filled { body, askers, refused } = write_batch::fill(&mut self.gathered, limits);
@@ -230,6 +256,7 @@ impl Desk {
                 request.attempts.push(marker);
             }
         }
+        self.pacing.entries.begin(stage, life, number, askers.len());
         self.entries.insert(number, Entry { marker, askers });
         match Route::of(life.identity.node, life.role) {
             Route::Here { term } => life.propose(stage, Waiter::Entry(number), term, body),
@@ -296,7 +323,7 @@ impl Desk {
             let fate = fate.of_command(place);
             self.go_on(stage, life, id, |course, view| course.submitted(fate, view));
         }
-        self.make_entries(stage, life);
+        self.begin_rounds(stage, life);
     }
 
     /// Demands that commands stand behind all entries acknowledged before the request.

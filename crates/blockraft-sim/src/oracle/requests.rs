@@ -57,6 +57,9 @@ impl Oracle {
                 if is_opened { GraphOutcome::ImportOpened { import } } else { GraphOutcome::ImportsFull }
             }
             RequestCommand::AddPin(request) => self.rules().add(PinId { opened: position.index, number }, request),
+            RequestCommand::PinLeaf(request) => {
+                self.rules().add_leaf(PinId { opened: position.index, number }, request)
+            }
             RequestCommand::ConvertPin(pin) => self.dag.convert(&self.catalog, *pin),
             RequestCommand::AbandonPin { pin, notes } => self.rules().abandon(*pin, notes),
             RequestCommand::RemovePins(selection) => self.rules().remove(selection),
@@ -109,7 +112,8 @@ fn code_of(outcome: GraphOutcome) -> Outcome {
 }
 
 /// The codes in the table of sessions, which belong to the format.
-const CODES: [(Outcome, GraphOutcome); 14] = [
+const CODES: [(Outcome, GraphOutcome); 15] = [
+    (Outcome::ImportKept, GraphOutcome::PinComplete),
     (Outcome::ImportsFull, GraphOutcome::ImportsFull),
     (Outcome::Nothing, GraphOutcome::Enabled),
     (Outcome::ImportExpired, GraphOutcome::ImportExpired),

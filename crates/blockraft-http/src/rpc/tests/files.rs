@@ -126,6 +126,24 @@ async fn directories_are_added_listed_and_archived() {
 }
 
 #[tokio::test]
+async fn files_that_are_read_ahead_keep_their_order_and_an_absent_file_ends_the_archive() {
+    let served = serve().await;
+    let file = |number: u8| (format!("d/{number:03}"), vec![number; if number % 7 == 3 { 40_000 } else { 10 }]);
+    let files: Vec<(String, Vec<u8>)> = (0..70).map(file).collect();
+    let parts: Vec<(&str, &[u8])> = files.iter().map(|(name, bytes)| (name.as_str(), bytes.as_slice())).collect();
+    let added = hashes(&served.upload("add?pin=false", &parts).await);
+    for count in [70, 40] {
+        let archive = served.send("POST", &format!("get?arg={}", added[70].1), "TE: trailers\r\n", b"").await;
+        let mut tar = tar::Archive::new(archive.body.as_slice());
+        let contents =
+            tar.entries().unwrap().skip(1).map(|entry| std::io::read_to_string(entry.unwrap()).unwrap().into_bytes());
+        assert!(contents.eq(files[..count].iter().map(|(_, bytes)| bytes.clone())), "{count}");
+        assert_eq!(archive.trailers.contains(&added[40].1), count == 40, "{}", archive.trailers);
+        served.post(&format!("block/rm?arg={}", added[40].1)).await;
+    }
+}
+
+#[tokio::test]
 async fn a_directory_around_the_files_is_made_and_pinned_alone() {
     let served = serve().await;
     let added = hashes(&served.upload("add?wrap-with-directory=true", &[("a", b"1"), ("b/c", b"2")]).await);

@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
+use blockraft_node::Consistency;
 use futures::stream;
 use serde_json::json;
 
@@ -106,6 +107,31 @@ async fn small_parts_do_not_draw_the_body_into_memory() {
         assert_eq!(upload.next().await.unwrap().unwrap().into_bytes(1).await.unwrap().unwrap(), "x");
     }
     assert_eq!(taken.load(Ordering::Relaxed), 3);
+}
+
+#[tokio::test]
+async fn a_small_upload_and_its_pin_take_one_entry() {
+    let served = serve().await;
+    let applied = async || served.node.has_many(&[], Consistency::Linearizable).await.unwrap().position.index.0;
+    // The first upload opens the node's sessions.
+    served.upload("add", &[("", b"first")]).await.json();
+    for (command, key) in [("add", "Hash"), ("add?cid-version=1", "Hash"), ("block/put?pin=true", "Key")] {
+        let before = applied().await;
+        let added = served.upload(command, &[("", command.as_bytes())]).await.json();
+        assert_eq!(applied().await, before + 1, "{command}");
+        let cid = added[key].as_str().unwrap();
+        assert_eq!(served.post(&format!("pin/ls?arg={cid}")).await.json()["Keys"][cid]["Type"], "recursive");
+        assert_eq!(served.post(&format!("cat?arg={cid}")).await.text(), command);
+    }
+}
+
+#[tokio::test]
+async fn a_single_block_with_a_link_is_not_pinned_as_a_leaf() {
+    let served = serve().await;
+    let leaf = served.upload("block/put", &[("", b"leaf")]).await.json()["Key"].as_str().unwrap().to_owned();
+    served.node.finish_upgrade().await.unwrap();
+    served.upload("dag/put?pin=true", &[("", json!([{ "/": leaf }]).to_string().as_bytes())]).await.json();
+    assert!(served.post(&format!("pin/ls?arg={leaf}")).await.text().contains("indirect"));
 }
 
 /// Sends `body` as Latin-1.

@@ -3,14 +3,13 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::{AnyRequest, Command};
+use blockraft_member::pacing::rounds::{LINGER_MAX, WAIT_MAX, WRITES_MAX, WRITES_MIN};
 use futures::FutureExt;
 use futures::future::join_all;
 use tokio::task::yield_now;
 use tokio::time::{Instant, advance};
 
-use super::{Distance, LINGER_MAX, Rounds, WAIT_MAX, WRITES_MAX, WRITES_MIN, writes_in};
+use super::{Distance, Rounds};
 
 async fn wait_of(rounds: &Rounds, writes: usize) -> Duration {
     let begun = Instant::now();
@@ -77,16 +76,4 @@ async fn callers_that_stay_away_are_awaited_once_and_only_after_a_slow_round() {
         assert_eq!(wait_of(&rounds, 1).await, waited);
         assert_eq!(wait_of(&rounds, 1).await, Duration::ZERO);
     }
-}
-
-#[test]
-fn an_entry_with_any_other_command_counts_as_urgent() {
-    let request = |command: Command| AnyRequest { turn: None, command: command.into() };
-    let delete = || request(Command::Delete { multihash: Multihash::of(HashCode::Sha2_256, b"") });
-    assert_eq!(writes_in(&[delete(), delete()]), 2);
-    assert_eq!(writes_in(&[delete(), request(Command::OpenSession)]), 0);
-    let multihash = Multihash::of(HashCode::Sha2_256, b"any");
-    let put = |length| request(Command::Put { multihash, length, inline: None });
-    assert_eq!(writes_in(&[delete(), put(256 << 10)]), 2);
-    assert_eq!(writes_in(&[delete(), put(1 << 20)]), 0);
 }

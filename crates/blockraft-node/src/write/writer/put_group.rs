@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_member::freshness::Moment;
+use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_member::write_course::{CommandFate, Done, Step, WriteCourse};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Turn;
@@ -21,7 +22,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::{Hold, LATE, OpenPut, Put, Room, STOPPED, Submission, Writer, not_proposed, submission};
 use crate::answer::Written;
 use crate::read::reader::Reader;
-use crate::write::rounds::{Round, SMALL_BYTES_MAX};
+use crate::write::rounds::Round;
 
 /// The most operations of one call that are under way at once.
 pub(crate) const SIDE_BY_SIDE_MAX: usize = 64;
@@ -63,7 +64,10 @@ impl Writer {
         } else {
             let mut open = open.iter_mut();
             let rest = courses.into_iter().zip(&blocks);
-            join_all(rest.map(|(course, block)| self.go_on(course, open.next(), Put { block, reader }, now))).await
+            join_all(
+                rest.map(|(course, block)| self.go_on(course, open.next(), Put { block, reader, queued: None }, now)),
+            )
+            .await
         };
         self.put_timer.put.end_many(begun, answers.iter().flatten().count());
         answers.into_iter().map(|answer| answer.map(|done| done.settled.into())).collect()

@@ -6,12 +6,13 @@
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 
-use blockraft_member::freshness::Moment;
 use parking_lot::Mutex;
+
+use crate::freshness::Moment;
 
 /// Follows the writes under way. A limit lasts for a while, so that all blocks of the next rounds go the same way.
 #[derive(Debug, Default)]
-pub(crate) struct Inlining {
+pub struct Inlining {
     until: Mutex<Until>,
     /// Whether short blocks are inlined under any load.
     keeps_short: AtomicBool,
@@ -25,13 +26,14 @@ struct Until {
 }
 
 impl Inlining {
-    pub(crate) fn keep_short(&self, keeps: bool) {
+    /// Sets whether short blocks are inlined under any load.
+    pub fn keep_short(&self, keeps: bool) {
         self.keeps_short.store(keeps, Ordering::Relaxed);
     }
 
     /// The longest block to inline, while `writes` with `bytes` are under way through this node. The limit for tiny blocks
     /// neither begins nor goes on while a connected peer runs commit 868a06d, which needs a transfer for every block.
-    pub(crate) fn bytes_max(
+    pub fn bytes_max(
         &self,
         Moment(now): Moment,
         writes: usize,

@@ -1,0 +1,73 @@
+//! Reads the small files of a directory several at a time.
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
+use blockraft_files::{AccessError, BlockAccess, ListError, list};
+use blockraft_graph::entry::Entry;
+use futures::stream::BoxStream;
+use futures::{StreamExt, stream};
+
+use crate::node_access::NodeAccess;
+
+/// Access to the blocks of an entry, whose root may be at hand.
+#[derive(Clone)]
+pub(crate) struct EntryAccess {
+    access: NodeAccess,
+    root: Option<Block>,
+}
+
+/// The entries of a directory, each with the access to its blocks.
+pub(crate) type Entries = BoxStream<'static, Result<(Entry, EntryAccess), ListError>>;
+
+impl EntryAccess {
+    pub(crate) const fn new(access: NodeAccess) -> Self {
+        Self { access, root: None }
+    }
+
+    /// Lists a directory below `depth` others, whose blocks stay in memory meanwhile.
+    pub(crate) fn list(self, directory: Cid, depth: usize) -> Entries {
+        let (access, count) = (self.access.clone(), if depth < DEPTH_MAX { ENTRIES_AHEAD } else { 1 });
+        let groups = list(self, directory).ready_chunks(count);
+        groups.then(move |entries| read_roots(access.clone(), entries)).flat_map(stream::iter).boxed()
+    }
+}
+
+async fn read_roots(
+    access: NodeAccess,
+    entries: Vec<Result<Entry, ListError>>,
+) -> Vec<Result<(Entry, EntryAccess), ListError>> {
+    let small = |entry: &Entry| entry.cid.multihash().copied().filter(|_| entry.total_size <= SMALL_BYTES_MAX);
+    let names: Vec<Multihash> = entries.iter().flatten().filter_map(small).collect();
+    // An unreadable block fails again in the turn of its entry, behind the entries before.
+    let mut roots = access.get_blocks(&names).await.unwrap_or_default().into_iter();
+    let mut with_root = |entry: Entry| {
+        // The size in a link may be false.
+        let root =
+            small(&entry).and_then(|_| roots.next()?).filter(|root| root.bytes().len() as u64 <= SMALL_BYTES_MAX);
+        (entry, EntryAccess { access: access.clone(), root })
+    };
+    entries.into_iter().map(|entry| entry.map(&mut with_root)).collect()
+}
+
+#[async_trait]
+impl BlockAccess for EntryAccess {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        self.access.put_blocks(blocks).await
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        match &self.root {
+            Some(root) if names == [*root.multihash()] => Ok(vec![Some(root.clone())]),
+            _ => self.access.get_blocks(names).await,
+        }
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        self.access.has_blocks(names).await
+    }
+}
+
+/// Together these limits allow 8 MiB of blocks that wait for their turn.
+const ENTRIES_AHEAD: usize = 32;
+const SMALL_BYTES_MAX: u64 = 32 << 10;
+const DEPTH_MAX: usize = 8;

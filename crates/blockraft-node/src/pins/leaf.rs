@@ -1,0 +1,56 @@
+//! Puts and pins a block without links in one log entry. No import is needed, since the pin holds the block at once.
+
+use blockraft_blocks::{Block, Cid};
+use blockraft_catalog::{GraphOutcome, NewPin, PinRoot, RequestCommand};
+use blockraft_graph::links::{LinksLimits, links};
+use blockraft_member::write_error::WriteError;
+use blockraft_wire::client::PinOptions;
+
+use crate::node::Node;
+use crate::pins::options::new_pin;
+use crate::pins::pin_set::PinSet;
+use crate::write::once::driven;
+
+impl PinSet {
+    /// A short cut for an upload of one block without links, such as a small file: puts `block` and pins its CID `root`.
+    ///
+    /// Returns false if the short cut doesn't apply, or the pin is refused. Then use [`blockraft_files::keep`], which works
+    /// for every upload and tells the reason of a refusal.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. The block may be stored after any error.
+    pub async fn try_put_leaf(&self, block: Block, root: &Cid, options: &PinOptions) -> Result<bool, WriteError> {
+        let request = PinRoot::of(root).and_then(|root| new_pin(root, options).ok());
+        let Some(request) = request.filter(|_| self.node.shared.releases.knows_requests() && is_leaf(&block, root))
+        else {
+            return Ok(false);
+        };
+        match driven(put_and_pin(self.node.clone(), block, request)).await? {
+            Err(WriteError::SessionExpired) => Ok(false),
+            pinned => pinned,
+        }
+    }
+}
+
+fn is_leaf(block: &Block, root: &Cid) -> bool {
+    root.multihash() == Some(block.multihash())
+        && block.bytes().len() <= LEAF_BYTES_MAX
+        && links(root.codec(), block.bytes(), LinksLimits::default()).is_ok_and(|links| links.is_empty())
+}
+
+async fn put_and_pin(node: Node, block: Block, request: NewPin) -> Result<bool, WriteError> {
+    let shared = &node.shared;
+    let register = node.own_session(&shared.put_session).await?;
+    let begun = register.begin(2).await;
+    let command = RequestCommand::PinLeaf(request).into();
+    let (put, pin) = Box::pin(shared.writer.put_before(&shared.reader, begun.turn(), block, command)).await;
+    let put = put.inspect_err(|error| register.note(error));
+    let pin = pin.transpose().inspect_err(|error| register.note(error))?;
+    let Some(pin) = pin.filter(|pin| pin.graph == Some(GraphOutcome::PinComplete)) else { return put.map(|_| false) };
+    shared.reader.freshness.returned(pin.settled.position);
+    // The block was present before, but the put may have been meant to replace damaged copies.
+    put.map(|_| true).map_err(|_| WriteError::Unknown { reason: "the block is pinned, but its put has failed" })
+}
+
+/// The links of longer blocks take too long to read on a thread of the runtime.
+const LEAF_BYTES_MAX: usize = 257 << 10;
