@@ -1,7 +1,5 @@
 //! The cost of puts against the size of the store.
 
-use std::time::Instant;
-
 use anyhow::Result;
 
 use crate::bench::compare::nodes::Nodes;
@@ -27,15 +25,14 @@ pub(crate) fn measure(stage: &mut Stage, releases: &[Nodes], blocks: u64) -> Res
         eprintln!("{work}");
         for (name, node, first) in &mut nodes {
             let ids: Vec<u32> = node.ids().into_iter().flatten().collect();
-            let (before, begun) = (cpu_seconds(ids[0])?, Instant::now());
+            let before = cpu_seconds(ids[0])?;
             let rate = stage.fill(&["--cluster".into(), node.folder().into()], step)?;
-            let seconds = begun.elapsed().as_secs_f64();
-            await_idle(&ids)?;
+            await_idle(&ids, stage.folder())?;
             let row = Row::new(format!("{work}, {name}"), rate, "blocks/s");
             rows.push(if tenth % 9 == 0 { row.drawn(&work, name) } else { row });
             let micros = (cpu_seconds(ids[0])? - before) * 1e6 / step as f64;
             rows.push(Row::new(format!("{work}, {name}: processor time"), micros, "µs"));
-            let ratio = seconds / *first.get_or_insert(seconds);
+            let ratio = *first.get_or_insert(rate) / rate;
             if tenth == 9 {
                 rows.push(Row::new(format!("time of the last tenth / the first, {name}"), ratio, "times"));
                 rows.push(Row::new(format!("peak memory, {name}"), resident_mib_max(ids[0])?, "MiB"));

@@ -115,7 +115,11 @@ impl Contest {
             ensure!(said.contains(&root) && said.contains("success"), "the root isn't pinned: {said}");
             Ok(())
         })?;
-        self.read(&format!("get {SMALL_FILES} files as tar"), &format!("get?arg={root}"), SMALL_FILES * SMALL_BYTES)
+        self.read(
+            &format!("get {SMALL_FILES} files as tar"),
+            &format!("get?arg={root}"),
+            SMALL_FILES * (TAR_HEADER_BYTES + SMALL_BYTES),
+        )
     }
 
     fn large_file(&mut self, kubo: &Kubo, mib: u64) -> Result<()> {
@@ -175,8 +179,7 @@ impl Contest {
         });
         let ids: Vec<u32> = self.systems.iter().flat_map(System::processes).collect();
         for (place, system) in self.systems.iter().enumerate().cycle().skip(self.round as usize).take(count) {
-            process::capture(Command::new("sync").arg("-f").arg(&self.folder))?;
-            await_idle(&ids)?;
+            await_idle(&ids, &self.folder)?;
             let value = measure(system).with_context(|| format!("{job}, {}", system.name))?;
             eprintln!("{job}, {}: {value:.0} {unit}", system.name);
             self.results[line].2[place].push(value);
@@ -200,3 +203,4 @@ const INPUT: &str = "input";
 
 const SMALL_FILES: u64 = 5_000;
 const SMALL_BYTES: u64 = 4 << 10;
+const TAR_HEADER_BYTES: u64 = 512;

@@ -1,12 +1,15 @@
 //! Linux's counters for the nodes' processes: disk writes, memory and processor time.
 
 use std::fs;
+use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
 use crate::live::members::Members;
 use crate::live::wait;
+use crate::process;
 
 /// Bytes that all nodes together have caused to be written to disks.
 pub(crate) fn written_bytes(members: &Members) -> Result<u64> {
@@ -52,17 +55,23 @@ pub(crate) fn cpu_seconds(id: u32) -> Result<f64> {
     Ok(ticks as f64 / TICKS_PER_SECOND)
 }
 
-/// Waits until the processes take less than a fifth of a core, for at most half a minute.
-pub(crate) fn await_idle(ids: &[u32]) -> Result<()> {
+/// Waits until the processes take less than a fifth of a core, for at most half a minute. Then syncs the disk of
+/// `folder`.
+pub(crate) fn await_idle(ids: &[u32], folder: &Path) -> Result<()> {
     let spent = || ids.iter().copied().map(cpu_seconds).sum::<Result<f64>>();
     let (look, end) = (Duration::from_millis(200), Instant::now() + Duration::from_secs(30));
     loop {
         let before = spent()?;
         wait::pause(look);
-        if spent()? - before < look.as_secs_f64() / 5.0 || end <= Instant::now() {
-            return Ok(());
+        if spent()? - before < look.as_secs_f64() / 5.0 {
+            break;
+        }
+        if end <= Instant::now() {
+            eprintln!("the servers are still busy, and disturb the next measurement");
+            break;
         }
     }
+    process::capture(Command::new("sync").arg("-f").arg(folder)).map(drop)
 }
 
 /// The time in user mode and in the kernel. The program's name, which may have spaces, ends with the last bracket.

@@ -39,7 +39,8 @@ async fn read_roots(
     let small = |entry: &Entry| entry.cid.multihash().copied().filter(|_| entry.total_size <= SMALL_BYTES_MAX);
     let names: Vec<Multihash> = entries.iter().flatten().filter_map(small).collect();
     // An unreadable block fails again in the turn of its entry, behind the entries before.
-    let mut roots = access.get_blocks(&names).await.unwrap_or_default().into_iter();
+    let roots = if names.is_empty() { Vec::new() } else { access.get_blocks(&names).await.unwrap_or_default() };
+    let mut roots = roots.into_iter();
     let mut with_root = |entry: Entry| {
         // The size in a link may be false.
         let root =
@@ -67,7 +68,8 @@ impl BlockAccess for EntryAccess {
     }
 }
 
-/// Together these limits allow 8 MiB of blocks that wait for their turn.
+/// Together these limits allow 8 MiB of blocks that wait for their turn. With false sizes in the links, a read briefly
+/// holds 32 blocks of any length, as the read of a file does.
 const ENTRIES_AHEAD: usize = 32;
 const SMALL_BYTES_MAX: u64 = 32 << 10;
 const DEPTH_MAX: usize = 8;

@@ -18,7 +18,7 @@ impl PinSet {
     /// for every upload and tells the reason of a refusal.
     ///
     /// # Errors
-    /// See [`WriteError`]. The block may be stored after any error.
+    /// See [`WriteError`]. If another caller puts the same block meanwhile, the pin may be set despite an error.
     pub async fn try_put_leaf(&self, block: Block, root: &Cid, options: &PinOptions) -> Result<bool, WriteError> {
         let request = PinRoot::of(root).and_then(|root| new_pin(root, options).ok());
         let Some(request) = request.filter(|_| self.node.shared.releases.knows_requests() && is_leaf(&block, root))
@@ -43,13 +43,16 @@ async fn put_and_pin(node: Node, block: Block, request: NewPin) -> Result<bool, 
     let register = node.own_session(&shared.put_session).await?;
     let begun = register.begin(2).await;
     let command = RequestCommand::PinLeaf(request).into();
-    let (put, pin) = Box::pin(shared.writer.put_before(&shared.reader, begun.turn(), block, command)).await;
-    let put = put.inspect_err(|error| register.note(error));
-    let pin = pin.transpose().inspect_err(|error| register.note(error))?;
-    let Some(pin) = pin.filter(|pin| pin.graph == Some(GraphOutcome::PinComplete)) else { return put.map(|_| false) };
-    shared.reader.freshness.returned(pin.settled.position);
-    // The block was present before, but the put may have been meant to replace damaged copies.
-    put.map(|_| true).map_err(|_| WriteError::Unknown { reason: "the block is pinned, but its put has failed" })
+    let put = Box::pin(shared.writer.put_before(&shared.reader, begun.turn(), block, command)).await;
+    let note = |error: &WriteError| register.note(error);
+    match put.inspect_err(note)?.inspect_err(note) {
+        Ok(pin) => {
+            shared.reader.freshness.returned(pin.settled.position);
+            Ok(pin.graph == Some(GraphOutcome::PinComplete))
+        }
+        Err(error @ WriteError::Unknown { .. }) => Err(error),
+        Err(_) => Ok(false),
+    }
 }
 
 /// The links of longer blocks take too long to read on a thread of the runtime.

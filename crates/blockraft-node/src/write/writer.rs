@@ -139,21 +139,25 @@ impl Writer {
     }
 
     /// Puts a block in `turn`, and carries out a command in the next turn. Mostly both share an entry, but the command
-    /// may be applied without the put, or before. The result of the command is `None` if the command wasn't begun.
+    /// may be applied without the put, or before. The outer error is the put's, which ends the wait for the command.
     pub(crate) async fn put_before(
         &self,
         reader: &Reader,
         turn: Turn,
         block: Block,
         command: AnyCommand,
-    ) -> (Result<Written, WriteError>, Option<Result<Done, WriteError>>) {
+    ) -> Result<Result<Done, WriteError>, WriteError> {
         let queued = Notify::new();
         let mut put = pin!(self.perform(Some(turn), Put { block: &block, reader, queued: Some(&queued) }));
         let next = self.run_in(Some(turn.plus(1)), command);
         tokio::select! {
             biased;
-            put = &mut put => if put.is_ok() { (put, Some(next.await)) } else { (put, None) },
-            () = queued.notified() => tokio::join!(put, next.map(Some)),
+            put = &mut put => {
+                put?;
+                Ok(next.await)
+            }
+            // The command would find a present block even after a failed put.
+            () = queued.notified(), if !reader.sees(block.multihash()) => Ok(tokio::try_join!(put, next.map(Ok))?.1),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The contestants of a cell, started together and measured in turn.
 
 use std::fs;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -16,6 +17,7 @@ use crate::live::event::Event;
 use crate::live::load::Next;
 use crate::live::network::Network;
 use crate::live::wait;
+use crate::process;
 
 /// The remaining contestants. All servers run while a single contestant is measured, but the others are idle.
 #[derive(Debug)]
@@ -136,8 +138,8 @@ impl<'a> Rounds<'a> {
             if cell.clients < MEMBERS {
                 started.seat_client(steps)?;
             }
-            // Between hosts, a round lasts its full time.
-            let bytes_max = if stage.network == Network::Hosts { u64::MAX } else { BYTES_MAX };
+            // Between hosts, a round lasts its full time unless the disk would fill up.
+            let bytes_max = if stage.network == Network::Hosts { room_for_round(stage)? } else { BYTES_MAX };
             score.add(&measure(stage, started, cell, seconds, bytes_max, end)?)
         });
     }
@@ -162,6 +164,16 @@ impl<'a> Rounds<'a> {
             }
         });
     }
+}
+
+/// The payload whose three copies, written twice, take at most half of the free space.
+fn room_for_round(stage: &Stage) -> Result<u64> {
+    let said = process::capture(Command::new("df").args(["--output=avail", "-B1"]).arg(stage.folder()))?;
+    let free: u64 = said.split_whitespace().last().unwrap_or_default().parse().context("can't understand `df`")?;
+    if free / 12 < BYTES_MAX {
+        bail!("the disk is nearly full: choose another --dir, or fewer --repeats, lengths or --clients");
+    }
+    Ok(free / 12)
 }
 
 fn measure(
