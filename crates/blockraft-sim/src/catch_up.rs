@@ -60,6 +60,8 @@ pub struct CaughtUp {
 /// needs.
 pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
     let mut world = World::new(1, fair(), Lines::Dropped);
+    // Each put gets an entry of its own, so that the log outgrows its limit.
+    world.stage.crowd = 0;
     let names = fill(&mut world, backlog, &progress)?;
     let state_bytes = backlog.blocks * u64::from(backlog.block_bytes);
     let begun = world.stage.now;

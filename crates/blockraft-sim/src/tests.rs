@@ -66,7 +66,7 @@ fn a_seed_takes_the_same_way_each_time() {
 fn a_seed_takes_the_same_way_on_every_build() {
     let hash = |seed| run(seed, &Limits::default(), Planted::default(), Lines::Dropped).hash;
     let (small, large) = (hash(1), hash(12));
-    assert_eq!(format!("{small:016x} {large:016x}"), "48f9243fdf560d5e 1f66acdb6e7eca2a");
+    assert_eq!(format!("{small:016x} {large:016x}"), "113545b085d7cc4a 1f66acdb6e7eca2a");
 }
 
 #[test]
