@@ -43,7 +43,7 @@ enum Kind {
 
 /// Moves as many commands of the first command's kind as fit from `gathered` into a batch.
 ///
-/// Puts are one kind, commands for gradual pins and references another, [`RequestCommand::Enable`] the third, and all
+/// Puts and their pins are one kind, commands for gradual pins and references another, [`RequestCommand::Enable`] the third, and all
 /// other commands the fourth.
 pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
     let kind = |submission: &Submission<T>| match submission.request.command {

@@ -61,7 +61,9 @@ impl Inlining {
 
 /// With so many writes under way, only short blocks are inlined.
 const FEW: usize = 4;
-const SHORT_BYTES_MAX: u32 = 4 << 10;
+
+/// A file of 4 KiB, also as a dag-pb block.
+const SHORT_BYTES_MAX: u32 = (4 << 10) + 16;
 
 /// With so many writes and bytes under way, only tiny blocks are inlined. Beside the log, a tiny block would save few bytes:
 /// its entry and its rows are about as long as the block.

@@ -149,7 +149,8 @@ impl Writer {
     ) -> Result<Result<Done, WriteError>, WriteError> {
         let queued = Notify::new();
         let mut put = pin!(self.perform(Some(turn), Put { block: &block, reader, queued: Some(&queued) }));
-        let next = self.run_in(Some(turn.plus(1)), command);
+        // The command adds no load of its own, and the turns of the session bound the number of such commands.
+        let next = self.run_without_room(Some(turn.plus(1)), command);
         tokio::select! {
             biased;
             put = &mut put => {
@@ -200,9 +201,13 @@ impl Writer {
 
     /// Carries out a command without a wait for room among the writes. The caller bounds the number of such commands.
     pub(crate) async fn run_urgently(&self, command: Command) -> Result<Written, WriteError> {
-        let (mut course, _admit) = WriteCourse::command(None, command, &self.limits);
+        Ok(self.run_without_room(None, command.into()).await?.settled.into())
+    }
+
+    async fn run_without_room(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
+        let (mut course, _admit) = WriteCourse::command(turn, command, &self.limits);
         let step = course.admitted(self.now());
-        Ok(self.follow((course, step), None).await?.settled.into())
+        self.follow((course, step), None).await
     }
 
     /// Refuses further writes, and ends those that wait or certainly aren't proposed.
