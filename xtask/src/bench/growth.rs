@@ -26,7 +26,7 @@ pub(crate) fn measure(stage: &mut Stage, releases: &[Nodes], blocks: u64) -> Res
         for (name, node, first) in &mut nodes {
             let ids: Vec<u32> = node.ids().into_iter().flatten().collect();
             let before = cpu_seconds(ids[0])?;
-            let rate = stage.fill(&["--cluster".into(), node.folder().into()], step)?;
+            let rate = stage.fill(&["--cluster".into(), node.folder().into()], step, CLIENTS)?;
             await_idle(&ids, stage.folder())?;
             let row = Row::new(format!("{work}, {name}"), rate, "blocks/s");
             rows.push(if tenth % 9 == 0 { row.drawn(&work, name) } else { row });
@@ -42,3 +42,5 @@ pub(crate) fn measure(stage: &mut Stage, releases: &[Nodes], blocks: u64) -> Res
     nodes.into_iter().try_for_each(|(_, node, _)| stage.clear(node))?;
     Ok(rows)
 }
+
+const CLIENTS: u32 = 1_024;

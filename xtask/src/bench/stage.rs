@@ -91,11 +91,11 @@ impl Stage {
         self.run_on(target, Kind::Put, load)
     }
 
-    /// Puts so many blocks of [`FILL_BYTES`] with many clients, and returns the blocks per second.
-    pub(crate) fn fill(&mut self, target: &[OsString], blocks: u64) -> Result<f64> {
+    /// Puts so many blocks of [`FILL_BYTES`], and returns the blocks per second.
+    pub(crate) fn fill(&mut self, target: &[OsString], blocks: u64, clients: u32) -> Result<f64> {
         let load = PutLoad {
             block_bytes: FILL_BYTES,
-            clients: 1_024,
+            clients,
             seconds: None,
             bytes_max: Some(blocks.saturating_mul(FILL_BYTES)),
         };

@@ -107,7 +107,7 @@ impl<'a> Rounds<'a> {
     /// Puts so many small blocks into each contestant.
     pub(crate) fn fill(&mut self, blocks: u64) {
         self.each(|stage, started, _| {
-            stage.fill(&started.target(), blocks)?;
+            stage.fill(&started.target(), blocks, FILLING_CLIENTS)?;
             Counters::settled(&started.processes(), stage.folder()).map(drop)
         });
     }
@@ -220,6 +220,9 @@ fn measure(
 
 const FOLDER: &str = "compare";
 const MEMBERS: u32 = 3;
+
+/// With 1,024 clients, puts into etcd fail.
+const FILLING_CLIENTS: u32 = 128;
 
 /// The bytes of new blocks that are hashed in advance, for each measured second.
 const PREMADE_BYTES_PER_SECOND: u64 = 250 << 20;
