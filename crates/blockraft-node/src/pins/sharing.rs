@@ -8,9 +8,8 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{AsOf, CatalogReader, GraphCommand, GraphOutcome, ListedPin, PinCursor, PinId, RequestCommand};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{Position, Role};
-use futures::{StreamExt, stream};
-use tokio::time::{MissedTickBehavior, interval};
-use tracing::debug;
+use tokio::time::{MissedTickBehavior, interval, timeout};
+use tracing::{debug, info};
 
 use crate::node::{Node, Shared};
 use crate::pins::graph::PinError;
@@ -36,10 +35,15 @@ impl Node {
         })
     }
 
-    /// After a failure, a later look finds the pin again.
+    /// After a failure or a change of leader, a later look finds the pin again.
     async fn convert_pin(&self, pin: PinId) {
-        let step = || self.graph_command(GraphCommand::Request(RequestCommand::ConvertPin(pin)));
-        while let Ok((GraphOutcome::PinGoesOn { .. }, _)) = step().await {}
+        let mut goes_on = true;
+        while goes_on && self.shared.driver.roles().borrow().role == Role::Leader {
+            let begun = Instant::now();
+            let step = self.graph_command(GraphCommand::Request(RequestCommand::ConvertPin(pin))).await;
+            goes_on = matches!(step, Ok((GraphOutcome::PinGoesOn { .. }, _)));
+            let _paused_or_closed = timeout(PAUSE_PER_STEP * begun.elapsed(), self.shared.writer.closed()).await;
+        }
     }
 }
 
@@ -85,12 +89,17 @@ async fn look(node: &Node, chore: Chore, after: Option<PinCursor>) -> Option<Pin
             ListedPin::Gradual { .. } | ListedPin::Immediate { .. } => {}
         }
     }
-    stream::iter(private).for_each_concurrent(SIDE_BY_SIDE_MAX, |pin| node.convert_pin(pin)).await;
+    if !private.is_empty() {
+        info!(pins = private.len(), "converting_pins");
+    }
+    for pin in private {
+        node.convert_pin(pin).await;
+    }
     page.value.next.filter(|next| matches!(next, PinCursor::Gradual(_)))
 }
 
 /// How often the leader looks at a page of pins.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 
-/// Pins that are converted at once. The writes of clients wait for a step of each.
-const SIDE_BY_SIDE_MAX: usize = 2;
+/// A conversion pauses so many times as long as its last step took. Meanwhile clients write, and slower members catch up.
+const PAUSE_PER_STEP: u32 = 3;
