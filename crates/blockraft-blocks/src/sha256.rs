@@ -4,12 +4,20 @@
 #[cfg(target_arch = "x86_64")]
 mod groups;
 #[cfg(target_arch = "x86_64")]
+mod halves;
+#[cfg(target_arch = "x86_64")]
 mod lanes;
 mod library;
 #[cfg(target_arch = "x86_64")]
+mod single;
+#[cfg(target_arch = "x86_64")]
 mod standard;
 
-pub(crate) use crate::sha256::library::{Digest, knows_sha256, of};
+#[cfg(not(target_arch = "x86_64"))]
+pub(crate) use crate::sha256::library::of;
+pub(crate) use crate::sha256::library::{Digest, knows_sha256};
+#[cfg(target_arch = "x86_64")]
+pub(crate) use crate::sha256::single::of;
 
 /// Hashes messages, and returns the digests in order.
 pub(crate) fn of_many(messages: &[&[u8]]) -> Vec<Digest> {

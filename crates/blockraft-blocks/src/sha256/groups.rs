@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use crate::sha256::lanes::{Alone, Lanes};
 use crate::sha256::library::{self, Digest, knows_sha256};
+use crate::sha256::single;
 
 /// The digests of the messages, in order; `None` if this processor hashes one message after the other.
 pub(super) fn of_many(messages: &[&[u8]]) -> Option<Vec<Digest>> {
@@ -32,7 +33,7 @@ fn of_group(lanes: Lanes, alone: Alone, messages: &[&[u8]]) -> Vec<Digest> {
     if lanes.pays(messages, alone) {
         lanes.of_group(messages)
     } else {
-        messages.iter().map(|message| library::of(message)).collect()
+        messages.iter().map(|message| single::of(message)).collect()
     }
 }
 

@@ -1,0 +1,138 @@
+//! SHA-256 of one message with AVX-512, for processors without instructions for this hash.
+//!
+//! The rounds of a message follow each other, but two other parts can share instructions:
+//!
+//! - The message schedule doesn't depend on the state. So eight blocks get their schedules at once, each in a lane.
+//! - A round computes two new words, `e` and `a`, in nearly the same way. They are the two *halves* of a vector.
+//!
+//! In the terms of FIPS 180-4, with `e[t]` and `a[t]` as the words before round `t`:
+//!
+//! ```text
+//! e[t+1] = Σ1(e[t]) + Ch(e[t], e[t-1], e[t-2])  + e[t-3] + a[t-3] + K[t] + W[t]
+//! a[t+1] = Σ0(a[t]) + Maj(a[t], a[t-1], a[t-2]) - a[t-3] + e[t+1]
+//! ```
+//!
+//! The half `a` runs two rounds behind, so that a vector holds `e[t]` and `a[t-2]`. Then each half finds its word of
+//! the other half in the vector before the latest, and no round waits for an exchange of lanes.
+
+use core::arch::x86_64::__m128i;
+
+use pulp::bytemuck::cast;
+use pulp::x86::{V3, V4};
+use pulp::{Simd, WithSimd, u32x8};
+
+use crate::sha256::library::Digest;
+use crate::sha256::standard::{Padded, ROUNDS, STATE, next_word, transposed};
+
+/// Hashes one message.
+pub(super) fn of(avx512: V4, message: &[u8]) -> Digest {
+    Simd::vectorize(avx512, Message { avx512, message })
+}
+
+/// A message to be hashed. [`Simd::vectorize`] has the compiler use AVX-512 for the code of [`WithSimd`].
+struct Message<'a> {
+    avx512: V4,
+    message: &'a [u8],
+}
+
+/// `K[t] + W[t]` for each round `t` of eight blocks.
+type Schedules = [[u32; 8]; 64];
+
+/// Six vectors, for `t` from -3 to 2. The half `e` counts in the first four vectors, and the half `a` in the last four.
+type State = [__m128i; 6];
+
+impl WithSimd for Message<'_> {
+    type Output = Digest;
+
+    #[inline(always)]
+    fn with_simd<Enabled: Simd>(self, _: Enabled) -> Digest {
+        let (simd, message) = (self.avx512, Padded::new(self.message));
+        let [a, b, c, d, e, f, g, h] = STATE;
+        let mut state: State = [halves(h, 0), halves(g, 0), halves(f, d), halves(e, c), halves(0, b), halves(0, a)];
+        let mut schedules = [[0; 8]; 64];
+        for first in (0..message.blocks()).step_by(8) {
+            schedule(*simd, &message, first, &mut schedules);
+            for lane in 0..(message.blocks() - first).min(8) {
+                state = compress(simd, state, &schedules, lane);
+            }
+        }
+        let [[h, ..], [g, ..], [f, d, ..], [e, c, ..], [_, b, ..], [_, a, ..]]: [[u32; 4]; 6] = cast(state);
+        cast([a, b, c, d, e, f, g, h].map(u32::to_be_bytes))
+    }
+}
+
+/// Computes the schedules of eight blocks, from the block `first` on.
+#[inline(always)]
+fn schedule(simd: V3, message: &Padded<'_>, first: usize, schedules: &mut Schedules) {
+    let mut blocks = [&[0; 64]; 8];
+    for (number, block) in (first..).zip(&mut blocks) {
+        *block = message.block(number).unwrap_or(block);
+    }
+    let mut words: [u32x8; 16] = cast(transposed(simd, |lane| blocks[lane]));
+    let sixteens = schedules.as_chunks_mut::<16>().0.iter_mut().zip(&ROUNDS);
+    for (number, (sums, constants)) in sixteens.enumerate() {
+        // Written out, so that all words stay in registers.
+        macro_rules! rounds {
+            ($($round:literal)*) => {
+                if 0 < number {
+                    $(words[$round] = next_word(simd, &words, $round);)*
+                }
+                $(sums[$round] = cast(simd.add_u32s(words[$round], simd.splat_u32s(constants[$round])));)*
+            };
+        }
+        rounds!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15);
+    }
+}
+
+/// The state after the block whose schedule stands in `lane`.
+#[inline(always)]
+fn compress(simd: V4, state: State, schedules: &Schedules, lane: usize) -> State {
+    let [fourth, third, second, first, with_b, with_a] = state;
+    let mut last = [first, second, third, fourth];
+    // The half `a` has no rounds in the first two steps, and the half `e` none in the last two.
+    for (sums, given) in schedules.iter().zip([with_b, with_a]) {
+        last = step(simd, last, sums[lane]);
+        last[0] = simd.avx2._mm_blend_epi32::<0b10>(last[0], given);
+    }
+    macro_rules! rounds {
+        ($($round:literal)*) => {$(last = step(simd, last, schedules[$round][lane]);)*};
+    }
+    rounds!(2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32 33);
+    rounds!(34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63);
+    let [first, second, third, fourth] = last;
+    let [with_a, with_b, ..] = step(simd, step(simd, last, 0), 0);
+    let mut changed = [fourth, third, second, first, with_b, with_a];
+    for (word, before) in changed.iter_mut().zip(state) {
+        *word = simd.sse2._mm_add_epi32(*word, before);
+    }
+    changed
+}
+
+/// A round of both halves. Takes and returns the last four vectors, the latest first.
+#[inline(always)]
+fn step(simd: V4, [x, y, z, oldest]: [__m128i; 4], sum: u32) -> [__m128i; 4] {
+    let (sse2, avx512) = (simd.sse2, simd.avx512f);
+    let add = |one, other| sse2._mm_add_epi32(one, other);
+    let swapped = sse2._mm_shuffle_epi32::<0b11_10_00_01>(y);
+    let signed = simd.ssse3._mm_sign_epi32(oldest, halves(1, u32::MAX));
+    let earlier = add(add(signed, halves(sum, 0)), swapped);
+    // Maj(x, y, z) is Ch(x ^ z, y, z).
+    let chooser = avx512._mm_ternarylogic_epi32::<{ X ^ (Y & Z) }>(x, z, halves(0, u32::MAX));
+    let choice = avx512._mm_ternarylogic_epi32::<{ (X & Y) | (!X & Z) }>(chooser, y, z);
+    let sigma = avx512._mm_ternarylogic_epi32::<{ X ^ Y ^ Z }>(
+        avx512._mm_rorv_epi32(x, halves(6, 2)),
+        avx512._mm_rorv_epi32(x, halves(11, 13)),
+        avx512._mm_rorv_epi32(x, halves(25, 22)),
+    );
+    [add(add(earlier, choice), sigma), x, y, z]
+}
+
+#[inline(always)]
+fn halves(e: u32, a: u32) -> __m128i {
+    cast([e, a, 0, 0])
+}
+
+/// The truth tables of the three inputs of a ternary logic instruction.
+const X: i32 = 0b1111_0000;
+const Y: i32 = 0b1100_1100;
+const Z: i32 = 0b1010_1010;
