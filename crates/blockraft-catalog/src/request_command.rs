@@ -69,7 +69,8 @@ pub enum RequestCommand {
         size: PinSize,
     },
     /// Record that the root has no links, add the pin, and take its only step. The outcome is `PinComplete`, or a refusal
-    /// of [`AddPin`](Self::AddPin). For an absent root nothing changes, and the outcome is `PinAbsent`.
+    /// of [`AddPin`](Self::AddPin). For a root that is absent or has too many codecs, nothing changes, and the outcome is
+    /// `PinAbsent`. If links were recorded before, the pin may need further steps, and the outcome is `PinIncomplete`.
     PinLeaf(NewPin),
 }
 
