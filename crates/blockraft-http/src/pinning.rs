@@ -118,7 +118,8 @@ async fn read(body: Body) -> Result<Order, Refusal> {
 /// Tells the state of a pin, after some work if there is some.
 async fn answer(served: &Served, id: PinId, code: StatusCode, ignored: Option<String>) -> Result<Response, Refusal> {
     let mut entry = Entry::read(&served.node, id).await?;
-    if entry.status.goes_on()
+    // Another task may have completed the pin a moment ago, and still be measuring the size.
+    if (entry.status.goes_on() || (entry.pin.is_complete && !entry.pin.is_measured))
         && let Some(work) = served.filling.begin(&served.node, id)
     {
         // The work goes on behind the answer.
