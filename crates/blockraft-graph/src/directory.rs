@@ -3,5 +3,5 @@
 mod builder;
 mod reader;
 
-pub use builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder, symlink};
+pub use builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder, symlink, symlink_with};
 pub use reader::{Listing, Lookup, ReadDirectoryError};

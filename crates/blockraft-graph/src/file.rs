@@ -2,6 +2,7 @@
 
 mod builder;
 mod reader;
+mod tree;
 
 pub use builder::{BuiltFile, FileBuilder};
 pub use reader::{DEPTH_MAX, FileReader, LINKS_MAX, ReadFileError};

@@ -5,15 +5,19 @@ use bytes::Bytes;
 
 use crate::dag_pb::{PbLink, PbNode};
 use crate::entry::Entry;
-use crate::profile::{NamedBlock, Profile};
+use crate::metadata::Metadata;
+use crate::profile::NamedBlock;
+use crate::recipe::Recipe;
 use crate::unixfs::{UnixFs, UnixFsKind};
 
 /// The trie over a directory's entries.
 ///
-/// The first 8 bits of a name's hash pick a bucket in the root, the next 8 bits a bucket below, until the name is alone.
+/// The first bits of a name's hash pick a bucket in the root, the next bits a bucket below, until the name is alone.
 #[derive(Debug)]
 pub(crate) struct Trie<'a> {
-    profile: &'a Profile,
+    recipe: &'a Recipe,
+    /// Bits of the hash per level.
+    bits: u32,
     blocks: &'a mut Vec<NamedBlock>,
 }
 
@@ -33,35 +37,39 @@ pub(crate) struct TrieRoot {
 impl<'a> Trie<'a> {
     /// Adds the blocks of the trie to `blocks`, the root last.
     pub(crate) fn build(
-        profile: &'a Profile,
+        recipe: &'a Recipe,
+        metadata: Metadata,
         entries: impl Iterator<Item = Entry>,
         blocks: &'a mut Vec<NamedBlock>,
     ) -> Result<TrieRoot, EqualHashes> {
         let mut entries: Vec<(u64, Entry)> = entries.map(|entry| (hash(&entry.name), entry)).collect();
         entries.sort_by_key(|(hash, _)| *hash);
-        Self { profile, blocks }.shard(&entries, Place::ROOT)
+        let bits = (recipe.shard_fanout as u64).clamp(FANOUT_MIN, FANOUT_MAX).next_power_of_two().trailing_zeros();
+        Self { recipe, bits, blocks }.shard(&entries, Place::ROOT, metadata)
     }
 
-    /// Makes the shard of entries at `place`. The recursion ends after eight levels, with the bits of the hash.
-    fn shard(&mut self, entries: &[(u64, Entry)], place: Place) -> Result<TrieRoot, EqualHashes> {
-        let mut field = [0_u8; 32];
+    /// Makes the shard of entries at `place`. The recursion ends with the bits of the hash.
+    fn shard(&mut self, entries: &[(u64, Entry)], place: Place, metadata: Metadata) -> Result<TrieRoot, EqualHashes> {
+        let bits = self.bits;
+        let digits = bits.div_ceil(4) as usize;
+        let mut field = [0_u8; FANOUT_MAX as usize / 8];
         let mut links = Vec::new();
         let mut total_size = 0_u64;
-        let index = |hash: u64| place.index(hash, BUILT_BITS);
+        let index = |hash: u64| place.index(hash, bits);
         for bucket in entries.chunk_by(|(a, _), (b, _)| index(*a) == index(*b)) {
             let Some((hash, first)) = bucket.first() else { continue };
             let index = index(*hash).ok_or_else(|| EqualHashes { name: first.name.clone() })?;
             if let Some(byte) = field.iter_mut().rev().nth(index / 8) {
                 *byte |= 1 << (index % 8);
             }
-            let mut name = format!("{index:02X}").into_bytes();
+            let mut name = format!("{index:0digits$X}").into_bytes();
             let (cid, size) = match bucket {
                 [(_, entry)] => {
                     name.extend_from_slice(&entry.name);
                     (entry.cid.clone(), entry.total_size)
                 }
                 _ => {
-                    let below = self.shard(bucket, place.below(index, BUILT_BITS))?;
+                    let below = self.shard(bucket, place.below(index, bits), Metadata::NONE)?;
                     (below.cid, below.total_size)
                 }
             };
@@ -73,14 +81,12 @@ impl<'a> Trie<'a> {
         let message = UnixFs {
             data: Some(Bytes::copy_from_slice(field.get(zeros..).unwrap_or_default())),
             hash_type: Some(MURMUR3),
-            fanout: Some(1 << BUILT_BITS),
+            fanout: Some(1 << bits),
             ..UnixFs::new(UnixFsKind::HamtShard)
         };
-        let bytes = PbNode { links, data: Some(message.encode().into()) }.encode();
+        let bytes = PbNode { links, data: Some(metadata.onto(message).encode().into()) }.encode();
         total_size = total_size.saturating_add(bytes.len() as u64);
-        let named = self.profile.name_node(bytes);
-        let cid = named.cid.clone();
-        self.blocks.push(named);
+        let cid = self.recipe.name_node(bytes).put_into(self.blocks);
         Ok(TrieRoot { cid, total_size })
     }
 }
@@ -135,7 +141,7 @@ impl Shard {
     /// Reads a shard, or `None` if the node breaks a rule of the trie.
     pub(crate) fn open(links: Vec<PbLink>, message: &UnixFs, place: Place) -> Option<Self> {
         let fanout = message.fanout?;
-        let is_usual = fanout.is_power_of_two() && (8..=FANOUT_MAX).contains(&fanout);
+        let is_usual = fanout.is_power_of_two() && (FANOUT_MIN..=FANOUT_MAX).contains(&fanout);
         // A shard below the root exists for two names or more. Empty shards could have endless paths between them.
         let is_needless = place != Place::ROOT && links.is_empty();
         if message.hash_type != Some(MURMUR3) || !is_usual || is_needless {
@@ -220,8 +226,8 @@ pub(crate) fn hash(name: &[u8]) -> u64 {
 /// The multicodec number of the hash.
 const MURMUR3: u64 = 0x22;
 
-/// Bits per level of the tries built here: 256 buckets.
-const BUILT_BITS: u32 = 8;
+/// The fewest buckets of a shard: a byte of the bit field.
+pub(crate) const FANOUT_MIN: u64 = 8;
 
 /// The most buckets of a readable shard, as in kubo.
-const FANOUT_MAX: u64 = 1024;
+pub(crate) const FANOUT_MAX: u64 = 1024;

@@ -6,6 +6,7 @@
 //! Floor 1, on `blockraft-blocks`.
 
 pub mod car;
+pub mod chunker;
 pub mod codec;
 pub mod convert;
 pub mod dag_cbor;
@@ -16,9 +17,11 @@ pub mod entry;
 pub mod file;
 pub mod foreign;
 pub mod links;
+pub mod metadata;
 pub mod node;
 pub mod path;
 pub mod profile;
+pub mod recipe;
 pub mod step;
 mod text;
 pub mod unixfs;

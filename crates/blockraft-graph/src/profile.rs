@@ -1,12 +1,12 @@
 //! Profiles: the choices behind a CID, beside the bytes themselves.
 
 use blockraft_blocks::cid::CidVersion;
-use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use bytes::Bytes;
+use blockraft_blocks::{Block, Cid};
 
 /// The choices behind the CIDs of files and directories. Equal content has equal CIDs only under equal choices.
 ///
-/// The hash function is always sha2-256, and a sharded directory has 256 buckets per block.
+/// The hash function is sha2-256, and a sharded directory has 256 buckets per block. A [`Recipe`](crate::recipe::Recipe)
+/// has further choices.
 ///
 /// ```
 /// use blockraft_graph::profile::Profile;
@@ -57,6 +57,17 @@ pub struct NamedBlock {
     pub block: Block,
 }
 
+impl NamedBlock {
+    /// Appends the block to `blocks`, unless it is inlined in its CID. Returns the CID.
+    pub(crate) fn put_into(self, blocks: &mut Vec<Self>) -> Cid {
+        let cid = self.cid.clone();
+        if cid.multihash().is_some() {
+            blocks.push(self);
+        }
+        cid
+    }
+}
+
 impl Profile {
     /// `ipfs add --cid-version=1`: chunks of 256 KiB, 174 links, raw leaves.
     pub const KUBO_CID_V1: Self = Self {
@@ -78,20 +89,6 @@ impl Profile {
 
     /// `unixfs-v0-2015` of IPIP-499, the default of `ipfs add` for CIDs with `Qm…`.
     pub const UNIXFS_V0_2015: Self = Self { cid_version: CidVersion::V0, leaves: Leaves::DagPb, ..Self::KUBO_CID_V1 };
-
-    /// Hashes a dag-pb node.
-    pub(crate) fn name_node(&self, bytes: Vec<u8>) -> NamedBlock {
-        self.name(Codec::DAG_PB, Block::hash(HashCode::Sha2_256, Bytes::from(bytes)))
-    }
-
-    /// Adds the CID of a block.
-    pub(crate) fn name(&self, codec: Codec, block: Block) -> NamedBlock {
-        let cid = match self.cid_version {
-            CidVersion::V0 if codec == Codec::DAG_PB => Cid::v0(*block.multihash()).expect("hashed with sha2-256"),
-            CidVersion::V0 | CidVersion::V1 => block.cid(codec),
-        };
-        NamedBlock { cid, block }
-    }
 }
 
 impl Default for Profile {

@@ -12,6 +12,7 @@ mod javascript;
 mod libipld;
 mod links;
 mod path;
+mod recipe;
 mod store;
 mod unixfs;
 mod values;

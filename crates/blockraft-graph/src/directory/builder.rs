@@ -9,7 +9,9 @@ use thiserror::Error;
 use crate::dag_pb::{PbLink, PbNode};
 use crate::entry::{Entry, UnsafeName, is_safe_name};
 use crate::hamt::{Trie, TrieRoot};
+use crate::metadata::Metadata;
 use crate::profile::{DirectoryMeasure, NamedBlock, Profile};
+use crate::recipe::Recipe;
 use crate::unixfs::{UnixFs, UnixFsKind};
 
 /// Makes the blocks of a directory. Without entries the result is the empty directory.
@@ -30,14 +32,15 @@ use crate::unixfs::{UnixFs, UnixFsKind};
 /// ```
 #[derive(Clone, Debug)]
 pub struct DirectoryBuilder {
-    profile: Profile,
+    recipe: Recipe,
+    metadata: Metadata,
     entries: BTreeMap<Bytes, (Cid, u64)>,
 }
 
 /// The blocks of a directory or symlink, and the root's CID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BuiltNode {
-    /// The blocks, the root last, without the blocks of the entries.
+    /// The blocks, the root last, without the blocks of the entries and without inlined blocks.
     pub blocks: Vec<NamedBlock>,
     /// The root.
     pub cid: Cid,
@@ -61,7 +64,20 @@ impl DirectoryBuilder {
     /// A directory without entries.
     #[must_use]
     pub const fn new(profile: Profile) -> Self {
-        Self { profile, entries: BTreeMap::new() }
+        Self::with_recipe(Recipe::new(profile))
+    }
+
+    /// A directory without entries, with further choices.
+    #[must_use]
+    pub const fn with_recipe(recipe: Recipe) -> Self {
+        Self { recipe, metadata: Metadata::NONE, entries: BTreeMap::new() }
+    }
+
+    /// Stores a mode and a time in the root.
+    #[must_use]
+    pub const fn with_metadata(mut self, metadata: Metadata) -> Self {
+        self.metadata = metadata;
+        self
     }
 
     /// Adds an entry, and returns the earlier entry of that name.
@@ -78,23 +94,25 @@ impl DirectoryBuilder {
         Ok(earlier.map(|(cid, total_size)| Entry { name, cid, total_size }))
     }
 
-    /// Makes the blocks: one, or a trie of shards for a directory above the profile's limit.
+    /// Makes the blocks: one, or a trie of shards for a directory above a limit of the recipe.
     ///
     /// # Errors
     ///
     /// [`BuildDirectoryError`] for names made to collide.
     pub fn finish(self) -> Result<BuiltNode, BuildDirectoryError> {
-        let Self { profile, entries } = self;
+        let Self { recipe, metadata, entries } = self;
+        let profile = recipe.profile;
+        let has_few = recipe.directory_links_max.is_none_or(|links_max| entries.len() <= links_max);
         let names_and_cids = |(name, (cid, _)): (&Bytes, &(Cid, u64))| name.len() + cid.to_bytes().len();
         let measure: usize = entries.iter().map(names_and_cids).sum();
         // Names and CIDs are a part of the block: alone above the limit, names and CIDs decide under either measure.
-        if measure <= profile.directory_bytes_max {
+        if has_few && measure <= profile.directory_bytes_max {
             let link = |(name, (cid, size)): (&Bytes, &(Cid, u64))| PbLink {
                 name: Some(name.clone()),
                 cid: cid.clone(),
                 size: Some(*size),
             };
-            let data = Some(UnixFs::new(UnixFsKind::Directory).encode().into());
+            let data = Some(metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode().into());
             let bytes = PbNode { links: entries.iter().map(link).collect(), data }.encode();
             let fits = match profile.directory_measure {
                 DirectoryMeasure::NamesAndCids => true,
@@ -103,12 +121,12 @@ impl DirectoryBuilder {
             if fits {
                 // Sizes may be claims from outside: a sum above 64 bits must not panic.
                 let below = entries.values().fold(0_u64, |sum, (_, size)| sum.saturating_add(*size));
-                return Ok(BuiltNode::single(&profile, bytes, below));
+                return Ok(BuiltNode::single(&recipe, bytes, below));
             }
         }
         let mut blocks = Vec::new();
         let entries = entries.into_iter().map(|(name, (cid, total_size))| Entry { name, cid, total_size });
-        let TrieRoot { cid, total_size } = Trie::build(&profile, entries, &mut blocks)
+        let TrieRoot { cid, total_size } = Trie::build(&recipe, metadata, entries, &mut blocks)
             .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
         Ok(BuiltNode { blocks, cid, total_size })
     }
@@ -117,9 +135,15 @@ impl DirectoryBuilder {
 /// Makes a symbolic link. The target is not checked, and may lead anywhere.
 #[must_use]
 pub fn symlink(profile: &Profile, target: impl Into<Bytes>) -> BuiltNode {
-    let message = UnixFs { data: Some(target.into()), ..UnixFs::new(UnixFsKind::Symlink) };
+    symlink_with(&Recipe::new(*profile), target, Metadata::NONE)
+}
+
+/// As [`symlink`], with further choices and a time. As in Kubo, a link has no mode.
+#[must_use]
+pub fn symlink_with(recipe: &Recipe, target: impl Into<Bytes>, metadata: Metadata) -> BuiltNode {
+    let message = UnixFs { data: Some(target.into()), modified: metadata.modified, ..UnixFs::new(UnixFsKind::Symlink) };
     let node = PbNode { links: Vec::new(), data: Some(message.encode().into()) };
-    BuiltNode::single(profile, node.encode(), 0)
+    BuiltNode::single(recipe, node.encode(), 0)
 }
 
 impl BuiltNode {
@@ -129,9 +153,10 @@ impl BuiltNode {
         Entry { name: name.into(), cid: self.cid, total_size: self.total_size }
     }
 
-    fn single(profile: &Profile, bytes: Vec<u8>, below: u64) -> Self {
+    fn single(recipe: &Recipe, bytes: Vec<u8>, below: u64) -> Self {
         let total_size = below.saturating_add(bytes.len() as u64);
-        let named = profile.name_node(bytes);
-        Self { cid: named.cid.clone(), blocks: vec![named], total_size }
+        let mut blocks = Vec::new();
+        let cid = recipe.name_node(bytes).put_into(&mut blocks);
+        Self { blocks, cid, total_size }
     }
 }

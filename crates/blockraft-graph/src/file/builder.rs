@@ -2,12 +2,16 @@
 
 use std::mem;
 
-use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_blocks::{Block, Cid, Codec};
 use bytes::Bytes;
 
-use crate::dag_pb::{PbLink, PbNode};
+use crate::chunker::Cutter;
+use crate::dag_pb::PbNode;
 use crate::entry::Entry;
+use crate::file::tree::{Child, Tree};
+use crate::metadata::Metadata;
 use crate::profile::{Leaves, NamedBlock, Profile};
+use crate::recipe::{Layout, Recipe};
 use crate::unixfs::{UnixFs, UnixFsKind};
 
 /// Makes the blocks of a file while the bytes arrive.
@@ -29,20 +33,19 @@ use crate::unixfs::{UnixFs, UnixFsKind};
 /// ```
 #[derive(Clone, Debug)]
 pub struct FileBuilder {
-    profile: Profile,
+    recipe: Recipe,
+    metadata: Metadata,
     chunks_per_batch: usize,
-    /// Bytes of the next chunk, always fewer than a chunk has.
-    partial: Vec<u8>,
-    /// Whole chunks without a hash, fewer than a batch has.
+    cutter: Cutter,
+    /// Whole chunks without a hash.
     batch: Vec<Bytes>,
-    /// Nodes without a parent, by level from the leaves up. No row is full.
-    rows: Vec<Vec<Child>>,
+    tree: Tree,
 }
 
 /// The last blocks of a file, and the root's CID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BuiltFile {
-    /// The remaining blocks, the root last.
+    /// The remaining blocks, the root last, without inlined blocks.
     pub blocks: Vec<NamedBlock>,
     /// The root.
     pub cid: Cid,
@@ -52,19 +55,26 @@ pub struct BuiltFile {
     pub total_size: u64,
 }
 
-/// A node as described in the parent.
-#[derive(Clone, Debug)]
-struct Child {
-    cid: Cid,
-    file_size: u64,
-    total_size: u64,
-}
-
 impl FileBuilder {
     /// A builder for a file.
     #[must_use]
     pub const fn new(profile: Profile) -> Self {
-        Self { profile, chunks_per_batch: 1, partial: Vec::new(), batch: Vec::new(), rows: Vec::new() }
+        Self::with_recipe(Recipe::new(profile))
+    }
+
+    /// A builder for a file, with further choices.
+    #[must_use]
+    pub const fn with_recipe(recipe: Recipe) -> Self {
+        let cutter = Cutter::new(recipe.chunker, recipe.profile.chunk_bytes);
+        Self { recipe, metadata: Metadata::NONE, chunks_per_batch: 1, cutter, batch: Vec::new(), tree: Tree::new() }
+    }
+
+    /// Stores a mode and a time in the root, which is then a dag-pb node even under raw leaves. As in Kubo, the mode 0 is
+    /// left out. Call it before the first `push`.
+    #[must_use]
+    pub fn with_metadata(mut self, metadata: Metadata) -> Self {
+        self.metadata = Metadata::new(metadata.mode.filter(|mode| *mode != 0), metadata.modified);
+        self
     }
 
     /// Hashes `chunks` at a time. From 8 on hashing is much faster, since processors hash several blocks side by side.
@@ -77,101 +87,60 @@ impl FileBuilder {
 
     /// Takes the next bytes of the file, and returns the blocks finished so far.
     ///
-    /// Whole chunks inside of `piece` are not copied: the blocks share the memory of `piece`.
+    /// Whole chunks of a fixed length inside of `piece` are not copied: the blocks share the memory of `piece`.
     pub fn push(&mut self, piece: impl Into<Bytes>) -> Vec<NamedBlock> {
         let mut piece = piece.into();
-        let chunk_bytes = self.profile.chunk_bytes.max(1);
         let mut blocks = Vec::new();
-        while self.partial.len() + piece.len() >= chunk_bytes {
-            let head = piece.split_to(chunk_bytes - self.partial.len());
-            let chunk = if self.partial.is_empty() {
-                head
-            } else {
-                self.partial.extend_from_slice(&head);
-                Bytes::from(mem::take(&mut self.partial))
-            };
+        while let Some(chunk) = self.cutter.next(&mut piece) {
             self.batch.push(chunk);
-            if self.batch.len() >= self.chunks_per_batch {
+            if self.batch.len() >= self.chunks_per_batch && !self.may_be_root_with_metadata() {
                 self.end_batch(&mut blocks);
             }
         }
-        self.partial.extend_from_slice(&piece);
         blocks
     }
 
-    /// Ends the file. A file without bytes has an empty leaf.
+    /// Ends the file. A file without bytes is a single block.
     #[must_use]
     pub fn finish(mut self) -> BuiltFile {
         let mut blocks = Vec::new();
-        if !self.partial.is_empty() || (self.rows.is_empty() && self.batch.is_empty()) {
-            self.batch.push(Bytes::from(mem::take(&mut self.partial)));
+        let rest = self.cutter.rest();
+        let needs_leaf = self.recipe.layout == Layout::Balanced && self.tree.is_empty() && self.batch.is_empty();
+        if !rest.is_empty() || needs_leaf {
+            self.batch.push(rest);
         }
-        self.end_batch(&mut blocks);
-        // All leaves are equally deep: an unfinished row gets a parent even for a single child, up to the top row.
-        let mut level = 0;
-        loop {
-            let is_top = level + 1 == self.rows.len();
-            match self.rows.get_mut(level).map(mem::take).unwrap_or_default() {
-                row if row.is_empty() => {}
-                row if is_top && row.len() == 1 => {
-                    let Child { cid, file_size, total_size } = row.into_iter().next().expect("a row of one");
-                    return BuiltFile { blocks, cid, file_size, total_size };
-                }
-                row => {
-                    let parent = self.parent(row, &mut blocks);
-                    self.add(level + 1, parent, &mut blocks);
-                }
-            }
-            level += 1;
-        }
+        let Child { cid, file_size, total_size } = if self.may_be_root_with_metadata() {
+            let chunk = self.batch.pop().unwrap_or_default();
+            let file_size = chunk.len() as u64;
+            let named = self.recipe.name_node(wrapped_leaf(chunk, Layout::Balanced, self.metadata));
+            Child::leaf(named, file_size, &mut blocks)
+        } else {
+            self.end_batch(&mut blocks);
+            self.tree.finish(&self.recipe, self.metadata, &mut blocks)
+        };
+        BuiltFile { blocks, cid, file_size, total_size }
+    }
+
+    /// Whether the file is a single chunk so far, whose leaf would get the metadata.
+    fn may_be_root_with_metadata(&self) -> bool {
+        let is_alone = self.batch.len() == 1 && self.tree.is_empty();
+        is_alone && self.recipe.layout == Layout::Balanced && !self.metadata.is_empty()
     }
 
     /// Hashes the batch together, then places the leaves.
     fn end_batch(&mut self, blocks: &mut Vec<NamedBlock>) {
         let sizes: Vec<usize> = self.batch.iter().map(Bytes::len).collect();
-        let (codec, bodies) = match self.profile.leaves {
+        let wrap = |chunk| wrapped_leaf(chunk, self.recipe.layout, Metadata::NONE).into();
+        let (codec, bodies) = match self.recipe.profile.leaves {
             Leaves::Raw => (Codec::RAW, mem::take(&mut self.batch)),
-            Leaves::DagPb => (Codec::DAG_PB, mem::take(&mut self.batch).into_iter().map(wrapped_leaf).collect()),
+            Leaves::DagPb => (Codec::DAG_PB, mem::take(&mut self.batch).into_iter().map(wrap).collect()),
         };
-        for (size, block) in sizes.into_iter().zip(Block::hash_many(HashCode::Sha2_256, bodies)) {
-            let total_size = block.bytes().len() as u64;
-            let named = self.profile.name(codec, block);
-            let leaf = Child { cid: named.cid.clone(), file_size: size as u64, total_size };
-            blocks.push(named);
-            self.add(0, leaf, blocks);
+        for (size, block) in sizes.into_iter().zip(Block::hash_many(self.recipe.hash, bodies)) {
+            self.tree.add(&self.recipe, self.recipe.name(codec, block), size as u64, blocks);
         }
-    }
-
-    /// Puts a node into the row of `level`. A full row gets a parent at once.
-    fn add(&mut self, mut level: usize, mut child: Child, blocks: &mut Vec<NamedBlock>) {
-        loop {
-            if self.rows.len() <= level {
-                self.rows.push(Vec::new());
-            }
-            let Some(row) = self.rows.get_mut(level) else { return };
-            row.push(child);
-            if row.len() < self.profile.links_per_node.max(2) {
-                return;
-            }
-            let row = mem::take(row);
-            child = self.parent(row, blocks);
-            level += 1;
+        if self.metadata.is_empty() {
+            self.tree.finish_full_nodes(&self.recipe, blocks);
         }
-    }
-
-    fn parent(&self, row: Vec<Child>, blocks: &mut Vec<NamedBlock>) -> Child {
-        let file_size = row.iter().map(|child| child.file_size).sum();
-        let children_size: u64 = row.iter().map(|child| child.total_size).sum();
-        let block_sizes = row.iter().map(|child| child.file_size).collect();
-        let message = UnixFs { file_size: Some(file_size), block_sizes, ..UnixFs::new(UnixFsKind::File) };
-        let link = |child: Child| PbLink { name: Some(Bytes::new()), cid: child.cid, size: Some(child.total_size) };
-        let links = row.into_iter().map(link).collect();
-        let bytes = PbNode { links, data: Some(message.encode().into()) }.encode();
-        let total_size = children_size + bytes.len() as u64;
-        let named = self.profile.name_node(bytes);
-        let cid = named.cid.clone();
-        blocks.push(named);
-        Child { cid, file_size, total_size }
     }
 }
 
@@ -183,10 +152,14 @@ impl BuiltFile {
     }
 }
 
-/// A leaf as written by kubo for CIDv0: of the kind `File`, not `Raw`, and without data when empty.
-fn wrapped_leaf(chunk: Bytes) -> Bytes {
+/// A dag-pb leaf as written by kubo: of the kind `Raw` only in a trickle tree, and without data when empty.
+fn wrapped_leaf(chunk: Bytes, layout: Layout, metadata: Metadata) -> Vec<u8> {
+    let kind = match layout {
+        Layout::Balanced => UnixFsKind::File,
+        Layout::Trickle => UnixFsKind::Raw,
+    };
     let file_size = Some(chunk.len() as u64);
     let data = Some(chunk).filter(|chunk| !chunk.is_empty());
-    let message = UnixFs { data, file_size, ..UnixFs::new(UnixFsKind::File) };
-    PbNode { links: Vec::new(), data: Some(message.encode().into()) }.encode().into()
+    let message = metadata.onto(UnixFs { data, file_size, ..UnixFs::new(kind) });
+    PbNode { links: Vec::new(), data: Some(message.encode().into()) }.encode()
 }

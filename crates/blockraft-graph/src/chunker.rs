@@ -1,0 +1,9 @@
+//! Chunkers: where a file is cut into leaves.
+
+mod buzhash;
+mod cutter;
+mod rabin;
+
+pub use cutter::Chunker;
+pub(crate) use cutter::Cutter;
+pub use rabin::Rabin;
