@@ -5,7 +5,9 @@ use std::io;
 use blockraft_blocks::Cid;
 use blockraft_graph::entry::Entry;
 use blockraft_graph::file::FileBuilder;
+use blockraft_graph::metadata::Metadata;
 use blockraft_graph::profile::Profile;
+use blockraft_graph::recipe::Recipe;
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt};
@@ -60,11 +62,25 @@ pub async fn add<A: BlockAccess + ?Sized>(
 /// The error of `file`.
 pub async fn add_file(
     sink: &BlockSink,
-    mut file: impl AsyncRead + Unpin,
+    file: impl AsyncRead + Unpin,
     profile: Profile,
 ) -> Result<AddedFile, io::Error> {
-    let mut builder = FileBuilder::new(profile).with_batches_of(HASHED_AT_ONCE);
-    let chunk_bytes = profile.chunk_bytes.max(1);
+    add_file_with(sink, file, profile.into(), Metadata::NONE).await
+}
+
+/// As [`add_file`], with further choices, and a mode and a time for the root.
+///
+/// # Errors
+///
+/// The error of `file`.
+pub async fn add_file_with(
+    sink: &BlockSink,
+    mut file: impl AsyncRead + Unpin,
+    recipe: Recipe,
+    metadata: Metadata,
+) -> Result<AddedFile, io::Error> {
+    let mut builder = FileBuilder::with_recipe(recipe).with_metadata(metadata).with_batches_of(HASHED_AT_ONCE);
+    let chunk_bytes = recipe.chunk_bytes_min();
     let mut is_long = false;
     loop {
         let mut piece = next_piece(&mut file).await?;

@@ -25,6 +25,7 @@ mod add;
 mod free_name;
 mod restore;
 mod scan;
+mod stamp;
 mod unfinished;
 
 pub use add::{AddPathError, add_path, insert_path};

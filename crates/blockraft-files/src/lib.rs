@@ -69,7 +69,7 @@ pub mod walk;
 pub mod writing;
 
 pub use access::{AccessError, BlockAccess, HashOnly, StoreAccess};
-pub use add::{AddError, AddedFile, add, add_file};
+pub use add::{AddError, AddedFile, add, add_file, add_file_with};
 pub use cat::{CatError, cat};
 pub use export::{BlockRecord, ExportError, Exported, export, export_large};
 pub use fetch::{AbsentBlock, FetchError};
@@ -78,7 +78,7 @@ pub use inline_root::{InlineRootError, check_inline_root};
 pub use keeping::{Keeper, Keeping, keep};
 pub use list::{ListError, list};
 pub use missing::{Completeness, MissingError, MissingLimits, missing};
-pub use resolve::{Content, OpenError, ResolvePathError, open, resolve};
+pub use resolve::{Content, OpenError, ResolvePathError, open, open_with_metadata, resolve};
 pub use tree::{AddedEntry, AddedTree, EntryKind, TreeBuilder, TreeError, TreeOptions};
 pub use walk::{VisitError, visits};
 pub use writing::{BlockSink, Progress, Written, write};

@@ -1,6 +1,7 @@
 //! Follows a path to a root, and tells what the root is.
 
 use blockraft_blocks::{Cid, CidTarget, Codec};
+use blockraft_graph::metadata::Metadata;
 use blockraft_graph::node::{ReadNodeError, UnixFsNode};
 use blockraft_graph::path::{ContentPath, ResolveError, Resolver};
 use blockraft_graph::unixfs::UnixFsKind;
@@ -74,11 +75,18 @@ pub async fn resolve<A: BlockAccess + ?Sized>(access: &A, path: ContentPath) -> 
 ///
 /// [`OpenError`] if the root is absent, or no UnixFS.
 pub async fn open<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Content, OpenError> {
-    Ok(open_root(access, cid).await?.0)
+    Ok(open_with_metadata(access, cid).await?.0)
 }
 
-/// As [`open`], and whether the root has a mode or a modification time.
-pub(crate) async fn open_root<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<(Content, bool), OpenError> {
+/// As [`open`], with the stored mode and modification time.
+///
+/// # Errors
+///
+/// As [`open`].
+pub async fn open_with_metadata<A: BlockAccess + ?Sized>(
+    access: &A,
+    cid: &Cid,
+) -> Result<(Content, Metadata), OpenError> {
     let bytes = match cid.target() {
         CidTarget::Inline(bytes) => bytes.clone(),
         CidTarget::Stored(_) => {
@@ -87,14 +95,15 @@ pub(crate) async fn open_root<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) ->
         }
     };
     if cid.codec() == Codec::RAW {
-        return Ok((Content::File { bytes: bytes.len() as u64 }, false));
+        return Ok((Content::File { bytes: bytes.len() as u64 }, Metadata::NONE));
     }
     let message = UnixFsNode::read(cid, &bytes)?.message;
+    let metadata = Metadata::of(&message);
     let content = match message.kind {
         UnixFsKind::File | UnixFsKind::Raw => Content::File { bytes: message.file_size.unwrap_or(0) },
         UnixFsKind::Directory | UnixFsKind::HamtShard => Content::Directory,
         UnixFsKind::Symlink => Content::Symlink { target: message.data.unwrap_or_default() },
         kind @ UnixFsKind::Metadata => return Err(OpenError::Kind { cid: cid.clone(), kind }),
     };
-    Ok((content, message.mode.is_some() || message.modified.is_some()))
+    Ok((content, metadata))
 }

@@ -8,7 +8,7 @@ use thiserror::Error;
 use tokio::fs::File;
 
 use crate::access::{AccessError, BlockAccess};
-use crate::add::add_file;
+use crate::add::add_file_with;
 use crate::disk::scan::{Found, Kind, ReadPathError, Scan};
 use crate::offload::offload;
 use crate::tree::{AddedEntry, TreeBuilder, TreeError, TreeOptions};
@@ -66,11 +66,11 @@ pub async fn insert_path(tree: &mut TreeBuilder<'_>, path: &Path) -> Result<Byte
             return Ok(name.unwrap_or_default());
         }
         for found in batch {
-            let Found { on_disk, in_tree, kind } = found?;
+            let Found { on_disk, in_tree, kind, own } = found?;
             name.get_or_insert_with(|| in_tree.clone());
             match kind {
-                Kind::Folder => tree.insert_folder(in_tree).await?,
-                Kind::Link { target } => tree.insert_link(in_tree, target).await?,
+                Kind::Folder => tree.insert_folder_with(in_tree, own).await?,
+                Kind::Link { target } => tree.insert_link_with(in_tree, target, own).await?,
                 Kind::File { bytes } => {
                     let failed = |source| ReadPathError { path: on_disk.clone(), source };
                     // A link or a pipe may have taken the place of a plain file since the scan.
@@ -81,7 +81,8 @@ pub async fn insert_path(tree: &mut TreeBuilder<'_>, path: &Path) -> Result<Byte
                         .open(&on_disk)
                         .await
                         .map_err(failed)?;
-                    let file = add_file(sink, file, options.profile).await.map_err(failed)?;
+                    let metadata = options.stored_metadata(own);
+                    let file = add_file_with(sink, file, options.recipe(), metadata).await.map_err(failed)?;
                     tree.insert_file(in_tree, file).await?;
                 }
             }

@@ -5,13 +5,15 @@
 
 use std::error::Error;
 use std::ffi::OsStr;
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
+use blockraft_graph::metadata::Metadata;
 use futures::StreamExt;
 use thiserror::Error;
 use tokio::task::yield_now;
@@ -19,10 +21,11 @@ use tokio::task::yield_now;
 use crate::access::BlockAccess;
 use crate::cat::cat;
 use crate::disk::free_name::rename_if_free;
+use crate::disk::stamp::{FolderStamps, early_mode, stamp, stamp_time};
 use crate::disk::unfinished::Unfinished;
 use crate::list::{ListError, list};
 use crate::offload::{SHORT_BYTES_MAX, offload_if};
-use crate::resolve::{Content, open_root};
+use crate::resolve::{Content, open_with_metadata};
 
 /// The fate of a file or link at the target. A folder is never replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +44,7 @@ pub struct Restored {
     pub files: u64,
     /// Bytes of all files.
     pub bytes: u64,
-    /// Whether the graph holds modes or modification times. Neither is applied.
+    /// Whether a stored mode or time wasn't applied in full: setuid and setgid never are, and a file system may refuse.
     pub has_skipped_metadata: bool,
 }
 
@@ -78,6 +81,8 @@ pub enum RestoreError {
 
 /// Writes the file, link or folder `root` to `target`, all or nothing. `watch` hears the length of each written piece.
 ///
+/// Entries get their stored modes and modification times, without setuid and setgid.
+///
 /// Neither a failure nor dropping the future leaves anything behind. To that end, entries are created and removed on the
 /// calling thread. The files aren't synced.
 ///
@@ -98,8 +103,9 @@ pub async fn restore<A: BlockAccess + ?Sized>(
         Ok(_) | Err(_) => {}
     }
     let copy = Unfinished::beside(target);
-    let restored = Restoring { access: &access, watch }.all(root, copy.path()).await?;
-    rename(copy.path(), target, existing)?;
+    let (mut restored, stamps) = Restoring { access: &access, watch }.all(root, copy.path()).await?;
+    restored.has_skipped_metadata |= !stamps.apply();
+    rename(copy.path(), target, existing).inspect_err(|_| stamps.unlock())?;
     Ok(restored)
 }
 
@@ -112,16 +118,17 @@ struct Restoring<'a> {
 enum Made {
     File { bytes: u64 },
     Link,
-    Folder(PathBuf, Cid),
+    Folder(PathBuf, Cid, Metadata),
 }
 
 impl Restoring<'_> {
-    async fn all(&self, root: Cid, path: &Path) -> Result<Restored, RestoreError> {
-        let mut restored = Restored::default();
+    async fn all(&self, root: Cid, path: &Path) -> Result<(Restored, FolderStamps), RestoreError> {
+        let (mut restored, mut stamps) = (Restored::default(), FolderStamps::default());
         let mut entries = 0_u64;
         let mut folders = Vec::new();
         restored.count(self.make(root, path.to_owned()).await?, &mut folders);
-        while let Some((folder, cid)) = folders.pop() {
+        while let Some((folder, cid, metadata)) = folders.pop() {
+            stamps.push(&folder, metadata);
             let made = list(self.access, cid).boxed().map(|entry| self.make_in(&folder, entry));
             let mut made = std::pin::pin!(made.buffer_unordered(ENTRIES_AT_ONCE));
             while let Some(made) = made.next().await {
@@ -132,7 +139,7 @@ impl Restoring<'_> {
                 }
             }
         }
-        Ok(restored)
+        Ok((restored, stamps))
     }
 
     async fn make_in(&self, folder: &Path, entry: Result<Entry, ListError>) -> Result<(Made, bool), RestoreError> {
@@ -145,34 +152,41 @@ impl Restoring<'_> {
         self.make(entry.cid, folder.join(OsStr::from_bytes(&entry.name))).await
     }
 
-    /// Makes one file, link or empty folder, and tells whether its root has a mode or a time.
+    /// Makes one file, link or empty folder, and tells whether a mode or a time was skipped.
     async fn make(&self, cid: Cid, path: PathBuf) -> Result<(Made, bool), RestoreError> {
-        let (content, has_metadata) = match cid.codec() {
+        let (content, metadata) = match cid.codec() {
             // The bytes follow anyway.
-            Codec::RAW => (Content::File { bytes: 0 }, false),
-            _ => open_root(self.access, &cid).await.map_err(|error| unreadable(&path, error))?,
+            Codec::RAW => (Content::File { bytes: 0 }, Metadata::NONE),
+            _ => open_with_metadata(self.access, &cid).await.map_err(|error| unreadable(&path, error))?,
         };
-        Ok((self.create(content, cid, path).await?, has_metadata))
+        let made = self.create(content, metadata, cid, &path).await?;
+        let is_stamped = match made {
+            Made::File { .. } => stamp(&path, metadata),
+            Made::Link => stamp_time(&path, metadata),
+            Made::Folder(..) => true,
+        };
+        Ok((made, !is_stamped))
     }
 
     /// Nothing may be at `path`, not even a link.
-    async fn create(&self, content: Content, cid: Cid, path: PathBuf) -> Result<Made, RestoreError> {
-        let failed = |source| RestoreError::Write { path: path.clone(), source };
+    async fn create(&self, content: Content, metadata: Metadata, cid: Cid, path: &Path) -> Result<Made, RestoreError> {
+        let failed = |source| RestoreError::Write { path: path.to_owned(), source };
         match content {
             Content::Directory => {
-                fs::create_dir(&path).map_err(failed)?;
-                Ok(Made::Folder(path, cid))
+                DirBuilder::new().mode(early_mode(metadata, 0o777)).create(path).map_err(failed)?;
+                Ok(Made::Folder(path.to_owned(), cid, metadata))
             }
             Content::Symlink { target } => {
-                std::os::unix::fs::symlink(OsStr::from_bytes(&target), &path).map_err(failed)?;
+                std::os::unix::fs::symlink(OsStr::from_bytes(&target), path).map_err(failed)?;
                 Ok(Made::Link)
             }
             Content::File { .. } => {
-                let mut file = File::create_new(&path).map_err(failed)?;
+                let mode = early_mode(metadata, 0o666);
+                let mut file = File::options().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
                 let mut bytes = 0;
                 let mut pieces = cat(self.access, cid, 0..u64::MAX).boxed();
                 while let Some(piece) = pieces.next().await {
-                    let piece = piece.map_err(|error| unreadable(&path, error))?;
+                    let piece = piece.map_err(|error| unreadable(path, error))?;
                     let length = piece.len();
                     let write = move || file.write_all(&piece).map(|()| file);
                     file = offload_if(SHORT_BYTES_MAX < length, write).await.map_err(failed)?;
@@ -186,15 +200,15 @@ impl Restoring<'_> {
 }
 
 impl Restored {
-    fn count(&mut self, (made, has_metadata): (Made, bool), folders: &mut Vec<(PathBuf, Cid)>) {
-        self.has_skipped_metadata |= has_metadata;
+    fn count(&mut self, (made, has_skipped): (Made, bool), folders: &mut Vec<(PathBuf, Cid, Metadata)>) {
+        self.has_skipped_metadata |= has_skipped;
         match made {
             Made::File { bytes } => {
                 self.files += 1;
                 self.bytes += bytes;
             }
             Made::Link => self.files += 1,
-            Made::Folder(path, cid) => folders.push((path, cid)),
+            Made::Folder(path, cid, metadata) => folders.push((path, cid, metadata)),
         }
     }
 }

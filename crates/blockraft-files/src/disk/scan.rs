@@ -2,10 +2,12 @@
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::os::unix::fs::FileTypeExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use blockraft_graph::metadata::Metadata;
+use blockraft_graph::unixfs::UnixFsTime;
 use bytes::Bytes;
 use thiserror::Error;
 
@@ -48,6 +50,8 @@ pub(super) struct Found {
     pub(super) on_disk: PathBuf,
     pub(super) in_tree: Bytes,
     pub(super) kind: Kind,
+    /// The mode and the time on the disk.
+    pub(super) own: Metadata,
 }
 
 pub(super) enum Kind {
@@ -83,7 +87,15 @@ impl Scan {
         } else {
             return Err(io::Error::new(io::ErrorKind::Unsupported, "neither a file, a folder nor a link"));
         };
-        Ok(Found { on_disk: path.to_owned(), in_tree, kind })
+        let modified = UnixFsTime { seconds: metadata.mtime(), nanoseconds: metadata.mtime_nsec() as u32 };
+        let own = match kind {
+            // The mode and the time of a pipe say nothing about the data.
+            Kind::File { bytes: None } => Metadata::NONE,
+            Kind::File { .. } | Kind::Folder | Kind::Link { .. } => {
+                Metadata::new(Some(metadata.mode() & 0o7777), Some(modified))
+            }
+        };
+        Ok(Found { on_disk: path.to_owned(), in_tree, kind, own })
     }
 }
 

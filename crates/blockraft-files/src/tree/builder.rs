@@ -2,7 +2,8 @@
 
 use std::mem;
 
-use blockraft_graph::directory::{BuiltNode, symlink};
+use blockraft_graph::directory::{BuiltNode, symlink_with};
+use blockraft_graph::metadata::Metadata;
 use bytes::Bytes;
 use tokio::runtime::Handle;
 use tokio::task::yield_now;
@@ -48,9 +49,19 @@ impl<'a> TreeBuilder<'a> {
     ///
     /// As [`Self::insert_file`].
     pub async fn insert_link(&mut self, path: Bytes, target: Bytes) -> Result<(), TreeError> {
+        self.insert_link_with(path, target, Metadata::NONE).await
+    }
+
+    /// As [`Self::insert_link`], with the link's own time. The options decide whether it is stored.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::insert_file`].
+    pub async fn insert_link_with(&mut self, path: Bytes, target: Bytes, own: Metadata) -> Result<(), TreeError> {
         self.share_thread().await;
-        let (profile, is_long) = (self.options().profile, SHORT_BYTES_MAX < target.len());
-        let BuiltNode { blocks, cid, total_size } = offload_if(is_long, move || symlink(&profile, target)).await;
+        let (options, is_long) = (self.options(), SHORT_BYTES_MAX < target.len());
+        let build = move || symlink_with(&options.recipe(), target, options.stored_metadata(own));
+        let BuiltNode { blocks, cid, total_size } = offload_if(is_long, build).await;
         for named in blocks {
             self.sink.put(named.block).await;
         }
@@ -63,8 +74,17 @@ impl<'a> TreeBuilder<'a> {
     ///
     /// As [`Self::insert_file`].
     pub async fn insert_folder(&mut self, path: Bytes) -> Result<(), TreeError> {
+        self.insert_folder_with(path, Metadata::NONE).await
+    }
+
+    /// As [`Self::insert_folder`], with the folder's own mode and time. The options decide whether they are stored.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::insert_file`].
+    pub async fn insert_folder_with(&mut self, path: Bytes, own: Metadata) -> Result<(), TreeError> {
         self.share_thread().await;
-        self.outline.insert_folder(path)
+        self.outline.insert_folder(path, own)
     }
 
     /// The number of folders so far, with the implied ones.

@@ -1,11 +1,16 @@
 //! The choices that shape a tree.
 
+use blockraft_graph::metadata::Metadata;
 use blockraft_graph::profile::Profile;
+use blockraft_graph::recipe::Recipe;
 
 /// How paths become a tree. The default gives the CIDs of `ipfs add -r --cid-version=1`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TreeOptions {
-    pub(crate) profile: Profile,
+    recipe: Recipe,
+    metadata: Metadata,
+    preserves_mode: bool,
+    preserves_time: bool,
     pub(crate) wrap: bool,
     pub(crate) hidden: bool,
     pub(crate) skip_empty: bool,
@@ -16,7 +21,34 @@ impl TreeOptions {
     /// The default options with another profile.
     #[must_use]
     pub fn new(profile: Profile) -> Self {
-        Self { profile, ..Self::default() }
+        Self::with_recipe(profile.into())
+    }
+
+    /// The default options with another recipe. For Kubo's CIDs, modes and times need a profile with dag-pb leaves.
+    #[must_use]
+    pub fn with_recipe(recipe: Recipe) -> Self {
+        Self { recipe, ..Self::default() }
+    }
+
+    /// Gives all entries this mode and this time, instead of their own. Links get only the time.
+    #[must_use]
+    pub const fn metadata(mut self, metadata: Metadata) -> Self {
+        self.metadata = metadata;
+        self
+    }
+
+    /// Stores the own mode of each file and folder.
+    #[must_use]
+    pub const fn preserve_mode(mut self, preserves_mode: bool) -> Self {
+        self.preserves_mode = preserves_mode;
+        self
+    }
+
+    /// Stores the own modification time of each entry.
+    #[must_use]
+    pub const fn preserve_time(mut self, preserves_time: bool) -> Self {
+        self.preserves_time = preserves_time;
+        self
     }
 
     /// Puts one folder around all paths. Otherwise each top-level entry is a root.
@@ -47,5 +79,20 @@ impl TreeOptions {
     pub const fn list_folders_last(mut self, folders_last: bool) -> Self {
         self.folders_last = folders_last;
         self
+    }
+
+    /// The recipe of all entries.
+    #[must_use]
+    pub const fn recipe(&self) -> Recipe {
+        self.recipe
+    }
+
+    /// What is stored for an entry whose own mode and time are `own`.
+    #[must_use]
+    pub fn stored_metadata(&self, own: Metadata) -> Metadata {
+        Metadata::new(
+            self.metadata.mode.or(own.mode.filter(|_| self.preserves_mode)),
+            self.metadata.modified.or(own.modified.filter(|_| self.preserves_time)),
+        )
     }
 }

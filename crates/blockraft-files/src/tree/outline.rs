@@ -5,6 +5,7 @@ use std::mem;
 
 use blockraft_graph::directory::{BuildDirectoryError, DirectoryBuilder};
 use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
+use blockraft_graph::metadata::Metadata;
 use blockraft_graph::profile::NamedBlock;
 use bytes::Bytes;
 use thiserror::Error;
@@ -56,6 +57,8 @@ struct Folder {
     entries: BTreeMap<Bytes, Place>,
     /// Inserted by its own path, and not only implied by a path below.
     is_explicit: bool,
+    /// The mode and the time of its first insertion.
+    own: Metadata,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -71,6 +74,7 @@ enum Step {
     Build {
         name: Bytes,
         path: Bytes,
+        own: Metadata,
         first: usize,
     },
 }
@@ -108,13 +112,16 @@ impl Outline {
         Ok(())
     }
 
-    pub(super) fn insert_folder(&mut self, path: Bytes) -> Result<(), TreeError> {
+    pub(super) fn insert_folder(&mut self, path: Bytes, own: Metadata) -> Result<(), TreeError> {
         let (parent, name) = self.parent_of(&path)?;
         let mut folder = self.folder(parent, name.clone(), path.clone())?;
         if self.holds_roots(parent) && self.folders[folder].is_explicit {
             folder = self.new_folder(parent, name, path);
         }
-        self.folders[folder].is_explicit = true;
+        let folder = &mut self.folders[folder];
+        if !folder.is_explicit {
+            (folder.is_explicit, folder.own) = (true, own);
+        }
         Ok(())
     }
 
@@ -127,7 +134,7 @@ impl Outline {
             top_level.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
         if options.wrap {
-            steps.push(Step::Build { name: Bytes::new(), path: Bytes::new(), first: 0 });
+            steps.push(Step::Build { name: Bytes::new(), path: Bytes::new(), own: Metadata::NONE, first: 0 });
         }
         let visit = |(name, place)| Step::Visit(name, place);
         steps.extend(top_level.into_iter().rev().map(visit));
@@ -143,15 +150,16 @@ impl Outline {
                     }
                 }
                 Step::Visit(name, Place::Folder(folder)) => {
-                    let Folder { path, entries: below, .. } = mem::take(&mut folders[folder]);
+                    let Folder { path, entries: below, own, .. } = mem::take(&mut folders[folder]);
                     let is_root = !options.wrap && path == name;
                     if is_root || !options.skip_empty || !below.is_empty() {
-                        steps.push(Step::Build { name, path, first: finished.len() });
+                        steps.push(Step::Build { name, path, own, first: finished.len() });
                         steps.extend(below.into_iter().rev().map(visit));
                     }
                 }
-                Step::Build { name, path, first } => {
-                    let mut folder = DirectoryBuilder::new(options.profile);
+                Step::Build { name, path, own, first } => {
+                    let mut folder =
+                        DirectoryBuilder::with_recipe(options.recipe()).with_metadata(options.stored_metadata(own));
                     for entry in finished.drain(first..) {
                         folder.add(entry)?;
                     }

@@ -1,0 +1,67 @@
+//! Gives restored files, links and folders their stored modes and times.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use blockraft_graph::metadata::Metadata;
+use blockraft_graph::unixfs::UnixFsTime;
+use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_OMIT, utimensat};
+
+/// The folders with a mode or a time, each before the folders below it.
+///
+/// They are stamped last: a new entry changes a folder's time, and a mode may forbid new entries.
+#[derive(Debug, Default)]
+pub(super) struct FolderStamps {
+    folders: Vec<(PathBuf, Metadata)>,
+}
+
+impl FolderStamps {
+    pub(super) fn push(&mut self, path: &Path, metadata: Metadata) {
+        if !metadata.is_empty() {
+            self.folders.push((path.to_owned(), metadata));
+        }
+    }
+
+    /// Returns whether all was applied. Goes upwards, since a mode may close the way down, or open it to other users.
+    pub(super) fn apply(&self) -> bool {
+        let skipped = self.folders.iter().rev().filter(|(path, metadata)| !stamp(path, *metadata));
+        skipped.count() == 0
+    }
+
+    /// Makes the folders removable again.
+    pub(super) fn unlock(&self) {
+        for (path, _) in &self.folders {
+            let _left = fs::set_permissions(path, Permissions::from_mode(0o700));
+        }
+    }
+}
+
+/// Stamps a file or folder, and returns whether all was applied. Some file systems have no modes.
+pub(super) fn stamp(path: &Path, metadata: Metadata) -> bool {
+    let has_time = stamp_time(path, metadata);
+    let Some(mode) = permissions(metadata) else { return has_time };
+    // With setuid or setgid, a stranger's program would run with the rights of the user.
+    let harmless = mode & 0o1777;
+    fs::set_permissions(path, Permissions::from_mode(harmless)).is_ok() && harmless == mode && has_time
+}
+
+/// Sets the time alone, of a link itself and not of its target. Returns whether it was applied.
+pub(super) fn stamp_time(path: &Path, metadata: Metadata) -> bool {
+    let Some(UnixFsTime { seconds, nanoseconds }) = metadata.modified else { return true };
+    let times = Timestamps {
+        last_access: Timespec { tv_sec: 0, tv_nsec: UTIME_OMIT },
+        last_modification: Timespec { tv_sec: seconds, tv_nsec: nanoseconds.into() },
+    };
+    utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW).is_ok()
+}
+
+/// The mode of an entry while it is written: others can read it only if they can in the end.
+pub(super) fn early_mode(metadata: Metadata, usual: u32) -> u32 {
+    permissions(metadata).map_or(usual, |mode| usual & (mode | 0o700))
+}
+
+/// As in Kubo, a mode without permissions counts as absent.
+fn permissions(metadata: Metadata) -> Option<u32> {
+    metadata.mode.map(|mode| mode & 0o7777).filter(|mode| *mode != 0)
+}
