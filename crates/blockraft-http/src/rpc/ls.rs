@@ -1,23 +1,26 @@
-//! The entries of directories: `ls`.
+//! The entries of directories, and the chunks of files: `ls`.
 
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_files::{Content, ListError, OpenError, list, open};
-use blockraft_graph::dag_pb::PbNode;
+use blockraft_files::{Content, OpenError, list, open, open_with_metadata};
+use blockraft_graph::dag_pb::{PbLink, PbNode};
 use blockraft_graph::entry::Entry;
-use blockraft_graph::unixfs::UnixFs;
+use blockraft_graph::metadata::Metadata;
+use blockraft_graph::unixfs::UnixFsTime;
+use bytes::Bytes;
 use futures::future::ready;
-use futures::{Stream, StreamExt, TryStreamExt};
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::node_access::NodeAccess;
-use crate::rpc::block::size_of;
 use crate::rpc::call::{Call, bytes_of};
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
+use crate::rpc::go_mode::GoMode;
 use crate::rpc::output::{Form, Output};
 
 pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
@@ -25,12 +28,12 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
         access: call.access(),
         text: call.cid_text()?,
         offset: usize::try_from(call.query.number("offset")?.unwrap_or(0)).unwrap_or(usize::MAX),
-        is_long: call.query.flag("long", false)?,
+        is_streamed: call.query.flag("stream", false)?,
         reads_children: call.query.flag("resolve-type", true)? || call.query.flag("size", true)?,
     };
-    let (paths, line_each) = (call.query.some_arguments()?, call.query.flag("stream", false)?);
+    let paths = call.query.some_arguments()?;
     call.stream(Form::Lines, |output| async move {
-        if line_each {
+        if lister.is_streamed {
             for path in paths {
                 let entries = lister.entries(&path).await?;
                 let mut entries = std::pin::pin!(entries);
@@ -50,10 +53,10 @@ struct Lister {
     text: CidText,
     /// Entries to leave out at the beginning of each directory. Kubo has no such option.
     offset: usize,
-    /// The type and size of an entry are in its own block.
+    /// The type, size, mode and time of an entry are in its own block.
     reads_children: bool,
-    /// Whether entries have their stored mode and time.
-    is_long: bool,
+    /// Each entry is a line, in the stored order. Otherwise the answer is one value, sorted by name.
+    is_streamed: bool,
 }
 
 impl Lister {
@@ -80,68 +83,92 @@ impl Lister {
 
     async fn entries(&self, path: &str) -> Result<impl Stream<Item = Result<Value, Failure>>, Failure> {
         let cid = block_at(&self.access, path).await?;
-        let directory = match open(&self.access, &cid).await? {
-            Content::Directory => Some(cid),
-            Content::File { .. } | Content::Symlink { .. } => None,
+        let mut entries = match open(&self.access, &cid).await? {
+            Content::Directory => list(self.access.clone(), cid).map_err(Failure::from).boxed(),
+            Content::File { .. } | Content::Symlink { .. } => stream::iter(self.chunks(&cid).await?).map(Ok).boxed(),
         };
-        let entries = futures::stream::iter(directory).flat_map(|cid| list(self.access.clone(), cid));
+        if !self.is_streamed {
+            entries = sorted(entries).await?;
+        }
         let mut skipped = 0..self.offset;
         let entries = entries.try_filter(move |_| ready(skipped.next().is_none()));
-        Ok(entries.map_err(|error: ListError| error.into()).map_ok(|entry| self.link(entry)).try_buffered(AT_ONCE))
+        Ok(entries.map_ok(|entry| self.link(entry)).try_buffered(AT_ONCE))
+    }
+
+    /// The links in the root of a file.
+    async fn chunks(&self, cid: &Cid) -> Result<Vec<Entry>, Failure> {
+        if cid.codec() == Codec::RAW {
+            return Ok(Vec::new());
+        }
+        let links = PbNode::decode_shared(&bytes_of(&self.access.node, cid).await?)?.links.into_iter();
+        let entry =
+            |PbLink { name, cid, size }| Entry { name: name.unwrap_or_default(), cid, total_size: size.unwrap_or(0) };
+        Ok(links.map(entry).collect())
     }
 
     async fn link(&self, entry: Entry) -> Result<Value, Failure> {
-        let found = if self.reads_children { self.content(&entry.cid).await? } else { None };
-        let has_attributes = self.is_long && found.is_some() && entry.cid.codec() == Codec::DAG_PB;
+        let (content, metadata) = self.content(&entry).await?.unzip();
+        let Metadata { mode, modified, .. } = metadata.unwrap_or_default();
         // The numbers of UnixFS.
-        let (kind, size, target) = match found {
-            None => (0, entry.total_size, String::new()),
-            Some(Content::Directory) => (1, 0, String::new()),
-            Some(Content::File { bytes }) => (2, bytes, String::new()),
-            Some(Content::Symlink { target }) => (4, 0, String::from_utf8_lossy(&target).into_owned()),
+        let (kind, go_kind, size, target) = match content {
+            None => (0, GoMode::FILE, 0, Bytes::new()),
+            Some(Content::Directory) => (1, GoMode::DIRECTORY, 0, Bytes::new()),
+            Some(Content::File { bytes }) => (2, GoMode::FILE, bytes, Bytes::new()),
+            Some(Content::Symlink { target }) => (4, GoMode::SYMLINK, target.len() as u64, target),
         };
-        let name = String::from_utf8_lossy(&entry.name);
-        let hash = self.text.text(&entry.cid);
-        let mut link = json!({ "Name": name, "Hash": hash, "Size": size, "Type": kind, "Target": target });
-        if has_attributes {
-            let node = PbNode::decode_shared(&bytes_of(&self.access.node, &entry.cid).await?)?;
-            let UnixFs { mode, modified, .. } = UnixFs::decode(&node.data.unwrap_or_default())?;
-            if let Some(mode) = mode {
-                link["Mode"] = go_mode(mode, kind).into();
-            }
-            // RFC 3339 has no text for years beyond 9999.
-            let time = modified.and_then(|time| {
-                OffsetDateTime::from_unix_timestamp(time.seconds).ok()?.replace_nanosecond(time.nanoseconds).ok()
-            });
-            if let Some(text) = time.and_then(|time| time.format(&Rfc3339).ok()) {
-                link["ModTime"] = text.into();
-            }
-        }
-        Ok(link)
+        Ok(json!({
+            "Name": String::from_utf8_lossy(&entry.name),
+            "Hash": self.text.text(&entry.cid),
+            "Size": size,
+            "Type": kind,
+            "Target": String::from_utf8_lossy(&target),
+            "Mode": go_kind.with_posix(mode.unwrap_or(0)).0,
+            "ModTime": modified.and_then(time_text).as_deref().unwrap_or(NO_TIME),
+        }))
     }
 
-    /// The content of an entry; `None` for blocks of other formats.
-    async fn content(&self, cid: &Cid) -> Result<Option<Content>, Failure> {
-        if cid.codec() == Codec::RAW {
-            return Ok(Some(Content::File { bytes: size_of(&self.access.node, cid).await? }));
-        }
-        match open(&self.access, cid).await {
-            Ok(content) => Ok(Some(content)),
-            Err(OpenError::Fetch(error)) => Err(error.into()),
-            Err(_) => Ok(None),
+    /// The content of an entry; `None` for blocks of other formats, and for blocks that aren't read.
+    async fn content(&self, entry: &Entry) -> Result<Option<(Content, Metadata)>, Failure> {
+        match entry.cid.codec() {
+            Codec::RAW => Ok(Some((Content::File { bytes: entry.total_size }, Metadata::NONE))),
+            Codec::DAG_PB if self.reads_children => match open_with_metadata(&self.access, &entry.cid).await {
+                Ok(found) => Ok(Some(found)),
+                Err(OpenError::Fetch(error)) => Err(error.into()),
+                Err(_) => Ok(None),
+            },
+            _ => Ok(None),
         }
     }
 }
 
-/// A POSIX mode and a type of UnixFS as `FileMode` of Go.
-const fn go_mode(mode: u32, kind: u8) -> u32 {
-    let kind = match kind {
-        1 => 1 << 31,
-        4 => 1 << 27,
-        _ => 0,
-    };
-    kind | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11) | (mode & 0o777)
+type Entries = BoxStream<'static, Result<Entry, Failure>>;
+
+/// Sorts the entries that fit [`SORTED_BYTES_MAX`] by name. The others follow as they are stored.
+async fn sorted(mut entries: Entries) -> Result<Entries, Failure> {
+    let (mut first, mut bytes) = (Vec::new(), 0);
+    while bytes < SORTED_BYTES_MAX {
+        let Some(entry) = entries.try_next().await? else {
+            entries = stream::empty().boxed();
+            break;
+        };
+        bytes += size_of::<Entry>() + entry.name.len();
+        // The name would keep its whole block in memory.
+        first.push(Entry { name: Bytes::copy_from_slice(&entry.name), ..entry });
+    }
+    first.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(stream::iter(first).map(Ok).chain(entries).boxed())
 }
+
+/// RFC 3339 has no text for years beyond 9999.
+fn time_text(UnixFsTime { seconds, nanoseconds }: UnixFsTime) -> Option<String> {
+    OffsetDateTime::from_unix_timestamp(seconds).ok()?.replace_nanosecond(nanoseconds).ok()?.format(&Rfc3339).ok()
+}
+
+/// Go's zero time.
+const NO_TIME: &str = "0001-01-01T00:00:00Z";
+
+/// The memory for sorting a directory.
+const SORTED_BYTES_MAX: usize = 16 << 20;
 
 /// Entries whose blocks are read at once.
 const AT_ONCE: usize = 16;

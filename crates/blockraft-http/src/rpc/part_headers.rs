@@ -1,13 +1,14 @@
-//! The path and the kind of an uploaded part, read from its headers as Kubo reads them.
-//!
-//! Modes and times in the headers have no effect. Kubo uses them only with options that `add` refuses.
+//! The path, the kind, the mode and the time of an uploaded part, read from its headers as Kubo reads them.
 
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue};
+use blockraft_graph::metadata::Metadata;
+use blockraft_graph::unixfs::UnixFsTime;
 use bytes::Bytes;
 use percent_encoding::percent_decode;
 
 use crate::rpc::failure::Failure;
+use crate::rpc::go_mode::GoMode;
 
 /// What a part becomes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +17,36 @@ pub(crate) enum PartKind {
     Directory,
     /// The content is the target.
     Symlink,
+}
+
+/// The mode and the time of a part on the client's disk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PartStat {
+    pub(crate) mode: GoMode,
+    pub(crate) modified: Option<UnixFsTime>,
+}
+
+impl PartStat {
+    /// Reads a form name such as `file?mode=0644&mtime=5&mtime-nsecs=7`.
+    ///
+    /// As in Kubo, an unreadable value counts as absent, and a query without `mtime` means the start of 1970.
+    fn of(form_name: &[u8]) -> Self {
+        let query = cut(form_name, b'?').1;
+        if query.is_empty() {
+            return Self::default();
+        }
+        let value =
+            |wanted: &str| form_urlencoded::parse(query).find(|(name, _)| name == wanted).map(|(_, value)| value);
+        let mode = value("mode").and_then(|mode| u32::from_str_radix(&mode, 8).ok()).unwrap_or(0);
+        let nanoseconds = value("mtime-nsecs").and_then(|text| text.parse().ok()).filter(|part| *part < 1_000_000_000);
+        let seconds = value("mtime").map_or(Some(0), |text| text.parse().ok());
+        let modified = seconds.map(|seconds| UnixFsTime { seconds, nanoseconds: nanoseconds.unwrap_or(0) });
+        Self { mode: GoMode(mode), modified }
+    }
+
+    pub(crate) fn metadata(self) -> Metadata {
+        Metadata::new(self.mode.posix(), self.modified)
+    }
 }
 
 pub(crate) fn kind_of(headers: &HeaderMap) -> PartKind {
@@ -38,9 +69,9 @@ pub(crate) fn check_encoding(headers: &HeaderMap) -> Result<(), Failure> {
 }
 
 /// The path as bytes; empty for a stream without a name. The multipart parser would drop a name that isn't UTF-8.
-pub(crate) fn path_of(headers: &HeaderMap) -> Result<Bytes, Failure> {
+pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, PartStat), Failure> {
     let mut rest = headers.get(CONTENT_DISPOSITION).map(HeaderValue::as_bytes).unwrap_or_default();
-    let (mut plain, mut extended) = (None, None);
+    let (mut plain, mut extended, mut stat) = (None, None, PartStat::default());
     while !rest.is_empty() {
         let (before, behind) = cut(rest, b'=');
         let key = before.rsplit(|byte| *byte == b';').next().unwrap_or_default();
@@ -49,6 +80,7 @@ pub(crate) fn path_of(headers: &HeaderMap) -> Result<Bytes, Failure> {
         let value;
         (value, rest) = parameter_value(behind.trim_ascii_start()).ok_or_else(unclosed)?;
         match key.trim_ascii().to_ascii_lowercase().as_slice() {
+            b"name" => stat = PartStat::of(&value),
             b"filename" => plain = plain.or(Some(value)),
             // RFC 8187: charset'language'name.
             b"filename*" => {
@@ -57,7 +89,7 @@ pub(crate) fn path_of(headers: &HeaderMap) -> Result<Bytes, Failure> {
             _ => {}
         }
     }
-    Ok(unescape(extended.or(plain).unwrap_or_default()))
+    Ok((unescape(extended.or(plain).unwrap_or_default()), stat))
 }
 
 /// The value at the start of `text`, and the text behind. `None` without a closing quote.

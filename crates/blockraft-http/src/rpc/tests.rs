@@ -1,5 +1,6 @@
 //! The RPC over real sockets, with the bytes that clients send.
 
+mod add_options;
 mod blocks;
 mod client;
 mod files;

@@ -22,7 +22,7 @@ use tokio_util::io::StreamReader;
 
 use crate::rpc::failure::Failure;
 use crate::rpc::pace::paced;
-use crate::rpc::part_headers::{PartKind, check_encoding, kind_of, path_of};
+use crate::rpc::part_headers::{PartKind, PartStat, check_encoding, kind_of, path_and_stat_of};
 
 /// The parts of a request's body.
 pub(crate) struct Upload {
@@ -37,6 +37,7 @@ pub(crate) struct Part {
     /// The path of the file; empty for a stream without a name.
     pub(crate) path: Bytes,
     pub(crate) kind: PartKind,
+    pub(crate) stat: PartStat,
 }
 
 /// The pieces of a request's body, one at a time.
@@ -63,8 +64,8 @@ impl Upload {
         let next = poll_fn(|context| self.pieces.feed(|| self.parts.poll_next_field(context))).await;
         let Some(field) = next? else { return Ok(None) };
         check_encoding(field.headers())?;
-        let (path, kind) = (path_of(field.headers())?, kind_of(field.headers()));
-        Ok(Some(Part { field, pieces: self.pieces.clone(), path, kind }))
+        let ((path, stat), kind) = (path_and_stat_of(field.headers())?, kind_of(field.headers()));
+        Ok(Some(Part { field, pieces: self.pieces.clone(), path, kind, stat }))
     }
 }
 

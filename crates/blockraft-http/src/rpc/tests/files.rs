@@ -18,8 +18,7 @@ async fn files_have_the_cids_of_kubo() {
         assert_eq!((&added["Hash"], &added["Name"]), (&json!(cid), &json!(cid)), "{options}");
         assert_eq!(served.post(&format!("cat?arg={cid}")).await.text(), "hello world");
     }
-    for bad in
-        ["chunker=rabin", "chunker=size-0", "chunker=size-9999999", "trickle=true", "hash=blake3", "cid-version=2"]
+    for bad in ["chunker=robin", "chunker=size-0", "chunker=size-9999999", "trickle=maybe", "hash=md5", "cid-version=2"]
     {
         assert_eq!(served.upload(&format!("add?{bad}"), &[("", b"x")]).await.status, 400, "{bad}");
     }

@@ -40,7 +40,7 @@ async fn short_names_and_defaults_pass_and_contradictions_are_refused() {
     let hello = "arg=bafkqabtimvwgy3yk";
     assert_eq!(served.post(&format!("cat?{hello}&{hello}&{hello}&o=9&l=5&encoding=text")).await.text(), "lo\nhe");
     for (command, words) in [
-        ("add?t", "trickle"),
+        ("add?nocopy", "nocopy"),
         ("add?pin=false&pin=true", "several values"),
         ("block/put?format=cbor&cid-codec=dag-pb", "different codecs"),
         ("refs?arg=bafkqaaa&edges&format=x", "edges"),

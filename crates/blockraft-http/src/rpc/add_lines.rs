@@ -1,0 +1,83 @@
+//! The lines in the answer of `add`.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serde::Serialize;
+use tokio::task::yield_now;
+
+use crate::rpc::output::Output;
+use crate::rpc::part_headers::PartStat;
+
+/// A line about progress, or about a finished entry. As in Kubo, zeros are left out.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Line {
+    name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hash: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bytes: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    size: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mode: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mtime: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mtime_nsecs: Option<u32>,
+}
+
+impl Line {
+    pub(crate) fn new(path: &[u8], PartStat { mode, modified }: PartStat) -> Self {
+        Self {
+            name: String::from_utf8_lossy(path).into_owned(),
+            hash: None,
+            bytes: None,
+            size: None,
+            mode: (mode.0 != 0).then(|| format!("0{:o}", mode.0)),
+            mtime: modified.map(|time| time.seconds).filter(|seconds| *seconds != 0),
+            mtime_nsecs: modified.map(|time| time.nanoseconds).filter(|nanoseconds| *nanoseconds != 0),
+        }
+    }
+
+    pub(crate) fn added(self, cid: String, total_size: u64) -> Self {
+        Self { hash: Some(cid), size: Some(total_size.to_string()), ..self }
+    }
+}
+
+/// Reports the incoming bytes of a file. A client without reads during the upload misses some lines.
+#[derive(Clone)]
+pub(crate) struct ProgressLines {
+    /// The last line, and the bytes so far.
+    state: Arc<Mutex<(Line, u64)>>,
+    output: Arc<Output>,
+}
+
+impl ProgressLines {
+    pub(crate) fn new(line: Line, output: Arc<Output>) -> Self {
+        Self { state: Arc::new(Mutex::new((line, 0))), output }
+    }
+
+    pub(crate) fn advance(&self, more: usize) {
+        let (line, bytes) = &mut *self.state.lock();
+        *bytes += more as u64;
+        if more != 0 && line.bytes.is_none_or(|told| PROGRESS_BYTES <= *bytes - told) {
+            line.bytes = Some(*bytes);
+            self.output.line_if_room(line);
+        }
+    }
+
+    /// Tells the whole length, unless the last line did.
+    pub(crate) async fn finish(self) {
+        let (line, bytes) = self.state.lock().clone();
+        if line.bytes != Some(bytes) {
+            self.output.line_if_room(&Line { bytes: (bytes != 0).then_some(bytes), ..line });
+        }
+        // Small files never wait, and the connection takes lines only while the command waits.
+        yield_now().await;
+    }
+}
+
+/// Bytes between two lines about progress.
+const PROGRESS_BYTES: u64 = 256 << 10;

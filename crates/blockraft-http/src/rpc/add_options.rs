@@ -1,0 +1,79 @@
+//! The options of `add` that shape the CIDs, with Kubo's defaults.
+
+use blockraft_blocks::HashCode;
+use blockraft_files::TreeOptions;
+use blockraft_graph::metadata::Metadata;
+use blockraft_graph::profile::{Leaves, Profile};
+use blockraft_graph::recipe::{Layout, Recipe, RecipeError};
+use blockraft_graph::unixfs::UnixFsTime;
+
+use crate::rpc::failure::Failure;
+use crate::rpc::go_mode::GoMode;
+use crate::rpc::query::Query;
+
+pub(crate) fn tree_options(query: &Query, block_bytes_max: usize) -> Result<TreeOptions, Failure> {
+    let mut recipe = recipe(query, block_bytes_max)?;
+    let metadata = Metadata::new(mode(query)?, modified(query)?);
+    let (keeps_mode, keeps_time) = (query.flag("preserve-mode", false)?, query.flag("preserve-mtime", false)?);
+    let has_metadata = keeps_mode || keeps_time || !metadata.is_empty();
+    let has_raw_leaves = query.flag("raw-leaves", recipe.profile.leaves == Leaves::Raw && !has_metadata)?;
+    if has_raw_leaves && has_metadata {
+        return Err(Failure::bad_request("raw-leaves can't hold a mode or a modification time: leave the option out"));
+    }
+    recipe.profile.leaves = if has_raw_leaves { Leaves::Raw } else { Leaves::DagPb };
+    let options =
+        TreeOptions::with_recipe(recipe).metadata(metadata).preserve_mode(keeps_mode).preserve_time(keeps_time);
+    Ok(options.skip_empty_folders(!query.flag("empty-dirs", true)?).list_folders_last(true))
+}
+
+fn recipe(query: &Query, block_bytes_max: usize) -> Result<Recipe, Failure> {
+    let refusal = |error: RecipeError| Failure::bad_request(error.to_string());
+    let hash = query.text("hash").filter(|name| !name.is_empty()).map(|name| name.to_lowercase().parse::<HashCode>());
+    let hash = hash.transpose().map_err(|error| Failure::bad_request(error.to_string()))?.unwrap_or_default();
+    let mut recipe = Recipe::from(match query.number("cid-version")? {
+        None | Some(0) if hash == HashCode::Sha2_256 => Profile::UNIXFS_V0_2015,
+        Some(0) => return Err(Failure::bad_request("CIDv0 only supports sha2-256: use cid-version 1")),
+        None | Some(1) => Profile::KUBO_CID_V1,
+        Some(other) => return Err(Failure::bad_request(format!("unknown cid-version {other}"))),
+    });
+    recipe.hash = hash;
+    if query.flag("trickle", false)? {
+        recipe.layout = Layout::Trickle;
+    }
+    recipe.set_chunker(query.text("chunker").unwrap_or_default(), block_bytes_max).map_err(refusal)?;
+    if let Some(links) = query.number("max-file-links")? {
+        recipe.set_file_links(links).map_err(refusal)?;
+    }
+    // Kubo's command always sends the limit, also without `inline`.
+    if query.flag("inline", false)? {
+        recipe.set_inline(query.number("inline-limit")?).map_err(refusal)?;
+    }
+    recipe.set_directory_links(query.number("max-directory-links")?.unwrap_or(0));
+    recipe.set_shard_fanout(query.number("max-hamt-fanout")?.unwrap_or(0)).map_err(refusal)?;
+    Ok(recipe)
+}
+
+/// A number as Go reads it: octal behind `0` or `0o`. The mode 0 is none.
+fn mode(query: &Query) -> Result<Option<u32>, Failure> {
+    let Some(text) = query.text("mode") else { return Ok(None) };
+    let mode = if text.starts_with('0') {
+        u32::from_str_radix(text.strip_prefix("0o").unwrap_or(text), 8)
+    } else {
+        text.parse()
+    };
+    let mode = mode.map_err(|_| Failure::bad_request(format!("option mode is a number such as 0644, not {text:?}")))?;
+    Ok(GoMode(mode).posix())
+}
+
+/// The time 0 is none.
+fn modified(query: &Query) -> Result<Option<UnixFsTime>, Failure> {
+    let text = query.text("mtime").unwrap_or("0");
+    let seconds =
+        text.parse().map_err(|_| Failure::bad_request(format!("option mtime is seconds since 1970, not {text:?}")))?;
+    match (seconds, u32::try_from(query.number("mtime-nsecs")?.unwrap_or(0))) {
+        (0, Ok(0)) => Ok(None),
+        (0, _) => Err(Failure::bad_request("option mtime-nsecs needs the option mtime as well")),
+        (_, Ok(nanoseconds @ ..1_000_000_000)) => Ok(Some(UnixFsTime { seconds, nanoseconds })),
+        _ => Err(Failure::bad_request("option mtime-nsecs is at most 999999999")),
+    }
+}

@@ -1,0 +1,25 @@
+//! Modes as the RPC has them: the bits of Go's `FileMode`.
+
+/// The lower nine bits are those of POSIX. The type, setuid, setgid and sticky have other places. 0 is no mode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct GoMode(pub(crate) u32);
+
+impl GoMode {
+    pub(crate) const FILE: Self = Self(0);
+    pub(crate) const DIRECTORY: Self = Self(1 << 31);
+    pub(crate) const SYMLINK: Self = Self(1 << 27);
+
+    /// The type `self` with the permissions of a POSIX mode; no mode without permissions.
+    pub(crate) const fn with_posix(self, mode: u32) -> Self {
+        match ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11) | (mode & 0o777) {
+            0 => Self(0),
+            permissions => Self(self.0 | permissions),
+        }
+    }
+
+    /// The permissions as POSIX has them.
+    pub(crate) fn posix(self) -> Option<u32> {
+        let Self(mode) = self;
+        (mode != 0).then_some(((mode >> 12) & 0o6000) | ((mode >> 11) & 0o1000) | (mode & 0o777))
+    }
+}
