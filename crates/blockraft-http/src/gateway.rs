@@ -3,10 +3,12 @@
 mod asked;
 mod block;
 mod car;
+mod conditions;
 mod content;
 mod entity;
 mod form;
 pub(crate) mod headers;
+mod html;
 mod listing;
 mod media_type;
 mod public_blocks;
@@ -14,7 +16,9 @@ mod query;
 mod range;
 mod refusal;
 pub(crate) mod streamed;
+mod tar;
 mod trail;
+mod value_page;
 
 use std::sync::Arc;
 
@@ -27,7 +31,7 @@ use blockraft_files::BlockAccess;
 
 use crate::gateway::asked::Asked;
 use crate::gateway::content::{content, is_unixfs};
-use crate::gateway::form::{ChosenForm, Form};
+use crate::gateway::form::Form;
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::refusal::Refusal;
 use crate::served::Served;
@@ -41,7 +45,7 @@ async fn serve(State(served): State<Arc<Served>>, request: Request) -> Response 
 }
 
 async fn answer(served: Arc<Served>, request: Request) -> Result<Response, Refusal> {
-    let mut asked = Asked::read(request.into_parts().0)?;
+    let asked = Asked::read(request.into_parts().0)?;
     if let Some(reason) = served.config.denylist.of_path(&asked.path.root, &asked.path.names) {
         return Err(Refusal::denied(reason));
     }
@@ -56,17 +60,12 @@ async fn answer(served: Arc<Served>, request: Request) -> Result<Response, Refus
     if let Some(reason) = trail.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
         return Err(Refusal::denied(reason));
     }
-    if let Form::Value(form) = asked.chosen.form
-        && form.is_common()
-        && asked.query.get("format").is_none()
-        && is_unixfs(trail.end.codec())
-    {
-        // Scripts in web pages accept JSON, and get files named .json all the same.
-        asked.chosen = ChosenForm::CONTENT;
-    }
     match asked.chosen.form {
         Form::Raw => block::raw(&access, &asked, &trail).await,
         Form::Car(form) => car::car(&access, &asked, trail, form).await,
+        Form::Tar => tar::tar(&access, &asked, &trail).await,
+        // Scripts in web pages accept JSON, and get files named .json all the same.
+        Form::Value(form) if form.is_common() && is_unixfs(trail.end.codec()) => content(&access, &asked, &trail).await,
         Form::Value(form) => block::value(&access, &asked, &trail, form).await,
         Form::Content => content(&access, &asked, &trail).await,
     }

@@ -50,7 +50,6 @@ mod pin;
 mod pinned_upload;
 mod pins;
 mod query;
-mod read_ahead;
 mod refs;
 mod repo;
 pub(crate) mod upload;

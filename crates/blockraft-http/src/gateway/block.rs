@@ -8,24 +8,22 @@ use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 
 use crate::gateway::asked::{Asked, Wants};
+use crate::gateway::conditions::unmet;
 use crate::gateway::form::ValueForm;
-use crate::gateway::headers::{Headers, is_known};
+use crate::gateway::headers::{Headers, is_download};
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::range::Part;
+use crate::gateway::range::{announce, part};
 use crate::gateway::refusal::Refusal;
 use crate::gateway::trail::{Rest, Trail};
 
 /// The block at the end of the path, for clients with verification.
 pub(crate) async fn raw(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> Result<Response, Refusal> {
     let cid = &trail.end;
-    if trail.rest == Rest::Inside {
-        return Err(part_of_a_block(cid));
-    }
     let etag = format!("\"{cid}.raw\"");
     let mut headers = Headers::begin(asked, trail, &etag);
     headers.set(header::CONTENT_TYPE, "application/vnd.ipld.raw");
     headers.attach(asked, &format!("{cid}.bin"));
-    send(access, asked, cid, &etag, headers).await
+    send(access, asked, cid, headers).await
 }
 
 /// The block at the end of the path, provided that the codec fits `form`. No block is converted.
@@ -36,19 +34,21 @@ pub(crate) async fn value(
     form: ValueForm,
 ) -> Result<Response, Refusal> {
     let cid = &trail.end;
-    if !form.codecs.contains(&cid.codec()) {
-        let text = format!("{cid} has the codec {}, and blocks aren't converted; ask for raw or car", cid.codec());
-        return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
-    }
     if trail.rest == Rest::Inside {
         return Err(part_of_a_block(cid));
     }
-    let etag = format!("\"{cid}.{}\"", cid.codec());
-    let mut headers = Headers::begin(asked, trail, &etag);
+    if !form.codecs.contains(&cid.codec()) {
+        length(access, cid).await?;
+        let text = format!("{cid} has the codec {}, and blocks aren't converted; ask for raw or car", cid.codec());
+        return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
+    }
+    let mut headers = Headers::begin(asked, trail, &format!("\"{cid}.{}\"", form.name));
     headers.set(header::CONTENT_TYPE, form.media_type);
-    headers.dispose_as_asked(asked, &cid.to_string());
+    let name = format!("{cid}.{}", if form.is_text() { "json" } else { "cbor" });
+    let treatment = if form.is_text() && !is_download(asked) { "inline" } else { "attachment" };
+    headers.dispose(treatment, asked.query.filled("filename").unwrap_or(&name));
     headers.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
-    send(access, asked, cid, &etag, headers).await
+    send(access, asked, cid, headers).await
 }
 
 /// The refusal of a path to a value inside of a block.
@@ -57,26 +57,16 @@ pub(crate) fn part_of_a_block(cid: &Cid) -> Refusal {
     Refusal::new(StatusCode::NOT_IMPLEMENTED, text)
 }
 
-async fn send(
-    access: &PublicBlocks,
-    asked: &Asked,
-    cid: &Cid,
-    etag: &str,
-    mut headers: Headers,
-) -> Result<Response, Refusal> {
+async fn send(access: &PublicBlocks, asked: &Asked, cid: &Cid, mut headers: Headers) -> Result<Response, Refusal> {
     let bytes = length(access, cid).await?;
-    if is_known(&asked.headers, etag) {
-        return Ok(headers.not_modified());
+    if let Some(status) = unmet(&asked.headers, &headers) {
+        return Ok(headers.unmet(status));
     }
+    let (status, range) = announce(&asked.headers, &mut headers, bytes);
     if asked.wants == Wants::HeadersOnly {
-        let (status, _) = Part::Whole.announce(&mut headers, bytes);
         return Ok(headers.finish(status, Body::empty()));
     }
-    let (status, range) = Part::read(&asked.headers, etag, bytes).announce(&mut headers, bytes);
-    let block = read(access, cid).await?;
-    let range = range.start as usize..range.end as usize;
-    let part = if block.get(range.clone()).is_some() { block.slice(range) } else { Bytes::new() };
-    Ok(headers.finish(status, Body::from(part)))
+    Ok(headers.finish(status, Body::from(part(&read(access, cid).await?, range))))
 }
 
 /// The length, without reading the bytes.
@@ -90,7 +80,7 @@ pub(crate) async fn length(access: &PublicBlocks, cid: &Cid) -> Result<u64, Refu
     }
 }
 
-async fn read(access: &PublicBlocks, cid: &Cid) -> Result<Bytes, Refusal> {
+pub(crate) async fn read(access: &PublicBlocks, cid: &Cid) -> Result<Bytes, Refusal> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.clone()),
         CidTarget::Stored(name) => {

@@ -2,12 +2,14 @@
 
 use std::collections::HashSet;
 
-use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
 use blockraft_files::{AbsentBlock, FetchError, VisitError, visits};
 use blockraft_graph::car::CarEncoder;
+use blockraft_graph::codec::encode;
+use blockraft_graph::links::{LinksLimits, links};
+use blockraft_graph::value::Value;
 use blockraft_graph::walk::{Repeats, UnknownCodecs, Visit, WalkOptions};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
@@ -16,12 +18,13 @@ use thiserror::Error;
 
 use crate::gateway::asked::{Asked, Wants};
 use crate::gateway::block::length;
+use crate::gateway::conditions::unmet;
 use crate::gateway::entity::{Entity, EntityError, blocks, entity};
 use crate::gateway::form::{CarForm, CarRepeats, DagScope, EntityBytes};
-use crate::gateway::headers::{Headers, is_known};
+use crate::gateway::headers::Headers;
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::refusal::Refusal;
-use crate::gateway::streamed::streamed;
+use crate::gateway::streamed::{streamed, unsent};
 use crate::gateway::trail::{Rest, Trail};
 
 /// An incomplete CAR file. The server breaks the connection, so clients notice.
@@ -55,12 +58,13 @@ pub(crate) async fn car(
     let choice = Block::hash(HashCode::Sha2_256, choice.into_bytes()).cid(Codec::RAW);
     let etag = format!("W/\"{end}.car.{choice}\"");
     let mut headers = Headers::begin(asked, &trail, &etag);
-    if is_known(&asked.headers, &etag) {
-        return Ok(headers.not_modified());
+    if let Some(status) = unmet(&asked.headers, &headers) {
+        return Ok(headers.unmet(status));
     }
     headers.set(header::CONTENT_TYPE, &format!("application/vnd.ipld.car; version=1; order=dfs; dups={dups}"));
     headers.set(header::ACCEPT_RANGES, "none");
-    headers.attach(asked, &format!("{end}.car"));
+    let last = asked.path.names.last().map(|name| format!("_{}", String::from_utf8_lossy(name))).unwrap_or_default();
+    headers.attach(asked, &format!("{}{last}.car", asked.path.root));
     let entity = match scope {
         // The path ends inside of a block: the block alone proves the value.
         _ if trail.rest == Rest::Inside => Some(Entity::Block),
@@ -74,20 +78,34 @@ pub(crate) async fn car(
         DagScope::All => None,
     };
     if asked.wants == Wants::HeadersOnly {
-        return Ok(headers.finish(StatusCode::OK, Body::empty()));
+        return Ok(headers.finish(StatusCode::OK, unsent()));
     }
+    let linked = match &trail.value {
+        Some(value) if scope == DagScope::All => links_in(end.codec(), value)?,
+        Some(_) | None => Vec::new(),
+    };
     let below: Blocks = match entity {
         Some(entity) => blocks(access.clone(), end.clone(), entity).map_err(CarFault::from).boxed(),
-        None => all(access.clone(), end.clone(), repeats),
+        None => all(access.clone(), vec![end.clone()], repeats),
     };
+    let below = below.chain(all(access.clone(), linked, repeats));
     let root = asked.path.root.clone();
     let on_the_way = stream::iter(trail.blocks.into_iter().map(Ok));
     let body = streamed(file(root, on_the_way.chain(below).boxed(), repeats));
     Ok(headers.finish(StatusCode::OK, body))
 }
 
-/// Everything below `root`. Blocks of codecs with unknown links count as blocks without links.
-fn all(access: PublicBlocks, root: Cid, repeats: CarRepeats) -> Blocks {
+/// The links of a value inside of a block of `codec`, in the order of the bytes.
+fn links_in(codec: Codec, value: &Value) -> Result<Vec<Cid>, Refusal> {
+    if !matches!(codec, Codec::DAG_CBOR | Codec::DAG_JSON) {
+        return Ok(Vec::new());
+    }
+    let bytes = encode(codec, value).map_err(|error| Refusal::of(StatusCode::NOT_IMPLEMENTED, &error))?;
+    links(codec, &bytes, LinksLimits::NONE).map_err(|error| Refusal::of(StatusCode::NOT_IMPLEMENTED, &error))
+}
+
+/// Everything below `roots`. Blocks of codecs with unknown links count as blocks without links.
+fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> Blocks {
     let repeats = match repeats {
         CarRepeats::Sent => Repeats::Visited,
         CarRepeats::LeftOut => Repeats::Skipped,
@@ -97,7 +115,7 @@ fn all(access: PublicBlocks, root: Cid, repeats: CarRepeats) -> Blocks {
         Visit::Block { cid, block, .. } => Ok((cid, block)),
         Visit::Missing { cid, .. } => Err(CarFault::from(FetchError::Absent(AbsentBlock { cid }))),
     };
-    visits(access, vec![root], options).map(move |visit| block(visit?)).boxed()
+    visits(access, roots, options).map(move |visit| block(visit?)).boxed()
 }
 
 /// The bytes of the file.

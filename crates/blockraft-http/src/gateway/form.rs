@@ -13,6 +13,8 @@ pub(crate) enum Form {
     Raw,
     /// Blocks in a CAR file.
     Car(CarForm),
+    /// Files and directories in a tar archive.
+    Tar,
     /// The bytes of the block, provided that the block is of a codec.
     Value(ValueForm),
     /// Whatever the content is: a file or a directory.
@@ -55,7 +57,7 @@ pub(crate) enum CarRepeats {
 /// A form of blocks with a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ValueForm {
-    name: &'static str,
+    pub(crate) name: &'static str,
     pub(crate) media_type: &'static str,
     pub(crate) codecs: &'static [Codec],
 }
@@ -75,7 +77,7 @@ impl ChosenForm {
     /// Chooses the form. The query wins over the header.
     pub(crate) fn read(query: &Query, headers: &HeaderMap) -> Result<Self, Refusal> {
         let accepted = accepted(headers);
-        let (name, is_in_query) = match (query.get("format"), &accepted) {
+        let (name, is_in_query) = match (query.filled("format"), &accepted) {
             (Some(name), _) => (name, true),
             (None, Some(accepted)) => (accepted.format, false),
             (None, None) => return Ok(Self::CONTENT),
@@ -89,9 +91,9 @@ impl ChosenForm {
                 parameters.retain(|(name, _)| query.get(name).is_none());
                 Form::Car(CarForm::read(query, &parameters)?)
             }
-            "tar" | "ipns-record" => {
-                let text =
-                    format!("the format {name} isn't served here: raw, car, json, cbor, dag-json and dag-cbor are");
+            "tar" => Form::Tar,
+            "ipns-record" => {
+                let text = "a path under /ipfs/ has no ipns-record; ask for raw, car or tar";
                 return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
             }
             name => match VALUE_FORMS.iter().find(|form| form.name == name) {
@@ -192,6 +194,11 @@ impl ValueForm {
     /// The form of blocks of `codec`, if they hold a value.
     pub(crate) fn of(codec: Codec) -> Option<Self> {
         VALUE_FORMS.into_iter().find(|form| form.codecs.first() == Some(&codec))
+    }
+
+    /// Whether browsers can show the bytes.
+    pub(crate) fn is_text(&self) -> bool {
+        self.name.ends_with("json")
     }
 
     /// Whether files can have the media type too.

@@ -1,9 +1,12 @@
 //! Headers of answers, the same for all forms of content.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Cid;
+use blockraft_graph::unixfs::UnixFsTime;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::gateway::asked::Asked;
@@ -24,9 +27,7 @@ impl Headers {
         headers.set(header::CACHE_CONTROL, IMMUTABLE);
         headers.set(header::VARY, "Accept");
         if let Some(missing) = &asked.chosen.missing_in_query {
-            let mut query = form_urlencoded::Serializer::new(asked.spelled_query.clone().unwrap_or_default());
-            query.extend_pairs(missing);
-            headers.set(header::CONTENT_LOCATION, &format!("{}?{}", asked.spelled, query.finish()));
+            headers.set(header::CONTENT_LOCATION, &format!("{}?{}", asked.spelled, asked.query.with(missing)));
         }
         headers
     }
@@ -38,22 +39,37 @@ impl Headers {
         }
     }
 
+    pub(crate) fn get(&self, name: &HeaderName) -> Option<&str> {
+        self.0.get(name)?.to_str().ok()
+    }
+
+    pub(crate) fn remove(&mut self, name: &HeaderName) {
+        self.0.remove(name);
+    }
+
+    /// Names a stored time, if it lies after the start of 1970 and has a year of four digits.
+    pub(crate) fn set_modified(&mut self, time: Option<UnixFsTime>) {
+        if let Some(seconds @ 1..YEAR_10000) = time.and_then(|time| u64::try_from(time.seconds).ok()) {
+            self.set(header::LAST_MODIFIED, &httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(seconds)));
+        }
+    }
+
     /// Tells browsers to save the content, and under which name.
     pub(crate) fn attach(&mut self, asked: &Asked, name: &str) {
-        self.dispose("attachment", asked.query.get("filename").unwrap_or(name));
+        self.dispose("attachment", asked.query.filled("filename").unwrap_or(name));
         self.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     }
 
     /// Follows the parameters `download` and `filename`.
     pub(crate) fn dispose_as_asked(&mut self, asked: &Asked, name: &str) {
-        let (is_download, chosen_name) = (asked.query.get("download") == Some("true"), asked.query.get("filename"));
+        let (is_download, chosen_name) = (is_download(asked), asked.query.filled("filename"));
         if is_download || chosen_name.is_some() {
             self.dispose(if is_download { "attachment" } else { "inline" }, chosen_name.unwrap_or(name));
         }
     }
 
     /// Tells browsers how to treat the content: `inline` or `attachment`.
-    fn dispose(&mut self, treatment: &str, name: &str) {
+    pub(crate) fn dispose(&mut self, treatment: &str, name: &str) {
         self.set(header::CONTENT_DISPOSITION, &disposition(treatment, name));
     }
 
@@ -64,10 +80,20 @@ impl Headers {
         response
     }
 
-    /// The answer to a client that has the content already.
-    pub(crate) fn not_modified(self) -> Response {
-        self.finish(StatusCode::NOT_MODIFIED, Body::empty())
+    /// The answer to a request with a condition that doesn't hold.
+    pub(crate) fn unmet(mut self, status: StatusCode) -> Response {
+        self.remove(&header::CONTENT_TYPE);
+        self.remove(&header::LAST_MODIFIED);
+        if status != StatusCode::NOT_MODIFIED {
+            self.remove(&header::CACHE_CONTROL);
+        }
+        self.finish(status, Body::empty())
     }
+}
+
+/// Whether the client wants browsers to save the content.
+pub(crate) fn is_download(asked: &Asked) -> bool {
+    asked.query.get("download") == Some("true")
 }
 
 /// The value of `Content-Disposition`, with a file name of any letters.
@@ -93,6 +119,9 @@ const ROOTS: HeaderName = HeaderName::from_static("x-ipfs-roots");
 
 /// Content under a CID never changes.
 const IMMUTABLE: &str = "public, max-age=29030400, immutable";
+
+/// In seconds since 1970.
+const YEAR_10000: u64 = 253_402_300_800;
 
 /// All that RFC 8187 wants encoded in a file name, and a little more.
 const OUTSIDE_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');

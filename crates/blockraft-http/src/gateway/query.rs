@@ -12,4 +12,18 @@ impl Query {
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
+
+    /// The value, unless it is empty.
+    pub(crate) fn filled(&self, name: &str) -> Option<&str> {
+        self.get(name).filter(|value| !value.is_empty())
+    }
+
+    /// The text of the query with the parameters `set` in place of those of equal names, sorted by name.
+    pub(crate) fn with(&self, set: &[(&str, String)]) -> String {
+        let kept = self.0.iter().map(|(name, value)| (name.as_str(), value));
+        let kept = kept.filter(|(name, _)| set.iter().all(|(other, _)| other != name));
+        let mut pairs: Vec<_> = kept.chain(set.iter().map(|(name, value)| (*name, value))).collect();
+        pairs.sort_by_key(|(name, _)| *name);
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish()
+    }
 }

@@ -3,61 +3,61 @@
 use std::ops::Range;
 
 use axum::http::{HeaderMap, StatusCode, header};
+use bytes::Bytes;
 
+use crate::gateway::conditions::allows_range;
 use crate::gateway::headers::Headers;
 
-/// The part that a client asks for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
-    Whole,
-    Bytes(Range<u64>),
-    /// Behind the end.
-    Nowhere,
+/// Sets the headers for a content of `bytes` bytes. The result is the status with the bytes to send.
+///
+/// Of several ranges the first one within the content is sent. Other units and malformed ranges count as no range.
+pub(crate) fn announce(request: &HeaderMap, answer: &mut Headers, bytes: u64) -> (StatusCode, Range<u64>) {
+    let text = request.get(header::RANGE).and_then(|value| value.to_str().ok());
+    // Some clients send a range with every request, and can't know that a file is empty.
+    let text = text.filter(|_| 0 < bytes && allows_range(request, answer));
+    let (status, range) = match text.and_then(|text| ranges(text, bytes)).map(|ranges| ranges.into_iter().next()) {
+        None => (StatusCode::OK, 0..bytes),
+        Some(Some(range)) => {
+            answer.set(header::CONTENT_RANGE, &format!("bytes {}-{}/{bytes}", range.start, range.end - 1));
+            (StatusCode::PARTIAL_CONTENT, range)
+        }
+        Some(None) => {
+            answer.set(header::CONTENT_RANGE, &format!("bytes */{bytes}"));
+            answer.remove(&header::CACHE_CONTROL);
+            (StatusCode::RANGE_NOT_SATISFIABLE, 0..0)
+        }
+    };
+    answer.set(header::ACCEPT_RANGES, "bytes");
+    answer.set(header::CONTENT_LENGTH, &(range.end - range.start).to_string());
+    (status, range)
 }
 
-impl Part {
-    /// Reads the header. Several ranges, other units and malformed ranges count as no range: clients expect that.
-    pub(crate) fn read(headers: &HeaderMap, etag: &str, bytes: u64) -> Self {
-        if headers.get(header::IF_RANGE).is_some_and(|version| version.as_bytes() != etag.as_bytes()) {
-            return Self::Whole;
+/// The announced range of bytes at hand.
+pub(crate) fn part(bytes: &Bytes, range: Range<u64>) -> Bytes {
+    bytes.get(range.start as usize..range.end as usize).map_or_else(Bytes::new, |part| bytes.slice_ref(part))
+}
+
+/// The ranges within the content; `None` if the whole content is the answer.
+fn ranges(text: &str, bytes: u64) -> Option<Vec<Range<u64>>> {
+    let texts = text.trim().strip_prefix("bytes=")?.split(',').filter(|text| !text.trim().is_empty());
+    let mut ranges: Vec<_> = texts.map(|text| range(text, bytes)).collect::<Option<_>>()?;
+    if ranges.is_empty() {
+        return None;
+    }
+    ranges.retain(|range| !range.is_empty());
+    let sum = ranges.iter().map(|range| range.end - range.start).fold(0, u64::saturating_add);
+    (sum <= bytes).then_some(ranges)
+}
+
+fn range(text: &str, bytes: u64) -> Option<Range<u64>> {
+    let (first, last) = text.split_once('-')?;
+    let number = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit()).then(|| text.parse().ok())?;
+    match (first.trim(), last.trim()) {
+        ("", last) => Some(bytes.saturating_sub(number(last)?)..bytes),
+        (first, "") => Some(number(first)?..bytes),
+        (first, last) => {
+            let (first, last): (u64, u64) = (number(first)?, number(last)?);
+            (first <= last).then(|| first..bytes.min(last.saturating_add(1)))
         }
-        let range = headers.get(header::RANGE).and_then(|value| value.to_str().ok());
-        range.and_then(|range| Self::parse(range, bytes)).unwrap_or(Self::Whole)
-    }
-
-    fn parse(range: &str, bytes: u64) -> Option<Self> {
-        let (first, last) = range.trim().strip_prefix("bytes=")?.split_once('-')?;
-        let number = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit()).then(|| text.parse().ok())?;
-        let range = match (first.trim(), last.trim()) {
-            ("", last) => bytes.saturating_sub(number(last)?)..bytes,
-            (first, "") => number(first)?..bytes,
-            (first, last) => {
-                let (first, last): (u64, u64) = (number(first)?, number(last)?);
-                if last < first {
-                    return None;
-                }
-                first..bytes.min(last.saturating_add(1))
-            }
-        };
-        Some(if range.is_empty() { Self::Nowhere } else { Self::Bytes(range) })
-    }
-
-    /// Sets the headers for a content of `bytes` bytes. The result is the status with the bytes to send.
-    pub(crate) fn announce(self, headers: &mut Headers, bytes: u64) -> (StatusCode, Range<u64>) {
-        headers.set(header::ACCEPT_RANGES, "bytes");
-        let (status, range) = match self {
-            Self::Whole => (StatusCode::OK, 0..bytes),
-            Self::Bytes(range) => {
-                let place = format!("bytes {}-{}/{bytes}", range.start, range.end.saturating_sub(1));
-                headers.set(header::CONTENT_RANGE, &place);
-                (StatusCode::PARTIAL_CONTENT, range)
-            }
-            Self::Nowhere => {
-                headers.set(header::CONTENT_RANGE, &format!("bytes */{bytes}"));
-                (StatusCode::RANGE_NOT_SATISFIABLE, 0..0)
-            }
-        };
-        headers.set(header::CONTENT_LENGTH, &(range.end - range.start).to_string());
-        (status, range)
     }
 }

@@ -1,8 +1,10 @@
 //! Bodies of unknown length, produced during the transfer.
 
+use std::convert::Infallible;
+
 use axum::body::Body;
 use bytes::Bytes;
-use futures::{Stream, TryStreamExt};
+use futures::{Stream, TryStreamExt, stream};
 use tokio::task::yield_now;
 
 /// A body of `pieces`. An error breaks the connection, after the client received all pieces in front of the error.
@@ -16,4 +18,9 @@ where
         yield_now().await;
         Err(error)
     }))
+}
+
+/// The body of an answer to HEAD. An empty body would announce the length 0.
+pub(crate) fn unsent() -> Body {
+    Body::from_stream(stream::empty::<Result<Bytes, Infallible>>())
 }

@@ -15,13 +15,15 @@ use crate::gateway::refusal::Refusal;
 /// The way from a root to the end of a path.
 #[derive(Clone, Debug)]
 pub(crate) struct Trail {
-    /// The root, and the CID behind each link on the way. The last one is the end.
+    /// The root, and for each name the block that it leads to or into. The last one is the end.
     pub(crate) roots: Vec<Cid>,
     /// The blocks in front of the end, in order.
     pub(crate) blocks: Vec<(Cid, Block)>,
     /// The block at the end of the path.
     pub(crate) end: Cid,
     pub(crate) rest: Rest,
+    /// The value at the end of a path that ends inside of a block.
+    pub(crate) value: Option<Value>,
 }
 
 /// The part of a path that leads into the last block.
@@ -36,7 +38,8 @@ pub(crate) enum Rest {
 /// Follows a path through directories, sharded ones too, and through dag-cbor and dag-json blocks.
 pub(crate) async fn follow(access: &impl BlockAccess, path: &ContentPath) -> Result<Trail, Refusal> {
     let root = path.root.clone();
-    let mut trail = Trail { roots: vec![root.clone()], blocks: Vec::new(), end: root, rest: Rest::Nothing };
+    let mut trail =
+        Trail { roots: vec![root.clone()], blocks: Vec::new(), end: root, rest: Rest::Nothing, value: None };
     let mut names = path.names.as_slice();
     while let Some((name, behind)) = names.split_first() {
         let end = match trail.end.codec() {
@@ -47,10 +50,12 @@ pub(crate) async fn follow(access: &impl BlockAccess, path: &ContentPath) -> Res
             Codec::DAG_CBOR | Codec::DAG_JSON | Codec::CBOR | Codec::JSON => {
                 match trail.step_into(access, names).await? {
                     Some((end, left)) => {
+                        trail.stay((names.len() - left).saturating_sub(1))?;
                         names = names.get(names.len() - left..).unwrap_or_default();
                         end
                     }
                     None => {
+                        trail.stay(names.len())?;
                         trail.rest = Rest::Inside;
                         return Ok(trail);
                     }
@@ -125,8 +130,20 @@ impl Trail {
                 Ok(Some((link, left)))
             }
             Value::ForeignLink(link) => Err(not_found(format!("no block {link} can be kept here"))),
-            _ => Ok(None),
+            inside => {
+                self.value = Some(inside.clone());
+                Ok(None)
+            }
         }
+    }
+
+    /// Notes names that lead to values inside of the last block.
+    fn stay(&mut self, names: usize) -> Result<(), Refusal> {
+        if ROOTS_MAX < self.roots.len() + names {
+            return Err(Refusal::new(StatusCode::BAD_REQUEST, "the path has too many names"));
+        }
+        self.roots.extend(std::iter::repeat_n(self.end.clone(), names));
+        Ok(())
     }
 
     fn pass(&mut self, cid: Cid, block: Block) -> Result<(), Refusal> {
@@ -149,5 +166,8 @@ async fn fetch(access: &impl BlockAccess, cid: &Cid) -> Result<Block, Refusal> {
 /// The most bytes of blocks on the way.
 const TRAIL_BYTES_MAX: usize = 32 << 20;
 
-/// The most blocks on the way. The headers of an answer name as many roots.
+/// The most blocks on the way.
 const TRAIL_BLOCKS_MAX: usize = 256;
+
+/// The most names of a path through values. The headers of an answer name as many roots.
+const ROOTS_MAX: usize = 1024;

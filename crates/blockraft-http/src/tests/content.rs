@@ -1,5 +1,11 @@
 //! Files and directories for browsers.
 
+mod archives;
+mod media_types;
+mod nodes;
+mod values;
+mod versions;
+
 use blockraft_blocks::Codec;
 use blockraft_graph::directory::symlink;
 use blockraft_graph::entry::Entry;
@@ -22,7 +28,7 @@ async fn a_file_has_a_type_by_name_or_by_its_bytes() {
         ("app.js", "text/javascript; charset=utf-8"),
         ("photo.JPG", "image/jpeg"),
         ("data.json", "application/json"),
-        ("page.html", "text/html; charset=utf-8"),
+        ("page.html", "text/html"),
         ("notes", "text/plain; charset=utf-8"),
         ("picture", "image/png"),
     ] {
@@ -81,17 +87,57 @@ async fn a_file_with_a_missing_block_is_cut_off_or_not_found() {
 }
 
 #[tokio::test]
+async fn a_range_needs_no_block_outside_of_it() {
+    let site = Site::new().await;
+    let path = format!("/ipfs/{}", site.add(b"the first,the secondthe third.").await.cid);
+    for gone in ["the second", "the first,"] {
+        site.delete(&site.add_block(Codec::RAW, gone).await).await;
+        let got = site.get(&path, &["Range: bytes=24-28"]).await;
+        assert_eq!((got.status, got.text()), (206, "third"), "{gone}");
+    }
+}
+
+#[tokio::test]
+async fn of_several_ranges_the_first_is_sent_and_an_empty_file_has_none() {
+    let site = Site::new().await;
+    let path = format!("/ipfs/{}", site.add(b"hello wide world").await.cid);
+    for (ranges, status, text) in
+        [("6-9,0-4", 206, "wide"), ("99-, 0-4", 206, "hello"), ("0-,1-", 200, "hello wide world")]
+    {
+        let range = format!("Range: bytes={ranges}");
+        let got = site.get(&path, &[&range]).await;
+        assert_eq!((got.status, got.text()), (status, text), "{ranges}");
+        assert_eq!(site.head(&path, &[&range]).await.status, status);
+    }
+    let empty = site.get(&format!("/ipfs/{}", site.add(b"").await.cid), &["Range: bytes=0-"]).await;
+    assert_eq!((empty.status, empty.header("content-range")), (200, None));
+}
+
+#[tokio::test]
+async fn a_listing_links_to_each_directory_on_its_path() {
+    let site = Site::new().await;
+    let inner = site.add_directory(SMALL, Vec::new()).await;
+    let root = site.add_directory(SMALL, vec![Entry { name: "ä".into(), ..inner }]).await.cid;
+    let path = format!("/ipfs/{root}/%C3%A4/");
+    let got = site.get(&path, &[]).await;
+    let heading = format!("Index of /ipfs/<a href=\"/ipfs/{root}\">{root}</a>/<a href=\"/ipfs/{root}/%C3%A4\">ä</a>");
+    assert!(got.text().contains(&heading) && got.text().contains(&format!("href=\"{path}..\"")), "{}", got.text());
+    assert_eq!(site.head(&path, &[]).await.header("content-length"), None);
+}
+
+#[tokio::test]
 async fn a_directory_gets_a_slash_and_then_its_index() {
     let site = Site::new().await;
     let page = site.add(b"<p>hello</p>").await;
     let inner = site.add_directory(SMALL, vec![page.clone().into_entry("index.html")]).await;
-    let outer = site.add_directory(SHARDED, vec![Entry { name: "a b".into(), ..inner }]).await.cid;
+    let outer = site.add_directory(SHARDED, vec![Entry { name: "a b".into(), ..inner.clone() }]).await.cid;
     let moved = site.get(&format!("/ipfs/{outer}/a%20b?x=1"), &[]).await;
     assert_eq!(moved.status, 301);
     moved.assert_headers(&[("location", &format!("/ipfs/{outer}/a%20b/?x=1"))]);
     let index = site.get(&format!("/ipfs/{outer}/a%20b/"), &[]).await;
     assert_eq!((index.status, index.text()), (200, "<p>hello</p>"));
-    index.assert_headers(&[("content-type", "text/html; charset=utf-8"), ("etag", &format!("\"{}\"", page.cid))]);
+    index.assert_headers(&[("content-type", "text/html"), ("etag", &format!("\"{}\"", inner.cid))]);
+    assert_eq!(site.get(&format!("/ipfs/{outer}/a%20b?go-get=1"), &[]).await.text(), "<p>hello</p>");
 }
 
 #[tokio::test]
@@ -108,14 +154,18 @@ async fn names_in_a_listing_stay_text() {
         assert_eq!((got.status, got.ending), (200, Ending::Whole));
         let policy = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
         got.assert_headers(&[
-            ("content-type", "text/html; charset=utf-8"),
+            ("content-type", "text/html"),
             ("content-security-policy", policy),
             ("x-content-type-options", "nosniff"),
             ("cache-control", "public, max-age=604800, stale-while-revalidate=2678400"),
         ]);
         assert!(!got.text().contains("<script") && got.text().contains("&#60;script&#62;alert(1)"), "{}", got.text());
-        let links: Vec<&str> =
-            got.text().split("<a href=\"./").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+        let links: Vec<&str> = got
+            .text()
+            .split(&format!("<td><a href=\"/ipfs/{folder}/"))
+            .skip(1)
+            .filter_map(|rest| rest.split('"').next())
+            .collect();
         assert_eq!(links.len(), names.len());
         for link in links {
             let linked = site.get(&format!("/ipfs/{folder}/{link}"), &[]).await;
@@ -129,12 +179,14 @@ async fn names_in_a_listing_stay_text() {
 }
 
 #[tokio::test]
-async fn symbolic_links_are_refused() {
+async fn symbolic_links_are_shown_and_never_followed() {
     let site = Site::new().await;
     let link = symlink(&SMALL, "../../etc/passwd");
     site.put(link.blocks.iter().map(|named| named.block.clone()).collect()).await;
     let folder = site.add_directory(SMALL, vec![link.into_entry("link")]).await.cid;
-    assert_eq!(site.get(&format!("/ipfs/{folder}/link"), &[]).await.status, 501);
+    let got = site.get(&format!("/ipfs/{folder}/link"), &[]).await;
+    assert_eq!((got.status, got.text()), (200, "../../etc/passwd"));
+    got.assert_headers(&[("content-type", "inode/symlink")]);
     assert_eq!(site.get(&format!("/ipfs/{folder}/link/more"), &[]).await.status, 404);
     assert_eq!(site.get(&format!("/ipfs/{folder}/link?format=car"), &[]).await.status, 200);
 }

@@ -52,7 +52,7 @@ async fn the_header_accept_chooses_a_form_and_the_query_wins() {
 
     let accept = "Accept: text/html;q=0.1, application/vnd.ipld.car; version=1; order=dfs; dups=y";
     let car = site.get(&format!("/ipfs/{cid}"), &[accept]).await;
-    let location = format!("/ipfs/{cid}?format=car&car-version=1&car-order=dfs&car-dups=y");
+    let location = format!("/ipfs/{cid}?car-dups=y&car-order=dfs&car-version=1&format=car");
     let media_type = "application/vnd.ipld.car; version=1; order=dfs; dups=y";
     car.assert_headers(&[("content-type", media_type), ("content-location", &location)]);
     let car = site.get(&format!("/ipfs/{cid}?format=car&car-dups=n"), &[accept]).await;
@@ -78,6 +78,8 @@ async fn a_car_file_has_all_headers_and_its_etag_tells_choices_apart() {
         ("x-ipfs-path", &path),
         ("x-ipfs-roots", &cid.to_string()),
     ]);
+    let below = site.head(&format!("{path}/a?format=car"), &[]).await;
+    assert!(below.header("content-disposition").unwrap().contains(&format!("\"{cid}_a.car\"")));
     let mut etags = BTreeSet::new();
     let choices =
         ["?", "?dag-scope=block&", "?dag-scope=entity&", "?car-dups=y&", "/a?", "/b?", "/a?entity-bytes=0:9&"];
@@ -166,6 +168,9 @@ async fn paths_lead_through_sharded_directories_and_linked_values() {
     assert_eq!(through[0], value);
     assert_eq!(through[1..], file);
     assert_eq!(car(&site, &format!("/ipfs/{value}/size?format=car")).await, std::slice::from_ref(&value));
+    let below = car(&site, &format!("/ipfs/{value}/files?format=car")).await;
+    assert_eq!((&below[0], &below[1..]), (&value, everything.as_slice()));
+    assert_eq!(car(&site, &format!("/ipfs/{value}/files?format=car&dag-scope=entity")).await.len(), 1);
     assert_eq!(site.get(&format!("/ipfs/{value}/size/more?format=car"), &[]).await.status, 501);
     assert_eq!(site.get(&format!("/ipfs/{value}/none?format=car"), &[]).await.status, 404);
     assert_eq!(site.get(&format!("/ipfs/{directory}/none?format=car"), &[]).await.status, 404);
@@ -190,6 +195,7 @@ async fn a_range_of_a_raw_block_is_sent_alone() {
     for (range, text, place) in [
         ("bytes=6-", "world", "bytes 6-10/11"),
         ("bytes=0-4", "hello", "bytes 0-4/11"),
+        ("bytes=0-1,3-4", "he", "bytes 0-1/11"),
         ("bytes=-3", "rld", "bytes 8-10/11"),
         ("bytes=9-100", "ld", "bytes 9-10/11"),
     ] {
@@ -202,7 +208,7 @@ async fn a_range_of_a_raw_block_is_sent_alone() {
         assert_eq!((nothing.status, nothing.body.len()), (416, 0), "{range}");
         nothing.assert_headers(&[("content-range", "bytes */11")]);
     }
-    for range in ["bytes=0-1,3-4", "bytes=5-2", "lines=1-2", "bytes=x-y"] {
+    for range in ["bytes=5-2", "lines=1-2", "bytes=x-y"] {
         assert_eq!(site.get(&target, &[&format!("Range: {range}")]).await.status, 200, "{range}");
     }
     let outdated = site.get(&target, &["Range: bytes=0-4", "If-Range: \"other\""]).await;

@@ -1,41 +1,52 @@
 //! Reads the small files of a directory several at a time.
 
 use async_trait::async_trait;
-use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess, ListError, list};
+use blockraft_blocks::{Block, Cid, CidTarget, Multihash, PutOutcome};
+use blockraft_files::{AbsentBlock, AccessError, BlockAccess, FetchError, ListError, list};
 use blockraft_graph::entry::Entry;
+use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 
-use crate::node_access::NodeAccess;
-
 /// Access to the blocks of an entry, whose root may be at hand.
 #[derive(Clone)]
-pub(crate) struct EntryAccess {
-    access: NodeAccess,
+pub(crate) struct EntryAccess<A> {
+    access: A,
     root: Option<Block>,
 }
 
 /// The entries of a directory, each with the access to its blocks.
-pub(crate) type Entries = BoxStream<'static, Result<(Entry, EntryAccess), ListError>>;
+pub(crate) type Entries<A> = BoxStream<'static, Result<(Entry, EntryAccess<A>), ListError>>;
 
-impl EntryAccess {
-    pub(crate) const fn new(access: NodeAccess) -> Self {
+impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
+    pub(crate) const fn new(access: A) -> Self {
         Self { access, root: None }
     }
 
+    /// The bytes of the root `cid`, which stay at hand for later reads.
+    pub(crate) async fn root_bytes(&mut self, cid: &Cid) -> Result<Bytes, FetchError> {
+        match cid.target() {
+            CidTarget::Inline(bytes) => Ok(bytes.clone()),
+            CidTarget::Stored(name) => {
+                self.root = self.get_blocks(std::slice::from_ref(name)).await?.pop().flatten();
+                let bytes = self.root.as_ref().map(|root| root.bytes().clone());
+                bytes.ok_or_else(|| FetchError::Absent(AbsentBlock { cid: cid.clone() }))
+            }
+        }
+    }
+
     /// Lists a directory below `depth` others, whose blocks stay in memory meanwhile.
-    pub(crate) fn list(self, directory: Cid, depth: usize) -> Entries {
+    pub(crate) fn list(self, directory: Cid, depth: usize) -> Entries<A> {
         let (access, count) = (self.access.clone(), if depth < DEPTH_MAX { ENTRIES_AHEAD } else { 1 });
         let groups = list(self, directory).ready_chunks(count);
         groups.then(move |entries| read_roots(access.clone(), entries)).flat_map(stream::iter).boxed()
     }
 }
 
-async fn read_roots(
-    access: NodeAccess,
+async fn read_roots<A: BlockAccess + Clone>(
+    access: A,
     entries: Vec<Result<Entry, ListError>>,
-) -> Vec<Result<(Entry, EntryAccess), ListError>> {
+) -> Vec<Result<(Entry, EntryAccess<A>), ListError>> {
     let small = |entry: &Entry| entry.cid.multihash().copied().filter(|_| entry.total_size <= SMALL_BYTES_MAX);
     let names: Vec<Multihash> = entries.iter().flatten().filter_map(small).collect();
     // An unreadable block fails again in the turn of its entry, behind the entries before.
@@ -51,7 +62,7 @@ async fn read_roots(
 }
 
 #[async_trait]
-impl BlockAccess for EntryAccess {
+impl<A: BlockAccess> BlockAccess for EntryAccess<A> {
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         self.access.put_blocks(blocks).await
     }

@@ -1,0 +1,156 @@
+//! Files and directories as a tar archive, for the gateway and for `get`.
+
+pub(crate) mod head;
+
+use std::time::SystemTime;
+
+use blockraft_blocks::Cid;
+use blockraft_files::{AccessError, BlockAccess, CatError, Content, ListError, OpenError, cat};
+use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use thiserror::Error;
+
+use crate::archive::head::{Heads, Precision, RECORD_BYTES, padding};
+use crate::opened::Opened;
+use crate::read_ahead::Entries;
+
+/// An archive that can't be written to the end.
+#[derive(Debug, Error)]
+pub(crate) enum ArchiveError {
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error(transparent)]
+    List(#[from] ListError),
+    #[error(transparent)]
+    Cat(#[from] CatError),
+    /// The caller's check refused an entry.
+    #[error(transparent)]
+    Refused(#[from] AccessError),
+    #[error("no archive may lead out of its folder; a CAR file holds any names")]
+    Name(#[from] UnsafeName),
+    #[error("a path has more than {PATH_BYTES_MAX} bytes")]
+    LongPath,
+    #[error("a file is shorter than its root says")]
+    ShortFile,
+}
+
+/// The bytes of an archive with `root` under `name`.
+///
+/// `check` sees each entry below the root before it is written, with the names that lead from the root to the entry.
+pub(crate) fn archive<A, C>(
+    root: Opened<A>,
+    name: Bytes,
+    precision: Precision,
+    check: C,
+) -> Result<BoxStream<'static, Result<Bytes, ArchiveError>>, ArchiveError>
+where
+    A: BlockAccess + Clone + 'static,
+    C: FnMut(&[Bytes], &Cid) -> Result<(), AccessError> + Send + 'static,
+{
+    if !is_safe_name(&name) {
+        return Err(UnsafeName { name }.into());
+    }
+    let heads = Heads::new(precision, SystemTime::now());
+    let mut writer = Writer { heads, check, way: Vec::new(), names: Vec::new(), file: None };
+    let first = writer.begin(name.to_vec(), root);
+    let rest = stream::try_unfold(Some(writer), |writer| async move {
+        let Some(mut writer) = writer else { return Ok::<_, ArchiveError>(None) };
+        Ok(Some(match writer.next().await? {
+            Some(piece) => (piece, Some(writer)),
+            // Two empty records are the end.
+            None => (Bytes::from_static(&[0; 2 * RECORD_BYTES]), None),
+        }))
+    });
+    Ok(stream::iter([Ok(first)]).chain(rest).try_filter(|piece| std::future::ready(!piece.is_empty())).boxed())
+}
+
+struct Writer<A, C> {
+    heads: Heads,
+    check: C,
+    /// The directories from the root down to here: a path, and the entries yet to come.
+    way: Vec<(Vec<u8>, Entries<A>)>,
+    /// The names from the root to the last entry.
+    names: Vec<Bytes>,
+    file: Option<File>,
+}
+
+/// A file behind its head.
+struct File {
+    pieces: BoxStream<'static, Result<Bytes, CatError>>,
+    bytes: u64,
+    written: u64,
+}
+
+impl<A, C> Writer<A, C>
+where
+    A: BlockAccess + Clone + 'static,
+    C: FnMut(&[Bytes], &Cid) -> Result<(), AccessError>,
+{
+    async fn next(&mut self) -> Result<Option<Bytes>, ArchiveError> {
+        if let Some(mut file) = self.file.take() {
+            let Some(piece) = file.pieces.try_next().await? else {
+                return if file.written == file.bytes {
+                    Ok(Some(padding(file.bytes)))
+                } else {
+                    Err(ArchiveError::ShortFile)
+                };
+            };
+            file.written += piece.len() as u64;
+            self.file = Some(file);
+            return Ok(Some(piece));
+        }
+        while let Some((_, entries)) = self.way.last_mut() {
+            let Some((Entry { name, cid, .. }, access)) = entries.try_next().await? else {
+                self.way.pop();
+                continue;
+            };
+            let path = self.path_of(&name)?;
+            self.names.truncate(self.way.len() - 1);
+            self.names.push(name);
+            (self.check)(&self.names, &cid)?;
+            let entry = Opened::read(access, cid).await?;
+            return Ok(Some(self.begin(path, entry)));
+        }
+        Ok(None)
+    }
+
+    /// The head of an entry, whose bytes or entries come next.
+    fn begin(&mut self, path: Vec<u8>, entry: Opened<A>) -> Bytes {
+        let head = self.heads.of(&path, &entry);
+        match entry.content {
+            Content::Directory => self.way.push((path, entry.access.list(entry.cid, self.way.len()))),
+            Content::File { bytes } => {
+                self.file = Some(File { pieces: cat(entry.access, entry.cid, 0..bytes).boxed(), bytes, written: 0 });
+            }
+            Content::Symlink { .. } => {}
+        }
+        head
+    }
+
+    /// The path of an entry of the last directory.
+    ///
+    /// A name may climb with `../` as far as the root. No other slash is allowed: it could lead through a symbolic link.
+    fn path_of(&self, name: &Bytes) -> Result<Vec<u8>, ArchiveError> {
+        let unsafe_name = || UnsafeName { name: name.clone() };
+        let (mut directory, mut rest) = (self.way.last().map_or(&[][..], |(path, _)| path.as_slice()), &name[..]);
+        while let Some(behind) = rest.strip_prefix(b"../") {
+            let slash = directory.iter().rposition(|byte| *byte == b'/').ok_or_else(unsafe_name)?;
+            (directory, rest) = (directory.split_at(slash).0, behind);
+        }
+        if !is_safe_name(rest) {
+            return Err(unsafe_name().into());
+        }
+        // Names that climb count in full, so that the limit bounds the depth.
+        let names: usize = self.names.iter().take(self.way.len() - 1).map(|name| name.len() + 1).sum();
+        let path = [directory, b"/", rest].concat();
+        if PATH_BYTES_MAX < path.len().max(names) {
+            return Err(ArchiveError::LongPath);
+        }
+        Ok(path)
+    }
+}
+
+/// The longest path in an archive.
+const PATH_BYTES_MAX: usize = 4096;

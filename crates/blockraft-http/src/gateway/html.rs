@@ -1,0 +1,93 @@
+//! What the pages that the gateway writes have in common: headers, frame and links.
+
+use std::fmt::Write;
+
+use axum::http::uri::Authority;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use blockraft_blocks::Cid;
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_encode, utf8_percent_encode};
+
+use crate::gateway::asked::Asked;
+use crate::gateway::headers::Headers;
+use crate::gateway::trail::Trail;
+
+/// The headers of a page. `kind` tells its version from those of other answers for the same content.
+pub(crate) fn page_headers(asked: &Asked, trail: &Trail, kind: &str) -> Headers {
+    let mut headers =
+        Headers::begin(asked, trail, &format!("\"{kind}-{}_CID-{}\"", env!("CARGO_PKG_VERSION"), trail.end));
+    // Another release may write another page.
+    headers.set(header::CACHE_CONTROL, "public, max-age=604800, stale-while-revalidate=2678400");
+    headers.set(header::CONTENT_TYPE, "text/html");
+    headers.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
+    headers.set(header::CONTENT_SECURITY_POLICY, POLICY);
+    headers
+}
+
+/// The redirect to the address with a slash at the end. Browsers resolve relative links against the last slash.
+pub(crate) fn add_slash(asked: &Asked) -> Response {
+    let query = asked.spelled_query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
+    (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, folder(asked) + &query)]).into_response()
+}
+
+/// The client's path with one slash at each end. Two slashes in front would name another host.
+pub(crate) fn folder(asked: &Asked) -> String {
+    let names = asked.spelled.split('/').filter(|name| !name.is_empty());
+    names.fold("/".to_owned(), |path, name| format!("{path}{}/", utf8_percent_encode(name, OUTSIDE_PATHS)))
+}
+
+/// What stands in front of `/ipfs/CID` in links to other content; `None` at a host that serves one site alone.
+pub(crate) fn gateway(asked: &Asked) -> Option<String> {
+    let root = asked.spelled.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());
+    if root.as_ref() == Some(&asked.path.root) {
+        return Some(String::new());
+    }
+    let host: Authority = asked.headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
+    Some(format!("//{}", escape(host.as_str().split_once(".ipfs.")?.1)))
+}
+
+/// The start of a page, up to a heading with the path, in which each name is a link.
+pub(crate) fn opening(asked: &Asked, title: &str) -> String {
+    let root = &asked.path.root;
+    let mut address = gateway(asked).map(|gateway| format!("{gateway}/ipfs/{root}")).unwrap_or_default();
+    let mut path = format!("/ipfs/<a href=\"{}\">{root}</a>", if address.is_empty() { "/" } else { &address });
+    for name in &asked.path.names {
+        address += &format!("/{}", encode(name));
+        path += &format!("/<a href=\"{address}\">{}</a>", escape(&String::from_utf8_lossy(name)));
+    }
+    format!(
+        "<!DOCTYPE html>\n<html lang=\"en\">\n<head><meta charset=\"utf-8\"><title>{}</title></head>\n\
+         <body>\n<h1>{title} {path}</h1>\n",
+        escape(&asked.path.to_string())
+    )
+}
+
+/// A name as a part of an address.
+pub(crate) fn encode(name: &[u8]) -> String {
+    percent_encode(name, OUTSIDE_NAMES).to_string()
+}
+
+/// Text without a meaning in HTML, between tags and in attributes.
+pub(crate) fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for letter in text.chars() {
+        match letter {
+            '<' | '>' | '&' | '"' | '\'' => {
+                // Writing to a string can't fail.
+                let _written = write!(escaped, "&#{};", u32::from(letter));
+            }
+            _ => escaped.push(letter),
+        }
+    }
+    escaped
+}
+
+pub(crate) const CLOSING: &str = "</body>\n</html>\n";
+
+/// Nothing in the page may run, load, or show the page inside of another.
+const POLICY: &str = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+const OUTSIDE_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// For paths that are encoded already. Browsers read a backslash as a slash.
+const OUTSIDE_PATHS: &AsciiSet = &CONTROLS.add(b'\\').add(b'"');

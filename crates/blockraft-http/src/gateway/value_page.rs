@@ -1,0 +1,103 @@
+//! Blocks of dag-json and dag-cbor as plain HTML pages, with links to follow.
+
+use axum::body::Body;
+use axum::http::{StatusCode, header};
+use axum::response::Response;
+use blockraft_blocks::Codec;
+use blockraft_graph::codec;
+use blockraft_graph::value::Value;
+
+use crate::gateway::asked::Asked;
+use crate::gateway::block::read;
+use crate::gateway::conditions::unmet;
+use crate::gateway::headers::is_download;
+use crate::gateway::html::{CLOSING, add_slash, escape, gateway, opening, page_headers};
+use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::refusal::Refusal;
+use crate::gateway::trail::Trail;
+
+/// Whether a browser asks to see a block of the codec.
+pub(crate) fn wants_page(asked: &Asked, codec: Codec) -> bool {
+    let mut accepted = asked.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    matches!(codec, Codec::DAG_JSON | Codec::DAG_CBOR)
+        && !is_download(asked)
+        && accepted.any(|value| value.contains("text/html"))
+}
+
+/// Shows the block at the end of the path.
+pub(crate) async fn value_page(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> Result<Response, Refusal> {
+    let (cid, codec) = (&trail.end, trail.end.codec());
+    let bytes = read(access, cid).await?;
+    if !asked.is_folder() {
+        return Ok(add_slash(asked));
+    }
+    let mut headers = page_headers(asked, trail, "DagIndex");
+    // A cache that ignores `Vary` would give the page to programs that ask for the block.
+    headers.remove(&header::CACHE_CONTROL);
+    if let Some(status) = unmet(&asked.headers, &headers) {
+        return Ok(headers.unmet(status));
+    }
+    let mut page = Page { text: opening(asked, "Value of"), gateway: gateway(asked), depth: 0 };
+    page.text += &format!(
+        "<p>{cid} is a block of {codec}. Get it as <a href=\"?format={codec}\">{codec}</a> or \
+         <a href=\"?format=raw\">raw</a>, or with all linked blocks as a <a href=\"?format=car\">CAR file</a>.</p>\n"
+    );
+    match codec::decode(codec, &bytes) {
+        Ok(value) => page.show(&value),
+        Err(error) => page.text += &escape(&Refusal::of(StatusCode::OK, &error).text),
+    }
+    Ok(headers.finish(StatusCode::OK, Body::from(page.text + "\n" + CLOSING)))
+}
+
+struct Page {
+    text: String,
+    gateway: Option<String>,
+    /// The lists that are open.
+    depth: usize,
+}
+
+impl Page {
+    fn show(&mut self, value: &Value) {
+        let text = match value {
+            Value::List(items) if !items.is_empty() => return self.show_all(items.iter().enumerate()),
+            Value::Map(map) if !map.entries().is_empty() => {
+                return self.show_all(map.entries().iter().map(|(name, value)| (name, value)));
+            }
+            Value::List(_) => "[]".to_owned(),
+            Value::Map(_) => "{}".to_owned(),
+            Value::Null => "null".to_owned(),
+            Value::Bool(truth) => truth.to_string(),
+            Value::Integer(number) => number.to_string(),
+            Value::Float(number) => format!("{number:?}"),
+            Value::Text(text) => format!("<q>{}</q>", escape(text)),
+            Value::Bytes(bytes) => format!("bytes <code>{}</code>", multibase::Base::Base16Lower.encode(bytes)),
+            Value::Link(cid) => match &self.gateway {
+                Some(gateway) => format!("<a href=\"{gateway}/ipfs/{cid}\">{cid}</a>"),
+                None => cid.to_string(),
+            },
+            Value::ForeignLink(cid) => escape(&cid.to_string()),
+        };
+        self.text += &text;
+    }
+
+    fn show_all<'v>(&mut self, entries: impl Iterator<Item = (impl ToString, &'v Value)>) {
+        self.text += "<ul>\n";
+        self.depth += 1;
+        for (name, value) in entries {
+            if PAGE_BYTES < self.text.len() || DEPTH_MAX < self.depth {
+                self.text += "<li>… and more</li>\n";
+                break;
+            }
+            self.text += &format!("<li><b>{}</b>: ", escape(&name.to_string()));
+            self.show(value);
+            self.text += "</li>\n";
+        }
+        self.depth -= 1;
+        self.text += "</ul>";
+    }
+}
+
+/// The length behind which no further entry is shown.
+const PAGE_BYTES: usize = 1 << 20;
+
+const DEPTH_MAX: usize = 64;

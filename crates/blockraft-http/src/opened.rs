@@ -1,0 +1,35 @@
+//! A file, directory or symbolic link, with all that its root tells.
+
+use blockraft_blocks::Cid;
+use blockraft_files::{BlockAccess, Content, OpenError, open_with_metadata};
+use blockraft_graph::metadata::Metadata;
+use blockraft_graph::node::UnixFsNode;
+
+use crate::read_ahead::EntryAccess;
+
+/// A root that has been read.
+pub(crate) struct Opened<A> {
+    pub(crate) cid: Cid,
+    pub(crate) content: Content,
+    /// The length of a file or of a link's target. For a directory: all blocks, as far as its links tell the truth.
+    pub(crate) bytes: u64,
+    pub(crate) metadata: Metadata,
+    /// Has the root at hand.
+    pub(crate) access: EntryAccess<A>,
+}
+
+impl<A: BlockAccess + Clone + 'static> Opened<A> {
+    pub(crate) async fn read(mut access: EntryAccess<A>, cid: Cid) -> Result<Self, OpenError> {
+        let root = access.root_bytes(&cid).await?;
+        let (content, metadata) = open_with_metadata(&access, &cid).await?;
+        let bytes = match &content {
+            Content::File { bytes } => *bytes,
+            Content::Symlink { target } => target.len() as u64,
+            Content::Directory => {
+                let sizes = UnixFsNode::read(&cid, &root)?.links.into_iter().filter_map(|link| link.size);
+                sizes.fold(root.len() as u64, u64::saturating_add)
+            }
+        };
+        Ok(Self { cid, content, bytes, metadata, access })
+    }
+}
