@@ -4,19 +4,29 @@
 //! during both scripts; the client's own node goes on. Writes may stand still for a moment, but no answer may be wrong,
 //! and another node's gateway has to return everything acknowledged.
 //!
-//! Kubo's own command line lists its options, works through nginx, and uploads while the leader is killed.
+//! Kubo's own command line lists its options, works through nginx, and uploads while the leader is killed. A table
+//! of command lines and gateway requests has to get the same answers from the nodes as from Kubo.
 
 pub(crate) mod kit;
 
+mod answer;
+mod cases;
 mod client;
+mod compare;
+mod daemon;
 pub(crate) mod kubo;
+#[cfg(test)]
+mod manual;
 mod nginx;
 mod options;
 mod relay;
+mod reply;
 mod row;
 mod sample;
 mod script;
+mod side;
 mod stage;
+mod tally;
 mod tools;
 mod upload;
 
@@ -30,6 +40,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 
 use crate::clients::client::{Client, Task};
+use crate::clients::compare::Comparison;
 use crate::clients::kit::{Kit, WRONG_CID, lacking};
 use crate::clients::kubo::{Kubo, LACKING};
 use crate::clients::row::{Row, table};
@@ -43,9 +54,17 @@ use crate::workspace::Workspace;
 /// Let Kubo's command line and IPFS clients for JavaScript and Python use a cluster, also while its leader is killed
 #[derive(Debug, Args)]
 pub(crate) struct Clients {
-    /// Test the check itself: the scripts expect a wrong CID, so the command has to fail
+    /// Test the check itself: scripts and cases get a wrong CID, so the command has to fail
     #[arg(long)]
     control: bool,
+
+    /// Only play the table of cases against Kubo and three nodes
+    #[arg(long, conflicts_with = "kubo")]
+    compare: bool,
+
+    /// Play only the table's paragraphs with this text in a line or in the file's name
+    #[arg(long, value_name = "TEXT", requires = "compare")]
+    only: Option<String>,
 
     /// Use only Kubo's command line, with a large tree and a large file
     #[arg(long)]
@@ -73,16 +92,15 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        if !self.kubo
-            && let Some(lacking) = lacking()
-        {
+        let has_scripts = !self.kubo && !self.compare;
+        if has_scripts && let Some(lacking) = lacking() {
             bail!("{lacking}");
         }
         let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
         let scratch = Scratch::claim(self.dir.as_deref(), "clients")?;
         let mut rows = Vec::new();
         let mut ends = vec![self.run_kubo(workspace, &programs, scratch.path(), &mut rows)];
-        if !self.kubo {
+        if has_scripts {
             ends.push(self.run_scripts(workspace, &programs, scratch.path(), &mut rows));
         }
         print!("\n{}", table(&rows));
@@ -114,10 +132,18 @@ impl Clients {
 
     fn run_kubo(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
         let Some(kubo) = Kubo::prepare(&folder.join("kubo"))? else {
-            ensure!(!self.kubo, "{LACKING}");
+            ensure!(!self.kubo && !self.compare, "{LACKING}");
             println!("skipped: {LACKING}");
             return Ok(());
         };
+        if !self.kubo {
+            let comparison = Comparison { only: self.only.as_deref(), control: self.control };
+            let ended = Ended::of(|| comparison.check(workspace, programs, &kubo, &folder.join("comparison")));
+            rows.push(Row { scenario: "table of cases", client: "Kubo", place: 0, ended });
+        }
+        if self.compare {
+            return Ok(());
+        }
         let samples = self.samples(&kubo, folder)?;
         let ended = Ended::of(|| options::check(workspace, &kubo));
         rows.push(Row { scenario: "table of options", client: "Kubo", place: 0, ended });

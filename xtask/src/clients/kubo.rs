@@ -46,8 +46,7 @@ impl Kubo {
 
     /// Starts the daemon on the first host, offline, with the RPC at `api`.
     pub(crate) fn serve(&self, network: Network, api: SocketAddr) -> Result<Server> {
-        let address = format!("/ip4/{}/tcp/{}", api.ip(), api.port());
-        process::capture(self.offline().args(["config", "Addresses.API", &address]))?;
+        process::capture(self.offline().args(["config", "Addresses.API", &multiaddress(api)]))?;
         process::capture(self.offline().args(["config", "--json", "AutoConf.Enabled", "false"]))?;
         let mut daemon = self.with_repository(network.command(0, &self.program));
         Server::start(daemon.args(["daemon", "--offline"]), &self.repository.join("daemon.log"))
@@ -63,7 +62,7 @@ impl Kubo {
     /// `ipfs` as a client of the RPC at `api`.
     pub(crate) fn client_of(&self, api: SocketAddr) -> Command {
         let mut command = self.command(&self.program);
-        command.arg(format!("--api=/ip4/{}/tcp/{}", api.ip(), api.port()));
+        command.arg(format!("--api={}", multiaddress(api)));
         command
     }
 
@@ -71,6 +70,13 @@ impl Kubo {
     pub(crate) fn shell(&self, script: &Path) -> Command {
         let mut command = self.command(Path::new("sh"));
         command.env("IPFS", &self.program).arg(script);
+        command
+    }
+
+    /// A text for bash that finds the program in `$IPFS`, and the address of an RPC in `$API`.
+    pub(crate) fn bash(&self, api: SocketAddr, text: &str) -> Command {
+        let mut command = self.command(Path::new("bash"));
+        command.env("IPFS", &self.program).env("API", multiaddress(api)).args(["-c", text]);
         command
     }
 
@@ -82,6 +88,10 @@ impl Kubo {
         command.env("IPFS_PATH", &self.repository).env("IPFS_TELEMETRY", "off");
         command
     }
+}
+
+fn multiaddress(address: SocketAddr) -> String {
+    format!("/ip4/{}/tcp/{}", address.ip(), address.port())
 }
 
 /// The output of a command that has to succeed in time.

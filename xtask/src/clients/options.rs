@@ -65,7 +65,7 @@ fn differences(table: &str, root: &Listed) -> Result<Vec<String>> {
     Ok(differences)
 }
 
-const TABLE: &str = "crates/blockraft-http/src/rpc/options.txt";
+pub(crate) const TABLE: &str = "crates/blockraft-http/src/rpc/options.txt";
 
 #[cfg(test)]
 mod tests {

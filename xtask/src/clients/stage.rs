@@ -84,8 +84,12 @@ impl Stage {
         Ok(format!("http://{}", self.api_address(place)?))
     }
 
+    pub(crate) fn gateway_address(&self, place: usize) -> Result<SocketAddr> {
+        self.gateways.get(place).copied().context("no such node")
+    }
+
     pub(crate) fn gateway(&self, place: usize) -> Result<String> {
-        Ok(format!("http://{}", self.gateways.get(place).context("no such node")?))
+        Ok(format!("http://{}", self.gateway_address(place)?))
     }
 }
 
@@ -95,7 +99,7 @@ impl Cast {
     }
 }
 
-const NODES: usize = 3;
+pub(crate) const NODES: usize = 3;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[cfg(test)]

@@ -1,0 +1,90 @@
+//! A gateway's reply to a request that is sent exactly as written.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Read, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reply {
+    pub(crate) status: u16,
+    /// By name in lower case. The values of a repeated header are joined by commas.
+    pub(crate) headers: BTreeMap<String, String>,
+    pub(crate) body: Vec<u8>,
+}
+
+impl Reply {
+    /// Sends a request such as `GET /path | Name: value` to `gateway`, whatever its `Host` says.
+    pub(crate) fn fetch(gateway: SocketAddr, request: &str) -> Result<Self> {
+        let mut parts = request.split(" | ");
+        let mut lines = vec![format!("{} HTTP/1.1", parts.next().unwrap_or_default())];
+        lines.extend(parts.map(String::from));
+        if !lines.iter().any(|line| line.starts_with("Host:")) {
+            lines.push("Host: 127.0.0.1:8080".to_owned());
+        }
+        let mut stream = TcpStream::connect(gateway).context("can't connect")?;
+        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.write_all(format!("{}\r\nConnection: close\r\n\r\n", lines.join("\r\n")).as_bytes())?;
+        let mut from = BufReader::new(stream.take(BYTES_MAX));
+        let mut reply = Self::head(&mut from)?;
+        if !request.starts_with("HEAD ") && reply.header("transfer-encoding") == "chunked" {
+            reply.body = chunks(&mut from)?;
+        } else {
+            from.read_to_end(&mut reply.body).context("can't read the body")?;
+        }
+        Ok(reply)
+    }
+
+    pub(crate) fn head(from: &mut impl BufRead) -> Result<Self> {
+        let status = line(from)?.split(' ').nth(1).and_then(|status| status.parse().ok()).context("no status")?;
+        let mut headers = BTreeMap::<_, String>::new();
+        while let Some((name, value)) = line(from)?.split_once(':') {
+            let joined = headers.entry(name.to_lowercase()).or_default();
+            joined.push_str(if joined.is_empty() { "" } else { ", " });
+            joined.push_str(value.trim());
+        }
+        Ok(Self { status, headers, body: Vec::new() })
+    }
+
+    /// Empty for an absent header.
+    pub(crate) fn header(&self, name: &str) -> &str {
+        self.headers.get(name).map_or("", String::as_str)
+    }
+}
+
+fn chunks(from: &mut impl BufRead) -> Result<Vec<u8>> {
+    let mut body = Vec::new();
+    loop {
+        let length = u64::from_str_radix(&line(from)?, 16).context("a chunk has no length")?;
+        if length == 0 {
+            return Ok(body);
+        }
+        from.take(length).read_to_end(&mut body)?;
+        line(from)?;
+    }
+}
+
+fn line(from: &mut impl BufRead) -> Result<String> {
+    let mut bytes = Vec::new();
+    ensure!(0 < from.read_until(b'\n', &mut bytes)?, "the reply broke off");
+    Ok(String::from_utf8_lossy(&bytes).trim_end().to_owned())
+}
+
+const PATIENCE: Duration = Duration::from_secs(30);
+const BYTES_MAX: u64 = 64 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::{Reply, chunks};
+
+    #[test]
+    fn repeated_headers_and_chunks_are_joined_and_a_cut_is_noticed() {
+        let mut bytes = &b"HTTP/1.1 206 Partial\r\nVary: a\r\nvary: b\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n"[..];
+        let reply = Reply::head(&mut bytes).unwrap();
+        assert_eq!((reply.status, reply.header("vary")), (206, "a, b"));
+        assert!(chunks(&mut &bytes[..13]).is_err());
+        assert_eq!(chunks(&mut bytes).unwrap(), b"abc");
+    }
+}
