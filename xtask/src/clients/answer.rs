@@ -1,5 +1,7 @@
 //! A side's answer to a case, and its differences from Kubo's. The manual states each rule of this file.
 
+use std::collections::BTreeSet;
+
 use crate::clients::reply::Reply;
 
 #[derive(Clone, Debug)]
@@ -73,8 +75,8 @@ enum Form {
 impl Form {
     fn of(reply: &Reply) -> Self {
         let etag = reply.header("etag");
-        // A site's own error page has an Etag.
-        if (300..400).contains(&reply.status) || (400 <= reply.status && etag.is_empty()) || reply.status == 416 {
+        let is_sites_error_page = matches!(reply.status, 404 | 410 | 451) && !etag.is_empty();
+        if 300 <= reply.status && !is_sites_error_page {
             Self::Notice
         } else if etag.contains("DirIndex-") || etag.contains("DagIndex-") {
             Self::Listing
@@ -92,6 +94,14 @@ impl Form {
             "etag" if matches!(self, Self::Listing | Self::Car) => "any".to_owned(),
             "content-type" if self == Self::Listing => value.split(';').next().unwrap_or_default().to_owned(),
             "content-type" => sorted(value, ';'),
+            "content-disposition" => match value.split_once("; filename*=UTF-8''") {
+                Some((plain, name)) if plain.ends_with(&format!("filename=\"{name}\"")) => plain.to_owned(),
+                _ => value.to_owned(),
+            },
+            "content-location" => match value.split_once('?') {
+                Some((path, query)) => format!("{path} {:?}", query.split('&').collect::<BTreeSet<_>>()),
+                None => value.to_owned(),
+            },
             _ if name == "cache-control" || name.starts_with("access-control-") => sorted(value, ','),
             _ => value.to_owned(),
         }
@@ -194,6 +204,16 @@ mod tests {
         assert!(equal(&reply(404, "", "no link"), &reply(404, "", "absent")));
         assert!(!equal(&reply(404, "Etag: a", "page"), &reply(404, "Etag: a", "absent")));
         assert!(!equal(&reply(301, "Location: /a", ""), &reply(301, "Location: /b", "")));
+    }
+
+    #[test]
+    fn a_repeated_file_name_and_the_order_of_a_query_are_free() {
+        let named = |rest| reply(200, &format!("Content-Disposition: inline; filename=\"a\"{rest}"), "");
+        assert!(equal(&named("; filename*=UTF-8''a"), &named("")));
+        assert!(!equal(&named("; filename*=UTF-8''%C3%A4"), &named("")));
+        let located = |query| reply(200, &format!("Content-Location: /a?{query}"), "");
+        assert!(equal(&located("b=1&c=2"), &located("c=2&b=1")));
+        assert!(!equal(&located("b=1&c=2"), &located("b=1")));
     }
 
     #[test]
