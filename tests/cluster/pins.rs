@@ -7,7 +7,7 @@ use core::time::Duration;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{Label, Links, Notes, PinId, PinMode, ReferenceChange, Target, Vertex};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node::{Consistency, Node, NodeConfig, Obstacle, Outcome, PinProgress, WriteError};
+use blockraft_node::{Consistency, Node, NodeConfig, Obstacle, Outcome, PinError, PinOptions, PinProgress, WriteError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually};
 use blockraft_types::NodeId;
@@ -143,6 +143,35 @@ async fn lead(cluster: &Cluster, member: NodeId) {
     })
     .await;
     cluster.leader().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn wide_blocks_and_inlined_roots_wait_for_the_last_upgrade() {
+    let cluster = Cluster::start(3).await;
+    let (node, old) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let set_version = |version| cluster.ids().for_each(|id| cluster.versions.set(id, old, version));
+    set_version(Some(5));
+    let link = |number| format!(r#"{{"/":"{}"}}"#, block(number).cid(Codec::RAW));
+    let links: Vec<String> = (0..=10_000).map(link).collect();
+    let wide = Block::hash(HashCode::Sha2_256, format!("[{}]", links.join(",")));
+    let (pins, options, root) = (node.pin_set(), PinOptions::default(), wide.cid(Codec::DAG_JSON));
+    let length = u8::try_from(links[0].len()).expect("short");
+    let inlined = Cid::from_bytes(&[&[1, 0xa9, 2, 0, length][..], links[0].as_bytes()].concat()).expect("a CID");
+    for written in node.put_many_once(vec![wide, block(0)]).await {
+        written.expect("put");
+    }
+
+    let refused = pins.add(&root, &options).await;
+    assert!(matches!(refused, Err(PinError::WideBlock { node, .. }) if node == old), "{refused:?}");
+    let refused = pins.add(&inlined, &options).await;
+    assert!(matches!(refused, Err(PinError::InlineRoot(_))), "{refused:?}");
+    pins.add(&"bafkqaaa".parse().expect("a CID"), &options).await.expect("no blocks to keep");
+
+    set_version(None);
+    let lacking = pins.add(&root, &options).await;
+    assert!(matches!(lacking, Err(PinError::Incomplete { .. })), "the links are recorded: {lacking:?}");
+    pins.add(&inlined, &options).await.expect("pinned");
+    cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

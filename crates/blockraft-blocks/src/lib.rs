@@ -56,6 +56,7 @@ pub mod known_answers;
 pub mod limits;
 pub mod memory;
 pub mod multihash;
+pub mod stand_in;
 pub mod store;
 pub mod suite;
 pub mod vouched;

@@ -8,8 +8,8 @@
 //! ```
 //!
 //! In version 2, a command of a session has its turn in front, and sessions can be opened. Version 3 adds imports,
-//! links, pins and the collection of blocks. Version 4 adds gradual pins, and version 5 request commands. A batch is
-//! written in the oldest version that has all of its commands.
+//! links, pins and the collection of blocks. Version 4 adds gradual pins, and version 5 request commands and
+//! [wide](Links::is_wide) links. A batch is written in the oldest version that has all of its commands.
 //!
 //! Two kinds of limits exist. [`BatchLimits`] apply to makers of batches and can be configured; the constants in this
 //! file belong to the format and apply to readers. A member with lower limits must still apply every batch that the
@@ -218,6 +218,7 @@ impl BatchBuilder {
     /// As [`push`](Self::push).
     pub fn push_any(&mut self, request: impl Into<AnyRequest>) -> Result<(), PushError> {
         let AnyRequest { turn, command } = request.into();
+        let is_wide = matches!(&command, AnyCommand::Basic(Command::Link { links, .. }) if links.is_wide());
         let (command, body) = WireCommand::split(command, self.limits.inline_bytes_max.min(INLINE_BYTES_MAX))?;
         let turn_from = self.turns_and_heads.len();
         append(&mut self.turns_and_heads, &turn);
@@ -232,7 +233,7 @@ impl BatchBuilder {
             self.turns_and_heads.truncate(turn_from);
             return Err(PushError::Full);
         }
-        self.version = self.version.max(command.version(turn.as_ref()));
+        self.version = self.version.max(if is_wide { REQUESTS_VERSION } else { command.version(turn.as_ref()) });
         self.commands += 1;
         self.walks = walks;
         if self.version == BATCH_VERSION {
@@ -359,7 +360,7 @@ fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBa
     let mut bodies = body.slice_ref(rest);
     let mut requests = Vec::with_capacity(heads.len());
     for (number, (turn, head)) in (0..).zip(heads) {
-        let command = head.join(&mut bodies).map_err(|source| DecodeBatchError::Links { number, source })?;
+        let command = head.join(version, &mut bodies).map_err(|source| DecodeBatchError::Links { number, source })?;
         requests.push(AnyRequest { turn, command });
     }
     Ok(requests)
@@ -473,7 +474,7 @@ impl WireCommand {
         if let Self::PutInline { length, .. } = self { *length } else { 0 }
     }
 
-    fn join(self, bodies: &mut Bytes) -> Result<AnyCommand, LinksError> {
+    fn join(self, version: u8, bodies: &mut Bytes) -> Result<AnyCommand, LinksError> {
         let command = match self {
             Self::Put { multihash, length } => Command::Put { multihash, length, inline: None },
             Self::PutInline { multihash, length } => {
@@ -488,7 +489,10 @@ impl WireCommand {
             Self::KeepImport { import } => Command::KeepImport { import },
             Self::EndImport { import } => Command::EndImport { import },
             Self::ExpireImport { import, last_kept } => Command::ExpireImport { import, last_kept },
-            Self::Link { parent, links } => Command::Link { parent, links: Links::new(links)? },
+            Self::Link { parent, links } if version < REQUESTS_VERSION => {
+                Command::Link { parent, links: Links::new(links)? }
+            }
+            Self::Link { parent, links } => Command::Link { parent, links: Links::wide(links)? },
             Self::Pin { root, mode } => Command::Pin { root, mode },
             Self::Unpin { root, mode } => Command::Unpin { root, mode },
             Self::Collect { multihash } => Command::Collect { multihash },
@@ -519,7 +523,7 @@ const SESSIONS_VERSION: u8 = 2;
 const GRAPHS_VERSION: u8 = 3;
 /// A batch with commands for gradual pins.
 const GRADUAL_VERSION: u8 = 4;
-/// A batch with [request commands](RequestCommand).
+/// A batch with [request commands](RequestCommand) or wide links.
 const REQUESTS_VERSION: u8 = 5;
 
 /// A count of at most [`COMMANDS_MAX`] as a varint.

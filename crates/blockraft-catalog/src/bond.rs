@@ -111,7 +111,7 @@ impl CarriedBond {
         let (bond, links): (Bond, Vec<Vec<Vertex>>) = decode_as(version, bytes)?;
         let bond = bond.checked()?;
         let links: Vec<Links> =
-            links.into_iter().map(Links::new).collect::<Result<_, _>>().map_err(|_| DecodeRecordError::Bond)?;
+            links.into_iter().map(Links::wide).collect::<Result<_, _>>().map_err(|_| DecodeRecordError::Bond)?;
         if links.len() != bond.linked.len() {
             return Err(DecodeRecordError::Bond);
         }

@@ -78,9 +78,9 @@
 //! - Sessions: 4,096, with 4,096 outcomes in each and 131,072 in all. Beyond a limit the least recently used session
 //!   expires.
 //! - Imports: 1,024. Beyond the limit no import is opened.
-//! - Links: 10,000 per vertex with 512 KiB in all, and 4 codecs per block.
-//! - Steps of gradual pins: 1,024 vertices, and at most 20,000 links. A batch has at most 16 steps. The number of steps
-//!   and pins is not limited.
+//! - Links: 4,032 KiB per vertex (before version 5 of batches, 10,000 links and 512 KiB), and 4 codecs per block.
+//! - Steps of gradual pins: 1,024 vertices, and 10,000 links before the last vertex. A batch has at most 16 steps. The
+//!   number of steps and pins is not limited.
 //! - Immediate recursive pins: 65,536 vertices with 1,048,576 links. Setting or removing a pin of this size reads and writes as
 //!   much when the command is applied.
 

@@ -1,6 +1,7 @@
 //! The root of a pin, with the version of its CID.
 
 use blockraft_blocks::cid::CidVersion;
+use blockraft_blocks::stand_in::StandIn;
 use blockraft_blocks::{Cid, Codec};
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +24,20 @@ impl PinRoot {
         Some(Self { vertex, version: version_0(vertex).map(|_| cid.version()) })
     }
 
+    /// Like [`of`](Self::of). The root for an identity CID is its [`StandIn`].
+    #[must_use]
+    pub fn for_cid(cid: &Cid) -> Self {
+        let stand_in =
+            || StandIn::of(cid).map(|StandIn { block, codec, .. }| Vertex { multihash: *block.multihash(), codec });
+        Self::of(cid).or_else(|| stand_in().map(Self::any)).expect("a CID names a block, or has the bytes itself")
+    }
+
+    /// Whether the root is the [`StandIn`] of an identity CID.
+    #[must_use]
+    pub const fn is_stand_in(&self) -> bool {
+        StandIn::marks(self.vertex.codec)
+    }
+
     /// The root in any spelling.
     #[must_use]
     pub const fn any(vertex: Vertex) -> Self {
@@ -35,11 +50,12 @@ impl PinRoot {
         self.vertex
     }
 
-    /// The CID as it was given. Without a recorded version, a CIDv0 where possible.
+    /// The CID as it was given. Without a recorded version, a CIDv0 where possible. For a stand-in, the CID of
+    /// the stored block.
     #[must_use]
     pub fn cid(&self) -> Cid {
         let short = version_0(self.vertex).filter(|_| self.version != Some(CidVersion::V1));
-        short.unwrap_or_else(|| Cid::v1(self.vertex.codec, self.vertex.multihash))
+        short.unwrap_or_else(|| Cid::v1(StandIn::unmarked(self.vertex.codec), self.vertex.multihash))
     }
 
     /// Whether the two roots have a spelling in common.

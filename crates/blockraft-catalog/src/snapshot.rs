@@ -510,7 +510,7 @@ fn put_bond(row: &ExportRow, keys: Keys, changes: &mut Vec<Change>) -> Result<()
 
 /// The limit for the bonds in a page, in bytes.
 ///
-/// A single bond may take four times as much, and is then alone in its page.
+/// A single bond may take up to 16 MiB, and is then alone in its page.
 pub const PAGE_BOND_BYTES_MAX: usize = 512 * 1024;
 
 impl core::fmt::Debug for Export<'_> {

@@ -27,3 +27,4 @@ mod sharing_random;
 mod snapshot;
 #[cfg(seeded_bugs)]
 mod teeth;
+mod wide;

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
+use blockraft_blocks::stand_in::StandIn;
 use blockraft_wire::client::graph::{self, PinId, PinProgress};
 use blockraft_wire::client::{GraphAnswer, GraphOperation};
 
 use crate::client::Client;
 use crate::named_pins::NamedPin;
 use crate::pin_set::PinSet;
-use crate::pins::{GraphError, cid};
+use crate::pins::GraphError;
 use crate::pool::Answered;
 
 /// A page of the pins that cover a block.
@@ -36,7 +37,7 @@ pub struct CoveringPin {
 }
 
 impl Client {
-    /// Lists the pins that cover a block, without a walk through any graph. An identity CID has no pins.
+    /// Lists the pins that cover a block, without a walk through any graph. An identity CID has only its own pins.
     ///
     /// # Errors
     ///
@@ -48,27 +49,35 @@ impl Client {
 }
 
 impl PinSet {
-    /// A page of the pins that cover a block, without a walk through any graph. An identity CID has no pins.
+    /// A page of the pins that cover a block, without a walk through any graph. An identity CID has only its own pins.
     ///
     /// # Errors
     ///
     /// [`GraphError`].
     pub async fn covering(&self, block: &Cid, after: Option<PinId>) -> Result<CoverPage, GraphError> {
-        let Some(&multihash) = block.multihash() else { return Ok(CoverPage::default()) };
+        let stand_in = StandIn::of(block);
+        let stored = stand_in.as_ref().map(|stand_in| stand_in.block.multihash());
+        let Some(&multihash) = stored.or_else(|| block.multihash()) else { return Ok(CoverPage::default()) };
+        let own = stand_in.map(|stand_in| graph::Vertex { multihash, codec: stand_in.codec });
         match self.client.ask_graph(GraphOperation::Cover { multihash, after }).await? {
             // A listing that doesn't advance would never end.
             Answered { answer: GraphAnswer::Cover { pins, untraced, next }, .. } if next.is_none() || after < next => {
-                Ok(CoverPage { pins: pins.into_iter().map(covering).collect(), untraced, next })
+                let mut page = CoverPage { pins: Vec::new(), untraced: if own.is_some() { 0 } else { untraced }, next };
+                for told in pins.into_iter().filter(|told| own.is_none_or(|own| own == told.pin.root)) {
+                    let root = self.client.pinned_cid(told.pin.root).await?;
+                    page.pins.push(covering(root, told));
+                }
+                Ok(page)
             }
             Answered { node, .. } => Err(GraphError::Unexpected { node }),
         }
     }
 }
 
-fn covering(told: graph::CoveringPin) -> CoveringPin {
-    let graph::NamedPin { root, extent, name, is_complete } = told.pin;
+fn covering(root: Cid, told: graph::CoveringPin) -> CoveringPin {
+    let graph::NamedPin { extent, name, is_complete, .. } = told.pin;
     CoveringPin {
-        pin: NamedPin { root: cid(&root), extent, name, is_complete },
+        pin: NamedPin { root, extent, name, is_complete },
         meta: told.notes.into_iter().map(|note| (note.key, note.value)).collect(),
         progress: told.progress,
     }

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
+use blockraft_blocks::Cid;
+use blockraft_files::check_inline_root;
 use blockraft_types::ImportId;
+use blockraft_wire::client::graph::PinExtent;
 use blockraft_wire::client::{GraphAnswer, GraphChange, GraphOperation, OpenImport, ReferenceChange};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
@@ -92,9 +95,12 @@ impl Import {
     /// [`GraphError`], as for [`change_reference`](Client::change_reference) and [`end`](Self::end).
     pub async fn publish(&self, change: ReferenceChange) -> Result<(), GraphError> {
         check(&change.name)?;
-        if let Some(target) = &change.target {
-            blockraft_files::check_inline_root(target)
-                .map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
+        // The catalog reads no links inside a CID, so it doesn't know that such a target needs a pin.
+        if let Some(target) = change.target.as_ref().filter(|target| check_inline_root(target).is_err())
+            && !self.is_pinned_recursively(target).await?
+        {
+            let reason = format!("the identity CID {target} has no recursive pin, so the reference wasn't changed");
+            return Err(GraphError::Impossible { reason });
         }
         let operation = GraphOperation::Publish { import: self.id, change: change.clone() };
         let answered = loop {
@@ -113,6 +119,19 @@ impl Import {
             Answered { answer: GraphAnswer::ReferenceDiffers, .. } => Err(GraphError::ReferenceDiffers),
             Answered { answer: GraphAnswer::ImportExpired, .. } => Err(GraphError::ImportExpired),
             Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        }
+    }
+
+    async fn is_pinned_recursively(&self, root: &Cid) -> Result<bool, GraphError> {
+        let mut after = None;
+        loop {
+            let page = self.client.pin_set().covering(root, after).await?;
+            let is_pinned =
+                page.pins.iter().any(|found| found.pin.is_complete && found.pin.extent == PinExtent::Recursive);
+            after = page.next;
+            if is_pinned || after.is_none() {
+                return Ok(is_pinned);
+            }
         }
     }
 }

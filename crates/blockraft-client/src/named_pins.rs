@@ -7,7 +7,7 @@ use blockraft_wire::client::graph::{self, PinExtent, PinId};
 use blockraft_wire::client::{GraphAnswer, GraphOperation, PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
 
 use crate::client::Client;
-use crate::pins::{GraphError, PinOutcome, cid};
+use crate::pins::{GraphError, PinOutcome};
 use crate::pool::Answered;
 
 /// A pin in a listing.
@@ -101,8 +101,11 @@ impl NamedPins {
     /// [`GraphError`]; a further call goes on where the error occurred.
     pub async fn next(&mut self) -> Result<Option<NamedPin>, GraphError> {
         loop {
-            if let Some(graph::NamedPin { root, extent, name, is_complete }) = self.found.pop_front() {
-                return Ok(Some(NamedPin { root: cid(&root), extent, name, is_complete }));
+            if let Some(pin) = self.found.front() {
+                let root = self.client.pinned_cid(pin.root).await?;
+                let named =
+                    |graph::NamedPin { extent, name, is_complete, .. }| NamedPin { root, extent, name, is_complete };
+                return Ok(self.found.pop_front().map(named));
             }
             let Next::Page { after } = self.next else { return Ok(None) };
             match self.client.ask_graph(GraphOperation::NamedPins { after }).await? {

@@ -54,8 +54,8 @@ impl Client {
 impl PinSet {
     /// Pins `root`, and waits until the pin is complete. All blocks have to be present.
     ///
-    /// A pin that somebody removes during the call is set again. Bytes inside an identity CID need no pin. A recursive
-    /// pin of an identity CID that leads to stored blocks is [impossible](GraphError::Impossible).
+    /// A pin that somebody removes during the call is set again. Until all members run release 0.2.0, an identity CID
+    /// gets no pin, and a recursive pin is [impossible](GraphError::Impossible) if the CID leads to stored blocks.
     ///
     /// # Errors
     ///
@@ -66,19 +66,21 @@ impl PinSet {
             return Err(GraphError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
         }
         options.meta.iter().try_for_each(|note| check(&note.key).and(check(&note.value)))?;
-        let Some(vertex) = vertex(root) else {
-            if options.extent == PinExtent::Recursive {
-                check_inline_root(root).map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
-            }
-            return Ok(PinOutcome::AlreadyPinned);
-        };
+        let vertex = vertex(root);
         let mut begun_at = None;
         loop {
             let change = GraphChange::AddPin(root.clone(), options.clone());
-            let answered = match earlier_request(vertex, options.clone()) {
+            let answered = match vertex.and_then(|vertex| earlier_request(vertex, options.clone())) {
                 Some(earlier) => self.client.change_or(change, earlier).await,
                 None => self.client.change(change).await,
             };
+            if vertex.is_none() && matches!(answered, Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }))
+            {
+                if options.extent == PinExtent::Recursive {
+                    check_inline_root(root).map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
+                }
+                return Ok(PinOutcome::AlreadyPinned);
+            }
             let Answered { node, answer } = answered.map_err(|error| match (error, begun_at) {
                 // The leader may complete the pin.
                 (GraphError::Unavailable(_), Some(node)) => GraphError::Unknown { node },
@@ -107,7 +109,6 @@ impl PinSet {
         if let UnpinNames::Only(name) = &options.names {
             check(name)?;
         }
-        let Some(vertex) = vertex(root) else { return Ok(None) };
         let too_old = match self.client.change(GraphChange::RemovePins(root.clone(), options.clone())).await {
             Ok(Answered { answer: GraphAnswer::PinsRemoved { widest }, .. }) => return Ok(widest),
             Ok(Answered { answer: GraphAnswer::PinRefused { reason }, .. }) => {
@@ -117,6 +118,7 @@ impl PinSet {
             Err(error @ (GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) => error,
             Err(error) => return Err(error),
         };
+        let Some(vertex) = vertex(root) else { return Ok(None) };
         let extents = match options.extents {
             _ if options.is_exact || options.successor.is_some() => return Err(too_old),
             UnpinExtents::Widest => vec![PinExtent::Recursive, PinExtent::Direct],

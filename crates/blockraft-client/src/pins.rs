@@ -2,17 +2,19 @@
 
 use std::collections::VecDeque;
 
+use blockraft_blocks::stand_in::StandIn;
 use blockraft_blocks::{Cid, CidTarget, Multihash};
 use blockraft_types::NodeId;
 pub use blockraft_wire::client::PinOutcome;
 use blockraft_wire::client::graph::{CollectPurpose, Pin, PinExtent, Survey, Sweep, Vertex};
 use blockraft_wire::client::reference::NAME_BYTES_MAX;
 use blockraft_wire::client::{
-    GiveUpReason, GraphAnswer, GraphChange, GraphOperation, PinOptions, UnpinExtents, UnpinOptions,
+    Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, PinOptions, UnpinExtents, UnpinOptions,
 };
 use thiserror::Error;
 
 use crate::client::Client;
+use crate::get::GetError;
 use crate::pool::{Answered, AskError, RequestKind};
 use crate::unavailable::Unavailable;
 
@@ -103,8 +105,7 @@ pub enum GraphError {
 impl Client {
     /// Pins `root`, or all blocks below it, and waits until the pin is set.
     ///
-    /// Pinned blocks can't be deleted or collected. Bytes inside an identity CID need no pin. A recursive pin of an
-    /// identity CID that leads to stored blocks is [impossible](GraphError::Impossible).
+    /// Pinned blocks can't be deleted or collected. For identity CIDs, see [`PinSet::add`](crate::PinSet::add).
     ///
     /// # Errors
     ///
@@ -195,6 +196,18 @@ impl Client {
         }
     }
 
+    /// The CID of a listed root. The block of a stand-in has the bytes of its identity CID.
+    pub(crate) async fn pinned_cid(&self, root: Vertex) -> Result<Cid, GraphError> {
+        if !StandIn::marks(root.codec) {
+            return Ok(cid(&root));
+        }
+        let block = Box::pin(self.get(root.multihash, Consistency::default())).await.map_err(|error| match error {
+            GetError::Unavailable(unavailable) => GraphError::Unavailable(unavailable),
+            GetError::Refused { node, reason } => GraphError::Refused { node, reason },
+        })?;
+        Ok(block.and_then(|block| StandIn::identity_cid(&block, root.codec)).unwrap_or_else(|| cid(&root)))
+    }
+
     pub(crate) async fn ask_graph(&self, operation: GraphOperation) -> Result<Answered<GraphAnswer>, GraphError> {
         let effect = match &operation {
             // A repetition that is carried out late would undo what came in between.
@@ -279,8 +292,9 @@ impl Pins {
     /// [`GraphError`]; a further call goes on where the error occurred.
     pub async fn next(&mut self) -> Result<Option<(Cid, PinExtent)>, GraphError> {
         loop {
-            if let Some(pin) = self.found.pop_front() {
-                return Ok(Some((cid(&pin.root), pin.extent)));
+            if let Some(pin) = self.found.front() {
+                let root = self.client.pinned_cid(pin.root).await?;
+                return Ok(self.found.pop_front().map(|pin| (root, pin.extent)));
             }
             let Next::Page { after } = self.next else { return Ok(None) };
             let operation = GraphOperation::Pins { after };
@@ -307,7 +321,7 @@ pub(crate) fn vertex(cid: &Cid) -> Option<Vertex> {
 }
 
 pub(crate) const fn cid(vertex: &Vertex) -> Cid {
-    Cid::v1(vertex.codec, vertex.multihash)
+    Cid::v1(StandIn::unmarked(vertex.codec), vertex.multihash)
 }
 
 fn first(missing: &[Cid]) -> String {

@@ -56,7 +56,7 @@ pub trait BlockRecord: Send {
 /// Writes all that `roots` lead to, each block once. Equal graphs give equal files.
 ///
 /// `file` gets small pieces: a buffer helps. Blocks of codecs with unknown links count as blocks without links.
-/// The default limits of a walk hold: 4 million blocks, and 10,000 links in each. [`export_large`] has neither.
+/// The default limits of a walk hold: 4 million blocks, and about 4 MiB of links in each. [`export_large`] has neither.
 ///
 /// # Errors
 ///
@@ -67,7 +67,7 @@ pub async fn export<A: BlockAccess + Clone>(
     file: impl AsyncWrite + Unpin,
     watch: &(dyn Fn(Progress) + Send + Sync),
 ) -> Result<Exported, ExportError> {
-    write_graph(access, roots, file, LinksLimits::default(), None, watch).await
+    write_graph(access, roots, file, LinksLimits::WIDE, None, watch).await
 }
 
 /// Writes the same file as [`export()`], for any number of blocks: the empty `record` takes the place of memory.

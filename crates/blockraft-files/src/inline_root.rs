@@ -1,4 +1,4 @@
-//! An identity CID in the place of a pin's root. Only a stored block can be the root of a pin.
+//! An identity CID in the place of a pin's root, while a member runs a release without pins of such roots.
 
 use blockraft_blocks::Cid;
 use blockraft_graph::links::{LinksError, LinksLimits, stored};
@@ -9,7 +9,9 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum InlineRootError {
     /// The CID leads to a stored block.
-    #[error("an identity CID can't keep {below}; store the root as a block, and pin that block")]
+    #[error(
+        "an identity CID can't keep {below} until all members run 0.2.0: upgrade them, or store the root as a block, and pin that block"
+    )]
     Stored {
         /// The first such block.
         below: Box<Cid>,
@@ -19,7 +21,7 @@ pub enum InlineRootError {
     Links(#[source] LinksError),
 }
 
-/// Refuses an identity CID that may lead to stored blocks, since no pin would keep them. Other CIDs pass.
+/// Refuses an identity CID that may lead to stored blocks, which only a pin would keep. Other CIDs pass.
 ///
 /// # Errors
 ///

@@ -173,7 +173,7 @@ fn names(cids: &[Cid]) -> Vec<Multihash> {
 impl Default for MissingLimits {
     /// 4 million blocks, 1,000 missing ones.
     fn default() -> Self {
-        Self { blocks_max: 4 << 20, missing_max: 1_000, links: LinksLimits::default() }
+        Self { blocks_max: 4 << 20, missing_max: 1_000, links: LinksLimits::WIDE }
     }
 }
 

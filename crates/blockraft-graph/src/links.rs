@@ -167,10 +167,13 @@ fn name_bytes(cid: &Cid) -> usize {
 impl LinksLimits {
     /// Only the length of the block limits its links.
     pub const NONE: Self = Self { links_max: usize::MAX, bytes_max: usize::MAX };
+
+    /// The most that a cluster records of a block: enough for any block of up to 4 MiB.
+    pub const WIDE: Self = Self { links_max: 1 << 20, bytes_max: (4 * 1024 - 64) * 1024 };
 }
 
 impl Default for LinksLimits {
-    /// 10,000 links and 512 KiB: the most that a cluster records of a block.
+    /// 10,000 links and 512 KiB: the most that release 0.1.0 records of a block.
     fn default() -> Self {
         Self { links_max: 10_000, bytes_max: 512 * 1024 }
     }

@@ -388,7 +388,7 @@ impl Default for WalkOptions {
             repeats: Repeats::default(),
             unknown_codecs: UnknownCodecs::default(),
             budgets: Budgets::default(),
-            links: LinksLimits::default(),
+            links: LinksLimits::WIDE,
             parallel: 32,
             ahead_bytes: 32 << 20,
             remembered_max: 4 << 20,

@@ -6,6 +6,7 @@ pub(crate) mod beside_old;
 pub(crate) mod cover;
 pub mod gradual_pins;
 pub mod graph;
+pub(crate) mod inline_roots;
 pub(crate) mod leaf;
 pub mod linking;
 pub(crate) mod listing;

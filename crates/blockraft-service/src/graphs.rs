@@ -1,6 +1,6 @@
 //! Requests about graphs: imports, pins, collection and references.
 
-use blockraft_blocks::{Cid, Multihash};
+use blockraft_blocks::Multihash;
 use blockraft_catalog::PinRoot;
 use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError, UnpinNames};
 use blockraft_transport_quic::ClientName;
@@ -77,17 +77,17 @@ fn needs_administrator(operation: &GraphOperation) -> bool {
 }
 
 async fn in_session(served: &Served, turn: Turn, change: GraphChange) -> Done {
-    let malformed = Refusal::GiveUp { reason: GiveUpReason::Malformed };
-    // Identity CIDs never leave the client.
-    let root = |cid: &Cid| PinRoot::of(cid).ok_or(malformed);
     match change {
         GraphChange::OpenImport => import_opened(served, served.node.open_import_in(turn).await),
         GraphChange::EndImport(import) => import_found(served, served.node.end_import_in(turn, import).await),
-        GraphChange::AddPin(cid, options) => pinning::add(served, Some(turn), root(&cid)?, &options).await,
-        GraphChange::RemovePins(cid, options) => pinning::remove(served, turn, root(&cid)?, &options).await,
+        GraphChange::AddPin(cid, options) => match served.node.pin_set().prepare_root(&cid).await {
+            Ok(root) => pinning::add(served, Some(turn), root, &options).await,
+            Err(error) => undone(served, &error),
+        },
+        GraphChange::RemovePins(cid, options) => pinning::remove(served, turn, PinRoot::for_cid(&cid), &options).await,
         GraphChange::ChangeReference(change) => references::change(served, Some(turn), change).await,
         GraphChange::Publish(import, change) => references::publish(served, Some(turn), import, change).await,
-        _ => Err(malformed),
+        _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Listings of pins. The protocol tells roots without their spelling.
+//! Listings of pins. The protocol tells roots without their spelling, and identity CIDs as their stand-ins.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! The protocol of native clients: one [`Request`] frame, one [`Response`] frame.
 //!
-//! Blocks are named by multihash: the codec of a CID is the client's matter, and identity CIDs never leave the client.
+//! Blocks are named by multihash: the codec of a CID is the client's matter, and identity CIDs travel only as roots.
 //! The bytes of blocks travel raw, and the receiver hashes them. Until then, a block is an [`UnverifiedBlock`].
 //!
 //! Every answer carries the position at which it is true, and every request the highest position that the client has

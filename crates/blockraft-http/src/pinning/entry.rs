@@ -56,7 +56,7 @@ impl Entry {
     }
 
     pub(crate) fn to_json(&self) -> Value {
-        let cid = self.noted.cid.clone().unwrap_or_else(|| self.pin.root.cid().to_string());
+        let cid = self.noted.cid.clone().unwrap_or_else(|| self.pin.cid.to_string());
         let mut pin = json!({ "cid": cid, "meta": self.noted.meta });
         if !name_of(&self.pin).is_empty() {
             pin["name"] = json!(name_of(&self.pin));

@@ -17,7 +17,7 @@ use crate::pinning::when;
 /// A checked order.
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
-    cid: Cid,
+    pub(crate) cid: Cid,
     pub(crate) root: PinRoot,
     pub(crate) name: Label,
     meta: BTreeMap<Label, Label>,
@@ -52,10 +52,7 @@ impl Order {
         let body: Body = serde_json::from_slice(bytes)
             .map_err(|error| Refusal::bad_request(format!("this is no pin such as {{\"cid\":\"…\"}}: {error}")))?;
         let cid = parse_cid(&body.cid)?;
-        let root = PinRoot::of(&cid).ok_or_else(|| {
-            let advice = "if it has links, store its bytes as a block, and pin that block";
-            Refusal::bad_request(format!("{cid} holds its bytes itself, so there is nothing to pin; {advice}"))
-        })?;
+        let root = PinRoot::for_cid(&cid);
         let label = |what: &str, text: String| {
             let refusal = format!("{what} has at most {LABEL_BYTES_MAX} bytes");
             Label::new(text).map_err(|_| Refusal::bad_request(refusal))
@@ -80,7 +77,10 @@ impl Order {
     /// Opens the pin. The same order once more finds the same pin.
     pub(crate) async fn open(&self, node: &Node, replaces: Option<String>) -> Result<PinId, Refusal> {
         let name = self.stored_name(node).await?;
-        let opened = node.pin_set().order(self.root, name, self.notes(when::next(), replaces.clone())?).await?;
+        let root = node.pin_set().prepare_root(&self.cid).await?;
+        let opened = node.pin_set().order(root, name, self.notes(when::next(), replaces.clone())?).await?;
+        // A collection may have taken the stand-in of an identity CID before the pin was open.
+        node.pin_set().prepare_root(&self.cid).await?;
         if opened.existed {
             let known = node.pin_set().get(opened.pin, Consistency::Linearizable).await?;
             if known.is_some_and(|pin| Noted::of(&pin).meta != self.meta_texts()) {
@@ -125,7 +125,9 @@ impl Order {
         let label = |text: String| Label::new(text).map_err(|_| too_many());
         let mut notes = self.meta.clone();
         let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
-        notes.insert(label(ORDER_NOTE.to_owned())?, label(format!("{milliseconds} {}{replaces}", self.cid))?);
+        // An identity CID may be too long for a note, and has only one version.
+        let cid = if self.root.is_stand_in() { String::new() } else { self.cid.to_string() };
+        notes.insert(label(ORDER_NOTE.to_owned())?, label(format!("{milliseconds} {cid}{replaces}"))?);
         Notes::new(notes).map_err(|_| too_many())
     }
 }
@@ -137,7 +139,7 @@ impl Noted {
             if key.as_str() == ORDER_NOTE {
                 let mut words = value.as_str().split(' ');
                 noted.milliseconds = words.next().and_then(|word| word.parse().ok());
-                noted.cid = words.next().map(str::to_owned);
+                noted.cid = words.next().filter(|word| !word.is_empty()).map(str::to_owned);
                 noted.replaces = words.next().map(str::to_owned);
             } else {
                 noted.meta.insert(key.to_string(), value.to_string());

@@ -66,7 +66,7 @@ async fn set_aside(node: &Node, old: &Entry, order: &Order) -> Result<PinId, Fai
     }
     node.release_pin(old.id, Duration::ZERO).await?;
     // A pin of an earlier release that was set again has a second record, which the order would join.
-    for twin in node.pin_set().of(&order.root.cid()).await? {
+    for twin in node.pin_set().of(&order.cid).await? {
         if let Some(id) = request_id(&twin).filter(|_| twin.name == old.pin.name && twin.root != old.pin.root) {
             node.pin_set().replace(id, interim).await?;
         }

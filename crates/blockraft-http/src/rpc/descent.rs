@@ -81,20 +81,18 @@ impl Descent {
 
     async fn follow(&mut self, found: &Found) -> Result<(), Failure> {
         let bytes = bytes_of(&self.node, &found.cid).await?;
-        let below: Vec<(Cid, String)> =
-            if found.cid.codec() == Codec::DAG_PB && (self.seen.is_none() || self.name_bytes.is_some()) {
-                // `links` leaves out names and repeats.
-                let named = |link: PbLink| {
-                    let name = link.name.filter(|_| self.name_bytes.is_some()).unwrap_or_default();
-                    (link.cid, String::from_utf8_lossy(&name).into_owned())
-                };
-                PbNode::decode(&bytes)?.links.into_iter().map(named).collect()
-            } else {
-                links(found.cid.codec(), &bytes, LinksLimits::default())?
-                    .into_iter()
-                    .map(|cid| (cid, String::new()))
-                    .collect()
+        let below: Vec<(Cid, String)> = if found.cid.codec() == Codec::DAG_PB
+            && (self.seen.is_none() || self.name_bytes.is_some())
+        {
+            // `links` leaves out names and repeats.
+            let named = |link: PbLink| {
+                let name = link.name.filter(|_| self.name_bytes.is_some()).unwrap_or_default();
+                (link.cid, String::from_utf8_lossy(&name).into_owned())
             };
+            PbNode::decode(&bytes)?.links.into_iter().map(named).collect()
+        } else {
+            links(found.cid.codec(), &bytes, LinksLimits::WIDE)?.into_iter().map(|cid| (cid, String::new())).collect()
+        };
         if REMEMBERED_MAX < self.pending.len() + below.len() + self.seen.as_ref().map_or(0, BTreeMap::len) {
             return Err(Failure::new(format!("the graph has more than {REMEMBERED_MAX} links; ask for its parts")));
         }

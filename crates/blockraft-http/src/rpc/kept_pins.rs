@@ -29,7 +29,7 @@ impl KeptPins {
         }
         let page = self.pins.list(self.after, Consistency::default()).await?.value;
         (self.after, self.is_over) = (page.next, page.next.is_none());
-        Ok(Some(newest_names(page.items, |pin| (pin.root.cid(), pin.extent))))
+        Ok(Some(newest_names(page.items, |pin| (pin.cid.clone(), pin.extent))))
     }
 }
 

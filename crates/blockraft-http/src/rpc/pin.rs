@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Completeness, Vertex};
+use blockraft_catalog::{Completeness, PinRoot, Vertex};
 use blockraft_node::{Consistency, Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -101,7 +101,7 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
             let moved = UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(name).exact_cid();
             match set.remove(&old, &moved.if_pinned(new.clone())).await {
                 // The old pin is the new pin.
-                Err(PinError::NoSuccessor) if Vertex::of(&old) == Vertex::of(&new) => {}
+                Err(PinError::NoSuccessor) if vertex_of(&old) == vertex_of(&new) => {}
                 removed => removed.map(drop)?,
             }
         }
@@ -115,8 +115,7 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
     let (verbose, quiet) = (call.query.flag("verbose", false)?, call.query.flag("quiet", false)?);
     call.stream(Form::Lines, |output| async move {
         for root in recursive_roots(&node).await? {
-            let Some(vertex) = Vertex::of(&root) else { continue };
-            let missing = match node.reach(vertex, Consistency::default()).await?.value {
+            let missing = match node.reach(vertex_of(&root), Consistency::default()).await?.value {
                 Completeness::Complete { .. } | Completeness::TooLarge => Vec::new(),
                 Completeness::Incomplete { missing } => missing,
             };
@@ -239,7 +238,7 @@ impl Listing {
                     if *extent == PinExtent::Direct && page.contains_key(&(root.clone(), PinExtent::Recursive)) {
                         continue;
                     }
-                    told.extend(Vertex::of(root));
+                    told.insert(vertex_of(root));
                     roots.extend((*extent == PinExtent::Recursive).then(|| root.clone()));
                 }
                 if self.wanted.takes(*extent) && self.names.take(name) {
@@ -252,7 +251,11 @@ impl Listing {
         }
         let mut descent = Descent::new(self.node.clone(), roots, Repeats::Skipped, u64::MAX);
         while let Some(found) = descent.next().await? {
-            if Vertex::of(&found.cid).is_some_and(|vertex| !told.contains(&vertex)) {
+            let vertex = vertex_of(&found.cid);
+            // The walk repeats identity CIDs.
+            let is_inline = found.cid.multihash().is_none() && told.len() <= 2 * PINS_MAX;
+            let is_new = if is_inline { told.insert(vertex) } else { !told.contains(&vertex) };
+            if is_new {
                 lines.pin(&self.text.text(&found.cid), "indirect", "").await?;
             }
         }
@@ -269,7 +272,7 @@ impl Listing {
             return Ok((name_of(extent).to_owned(), self.names.told(name)));
         }
         // As in Kubo, a pin of the other spelling doesn't count.
-        let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && Vertex::of(root) != Vertex::of(cid);
+        let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && vertex_of(root) != vertex_of(cid);
         let root = pins::root_above(&self.node, cid, is_above).await?.ok_or_else(not_pinned)?;
         Ok((format!("indirect through {}", self.text.text(&root)), String::new()))
     }
@@ -298,6 +301,11 @@ impl Lines {
             self.output.bytes(if self.is_first { "{\"Keys\":{}}\n" } else { "}}\n" }).await;
         }
     }
+}
+
+/// The vertex that a pin of `cid` holds.
+fn vertex_of(cid: &Cid) -> Vertex {
+    PinRoot::for_cid(cid).vertex()
 }
 
 pub(crate) const fn name_of(extent: PinExtent) -> &'static str {

@@ -36,11 +36,13 @@ pub(crate) async fn root_above(
     cid: &Cid,
     passes: impl Fn(&Cid, PinExtent) -> bool,
 ) -> Result<Option<Cid>, Failure> {
-    let Some(&multihash) = cid.multihash() else { return Ok(None) };
-    let page = node.pin_set().covering(multihash, None, HOLDERS_MAX).await?.value;
-    let found = page.pins.iter().find(|pin| pin.is_complete && passes(&pin.root.cid(), pin.extent));
-    if found.is_some() || (page.untraced == 0 && page.next.is_none()) {
-        return Ok(found.map(|pin| pin.root.cid()));
+    // The catalog records no links to identity CIDs.
+    if let Some(&multihash) = cid.multihash() {
+        let page = node.pin_set().covering(multihash, None, HOLDERS_MAX).await?.value;
+        let found = page.pins.iter().find(|pin| pin.is_complete && passes(&pin.cid, pin.extent));
+        if found.is_some() || (page.untraced == 0 && page.next.is_none()) {
+            return Ok(found.map(|pin| pin.cid.clone()));
+        }
     }
     // A walk remembers many links.
     let _walk = WALKS.acquire().await;
@@ -48,7 +50,7 @@ pub(crate) async fn root_above(
     roots.retain(|root| passes(root, PinExtent::Recursive));
     let mut descent = Descent::new(node.clone(), roots.clone(), Repeats::Skipped, u64::MAX);
     while let Some(found) = descent.next().await? {
-        if found.cid.multihash() == Some(&multihash) {
+        if found.cid.target() == cid.target() {
             return Ok(roots.get(found.root).cloned());
         }
     }

@@ -58,6 +58,19 @@ async fn names(site: &Site, query: &str) -> (Vec<String>, u64) {
 }
 
 #[tokio::test]
+async fn the_longest_identity_cid_is_ordered_replaced_and_listed() {
+    let site = Site::new().await;
+    let [old, new] = [1, 2].map(|byte| Cid::from_bytes(&[&[1, 0x55, 0, 0x80, 1][..], &[byte; 128]].concat()).unwrap());
+    let first = order(&site, json!({ "cid": old.to_string() })).await;
+    assert_eq!((&first["status"], &first["pin"]["cid"]), (&json!("pinned"), &json!(old.to_string())));
+    let target = format!("/pins/{}", first["requestid"].as_str().unwrap());
+    let second = read(&send(&site, "POST", &target, &json!({ "cid": new.to_string() })).await, 202);
+    assert_eq!((&second["status"], &second["pin"]["cid"]), (&json!("pinned"), &json!(new.to_string())));
+    outlast(&site, "GET", &target, &Value::Null, 200).await;
+    assert_eq!(get(&site, &format!("/pins?cid={new}")).await["results"], json!([second]));
+}
+
+#[tokio::test]
 async fn a_pin_is_ordered_told_listed_and_removed() {
     let site = Site::new().await;
     let file = site.add(b"a file of more than ten bytes, in several blocks").await;
@@ -271,7 +284,6 @@ async fn bad_requests_say_what_is_wrong() {
     for (body, reason) in [
         (json!({}), "missing field `cid`"),
         (json!({ "cid": "x" }), "no CID"),
-        (json!({ "cid": "bafkqaaa" }), "nothing to pin"),
         (json!({ "cid": cid, "name": "x".repeat(256) }), "at most 255 bytes"),
         (json!({ "cid": cid, "meta": { "x": "y".repeat(256) } }), "at most 255 bytes"),
         (json!({ "cid": cid, "meta": many }), "at most 7 keys"),

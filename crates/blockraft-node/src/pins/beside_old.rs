@@ -74,7 +74,8 @@ impl Node {
         pins: Answer<Vec<PinInfo>>,
     ) -> Result<Answer<Option<PinMode>>, PinError> {
         let stays = |pin: &PinInfo| pin.keeps_graph() && !selection.may_take_recursive(pin.root, &pin.name);
-        if let Some(successor) = selection.successor
+        // An identity CID has no pin yet.
+        if let Some(successor) = selection.successor.filter(|successor| !successor.is_stand_in())
             && !self.pins_of(successor).await?.value.iter().any(stays)
         {
             return Err(PinError::NoSuccessor);

@@ -70,6 +70,17 @@ pub enum PinError {
         /// The member.
         node: NodeId,
     },
+    /// A block has [more links](Links::is_wide) than earlier releases record.
+    #[error(
+        "block {} has over 10,000 links or 512 KiB of links, which needs release 0.2.0 on all members: upgrade member {node}, or start it",
+        Cid::v1(vertex.codec, vertex.multihash)
+    )]
+    WideBlock {
+        /// The block.
+        vertex: Vertex,
+        /// A member that isn't known to run release 0.2.0.
+        node: NodeId,
+    },
     /// A pin with the same root, mode and name has other notes, and stays as it is.
     #[error("the pin exists with other metadata: remove the pin first, or choose another name")]
     OtherNotes,
@@ -97,7 +108,7 @@ pub enum PinError {
         /// The broken limit.
         reason: String,
     },
-    /// The root is an identity CID that leads to stored blocks.
+    /// The root is an identity CID that leads to stored blocks, and a member may run a release before 0.2.0.
     #[error(transparent)]
     InlineRoot(#[from] InlineRootError),
     /// The import around an upload wasn't opened.
@@ -124,8 +135,12 @@ impl Node {
     /// with the block's bytes: the caller decodes the block, and is trusted.
     ///
     /// # Errors
-    /// See [`LinkError`].
+    /// See [`LinkError`]. For [wide](Links::is_wide) links, [`WriteError::MemberTooOld`] until all members run release
+    /// 0.2.0.
     pub async fn link(&self, parent: Vertex, links: Links) -> Result<Written, LinkError> {
+        if links.is_wide() {
+            Box::pin(self.finish_upgrade()).await?;
+        }
         let (written, _) = self.command(Command::Link { parent, links }).await?;
         match LinkOutcome::try_from(written.outcome).map_err(WriteError::from)? {
             LinkOutcome::Linked | LinkOutcome::AlreadyLinked => Ok(written),

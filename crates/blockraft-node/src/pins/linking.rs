@@ -5,6 +5,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
+use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::{
     Completeness, Label, Lack, Links, Missing, NewPin, Notes, PinLimits, PinMode, PinRoot, Vertex,
 };
@@ -206,23 +207,29 @@ impl Node {
 
     /// Reads a block and records its links; `None` if the block is gone.
     pub(crate) async fn record_links(&self, vertex: Vertex) -> Result<Option<(Position, Links)>, PinError> {
+        // The blocks and wide links of all requests together take a bounded part of the memory.
+        let place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
         let found = {
-            // The blocks of all requests together take a bounded part of the memory.
-            let _place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
             let Some(block) = self.get(vertex.multihash, Consistency::default()).await?.value else { return Ok(None) };
-            let limits = LinksLimits::default();
-            let read = move || links(vertex.codec, block.bytes(), limits).and_then(|cids| stored(cids, limits));
-            let read = spawn_blocking(read).await.map_err(|_| WriteError::Stopping)?;
-            read.map_err(|source| PinError::Links { vertex, source })?
+            spawn_blocking(move || links_of(vertex, block.bytes())).await.map_err(|_| WriteError::Stopping)??
         };
-        let found = Links::new(found.iter().filter_map(Vertex::of)).map_err(|_| PinError::TooLarge)?;
+        let _place = found.is_wide().then_some(place);
         match self.link(vertex, found.clone()).await {
             Ok(written) => Ok(Some((written.position, found))),
             Err(LinkError::Absent) => Ok(None),
             Err(LinkError::TooManyCodecs) => Err(PinError::TooManyCodecs),
+            Err(LinkError::Write(WriteError::MemberTooOld { node })) => Err(PinError::WideBlock { vertex, node }),
             Err(LinkError::Write(error)) => Err(error.into()),
         }
     }
+}
+
+/// The stored blocks that a block links to, also through identity CIDs.
+fn links_of(vertex: Vertex, bytes: &[u8]) -> Result<Links, PinError> {
+    let (vertex, limits) = (Vertex { codec: StandIn::unmarked(vertex.codec), ..vertex }, LinksLimits::WIDE);
+    let found = links(vertex.codec, bytes, limits).and_then(|cids| stored(cids, limits));
+    let found = found.map_err(|source| PinError::Links { vertex, source })?;
+    Links::wide(found.iter().filter_map(Vertex::of)).map_err(|_| PinError::TooLarge)
 }
 
 enum Progress {

@@ -35,8 +35,9 @@ impl PinSet {
     /// # Errors
     /// See [`ReadError`].
     pub async fn of(&self, root: &Cid) -> Result<Vec<PinInfo>, ReadError> {
-        let Some(root) = PinRoot::of(root) else { return Ok(Vec::new()) };
-        Ok(self.node.pins_of(root).await?.value)
+        let mut pins = self.node.pins_of(PinRoot::for_cid(root)).await?.value;
+        self.restore_cids(&mut pins).await?;
+        Ok(pins)
     }
 
     /// A page of all pins, in the order of their roots. The pins of one block share a page, the oldest first.
@@ -54,7 +55,9 @@ impl PinSet {
             items.sort_by_key(|pin| (pin.root.vertex(), pin.id));
             Ok(AsOf { position, value: PinPage { items, next } })
         };
-        self.node.shared.reader.look_up(consistency, look).await
+        let mut page = self.node.shared.reader.look_up(consistency, look).await?;
+        self.restore_cids(&mut page.value.items).await?;
+        Ok(page)
     }
 
     /// A page of at most `limit` (1 to 1,000) pins with an [id](PinInfo::id), the oldest first.
@@ -70,10 +73,9 @@ impl PinSet {
         let Answer { value: page, position } =
             self.node.all_pins(after.map(PinCursor::Gradual), limit, consistency).await?;
         let next = if let Some(PinCursor::Gradual(id)) = page.next { Some(id) } else { None };
-        Ok(Answer {
-            value: PinPage { items: page.items.into_iter().filter_map(PinInfo::listed).collect(), next },
-            position,
-        })
+        let mut items: Vec<PinInfo> = page.items.into_iter().filter_map(PinInfo::listed).collect();
+        self.restore_cids(&mut items).await?;
+        Ok(Answer { value: PinPage { items, next }, position })
     }
 
     /// A page of about `limit` (1 to 1,000) pins that cover a block, as of now.
@@ -97,7 +99,9 @@ impl PinSet {
             }
             Ok(AsOf { position, value: Covering { pins, untraced: cover.untraced, next: cover.next } })
         };
-        self.node.shared.reader.look_up(Consistency::Linearizable, look).await
+        let mut page = self.node.shared.reader.look_up(Consistency::Linearizable, look).await?;
+        self.restore_cids(&mut page.value.pins).await?;
+        Ok(page)
     }
 
     /// Leaves out each pin of a page that only repeats another pin under a second spelling, also a pin of another page.

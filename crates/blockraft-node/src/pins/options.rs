@@ -39,8 +39,7 @@ pub(crate) fn selection(root: PinRoot, options: &UnpinOptions) -> Result<PinSele
     };
     let scope = |root: PinRoot| if options.is_exact { root } else { PinRoot::any(root.vertex()) };
     let mut selection = PinSelection::new(scope(root), modes, names);
-    // The bytes inside an identity CID need no pin.
-    selection.successor = options.successor.as_ref().and_then(PinRoot::of).map(scope);
+    selection.successor = options.successor.as_ref().map(PinRoot::for_cid).map(scope);
     Ok(selection)
 }
 

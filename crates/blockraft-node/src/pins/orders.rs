@@ -82,7 +82,9 @@ impl PinSet {
     /// # Errors
     /// See [`ReadError`].
     pub async fn get(&self, id: PinId, consistency: Consistency) -> Result<Option<PinInfo>, ReadError> {
-        Ok(self.node.gradual_pin(id, consistency).await?.value.and_then(|pin| PinInfo::gradual((id, pin))))
+        let mut pin = self.node.gradual_pin(id, consistency).await?.value.and_then(|pin| PinInfo::gradual((id, pin)));
+        self.restore_cids(pin.as_mut_slice()).await?;
+        Ok(pin)
     }
 
     /// The state of a pin in this node's replica.

@@ -1,5 +1,6 @@
 //! A pin as callers see it, whatever its kind.
 
+use blockraft_blocks::Cid;
 use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, PinId, PinMode, PinPhase, PinRoot, Vertex};
 use blockraft_wire::client::graph::{PinExtent, PinProgress};
 
@@ -11,6 +12,8 @@ use crate::pins::options::{ORDER_NOTE, extent_of};
 pub struct PinInfo {
     /// The root, with the spelling of its CID.
     pub root: PinRoot,
+    /// The CID that was pinned. For an identity CID whose stand-in is absent, the CID of the stand-in.
+    pub cid: Cid,
     /// How much the pin covers.
     pub extent: PinExtent,
     /// The name; empty without a name.
@@ -52,6 +55,7 @@ impl PinInfo {
     pub(crate) fn gradual((id, pin): (PinId, GradualPin)) -> Option<Self> {
         (pin.phase != PinPhase::Releasing).then(|| Self {
             root: pin.spelled_root(),
+            cid: pin.spelled_root().cid(),
             extent: extent_of(pin.mode),
             is_complete: pin.phase == PinPhase::Complete,
             is_measured: pin.phase == PinPhase::Complete && !pin.needs_measuring(),
@@ -64,6 +68,16 @@ impl PinInfo {
 
     pub(crate) fn immediate(root: Vertex, mode: PinMode) -> Self {
         let (root, extent, name, notes) = (PinRoot::any(root), extent_of(mode), Label::default(), Notes::default());
-        Self { root, extent, name, notes, is_complete: true, is_measured: true, id: None, progress: None }
+        Self {
+            root,
+            cid: root.cid(),
+            extent,
+            name,
+            notes,
+            is_complete: true,
+            is_measured: true,
+            id: None,
+            progress: None,
+        }
     }
 }

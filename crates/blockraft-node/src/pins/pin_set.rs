@@ -18,6 +18,7 @@ use crate::node::Node;
 use crate::pins::graph::PinError;
 use crate::pins::linking::Pinning;
 use crate::pins::options::{extent_of, new_pin, selection};
+use crate::pins::pin_info::PinInfo;
 use crate::pins::references::{PublishError, published};
 
 /// The pins of the cluster, through one node. Pinned blocks can be neither deleted nor collected.
@@ -54,29 +55,36 @@ impl PinSet {
     /// Pins `root`, and waits until the pin is complete. All blocks have to be present.
     ///
     /// A pin that somebody removes during the call is set again. If the future is dropped, the leader may complete the
-    /// pin. Bytes inside an identity CID need no pin.
+    /// pin.
+    ///
+    /// Until all members run release 0.2.0, an identity CID gets no pin: the call fails if the CID leads to stored blocks.
     ///
     /// # Errors
     /// See [`PinError`].
     pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<Answer<PinOutcome>, PinError> {
-        let Some(root) = PinRoot::of(root) else {
-            if options.extent == PinExtent::Recursive {
-                check_inline_root(root)?;
+        let prepared = match self.prepare_root(root).await {
+            Err(WriteError::MemberTooOld { .. }) => {
+                if options.extent == PinExtent::Recursive {
+                    check_inline_root(root)?;
+                }
+                return Ok(self.unchanged(PinOutcome::AlreadyPinned));
             }
-            return Ok(self.unchanged(PinOutcome::AlreadyPinned));
+            prepared => prepared?,
         };
-        let mut pinning = self.add_in(None, root, options).await?;
+        let mut pinning = self.add_in(None, prepared, options).await?;
         loop {
             if let Pinning::Done(written) = pinning {
                 let value =
                     if written.outcome == Outcome::Pinned { PinOutcome::Pinned } else { PinOutcome::AlreadyPinned };
                 return Ok(Answer { value, position: written.position });
             }
-            pinning = self.add_in(None, root, options).await.map_err(PinError::after_first_step)?;
+            self.prepare_root(root).await.map_err(|error| PinError::from(error).after_first_step())?;
+            pinning = self.add_in(None, prepared, options).await.map_err(PinError::after_first_step)?;
         }
     }
 
     /// Works on a pin for about five seconds, for a server whose client asks again. Each call needs a new turn, if any.
+    /// `root` comes from [`prepare_root`](Self::prepare_root).
     ///
     /// # Errors
     /// See [`PinError`]. With a turn, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
@@ -89,7 +97,8 @@ impl PinSet {
             attempted => attempted,
         };
         let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
-        missing.retain(|missing| missing.lack == Lack::Block);
+        // The next attempt stores a collected stand-in again.
+        missing.retain(|missing| missing.lack == Lack::Block && !PinRoot::any(missing.vertex).is_stand_in());
         // Without an absent block, the last blocks have come meanwhile.
         if missing.is_empty() {
             Ok(Pinning::GoesOn { position })
@@ -105,8 +114,7 @@ impl PinSet {
     /// # Errors
     /// See [`PinError`].
     pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<Answer<Option<PinExtent>>, PinError> {
-        let Some(root) = PinRoot::of(root) else { return Ok(self.unchanged(None)) };
-        self.remove_in(None, root, options).await
+        self.remove_in(None, PinRoot::for_cid(root), options).await
     }
 
     /// Removes pins like [`remove`](Self::remove), in the turn of a client's session if there is one.
@@ -133,6 +141,8 @@ impl PinSet {
 
     /// Ends an import and changes a reference if the new target has a complete recursive pin: both or neither.
     ///
+    /// The pin of an identity CID that leads to stored blocks is looked up before the change; with a turn, by the client.
+    ///
     /// # Errors
     /// See [`PublishError`]. With a turn, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
     pub async fn publish_in(
@@ -141,6 +151,13 @@ impl PinSet {
         import: ImportId,
         change: ReferenceChange,
     ) -> Result<Position, PublishError> {
+        // The catalog reads no links inside a CID. A look-up before a repetition could deny a change that was made.
+        if turn.is_none()
+            && let Some(target) = change.target.as_ref().filter(|target| check_inline_root(&target.0).is_err())
+            && !self.of(&target.0).await.map_err(|error| self.node.unread(&error))?.iter().any(PinInfo::keeps_graph)
+        {
+            return Err(PublishError::PinAbsent);
+        }
         match self.node.request(turn, RequestCommand::Publish { import, change: change.clone() }).await {
             Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {
                 Box::pin(self.node.publish_beside_old(import, change)).await

@@ -122,10 +122,17 @@ async fn change(mut arguments: PinArguments, change: Change, output: &mut Output
         let mut extent = arguments.extent();
         let changed = match &change {
             Change::Add(options) => {
-                if cid.multihash().is_none() && !(options.name.is_empty() && options.meta.is_empty()) {
-                    output.warn(format_args!("{cid} holds its bytes itself, so no pin keeps the name or the metadata"));
-                }
                 let pinned = Tally::new(output.format()).of_pin(&client, cid, pins.add(cid, options)).await;
+                let is_described = !(options.name.is_empty() && options.meta.is_empty());
+                if cid.multihash().is_none()
+                    && is_described
+                    && matches!(pinned, Ok(PinOutcome::AlreadyPinned))
+                    && pins.covering(cid, None).await.is_ok_and(|page| page.pins.is_empty())
+                {
+                    output.warn(format_args!(
+                        "{cid} holds its bytes itself, so no pin keeps the name or the metadata until all members run 0.2.0"
+                    ));
+                }
                 pinned.map(|outcome| match outcome {
                     PinOutcome::Pinned => "pinned",
                     PinOutcome::AlreadyPinned => "already pinned",

@@ -218,7 +218,7 @@ fn stored(mut cids: Vec<Cid>) -> Vec<Cid> {
 
 /// The cluster reports unreadable links when the root is pinned.
 fn readable_links(cid: &Cid, bytes: &[u8]) -> Vec<Cid> {
-    links(cid.codec(), bytes, LinksLimits::default()).unwrap_or_default()
+    links(cid.codec(), bytes, LinksLimits::NONE).unwrap_or_default()
 }
 
 /// Blocks that are fetched at a time.

@@ -58,7 +58,7 @@ fn a_reference_stays_if_any_root_is_incomplete() {
 }
 
 #[test]
-fn a_block_with_more_links_than_a_pin_records_is_imported_and_exported() {
+fn a_wide_block_is_imported_without_a_pin_and_exported() {
     let node = LoneNode::start();
     let children: Vec<Cid> = (0..10_001_u32).map(|number| identity(number.to_string().as_bytes())).collect();
     let wide = list_of(&children);

@@ -45,3 +45,4 @@ mod tokens;
 mod trio;
 mod uploads;
 mod whole_input;
+mod wide_blocks;

@@ -242,6 +242,9 @@ fn links_inside_of_identity_cids_are_followed() {
     let root = list_of(&[identity(list_of(&[raw(b"one")]).bytes())]);
     let pins = [root.cid(Codec::DAG_JSON).to_string(), identity(list_of(&[raw(b"two")]).bytes()).to_string()];
     let moved = take_over(&node, "recursive", &pins, vec![root, one, two]);
+    assert_eq!(moved.code, 0, "{}", moved.stderr);
+    assert!(node.run(&["pin", "ls"]).text().contains(&format!("{}  recursive", pins[1])));
+    node.done(&["gc", "--remove"]);
     let found = node.run(&["has", &raw(b"one").to_string(), &raw(b"two").to_string()]);
     assert_eq!(found.code, 0, "{}{}", found.text(), moved.stderr);
 }

@@ -151,12 +151,12 @@ impl Front for NodeFront {
 
     fn list(&self) -> Vec<(Cid, PinExtent, String)> {
         let page = self.runtime.block_on(self.node.pin_set().list(None, Consistency::Linearizable)).unwrap().value;
-        page.items.into_iter().map(|pin| (pin.root.cid(), pin.extent, pin.name.into())).collect()
+        page.items.into_iter().map(|pin| (pin.cid, pin.extent, pin.name.into())).collect()
     }
 
     fn covering(&self, cid: &Cid) -> Vec<Cid> {
         let page = self.runtime.block_on(self.node.pin_set().covering(*cid.multihash().unwrap(), None, PAGE));
-        page.unwrap().value.pins.iter().map(|pin| pin.root.cid()).collect()
+        page.unwrap().value.pins.iter().map(|pin| pin.cid.clone()).collect()
     }
 
     fn collect(&self) {

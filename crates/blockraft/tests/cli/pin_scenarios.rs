@@ -79,6 +79,9 @@ impl<'front> Scene<'front> {
         front.put(blocks.iter().filter(|(name, _)| **name != Name::Late).map(|(_, block)| block).collect());
         cids.insert(Name::LeftV0, Cid::v0(*blocks[&Name::Left].multihash()).unwrap());
         cids.insert(Name::Identity, Cid::from_bytes(b"\x01\x55\x00\x05hello").unwrap());
+        let right = blocks[&Name::Right].bytes();
+        let inlined = [&[1, 0x70, 0, u8::try_from(right.len()).unwrap()][..], right].concat();
+        cids.insert(Name::Inlined, Cid::from_bytes(&inlined).unwrap());
         Self { front, rules, blocks, cids }
     }
 

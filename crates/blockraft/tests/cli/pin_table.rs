@@ -10,7 +10,7 @@
 
 use blockraft_node::PinExtent::{self, Direct, Recursive};
 
-use self::Name::{Deep, Holed, Identity, Late, Leaf, Left, LeftV0, Right, Shared};
+use self::Name::{Deep, Holed, Identity, Inlined, Late, Leaf, Left, LeftV0, Right, Shared};
 use self::Step::{Add, CollectionKeeps, Covering, Kubo, List, Native, Put, Remove};
 use crate::pin_fronts::Removal::{self, DirectOnly, Named, Plain};
 use crate::pin_fronts::Said::{self, AlreadyPinned, Incomplete, NotPinned, Pinned, PinnedRecursively, Unpinned};
@@ -26,7 +26,10 @@ pub(crate) enum Name {
     Shared,
     Deep,
     Late,
+    /// An identity CID without links.
     Identity,
+    /// An identity CID with the bytes of `Right`.
+    Inlined,
 }
 
 /// A request with its expected answer.
@@ -202,14 +205,45 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             CollectionKeeps(&[Left]),
         ],
     ),
-    // Kubo itself differs here: Kubo records a pin of an identity CID, lists the pin, and removes the pin.
     (
-        "an identity CID needs no pin",
+        "the pin of an identity CID is listed and removed",
         &[
-            Add(Identity, Direct, "", AlreadyPinned),
-            Add(Identity, Recursive, "", AlreadyPinned),
-            List(&[]),
+            Add(Identity, Direct, "", Pinned),
+            List(&[(Identity, Direct, "")]),
+            Remove(Identity, Plain, Unpinned),
+            CollectionKeeps(&[]),
+            Add(Identity, Recursive, "hello", Pinned),
+            Add(Identity, Recursive, "hello", AlreadyPinned),
+            CollectionKeeps(&[]),
+            List(&[(Identity, Recursive, "hello")]),
+            Remove(Identity, Plain, Unpinned),
             Remove(Identity, Plain, NotPinned),
+            List(&[]),
+        ],
+    ),
+    (
+        "an identity CID keeps the blocks below",
+        &[
+            Add(Inlined, Recursive, "", Pinned),
+            List(&[(Inlined, Recursive, "")]),
+            Covering(Deep, &[Inlined]),
+            CollectionKeeps(&[Right, Shared, Deep]),
+            Remove(Inlined, Plain, Unpinned),
+            CollectionKeeps(&[]),
+            Add(Inlined, Recursive, "", Incomplete),
+            List(&[]),
+        ],
+    ),
+    (
+        "an identity CID and the hashed CID of its bytes have separate pins",
+        &[
+            Add(Inlined, Recursive, "", Pinned),
+            Remove(Right, Plain, NotPinned),
+            Add(Right, Direct, "", Pinned),
+            List(&[(Inlined, Recursive, ""), (Right, Direct, "")]),
+            Remove(Inlined, Plain, Unpinned),
+            List(&[(Right, Direct, "")]),
+            CollectionKeeps(&[Right]),
         ],
     ),
 ];

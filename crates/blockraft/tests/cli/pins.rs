@@ -168,14 +168,15 @@ fn a_pin_keeps_the_blocks_below_identity_cids() {
 }
 
 #[test]
-fn an_identity_root_above_stored_blocks_is_refused() {
+fn a_reference_to_an_identity_root_keeps_the_blocks_below() {
     let node = LoneNode::start();
-    let root = inline_above(&graph(&node).0);
-    let refused = node.run(&["pin", "add", &root]);
-    assert_eq!(refused.code, 1);
-    assert!(refused.stderr.contains("identity CID"), "{}", refused.stderr);
-    assert_eq!(node.run(&["pin", "add", "--direct", &root]).code, 0);
-    assert_eq!(node.run(&["pin", "add", "bafkqaaa"]).code, 0);
+    let (leaf, _) = graph(&node);
+    let root = inline_above(&inline_above(&leaf));
+    node.done(&["ref", "set", "www", &root]);
+    node.done(&["gc", "--remove"]);
+    assert_eq!(node.run(&["has", &leaf]).code, 0);
+    assert_eq!(node.run(&["pin", "ls", &root]).text(), format!("{root}  recursive\n"));
+    assert_eq!(node.run(&["pin", "add", "bafkqaaa"]).text(), "bafkqaaa  pinned\n");
 }
 
 #[test]

@@ -148,7 +148,7 @@ async fn an_upload_names_its_pin() {
 }
 
 #[tokio::test]
-async fn an_identity_root_with_links_to_stored_blocks_is_refused() {
+async fn a_pin_moves_to_and_from_identity_roots() {
     let served = serve().await;
     let (root, _) = add(&served, b"a file of more than ten bytes").await;
     served.post(&format!("pin/add?arg={root}")).await.json();
@@ -159,12 +159,20 @@ async fn an_identity_root_with_links_to_stored_blocks_is_refused() {
         Cid::from_bytes(&[vec![1, 0x71, 0, length + 5, 0xd8, 42, 0x58, length + 1, 0], link].concat()).unwrap()
     };
     let inline = around(&root.parse().unwrap());
-    for cid in [around(&inline), inline] {
-        for command in [format!("pin/add?arg={cid}"), format!("pin/update?arg={root}&arg={cid}")] {
-            assert!(served.post(&command).await.failure().contains("identity CID"), "{command}");
-        }
+    let (outer, inner) = (around(&inline).to_string(), inline.to_string());
+    served.post(&format!("pin/update?arg={root}&arg={inner}")).await.json();
+    served.post(&format!("pin/update?arg={inner}&arg={outer}")).await.json();
+    let all = served.post("pin/ls").await.json();
+    assert_eq!([&outer, &inner, &root].map(|cid| &all["Keys"][cid]["Type"]), ["recursive", "indirect", "indirect"]);
+    for cid in [&inner, &root] {
+        let listed = served.post(&format!("pin/ls?arg={cid}")).await.json();
+        assert_eq!(listed["Keys"][cid]["Type"], format!("indirect through {outer}"));
     }
-    assert_eq!(served.post("pin/ls").await.json()["Keys"][&root]["Type"], "recursive");
+    let verified = served.post("pin/verify?verbose=true").await.lines();
+    assert_eq!(verified, [json!({ "Cid": outer, "Ok": true, "BadNodes": [] })]);
+    served.post(&format!("pin/update?arg={outer}&arg={root}")).await.json();
+    let listed = served.post("pin/ls?type=recursive").await.json();
+    assert_eq!(listed, json!({ "Keys": { root: { "Type": "recursive", "Name": "" } } }));
 }
 
 #[tokio::test]

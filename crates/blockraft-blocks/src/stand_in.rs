@@ -1,0 +1,52 @@
+//! The stored block that stands in for an identity CID as the root of a pin.
+//!
+//! Pins name their roots by multihash and codec. A stand-in has the bytes of the identity CID under SHA2-256, and its
+//! codec has the highest bit set. No CID has that bit, so pins of the identity CID and of the hashed CID stay apart.
+
+use crate::block::Block;
+use crate::cid::{Cid, CidTarget, Codec};
+use crate::hash::HashCode;
+
+/// The block and the marked codec for an identity CID.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StandIn {
+    /// The bytes inside the CID.
+    pub block: Block,
+    /// The codec of the CID, with the mark.
+    pub codec: Codec,
+}
+
+impl StandIn {
+    /// The stand-in for an identity CID; `None` for other CIDs.
+    #[must_use]
+    pub fn of(cid: &Cid) -> Option<Self> {
+        let CidTarget::Inline(bytes) = cid.target() else { return None };
+        Some(Self { block: Block::hash(HashCode::Sha2_256, bytes.clone()), codec: Codec(cid.codec().0 | MARK) })
+    }
+
+    /// Whether a codec has the mark.
+    #[must_use]
+    pub const fn marks(codec: Codec) -> bool {
+        codec.0 & MARK != 0
+    }
+
+    /// A codec without the mark.
+    #[must_use]
+    pub const fn unmarked(codec: Codec) -> Codec {
+        Codec(codec.0 & !MARK)
+    }
+
+    /// The identity CID that a block stands in for; `None` if the block is too long.
+    #[must_use]
+    pub fn identity_cid(block: &Block, codec: Codec) -> Option<Cid> {
+        let mut bytes = Vec::new();
+        for number in [1, Self::unmarked(codec).0, crate::cid::IDENTITY, block.bytes().len() as u64] {
+            bytes.extend_from_slice(unsigned_varint::encode::u64(number, &mut unsigned_varint::encode::u64_buffer()));
+        }
+        Cid::from_bytes(&[&bytes[..], block.bytes()].concat()).ok()
+    }
+}
+
+/// The mark belongs to the format of the catalog and to the protocol of clients.
+const MARK: u64 = 1 << 63;

@@ -1,0 +1,41 @@
+//! Identity CIDs as the roots of pins. The pin holds a [`StandIn`], from whose bytes listings restore the CID.
+
+use blockraft_blocks::Cid;
+use blockraft_blocks::stand_in::StandIn;
+use blockraft_catalog::PinRoot;
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+
+use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_set::PinSet;
+use crate::read::read_error::ReadError;
+
+impl PinSet {
+    /// The root for [`add_in`](Self::add_in) and [`order`](Self::order). Stores the [`StandIn`] of an identity CID, which
+    /// can be collected until a pin holds it: call this method before each attempt.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. For an identity CID, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    pub async fn prepare_root(&self, root: &Cid) -> Result<PinRoot, WriteError> {
+        if let Some(stand_in) = StandIn::of(root) {
+            // A leader of an earlier release couldn't read the links under the marked codec.
+            Box::pin(self.node.finish_upgrade()).await?;
+            for written in Box::pin(self.node.put_many_once(vec![stand_in.block])).await {
+                written?;
+            }
+        }
+        Ok(PinRoot::for_cid(root))
+    }
+
+    /// Gives the pins of stand-ins their identity CIDs. This node has applied all that the pins reflect.
+    pub(crate) async fn restore_cids(&self, pins: &mut [PinInfo]) -> Result<(), ReadError> {
+        for pin in pins.iter_mut().filter(|pin| pin.root.is_stand_in()) {
+            let root = pin.root.vertex();
+            let block = Box::pin(self.node.get(root.multihash, Consistency::Local)).await?.value;
+            if let Some(cid) = block.and_then(|block| StandIn::identity_cid(&block, root.codec)) {
+                pin.cid = cid;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,67 @@
+//! A block with more than 10,000 links, through every front end.
+
+use std::fs;
+
+use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_graph::car::CarEncoder;
+use serde_json::json;
+
+use crate::cars::list_of;
+use crate::harness::LoneNode;
+use crate::migration::serve_rpc;
+use crate::trio::{Trio, free_addresses};
+
+/// The root, and a CAR file in the order of an export.
+fn wide_graph() -> (String, Vec<u8>) {
+    let leaves: Vec<Block> = (0..LEAVES).map(|number| Block::hash(HashCode::Sha2_256, number.to_string())).collect();
+    let cids: Vec<Cid> = leaves.iter().map(|leaf| leaf.cid(Codec::RAW)).collect();
+    let top = list_of(&cids);
+    let root = top.cid(Codec::DAG_JSON);
+    let (mut encoder, header) = CarEncoder::begin(std::slice::from_ref(&root));
+    let mut car = header.to_vec();
+    for (cid, block) in [(&root, &top)].into_iter().chain(cids.iter().zip(&leaves)) {
+        car.extend(encoder.section(cid, block.bytes().clone()).concat());
+    }
+    (root.to_string(), car)
+}
+
+#[test]
+fn the_rpc_pins_walks_and_exports_a_wide_block() {
+    let ((_node, http), (root, car)) = (LoneNode::start_with_http(), wide_graph());
+    assert_eq!(http.upload("dag/import", &car).done()[0]["Root"]["PinErrorMsg"], "");
+    assert_eq!(http.rpc("repo/gc").done().len(), 0);
+    assert!(http.rpc(&format!("dag/export?arg={root}")).body == car);
+    assert_eq!(http.rpc(&format!("refs?arg={root}&recursive=true")).done().len(), LEAVES);
+    assert_eq!(http.rpc("pin/ls?type=indirect&stream=true").done().len(), LEAVES);
+    assert_eq!(http.rpc(&format!("dag/stat?arg={root}&progress=false")).done()[0]["UniqueBlocks"], LEAVES + 1);
+    http.rpc(&format!("pin/rm?arg={root}")).done();
+    assert_eq!(http.request("POST /pins", Some(&json!({ "cid": root }))).status, 202);
+}
+
+#[test]
+fn a_wide_block_is_taken_over() {
+    let (((source, address), target), (root, car)) = ((serve_rpc(), LoneNode::start()), wide_graph());
+    let imported = source.run_with(&["import"], &car);
+    assert_eq!(imported.code, 0, "{}", imported.stderr);
+    target.done(&["import", "--from", &address]);
+    target.done(&["gc", "--remove"]);
+    assert!(target.run(&["export", &root]).stdout == car);
+}
+
+#[test]
+fn three_nodes_pin_a_wide_block_and_a_backup_restores_the_pin() {
+    let (mut trio, (root, car)) = (Trio::start(), wide_graph());
+    fs::write(trio.folder().join("wide.car"), &car).unwrap();
+    trio.done(&["import", "wide.car"]);
+    trio.done(&["backup", "create", "safe"]);
+    (1..=3).for_each(|node| trio.kill(node));
+    fs::remove_dir_all(trio.folder().join("blockraft-data")).unwrap();
+    trio.done(&["backup", "restore", "safe", "--data", "blockraft-data", "--address", &free_addresses(1).remove(0)]);
+    trio.serve(1);
+    trio.done(&["status", "--wait", "60"]);
+    trio.done(&["gc", "--remove"]);
+    assert!(trio.run(&["export", &root]).stdout == car);
+    assert_eq!(trio.done(&["pin", "rm", &root])[0]["outcome"], "unpinned");
+}
+
+const LEAVES: usize = 10_001;
