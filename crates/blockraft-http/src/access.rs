@@ -7,6 +7,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
+use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
@@ -73,7 +74,8 @@ async fn caller(
         // A web page can point a domain name at this machine (DNS rebinding), and the browser would let the page read all
         // answers.
         let is_open = audience == Audience::Readers && (served.config.public_reads || served.config.insecure);
-        return if is_open || is_local(headers) {
+        let is_named = audience == Audience::Readers && has_known_host(served, headers);
+        return if is_open || is_named || is_local(headers) {
             Ok(Caller::Local)
         } else if audience == Audience::Readers {
             Err((StatusCode::FORBIDDEN, FOREIGN_NAME))
@@ -95,6 +97,13 @@ async fn caller(
     } else {
         Err((StatusCode::UNAUTHORIZED, "a token is needed, as `Authorization: Bearer …`\n"))
     }
+}
+
+/// Whether `Host` is below `localhost` or in the configuration. Strangers can't point such a name anywhere.
+fn has_known_host(served: &Served, headers: &HeaderMap) -> bool {
+    headers.get_all(header::HOST).iter().all(|host| {
+        Authority::try_from(host.as_bytes()).is_ok_and(|host| served.config.hosts.find(host.host()).is_some())
+    })
 }
 
 async fn holder(served: &Served, request: &Parts) -> Result<Caller, (StatusCode, &'static str)> {
@@ -129,4 +138,4 @@ async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'
 }
 
 const FOREIGN_NAME: &str = "this gateway answers requests to localhost and loopback addresses only: use such an address, \
-    or write http_public_reads = true into blockraft.toml if everybody may read\n";
+    add the name to http_sites or http_subdomain_hosts, or write http_public_reads = true into blockraft.toml if everybody may read\n";

@@ -1,38 +1,45 @@
-//! Leave for web pages of other origins to read from an open gateway.
+//! Leave for web pages of other origins to read from a gateway.
 
 use axum::Router;
 use axum::extract::Request;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse;
 
-/// Tells browsers to let pages of all origins read the answers.
-pub(crate) fn readable(router: Router) -> Router {
-    router.layer(from_fn(async |request: Request, next: Next| {
-        let mut response = match *request.method() {
-            Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
-            Method::GET | Method::HEAD => next.run(request).await,
-            // Other methods are not allowed.
-            _ => return next.run(request).await,
-        };
-        allow(response.headers_mut());
-        response
+use crate::served::HttpConfig;
+
+/// Tells browsers to let pages of all origins read the answers, if the configuration allows that.
+pub(crate) fn readable(router: Router, config: &HttpConfig) -> Router {
+    let (preflight, own_header) = match (config.cors, config.public_reads) {
+        // Exactly as Kubo.
+        (true, _) => (StatusCode::OK, None),
+        (false, true) => (StatusCode::NO_CONTENT, Some("Blockraft-Position")),
+        (false, false) => return router,
+    };
+    let list = |names: &[&str]| {
+        let names: Vec<&str> = own_header.into_iter().chain(names.iter().copied()).collect();
+        HeaderValue::try_from(names.join(", ")).expect("names of headers are ASCII")
+    };
+    let allowed: [(HeaderName, HeaderValue); 4] = [
+        (header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*")),
+        (header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, HEAD, OPTIONS")),
+        (header::ACCESS_CONTROL_ALLOW_HEADERS, list(&SENT)),
+        (header::ACCESS_CONTROL_EXPOSE_HEADERS, list(&EXPOSED)),
+    ];
+    router.layer(from_fn(move |request: Request, next: Next| {
+        let allowed = allowed.clone();
+        async move {
+            let is_preflight = request.method() == Method::OPTIONS;
+            let mut response = if is_preflight { preflight.into_response() } else { next.run(request).await };
+            response.headers_mut().extend(allowed);
+            response
+        }
     }))
 }
 
-fn allow(headers: &mut HeaderMap) {
-    for (name, value) in ALLOWED {
-        headers.insert(name, HeaderValue::from_static(value));
-    }
-}
+/// The headers that pages may send to IPFS gateways.
+const SENT: [&str; 4] = ["Content-Type", "Range", "User-Agent", "X-Requested-With"];
 
-/// The usual headers of IPFS gateways.
-const ALLOWED: [(HeaderName, &str); 4] = [
-    (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
-    (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, OPTIONS"),
-    (header::ACCESS_CONTROL_ALLOW_HEADERS, "Blockraft-Position, Content-Type, Range, User-Agent, X-Requested-With"),
-    (
-        header::ACCESS_CONTROL_EXPOSE_HEADERS,
-        "Blockraft-Position, Content-Length, Content-Range, X-Chunked-Output, X-Ipfs-Path, X-Ipfs-Roots, X-Stream-Output",
-    ),
-];
+/// The headers that pages may read from IPFS gateways.
+const EXPOSED: [&str; 6] =
+    ["Content-Length", "Content-Range", "X-Chunked-Output", "X-Ipfs-Path", "X-Ipfs-Roots", "X-Stream-Output"];

@@ -6,15 +6,19 @@ mod car;
 mod conditions;
 mod content;
 mod entity;
+mod fallback;
 mod form;
 pub(crate) mod headers;
 mod html;
 mod listing;
 mod media_type;
+pub(crate) mod origin;
 mod public_blocks;
 mod query;
 mod range;
+mod redirects;
 mod refusal;
+mod site;
 pub(crate) mod streamed;
 mod tar;
 mod trail;
@@ -24,50 +28,123 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use blockraft_blocks::Cid;
 use blockraft_files::BlockAccess;
 
 use crate::gateway::asked::Asked;
 use crate::gateway::content::{content, is_unixfs};
+use crate::gateway::fallback::{Fallback, fallback};
 use crate::gateway::form::Form;
+use crate::gateway::origin::{FORWARDED_HOST, Origin, redirect_from_uri, root_of};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::refusal::Refusal;
+use crate::hosts::{Host, LABEL_BYTES_MAX};
 use crate::served::Served;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new().route("/ipfs/{*path}", get(serve)).route("/ipns/{*path}", get(refuse_mutable))
 }
 
-async fn serve(State(served): State<Arc<Served>>, request: Request) -> Response {
-    answer(served, request).await.unwrap_or_else(IntoResponse::into_response)
+/// Answers the requests whose host name has a meaning, and leaves the others to `router`.
+pub(crate) fn by_host(router: Router<Arc<Served>>, served: &Arc<Served>) -> Router<Arc<Served>> {
+    router.layer(from_fn_with_state(Arc::clone(served), dispatch))
 }
 
-async fn answer(served: Arc<Served>, request: Request) -> Result<Response, Refusal> {
-    let asked = Asked::read(request.into_parts().0)?;
-    if let Some(reason) = served.config.denylist.of_path(&asked.path.root, &asked.path.names) {
+async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Next) -> Response {
+    let (mut request, body) = request.into_parts();
+    let origin = Origin::of(&request, &served);
+    let host = origin.as_ref().and_then(|origin| Some((origin, served.config.hosts.find(origin.authority.host())?)));
+    let is_chosen_by_header = host.is_some() && request.headers.contains_key(FORWARDED_HOST);
+    let is_read = matches!(request.method, Method::GET | Method::HEAD);
+    let mut response = match host {
+        None | Some((_, Host::Domain)) => {
+            let to_subdomain = || host.and_then(|(origin, _)| origin.redirect_from_path(&request.uri));
+            match redirect_from_uri(&request.uri).or_else(to_subdomain).filter(|_| is_read) {
+                Some(redirect) => redirect.into_response(),
+                None => next.run(Request::from_parts(request, body)).await,
+            }
+        }
+        Some(_) if !is_read => (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET,HEAD")]).into_response(),
+        Some((_, Host::Mutable)) => refuse_mutable().await.into_response(),
+        Some((origin, Host::Subdomain { root: label })) => match root_of(label) {
+            Ok(root) if label.len() <= LABEL_BYTES_MAX => serve_root(&served, &root, request).await.into_response(),
+            root => root.and_then(|root| origin.redirect_from_subdomain(&root, &request.uri)).into_response(),
+        },
+        Some((_, Host::Site(reference))) => {
+            site::ignore_dates(&mut request.headers);
+            let mut response = match site::root(&served.node, reference).await {
+                Ok(root) => serve_root(&served, &root, request).await.into_response(),
+                Err(refusal) => refusal.into_response(),
+            };
+            site::revalidate(response.headers_mut());
+            response
+        }
+    };
+    if is_chosen_by_header {
+        // If a proxy passes on a client's own header, a shared cache must not hand the answer to other clients.
+        response.headers_mut().append(header::VARY, HeaderValue::from_static("X-Forwarded-Host"));
+    }
+    response
+}
+
+/// Answers under an origin that belongs to one root. Only there can `_redirects` apply.
+async fn serve_root(served: &Arc<Served>, root: &Cid, request: Parts) -> Result<Response, Refusal> {
+    let (access, mut asked) = (PublicBlocks::new(Arc::clone(served)), Asked::below(root, request)?);
+    let wants_page = match asked.chosen.form {
+        Form::Value(form) => form.is_common() && asked.query.get("format").is_none(),
+        ref form => matches!(form, Form::Content),
+    };
+    let mut response = match answer(&access, &asked).await {
+        Err(absent) if wants_page && absent.is_about_a_name() => match fallback(&access, &mut asked).await? {
+            Some(Fallback::Redirect(response)) => response,
+            Some(Fallback::Page(status)) => {
+                let mut response = answer(&access, &asked).await?;
+                if response.status() == StatusCode::OK {
+                    *response.status_mut() = status;
+                }
+                response
+            }
+            None => return Err(absent),
+        },
+        answered => answered?,
+    };
+    if let Ok(path) = HeaderValue::try_from(asked.content_path()) {
+        response.headers_mut().insert("x-ipfs-path", path);
+    }
+    Ok(response)
+}
+
+async fn serve(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
+    answer(&PublicBlocks::new(served), &Asked::read(request.into_parts().0)?).await
+}
+
+async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusal> {
+    if let Some(reason) = access.denial_of(&asked.path.root, &asked.path.names) {
         return Err(Refusal::denied(reason));
     }
-    let access = PublicBlocks::new(served);
     if asked.only_if_cached()
         && let Some(root) = asked.path.root.multihash()
         && access.has_blocks(std::slice::from_ref(root)).await? != [true]
     {
         return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, format!("no block {}", asked.path.root)));
     }
-    let trail = trail::follow(&access, &asked.path).await?;
+    let trail = trail::follow(access, &asked.path).await?;
     if let Some(reason) = trail.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
         return Err(Refusal::denied(reason));
     }
     match asked.chosen.form {
-        Form::Raw => block::raw(&access, &asked, &trail).await,
-        Form::Car(form) => car::car(&access, &asked, trail, form).await,
-        Form::Tar => tar::tar(&access, &asked, &trail).await,
+        Form::Raw => block::raw(access, asked, &trail).await,
+        Form::Car(form) => car::car(access, asked, trail, form).await,
+        Form::Tar => tar::tar(access, asked, &trail).await,
         // Scripts in web pages accept JSON, and get files named .json all the same.
-        Form::Value(form) if form.is_common() && is_unixfs(trail.end.codec()) => content(&access, &asked, &trail).await,
-        Form::Value(form) => block::value(&access, &asked, &trail, form).await,
-        Form::Content => content(&access, &asked, &trail).await,
+        Form::Value(form) if form.is_common() && is_unixfs(trail.end.codec()) => content(access, asked, &trail).await,
+        Form::Value(form) => block::value(access, asked, &trail, form).await,
+        Form::Content => content(access, asked, &trail).await,
     }
 }
 

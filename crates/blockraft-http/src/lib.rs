@@ -6,6 +6,8 @@
 //! Floor 5, on `blockraft-node` and `blockraft-files`.
 
 pub mod denylist;
+pub mod gateway_url;
+pub mod hosts;
 pub mod node_access;
 pub mod served;
 pub mod server;
@@ -13,6 +15,7 @@ pub mod tls;
 pub mod token;
 
 mod access;
+mod active_denylist;
 mod admission;
 mod archive;
 mod buffering;
@@ -36,7 +39,10 @@ mod room;
 mod routing;
 mod rpc;
 
+pub use active_denylist::ActiveDenylist;
 pub use denylist::Denylist;
+pub use gateway_url::GatewayUrl;
+pub use hosts::Hosts;
 pub use node_access::NodeAccess;
 pub use served::HttpConfig;
 pub use server::Server;

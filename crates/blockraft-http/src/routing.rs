@@ -1,11 +1,13 @@
-//! Delegated routing: names this gateway as a provider of stored blocks.
+//! Delegated routing: names the gateways of the members as providers of stored blocks.
+
+mod gateways;
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::extract::{Path, RawQuery, State};
-use axum::http::uri::Authority;
-use axum::http::{HeaderMap, HeaderName, StatusCode, Uri, header};
+use axum::extract::{Path, State};
+use axum::http::request::Parts;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -13,8 +15,13 @@ use blockraft_blocks::{Cid, CidTarget, Multihash};
 use blockraft_node::{Consistency, Node, ReadError};
 use serde_json::{Value, json};
 
-use crate::caller::Caller;
+use crate::admission::is_local;
+use crate::caller::{Caller, is_forwarded, is_loopback};
+use crate::gateway::origin::Origin;
+use crate::gateway_url::GatewayUrl;
 use crate::served::Served;
+
+pub(crate) use gateways::announce;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new().route("/routing/v1/providers/{cid}", get(providers))
@@ -23,18 +30,16 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 async fn providers(
     State(served): State<Arc<Served>>,
     Path(cid): Path<String>,
-    RawQuery(query): RawQuery,
     Extension(caller): Extension<Caller>,
-    uri: Uri,
-    headers: HeaderMap,
+    request: Parts,
 ) -> Response {
     let cid: Cid = match cid.parse() {
         Ok(cid) => cid,
         Err(error) => return (StatusCode::BAD_REQUEST, format!("{cid:?} is no CID: {error}\n")).into_response(),
     };
     let is_here = match cid.target() {
-        CidTarget::Inline(_) => served.config.denylist.of_path(&cid, &[]).is_none(),
-        CidTarget::Stored(name) if served.config.denylist.of_block(name).is_some() => false,
+        CidTarget::Inline(_) => served.denylist.current().of_path(&cid, &[]).is_none(),
+        CidTarget::Stored(name) if served.denylist.current().of_block(name).is_some() => false,
         CidTarget::Stored(name) => match has(&served.node, *name).await {
             Ok(is_here) => is_here,
             Err(error) => {
@@ -43,19 +48,15 @@ async fn providers(
             }
         },
     };
-    let provider = if is_here {
-        {
-            let known_as = if matches!(caller, Caller::Local) { None } else { known_as(&served, &uri, &headers) };
-            provider(&served, known_as, &query.unwrap_or_default())
-        }
-    } else {
-        None
-    };
+    let gateways = if is_here { reachable(&served, &caller, &request).await } else { Vec::new() };
+    let query = request.uri.query().unwrap_or_default();
+    let providers = gateways.iter().filter_map(|(peer_id, url)| provider(peer_id, url, query));
     let accepts = |value: &str| value.contains(LINES);
-    let as_lines = headers.get_all(header::ACCEPT).iter().any(|value| value.to_str().is_ok_and(accepts));
-    let (media_type, body) = match (as_lines, provider) {
-        (true, provider) => (LINES, provider.map(|provider| format!("{provider}\n")).unwrap_or_default()),
-        (false, provider) => ("application/json", json!({ "Providers": Vec::from_iter(provider) }).to_string()),
+    let as_lines = request.headers.get_all(header::ACCEPT).iter().any(|value| value.to_str().is_ok_and(accepts));
+    let (media_type, body) = if as_lines {
+        (LINES, providers.map(|provider| format!("{provider}\n")).collect())
+    } else {
+        ("application/json", json!({ "Providers": Vec::from_iter(providers) }).to_string())
     };
     let age = if is_here { "public, max-age=300" } else { "public, max-age=15" };
     ([(header::CONTENT_TYPE, media_type), (header::VARY, "Accept"), (header::CACHE_CONTROL, age)], body).into_response()
@@ -69,31 +70,23 @@ async fn has(node: &Node, name: Multihash) -> Result<bool, ReadError> {
     Ok(node.has(name, Consistency::default()).await?.value)
 }
 
-/// Where a client reaches the gateway.
-struct KnownAs {
-    host: String,
-    port: u16,
-    has_tls: bool,
+/// The gateways that the client can use, with their peer ids. This node's is the first.
+async fn reachable(served: &Served, caller: &Caller, request: &Parts) -> Vec<(String, GatewayUrl)> {
+    // The node itself may know a private address only.
+    let is_known = matches!(caller, Caller::Local) || served.config.gateway_url.is_some();
+    let used = Origin::of(request, served).filter(|_| !is_known);
+    let own = used.map(|used| GatewayUrl::of(&used.authority, used.has_tls)).or_else(|| gateways::own(served));
+    let is_near = is_local(&request.headers) && !is_forwarded(&request.headers);
+    let is_near = is_near && request.uri.authority().is_none_or(is_loopback);
+    let is_trusted = matches!(caller, Caller::Holder(..)) || (is_near && matches!(caller, Caller::Local));
+    let others = gateways::others(served).await.into_iter();
+    let others = others.filter(|other| if other.url.is_loopback() { is_near } else { other.is_open || is_trusted });
+    own.map(|own| (served.peer_id(), own)).into_iter().chain(others.map(|other| (other.peer_id, other.url))).collect()
 }
 
-/// The address that a client from elsewhere used. The node itself may know a private one only.
-fn known_as(served: &Served, uri: &Uri, headers: &HeaderMap) -> Option<KnownAs> {
-    let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    let host: Option<Authority> = text(header::HOST).and_then(|host| host.parse().ok());
-    let host = host.or_else(|| uri.authority().cloned())?;
-    let has_tls = match text(HeaderName::from_static("x-forwarded-proto")) {
-        Some(scheme) => scheme.eq_ignore_ascii_case("https"),
-        None => served.config.tls.is_some(),
-    };
-    let port = host.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
-    Some(KnownAs { host: host.host().trim_start_matches('[').trim_end_matches(']').to_owned(), port, has_tls })
-}
-
-/// The record of this gateway; `None` if the client's filters exclude the gateway.
-fn provider(served: &Served, known_as: Option<KnownAs>, query: &str) -> Option<Value> {
-    let bound = served.config.gateway?;
-    let KnownAs { host, port, has_tls } =
-        known_as.unwrap_or_else(|| KnownAs { host: bound.ip().to_string(), port: bound.port(), has_tls: false });
+/// The record of a gateway; `None` if the client's filters exclude the gateway.
+fn provider(peer_id: &str, url: &GatewayUrl, query: &str) -> Option<Value> {
+    let &GatewayUrl { ref host, port, has_tls } = url;
     let family = match host.parse() {
         Ok(IpAddr::V4(_)) => "ip4",
         Ok(IpAddr::V6(_)) => "ip6",
@@ -121,7 +114,7 @@ fn provider(served: &Served, known_as: Option<KnownAs>, query: &str) -> Option<V
     }
     Some(json!({
         "Schema": "peer",
-        "ID": served.peer_id(),
+        "ID": peer_id,
         "Addrs": [format!("/{family}/{host}/tcp/{port}/{http}")],
         "Protocols": [PROTOCOL],
     }))

@@ -6,9 +6,13 @@ use std::sync::atomic::AtomicU64;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_node::{Identity, Node};
+use blockraft_types::{Incarnation, NodeId};
 use tokio::sync::Mutex;
 
+use crate::active_denylist::ActiveDenylist;
 use crate::denylist::Denylist;
+use crate::gateway_url::GatewayUrl;
+use crate::hosts::Hosts;
 use crate::pinning::filling::Filling;
 use crate::tls::Tls;
 
@@ -24,7 +28,7 @@ pub struct HttpConfig {
     pub release: String,
     /// The most concurrent requests, for RPC and gateway each. Further requests get status 429.
     pub requests_max: usize,
-    /// Blocks and paths without service by the gateway.
+    /// Blocks and paths without service by the gateway, until [`Server::denylist`](crate::Server::denylist) replaces them.
     pub denylist: Denylist,
     /// The certificate for addresses that other machines can reach.
     pub tls: Option<Tls>,
@@ -35,6 +39,12 @@ pub struct HttpConfig {
     pub insecure: bool,
     /// Whether programs on this machine need tokens like all other clients: for a node behind a proxy.
     pub tokens_on_loopback: bool,
+    /// The host names of web sites, and the domains with a subdomain for each root.
+    pub hosts: Hosts,
+    /// Whether web pages of all origins may read the gateway's answers. No further client gets an answer.
+    pub cors: bool,
+    /// The address of the gateway in answers about routing, if clients don't use the bound one.
+    pub gateway_url: Option<GatewayUrl>,
 }
 
 /// What every handler works with.
@@ -42,6 +52,10 @@ pub struct HttpConfig {
 pub(crate) struct Served {
     pub(crate) node: Node,
     pub(crate) config: HttpConfig,
+    /// The list in force. The one in `config` is empty.
+    pub(crate) denylist: ActiveDenylist,
+    /// Whether the gateway's address speaks TLS.
+    pub(crate) has_tls_at_gateway: bool,
     /// Turns for changes of quotas; the calls of one token share one.
     pub(crate) charging: [Mutex<()>; 16],
     /// The pins of the Pinning Service API that this node works on.
@@ -53,7 +67,13 @@ pub(crate) struct Served {
 impl Served {
     /// A libp2p peer id for clients that expect one: the hash of the node's identity, in place of a libp2p key.
     pub(crate) fn peer_id(&self) -> String {
-        let Identity { cluster, node, incarnation, .. } = self.node.status().identity;
+        let Identity { node, incarnation, .. } = self.node.status().identity;
+        self.peer_id_of(node, incarnation)
+    }
+
+    /// The [`peer_id`](Self::peer_id) of any member.
+    pub(crate) fn peer_id_of(&self, node: NodeId, incarnation: Incarnation) -> String {
+        let cluster = self.node.status().identity.cluster;
         Multihash::of(HashCode::Sha2_256, format!("{cluster:?} {node:?} {incarnation:?}").as_bytes()).to_string()
     }
 }
@@ -72,6 +92,9 @@ impl HttpConfig {
             public_reads: false,
             insecure: false,
             tokens_on_loopback: false,
+            hosts: Hosts::default(),
+            cors: false,
+            gateway_url: None,
         }
     }
 }

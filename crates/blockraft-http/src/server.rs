@@ -9,6 +9,7 @@ use blockraft_node::Node;
 use tokio::net::TcpListener;
 
 use crate::access::{Audience, guarded};
+use crate::active_denylist::ActiveDenylist;
 use crate::buffering::Buffers;
 use crate::caller::Reach;
 use crate::connections::Door;
@@ -71,9 +72,12 @@ impl Server {
         }
         // Clients are told of the bound port.
         config.gateway = gateway.as_ref().map(|gateway| gateway.socket.local_addr()).transpose()?;
+        let is_for_others = gateway.as_ref().is_some_and(|gateway| gateway.reach == Reach::Elsewhere);
         Ok(Self {
             served: Arc::new(Served {
                 node,
+                denylist: ActiveDenylist::new(std::mem::take(&mut config.denylist)),
+                has_tls_at_gateway: is_for_others && config.tls.is_some(),
                 config,
                 charging: Default::default(),
                 filling: Default::default(),
@@ -97,6 +101,12 @@ impl Server {
         self.gateway.as_ref()?.socket.local_addr().ok()
     }
 
+    /// The gateway's denylist, which can be replaced while the server runs.
+    #[must_use]
+    pub fn denylist(&self) -> ActiveDenylist {
+        self.served.denylist.clone()
+    }
+
     /// Serves until the node stops.
     pub async fn run(self) {
         let [api, gateway] =
@@ -112,6 +122,7 @@ impl Server {
         let has_api = self.api.is_some();
         tokio::select! {
             _ = pinning::sweep(&self.served.node), if has_api => {}
+            _ = routing::announce(&self.served) => {}
             _ = self.served.node.stopped() => {}
             () = serve(self.api, api) => {}
             () = serve(self.gateway, gateway) => {}
@@ -134,9 +145,9 @@ impl Server {
 
     fn gateway_routes(&self) -> Router {
         let reach = self.gateway.as_ref().map_or(Reach::Loopback, |gateway| gateway.reach);
-        let routes = self.ready(carried(gateway::routes().merge(routing::routes()), &self.served));
-        let guarded = guarded(routes, &self.served, reach, Audience::Readers);
-        if self.served.config.public_reads { cors::readable(guarded) } else { guarded }
+        let routes = gateway::by_host(gateway::routes().merge(routing::routes()), &self.served);
+        let routes = self.ready(carried(routes, &self.served));
+        cors::readable(guarded(routes, &self.served, reach, Audience::Readers), &self.served.config)
     }
 
     /// Gives routes the shared state, and a separate bound on concurrent requests.

@@ -55,7 +55,7 @@ impl PublicBlocks {
 
     /// Why the content at a path isn't served, if so.
     pub(crate) fn denial_of(&self, root: &Cid, names: &[Bytes]) -> Option<Reason> {
-        self.served.config.denylist.of_path(root, names)
+        self.served.denylist.current().of_path(root, names)
     }
 
     /// Why the bytes inside an identity CID aren't served, if so. No read of a block would tell.
@@ -64,7 +64,7 @@ impl PublicBlocks {
     }
 
     fn check(&self, names: &[Multihash]) -> Result<(), AccessError> {
-        let denied = &self.served.config.denylist;
+        let denied = self.served.denylist.current();
         let denied = names.iter().find_map(|name| Some(DeniedBlock { name: *name, reason: denied.of_block(name)? }));
         denied.map_or(Ok(()), |denied| Err(AccessError::new("reading a block for a client", denied)))
     }

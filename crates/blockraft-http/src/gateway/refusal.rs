@@ -16,11 +16,18 @@ use crate::gateway::public_blocks::DeniedBlock;
 pub(crate) struct Refusal {
     pub(crate) status: StatusCode,
     pub(crate) text: String,
+    /// Whether the cluster lacks a block. The content may exist all the same.
+    lacks_block: bool,
 }
 
 impl Refusal {
     pub(crate) fn new(status: StatusCode, text: impl Into<String>) -> Self {
-        Self { status, text: text.into() }
+        Self { status, text: text.into(), lacks_block: false }
+    }
+
+    /// Whether the content has no such path.
+    pub(crate) fn is_about_a_name(&self) -> bool {
+        self.status == StatusCode::NOT_FOUND && !self.lacks_block
     }
 
     /// A refusal of content on the denylist.
@@ -43,7 +50,7 @@ impl Refusal {
             let _written = write!(text, ": {error}");
             cause = error.source();
         }
-        Self { status, text }
+        Self::new(status, text)
     }
 }
 
@@ -74,7 +81,7 @@ impl From<FetchError> for Refusal {
     fn from(error: FetchError) -> Self {
         match error {
             FetchError::Access(error) => error.into(),
-            error => Self::of(StatusCode::NOT_FOUND, &error),
+            error => Self { lacks_block: true, ..Self::of(StatusCode::NOT_FOUND, &error) },
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_blocks::MemoryStore;
 use blockraft_catalog::MemoryTable;
 use blockraft_log::MemoryDisk;
-use blockraft_node::{Identity, NodeConfig, Parts};
+use blockraft_node::{Identity, Node, NodeConfig, Parts};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
@@ -30,6 +30,11 @@ impl Machine {
 
     /// Starts one of three members with a server.
     pub(crate) async fn start(&self, network: &Network, boot: u64) -> Site {
+        Site::of_node(self.node(network, boot).await).await
+    }
+
+    /// Starts one of three members.
+    pub(crate) async fn node(&self, network: &Network, boot: u64) -> Node {
         let ((node, incarnation), boot) = (Self::member(self.id), BootNonce(boot));
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
@@ -44,6 +49,6 @@ impl Machine {
             table: self.table.clone(),
         };
         let config = NodeConfig::new(identity, Membership::of_voters([1, 2, 3].map(Self::member)));
-        Site::of_node(blockraft_node::start(config, parts).await.unwrap()).await
+        blockraft_node::start(config, parts).await.unwrap()
     }
 }

@@ -1,9 +1,19 @@
 //! Where clients are told to find blocks.
 
-use blockraft_blocks::Codec;
-use serde_json::Value;
+use std::net::SocketAddr;
+use std::time::Duration;
 
+use blockraft_blocks::Codec;
+use blockraft_node::{Consistency, Node};
+use blockraft_transport::Network;
+use blockraft_types::NodeId;
+use serde_json::Value;
+use tokio::time::timeout;
+
+use crate::tests::client::ask;
+use crate::tests::machine::Machine;
 use crate::tests::site::Site;
+use crate::{GatewayUrl, HttpConfig, Server};
 
 #[tokio::test]
 async fn clients_find_the_gateway_for_blocks_that_are_here() {
@@ -40,4 +50,83 @@ async fn clients_find_the_gateway_for_blocks_that_are_here() {
     let got = site.get(&target, &[]).await;
     assert_eq!((got.status, got.text()), (200, r#"{"Providers":[]}"#));
     assert_eq!(site.get("/routing/v1/providers/nonsense", &[]).await.status, 400);
+}
+
+/// The addresses in an answer about the empty block, in order.
+async fn named(gateway: SocketAddr, headers: &[&str]) -> Vec<String> {
+    let answer = ask(gateway, "GET", "/routing/v1/providers/bafkqaaa", headers).await;
+    let found: Value = serde_json::from_str(answer.text()).unwrap();
+    let providers = found["Providers"].as_array().unwrap();
+    providers.iter().map(|provider| provider["Addrs"][0].as_str().unwrap().to_owned()).collect()
+}
+
+async fn until_named(gateway: SocketAddr, headers: &[&str], expected: &[&str]) {
+    let waited = timeout(Duration::from_secs(30), async { while named(gateway, headers).await != expected {} }).await;
+    assert!(waited.is_ok(), "{:?} is not {expected:?}", named(gateway, headers).await);
+}
+
+/// Starts a server that ends with the returned set.
+async fn serve(node: &Node, url: Option<&str>, is_open: bool) -> (SocketAddr, tokio::task::JoinSet<()>) {
+    let mut config = HttpConfig::new("1.2.3");
+    config.gateway = Some(SocketAddr::from(([127, 0, 0, 1], 0)));
+    (config.gateway_url, config.public_reads) = (url.map(|url| url.parse().unwrap()), is_open);
+    let server = Server::bind(node.clone(), config).await.unwrap();
+    (server.gateway_address().unwrap(), [server.run()].into_iter().collect())
+}
+
+#[tokio::test]
+async fn every_members_gateway_is_named_to_clients_that_can_use_it() {
+    let (network, [one, two, three]) = (Network::new(), [1, 2, 3].map(Machine::new));
+    let [one, two, three] = [one.node(&network, 1).await, two.node(&network, 1).await, three.node(&network, 1).await];
+    let (first, _first) = serve(&one, None, true).await;
+    let (second, _second) = serve(&two, Some("https://two.example"), true).await;
+    let (_, mut third) = serve(&three, Some("http://[2001:db8::3]:81"), false).await;
+    let own = format!("/ip4/127.0.0.1/tcp/{}/http", first.port());
+    let (public, closed) = ("/dns/two.example/tcp/443/tls/http", "/ip6/2001:db8::3/tcp/81/http");
+    until_named(first, &[], &[&own, public, closed]).await;
+    until_named(second, &[], &[public, &own, closed]).await;
+    // A stranger on another machine reaches no loopback address, and has no token.
+    let stranger = ["Host: one.example", "X-Forwarded-For: 192.0.2.1"];
+    assert_eq!(named(first, &stranger).await, ["/dns/one.example/tcp/80/http", public]);
+    assert_eq!(named(second, &stranger).await, [public]);
+
+    // A gateway that is switched off is withdrawn, and a new address replaces the old one.
+    third.shutdown().await;
+    third.spawn(Server::bind(three.clone(), HttpConfig::new("1.2.3")).await.unwrap().run());
+    until_named(first, &[], &[&own, public]).await;
+    third.shutdown().await;
+    let _third = serve(&three, Some("https://three.example:8443"), true).await;
+    until_named(first, &[], &[&own, public, "/dns/three.example/tcp/8443/tls/http"]).await;
+
+    one.remove_member(NodeId(3)).await.unwrap();
+    until_named(first, &[], &[&own, public]).await;
+    let records = one.references(String::new(), None, 10, Consistency::Linearizable).await.unwrap().value.references;
+    assert_eq!(records.len(), 3);
+    for (name, record) in records {
+        assert!(name.as_str().starts_with("blockraft/"), "listings leave out only these");
+        assert!(record.history.is_empty(), "an unchanged address is written once");
+    }
+}
+
+#[test]
+fn the_url_of_a_gateway_has_a_scheme_a_host_and_no_more() {
+    let longest = format!("https://{}:65535", "a".repeat(120));
+    for sound in ["https://a.example", "http://192.0.2.1:8080/", "HTTP://[::1]", &longest] {
+        let url: GatewayUrl = sound.parse().unwrap();
+        assert!(blockraft_catalog::Target::of_record(&(url, true)).is_ok(), "{sound} fits into a record");
+    }
+    let long = format!("https://{}", "a".repeat(121));
+    for wrong in [
+        "",
+        "a.example",
+        "ftp://a",
+        "http://a/ipfs",
+        "http://a?b",
+        "http://u@a",
+        "http://a:99999",
+        "http://0.0.0.0",
+        &long,
+    ] {
+        assert!(wrong.parse::<GatewayUrl>().is_err(), "{wrong}");
+    }
 }

@@ -18,13 +18,14 @@ use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
 use crate::caller::Reach;
 use crate::tests::client::{Answer, ask};
-use crate::{HttpConfig, NodeAccess, Server};
+use crate::{ActiveDenylist, HttpConfig, NodeAccess, Server};
 
 /// A node in memory with a server.
 pub(crate) struct Site {
     pub(crate) access: NodeAccess,
     pub(crate) gateway: SocketAddr,
     pub(crate) api: SocketAddr,
+    pub(crate) denylist: ActiveDenylist,
 }
 
 impl Site {
@@ -47,13 +48,14 @@ impl Site {
         Self::serve(node, Reach::Loopback, HttpConfig::new("1.2.3")).await
     }
 
-    async fn serve(node: Node, reach: Reach, mut config: HttpConfig) -> Self {
+    pub(crate) async fn serve(node: Node, reach: Reach, mut config: HttpConfig) -> Self {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
         (config.api, config.gateway) = (Some(loopback), Some(loopback));
         let server = Server::bind_as(node.clone(), config, |_| reach).await.unwrap();
         let (api, gateway) = (server.api_address().unwrap(), server.gateway_address().unwrap());
+        let denylist = server.denylist();
         tokio::spawn(server.run());
-        Self { access: NodeAccess { node, consistency: Consistency::default() }, gateway, api }
+        Self { access: NodeAccess { node, consistency: Consistency::default() }, gateway, api, denylist }
     }
 
     pub(crate) async fn get(&self, target: &str, headers: &[&str]) -> Answer {
@@ -81,6 +83,27 @@ impl Site {
         let built = directory.finish().unwrap();
         self.put(built.blocks.iter().map(|named| named.block.clone()).collect()).await;
         built.into_entry("")
+    }
+
+    /// Adds a folder with files and their texts. A name may have one folder in front.
+    pub(crate) async fn add_folder(&self, files: &[(&str, &str)]) -> Cid {
+        let mut entries = Vec::new();
+        for (path, text) in files {
+            let file = add(&self.access, text.as_bytes(), Profile::KUBO_CID_V1, &|_| {}).await.unwrap();
+            let (name, entry) = match path.split_once('/') {
+                Some((folder, name)) => {
+                    (folder, self.add_directory(SMALL, vec![file.into_entry(name.to_owned())]).await)
+                }
+                None => (*path, file.into_entry("")),
+            };
+            entries.push(Entry { name: name.to_owned().into(), ..entry });
+        }
+        self.add_directory(SMALL, entries).await.cid
+    }
+
+    /// Asks the subdomain of a root.
+    pub(crate) async fn visit(&self, root: &Cid, target: &str, headers: &[&str]) -> Answer {
+        self.get(target, &[&[format!("Host: {root}.ipfs.localhost:8080").as_str()], headers].concat()).await
     }
 
     pub(crate) async fn add_block(&self, codec: Codec, bytes: impl Into<Vec<u8>>) -> Cid {

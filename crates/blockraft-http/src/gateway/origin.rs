@@ -1,0 +1,110 @@
+//! The origin that a client asked for, and the redirects to other origins.
+
+use axum::http::request::Parts;
+use axum::http::uri::Authority;
+use axum::http::{HeaderName, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use blockraft_blocks::Cid;
+use blockraft_blocks::cid::CidVersion;
+use multibase::Base;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
+use crate::gateway::query::Query;
+use crate::gateway::refusal::Refusal;
+use crate::hosts::LABEL_BYTES_MAX;
+use crate::served::Served;
+
+/// Scheme, host and port, as the client wrote them in front of any proxy.
+#[derive(Clone, Debug)]
+pub(crate) struct Origin {
+    pub(crate) authority: Authority,
+    pub(crate) has_tls: bool,
+}
+
+impl Origin {
+    /// `None` for a request without a sound host.
+    pub(crate) fn of(request: &Parts, served: &Served) -> Option<Self> {
+        // Each proxy of a chain appends a value.
+        let first = |name| Some(request.headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
+        let authority = match first(FORWARDED_HOST).or_else(|| first(header::HOST)) {
+            Some(host) => host.parse().ok().filter(|_| !host.contains('@'))?,
+            None => request.uri.authority()?.clone(),
+        };
+        let has_tls = match first(FORWARDED_PROTO) {
+            Some(scheme) => scheme.eq_ignore_ascii_case("https"),
+            None => served.has_tls_at_gateway,
+        };
+        Some(Self { authority, has_tls })
+    }
+
+    /// The redirect from `/ipfs/CID/…` on this domain to the root's subdomain; `None` for a path without a root.
+    pub(crate) fn redirect_from_path(&self, uri: &Uri) -> Option<Result<Response, Refusal>> {
+        let below = uri.path().strip_prefix("/ipfs/")?;
+        let (root, path) = below.split_once('/').unwrap_or((below, ""));
+        Some(self.redirect(&root.parse().ok()?, &format!("ipfs.{}", self.authority), path, uri.query()))
+    }
+
+    /// The redirect from this subdomain to the one with the usual spelling of the root.
+    pub(crate) fn redirect_from_subdomain(&self, root: &Cid, uri: &Uri) -> Result<Response, Refusal> {
+        let parent = self.authority.as_str().split_once('.').unwrap_or_default().1;
+        self.redirect(root, parent, uri.path().trim_start_matches('/'), uri.query())
+    }
+
+    fn redirect(&self, root: &Cid, parent: &str, path: &str, query: Option<&str>) -> Result<Response, Refusal> {
+        let scheme = if self.has_tls { "https" } else { "http" };
+        let query = query.map(|query| format!("?{query}")).unwrap_or_default();
+        Ok(redirect(StatusCode::MOVED_PERMANENTLY, &format!("{scheme}://{}.{parent}/{path}{query}", label(root)?)))
+    }
+}
+
+/// The root in the first label of a subdomain.
+pub(crate) fn root_of(label: &str) -> Result<Cid, Refusal> {
+    let root = label.parse().or_else(|_| label.to_ascii_lowercase().parse());
+    root.map_err(|error| {
+        let text = format!("the subdomain {label:?} is no CID: {error}; use a CIDv1 in base32");
+        Refusal::new(StatusCode::BAD_REQUEST, text)
+    })
+}
+
+/// A spelling of the root that fits into a host name, and survives a change to lower case.
+fn label(root: &Cid) -> Result<String, Refusal> {
+    let bytes = match (root.version(), root.multihash()) {
+        (CidVersion::V0, Some(multihash)) => Cid::v1(root.codec(), *multihash).to_bytes(),
+        (CidVersion::V0 | CidVersion::V1, _) => root.to_bytes(),
+    };
+    let mut labels = [Base::Base32Lower, Base::Base36Lower].into_iter().map(|base| multibase::encode(base, &bytes));
+    labels.find(|label| label.len() <= LABEL_BYTES_MAX).ok_or_else(|| {
+        let text = format!(
+            "{root} exceeds the DNS label length limit of {LABEL_BYTES_MAX}; ask for /ipfs/CID at a host without subdomains"
+        );
+        Refusal::new(StatusCode::BAD_REQUEST, text)
+    })
+}
+
+/// The redirect from `/ipfs/?uri=ipfs://…`, where browsers send such addresses; `None` for other requests.
+pub(crate) fn redirect_from_uri(uri: &Uri) -> Option<Result<Response, Refusal>> {
+    // Behind a root, the parameter belongs to the page.
+    if !matches!(uri.path().trim_end_matches('/'), "" | "/ipfs" | "/ipns") {
+        return None;
+    }
+    let query = Query::parse(uri.query()?);
+    let address = query.get("uri")?.split('#').next()?;
+    let parts = address.split_once("://").map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest));
+    Some(match parts {
+        Some((scheme, rest)) if scheme == "ipfs" || scheme == "ipns" => {
+            Ok(redirect(StatusCode::MOVED_PERMANENTLY, &format!("/{scheme}/{rest}")))
+        }
+        Some(_) | None => Err(Refusal::new(StatusCode::BAD_REQUEST, "uri has to begin with ipfs:// or ipns://")),
+    })
+}
+
+/// An answer that leads to `location`.
+pub(crate) fn redirect(status: StatusCode, location: &str) -> Response {
+    (status, [(header::LOCATION, utf8_percent_encode(location, OUTSIDE_ADDRESSES).to_string())]).into_response()
+}
+
+pub(crate) const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
+const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+
+/// Browsers take a backslash for a slash.
+const OUTSIDE_ADDRESSES: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\');

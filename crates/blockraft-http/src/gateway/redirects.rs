@@ -1,0 +1,176 @@
+//! The rules of a `_redirects` file: <https://specs.ipfs.tech/http-gateways/web-redirects-file/>.
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
+use thiserror::Error;
+
+/// The rules of a file, in order.
+#[derive(Debug)]
+pub(crate) struct Redirects<'a>(Vec<Rule<'a>>);
+
+/// What a rule makes of a path.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Destination {
+    /// A path or a URL, with percent-encoded names in place of the placeholders.
+    pub(crate) to: String,
+    pub(crate) status: StatusCode,
+}
+
+/// A line that can't be used.
+#[derive(Debug, PartialEq, Eq, Error)]
+#[error("line {line}: {advice}")]
+pub(crate) struct BadRule {
+    line: usize,
+    advice: &'static str,
+}
+
+#[derive(Debug)]
+struct Rule<'a> {
+    line: usize,
+    from: Vec<Segment<'a>>,
+    /// The text between the last slash and an asterisk at the end.
+    splat: Option<Vec<u8>>,
+    to: &'a str,
+    status: StatusCode,
+}
+
+#[derive(Debug)]
+enum Segment<'a> {
+    Name(Vec<u8>),
+    Placeholder(&'a str),
+}
+
+impl<'a> Redirects<'a> {
+    pub(crate) fn parse(text: &'a str) -> Result<Self, BadRule> {
+        let lines = (1..).zip(text.lines().map(|text| text.trim_start_matches('\u{feff}').trim()));
+        let rules = lines.filter(|(_, text)| !text.is_empty() && !text.starts_with('#'));
+        let rules = rules.map(|(line, text)| Rule::parse(line, text).map_err(|advice| BadRule { line, advice }));
+        rules.collect::<Result<_, _>>().map(Self)
+    }
+
+    /// The destination by the first rule that matches the path.
+    pub(crate) fn apply(&self, names: &[Bytes]) -> Result<Option<Destination>, BadRule> {
+        let found = self.0.iter().find_map(|rule| Some((rule, rule.values(names)?)));
+        found.map(|(rule, values)| rule.fill(&values).map_err(|advice| BadRule { line: rule.line, advice })).transpose()
+    }
+}
+
+impl<'a> Rule<'a> {
+    fn parse(line: usize, text: &'a str) -> Result<Self, &'static str> {
+        let (from, to, status) = match *text.split_whitespace().collect::<Vec<_>>() {
+            [from, to] => (from, to, "301"),
+            [from, to, status] => (from, to, status),
+            _ => return Err("write FROM TO STATUS or FROM TO, with %20 for a space in a path"),
+        };
+        if status.ends_with('!') {
+            return Err("rules can't be forced: remove the ! behind the status");
+        }
+        let status = status.parse().ok().filter(|status: &StatusCode| STATUSES.contains(&status.as_u16()));
+        let status = status.ok_or("the status has to be 200, 301, 302, 303, 307, 308, 404, 410 or 451")?;
+        if !from.starts_with('/') {
+            return Err("FROM has to begin with a slash");
+        }
+        let scheme = to.split_once("://").unwrap_or_default().0;
+        if !to.starts_with('/') && !SCHEMES.iter().any(|known| known.eq_ignore_ascii_case(scheme)) {
+            return Err("TO has to begin with a slash, http://, https://, ipfs:// or ipns://");
+        }
+        if from.strip_suffix('*').unwrap_or(from).contains('*') {
+            return Err("FROM may have one asterisk, at the end");
+        }
+        let (from, splat) = match from.strip_suffix('*').and_then(|from| from.rsplit_once('/')) {
+            Some((from, beginning)) => (from, Some(percent_decode_str(beginning).collect())),
+            None => (from, None),
+        };
+        let names = from.split('/').filter(|name| !name.is_empty());
+        let mut placeholders: Vec<&str> = names.clone().filter_map(placeholder).collect();
+        placeholders.extend(splat.is_some().then_some(SPLAT));
+        placeholders.sort_unstable();
+        if PLACEHOLDERS_MAX < placeholders.len() || !placeholders.is_sorted_by(|one, next| one < next) {
+            return Err("FROM may have 64 placeholders, each with a name of its own");
+        }
+        let segment = |name: &'a str| {
+            placeholder(name).map_or_else(|| Segment::Name(percent_decode_str(name).collect()), Segment::Placeholder)
+        };
+        Ok(Self { line, from: names.map(segment).collect(), splat, to, status })
+    }
+
+    /// The placeholders with their values, if the rule matches.
+    fn values(&self, names: &[Bytes]) -> Option<Vec<(&'a str, Vec<u8>)>> {
+        let (front, rest) = names.split_at_checked(self.from.len())?;
+        let mut values = Vec::new();
+        for (segment, name) in self.from.iter().zip(front) {
+            match segment {
+                Segment::Name(expected) if expected == name => {}
+                Segment::Name(_) => return None,
+                Segment::Placeholder(placeholder) => values.push((*placeholder, name.to_vec())),
+            }
+        }
+        match (&self.splat, rest.first()) {
+            (None, None) => {}
+            (Some(beginning), Some(next)) if next.starts_with(beginning) => {
+                values.push((SPLAT, rest.join(b"/".as_slice()).split_off(beginning.len())));
+            }
+            _ => return None,
+        }
+        Some(values)
+    }
+
+    fn fill(&self, values: &[(&str, Vec<u8>)]) -> Result<Destination, &'static str> {
+        if !self.status.is_redirection() && !self.to.starts_with('/') {
+            return Err("the gateway is no proxy: a URL needs a status from 301 to 308");
+        }
+        let (mut to, mut rest, mut is_query) = (String::new(), self.to, false);
+        while let Some((text, behind)) = rest.split_once(':') {
+            to += text;
+            is_query |= text.contains('?');
+            let found = values.iter().filter_map(|(name, value)| Some((behind.strip_prefix(name)?, value)));
+            // The longest name counts: `:id` is a part of `:id2`.
+            if let Some((behind, value)) = found.min_by_key(|(behind, _)| behind.len()) {
+                to.extend(percent_encode(value, if is_query { OUTSIDE_QUERIES } else { OUTSIDE_PATHS }));
+                rest = behind;
+            } else {
+                to.push(':');
+                rest = behind;
+            }
+            if DESTINATION_BYTES_MAX < to.len() {
+                return Err("TO becomes too long with this path");
+            }
+        }
+        to += rest;
+        if to.starts_with("//") && !self.to.starts_with("//") {
+            // The client's path must not choose another host.
+            to = format!("/{}", to.trim_start_matches('/'));
+        }
+        Ok(Destination { to, status: self.status })
+    }
+}
+
+impl Destination {
+    /// The address for a redirect: with the parameters of the request too, all in the order of their names.
+    pub(crate) fn location(&self, query: Option<&str>) -> String {
+        let Some(query) = query.filter(|query| !query.is_empty()) else { return self.to.clone() };
+        let (address, fragment) = self.to.split_at(self.to.find('#').unwrap_or(self.to.len()));
+        let (path, own) = address.split_once('?').unwrap_or((address, ""));
+        let mut parameters: Vec<&str> =
+            own.split('&').chain(query.split('&')).filter(|text| !text.is_empty()).collect();
+        parameters.sort_by_key(|parameter| parameter.split('=').next());
+        format!("{path}?{}{fragment}", parameters.join("&"))
+    }
+}
+
+fn placeholder(name: &str) -> Option<&str> {
+    name.strip_prefix(':').filter(|name| !name.is_empty())
+}
+
+const STATUSES: [u16; 9] = [200, 301, 302, 303, 307, 308, 404, 410, 451];
+const SCHEMES: [&str; 4] = ["http", "https", "ipfs", "ipns"];
+
+/// The placeholder for the text in place of the asterisk.
+const SPLAT: &str = "splat";
+
+const PLACEHOLDERS_MAX: usize = 64;
+const DESTINATION_BYTES_MAX: usize = 64 << 10;
+
+const OUTSIDE_QUERIES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
+const OUTSIDE_PATHS: &AsciiSet = &OUTSIDE_QUERIES.remove(b'+').remove(b',').remove(b'=').remove(b'@').remove(b':');

@@ -1,0 +1,38 @@
+//! Web sites whose root is the target of a reference, and so can change.
+
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use blockraft_blocks::Cid;
+use blockraft_catalog::Label;
+use blockraft_files::AccessError;
+use blockraft_node::{Consistency, Node};
+
+use crate::gateway::refusal::Refusal;
+
+/// The current root. A node without a leader takes the last one that it knows; only absence needs a leader.
+pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, Refusal> {
+    let read = async |consistency| {
+        let reference = node.reference(name.clone(), consistency).await;
+        let reference = reference.map_err(|source| AccessError::new("reading the site's reference", source))?;
+        Ok::<_, Refusal>(reference.value.map(|reference| reference.target.0))
+    };
+    if node.current_leader().is_none()
+        && let Some(root) = read(Consistency::Local).await?
+    {
+        return Ok(root);
+    }
+    read(Consistency::Linearizable).await?.ok_or_else(|| {
+        let text = format!("this site has no content yet: blockraft add FOLDER --ref {:?}", name.as_str());
+        Refusal::new(StatusCode::NOT_FOUND, text)
+    })
+}
+
+/// Lets only the `ETag` decide whether a client has the content. After a rollback, the new file is the older one.
+pub(crate) fn ignore_dates(request: &mut HeaderMap) {
+    request.remove(header::IF_MODIFIED_SINCE);
+}
+
+/// Makes caches ask before each use. They would keep redirects and refusals too.
+pub(crate) fn revalidate(answer: &mut HeaderMap) {
+    answer.remove(header::LAST_MODIFIED);
+    answer.insert(header::CACHE_CONTROL, HeaderValue::from_static("public, no-cache"));
+}

@@ -1,0 +1,63 @@
+//! The address under which clients reach a gateway.
+
+use std::net::IpAddr;
+use std::str::FromStr;
+
+use axum::http::Uri;
+use axum::http::uri::Authority;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+/// Scheme, host and port of a gateway, such as `https://one.example.org`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GatewayUrl {
+    /// A name, or an IP address without brackets.
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    pub(crate) has_tls: bool,
+}
+
+/// Text that isn't the URL of a gateway.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error(
+    "{text:?} is no URL of a gateway: write https://HOST or http://HOST:PORT, without a path, with a host of at most {HOST_BYTES_MAX} bytes"
+)]
+pub struct ParseGatewayUrlError {
+    text: String,
+}
+
+impl GatewayUrl {
+    pub(crate) fn of(authority: &Authority, has_tls: bool) -> Self {
+        let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
+        Self { host, port: authority.port_u16().unwrap_or(if has_tls { 443 } else { 80 }), has_tls }
+    }
+
+    pub(crate) fn address(&self) -> Option<IpAddr> {
+        self.host.parse().ok()
+    }
+
+    pub(crate) fn is_loopback(&self) -> bool {
+        self.host.eq_ignore_ascii_case("localhost") || self.address().is_some_and(|address| address.is_loopback())
+    }
+}
+
+impl FromStr for GatewayUrl {
+    type Err = ParseGatewayUrlError;
+
+    fn from_str(text: &str) -> Result<Self, ParseGatewayUrlError> {
+        let read = || {
+            let uri: Uri = text.parse().ok()?;
+            let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
+            let has_sound_port = authority.port_u16().map_or(authority.as_str() == authority.host(), |port| port != 0);
+            let is_bare = uri.path() == "/" && !text.contains(['?', '#', '@', '*']);
+            let url = Self::of(authority, scheme == "https");
+            let has_sound_host = (1..=HOST_BYTES_MAX).contains(&url.host.len())
+                && !url.address().is_some_and(|address| address.is_unspecified());
+            (matches!(scheme, "http" | "https") && has_sound_host && has_sound_port && is_bare).then_some(url)
+        };
+        read().ok_or_else(|| ParseGatewayUrlError { text: text.to_owned() })
+    }
+}
+
+/// The longest host that fits into the target of a reference, beside the rest of a gateway's record.
+const HOST_BYTES_MAX: usize = 120;

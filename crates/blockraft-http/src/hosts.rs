@@ -1,0 +1,132 @@
+//! Host names under which the gateway gives content an origin of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_catalog::Label;
+use thiserror::Error;
+
+/// The domains with a subdomain for each root, and the web sites. `CID.ipfs.localhost` needs no entry.
+///
+/// ```
+/// use blockraft_http::HttpConfig;
+///
+/// let mut config = HttpConfig::new("0.7.0");
+/// config.hosts.add_domain("gateway.example")?;
+/// config.hosts.add_site("www.example.org", "www")?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Hosts {
+    domains: BTreeSet<String>,
+    sites: BTreeMap<String, Label>,
+}
+
+/// Why a host can't be added.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum AddHostError {
+    /// The text is no host name.
+    #[error(
+        "{host:?} is no host name: write a name such as \"example.org\", in ASCII, without scheme, port, path or *, and no IP address"
+    )]
+    Name {
+        /// The text.
+        host: String,
+    },
+    /// The host would have two meanings.
+    #[error("{host:?} can't be a site and also another site, a domain for subdomains, or such a subdomain")]
+    Taken {
+        /// The host name.
+        host: String,
+    },
+    /// The reference can't be a site.
+    #[error("{reference:?} can't be a site: a reference's name has 1 to 255 bytes, and doesn't begin with {RESERVED}")]
+    Reference {
+        /// The name of the reference.
+        reference: String,
+    },
+}
+
+/// What a host name stands for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Host<'a> {
+    /// A domain whose paths lead to subdomains.
+    Domain,
+    /// `ROOT.ipfs.DOMAIN`, with the root in the client's spelling.
+    Subdomain { root: &'a str },
+    /// `NAME.ipns.DOMAIN`.
+    Mutable,
+    /// A web site, with the name of its reference.
+    Site(&'a Label),
+}
+
+impl Hosts {
+    /// Serves each root under `CID.ipfs.DOMAIN`, and redirects `DOMAIN/ipfs/CID` there.
+    ///
+    /// # Errors
+    ///
+    /// The text is no host name, or a site has the name or one of the subdomains.
+    pub fn add_domain(&mut self, domain: &str) -> Result<(), AddHostError> {
+        let domain = checked(domain)?;
+        if let Some(site) = self.sites.keys().find(|site| **site == domain || subdomain(site, &domain).is_some()) {
+            return Err(AddHostError::Taken { host: site.clone() });
+        }
+        self.domains.insert(domain);
+        Ok(())
+    }
+
+    /// Serves the current target of a reference under a host name.
+    ///
+    /// # Errors
+    ///
+    /// The text is no host name, the name has a meaning already, or the reference is one of the program's own.
+    pub fn add_site(&mut self, host: &str, reference: &str) -> Result<(), AddHostError> {
+        let host = checked(host)?;
+        let label = Label::new(reference).ok().filter(|_| !reference.is_empty() && !reference.starts_with(RESERVED));
+        let label = label.ok_or_else(|| AddHostError::Reference { reference: reference.to_owned() })?;
+        if self.find(&host).is_some() {
+            return Err(AddHostError::Taken { host });
+        }
+        self.sites.insert(host, label);
+        Ok(())
+    }
+
+    /// The meaning of a host name without a port; `None` for a name of the path gateway.
+    pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<Host<'a>> {
+        let name = name.strip_suffix('.').unwrap_or(name);
+        let lower = name.to_ascii_lowercase();
+        if let Some(reference) = self.sites.get(&lower) {
+            return Some(Host::Site(reference));
+        }
+        if self.domains.contains(&lower) {
+            return Some(Host::Domain);
+        }
+        self.domains.iter().map(String::as_str).chain(["localhost"]).find_map(|domain| subdomain(name, domain))
+    }
+}
+
+fn subdomain<'a>(name: &'a str, domain: &str) -> Option<Host<'a>> {
+    let (root, rest) = name.split_once('.')?;
+    let (namespace, _) = rest.split_once('.').filter(|(_, rest)| rest.eq_ignore_ascii_case(domain))?;
+    if namespace.eq_ignore_ascii_case("ipfs") {
+        return Some(Host::Subdomain { root });
+    }
+    namespace.eq_ignore_ascii_case("ipns").then_some(Host::Mutable)
+}
+
+/// The name in lower case, without a dot at the end.
+fn checked(host: &str) -> Result<String, AddHostError> {
+    let name = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
+    let is_label = |label: &str| {
+        (1..=LABEL_BYTES_MAX).contains(&label.len())
+            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+    };
+    let is_address = name.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    if name.split('.').all(is_label) && !is_address { Ok(name) } else { Err(AddHostError::Name { host: host.into() }) }
+}
+
+/// The longest part of a name in the DNS.
+pub(crate) const LABEL_BYTES_MAX: usize = 63;
+
+/// The beginning of the program's own references, such as those with tokens.
+const RESERVED: &str = "blockraft/";

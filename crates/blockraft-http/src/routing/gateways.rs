@@ -1,0 +1,98 @@
+//! The gateways of the members. Each member records its own in a reference, so that every replica knows all.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use axum::http::uri::Authority;
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::Consistency;
+use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
+use tracing::debug;
+
+use crate::gateway_url::GatewayUrl;
+use crate::served::Served;
+
+/// The gateway of another member.
+#[derive(Debug)]
+pub(crate) struct MemberGateway {
+    pub(crate) peer_id: String,
+    pub(crate) url: GatewayUrl,
+    /// Whether clients on other machines can read without a token.
+    pub(crate) is_open: bool,
+}
+
+/// The stored form. The host may be an unspecified address.
+#[derive(Debug, Serialize, Deserialize)]
+struct Record {
+    url: GatewayUrl,
+    is_open: bool,
+}
+
+/// The address of this node's gateway, as far as the configuration tells.
+pub(crate) fn own(served: &Served) -> Option<GatewayUrl> {
+    let (config, has_tls) = (&served.config, served.has_tls_at_gateway);
+    let bound = config.gateway?;
+    config
+        .gateway_url
+        .clone()
+        .or_else(|| Some(GatewayUrl { host: bound.ip().to_string(), port: bound.port(), has_tls }))
+}
+
+/// The gateways of the other members that this machine can reach, as far as this replica knows.
+pub(crate) async fn others(served: &Served) -> Vec<MemberGateway> {
+    let membership = served.node.memberships().borrow().membership.clone();
+    let (own, mut gateways) = (served.peer_id(), Vec::new());
+    for (node, incarnation) in membership.members() {
+        let peer_id = served.peer_id_of(node, incarnation);
+        let Ok(reference) = served.node.reference(label(&peer_id), Consistency::Local).await else { continue };
+        let record = reference.value.and_then(|reference| reference.target.record().ok());
+        let Some(Record { mut url, is_open }) = record.filter(|_| peer_id != own) else { continue };
+        let member = membership.addresses.get(&node).and_then(|address| address.parse::<Authority>().ok());
+        let member = member.map(|member| GatewayUrl::of(&member, url.has_tls));
+        // Members without addresses share a process.
+        let is_on_this_machine = member.as_ref().is_none_or(GatewayUrl::is_loopback);
+        if url.address().is_some_and(|address| address.is_unspecified()) {
+            let Some(member) = member else { continue };
+            url.host = member.host;
+        }
+        if is_on_this_machine || !url.is_loopback() {
+            gateways.push(MemberGateway { peer_id, url, is_open });
+        }
+    }
+    gateways
+}
+
+/// Keeps this node's record true. Nothing is written while the record is right, or while the node is the only member.
+pub(crate) async fn announce(served: &Served) -> Infallible {
+    let (node, config) = (&served.node, &served.config);
+    let record = own(served).map(|url| Record { url, is_open: config.public_reads || config.insecure });
+    let target = record.and_then(|record| Target::of_record(&record).ok());
+    let name = label(&served.peer_id());
+    let (mut memberships, mut roles) = (node.memberships(), node.roles());
+    loop {
+        // Both waits fail only on a node that has stopped.
+        let _stopped = memberships.wait_for(|in_force| 1 < in_force.membership.members().count()).await.is_err();
+        let _stopped = roles.wait_for(|role| role.leader.is_some()).await.is_err();
+        // If the replica is behind, the change is refused, or a later look finds the difference.
+        if let Ok(known) = node.reference(name.clone(), Consistency::Local).await {
+            let expected = known.value.map(|reference| reference.target);
+            let change = ReferenceChange { name: name.clone(), expected, target: target.clone() };
+            // With a member of the first release, there are no references yet.
+            if change.expected != change.target
+                && let Err(error) = node.change_reference(change).await
+            {
+                debug!(%error, "gateway_not_recorded");
+            }
+        }
+        sleep(LOOK_PAUSE).await;
+    }
+}
+
+/// The peer id differs in a restored cluster, whose nodes have other gateways.
+fn label(peer_id: &str) -> Label {
+    Label::new(format!("blockraft/gateway/{peer_id}")).expect("a peer id is much shorter than a label may be")
+}
+
+/// The pause between two looks at the record.
+const LOOK_PAUSE: Duration = Duration::from_secs(3);

@@ -1,0 +1,101 @@
+//! Host names that stand for references.
+
+use std::time::Duration;
+
+use blockraft_blocks::{Cid, Codec};
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_transport::Network;
+use tokio::time::timeout;
+
+use crate::caller::Reach;
+use crate::tests::machine::Machine;
+use crate::tests::secure::token;
+use crate::tests::site::Site;
+use crate::{HttpConfig, Scope};
+
+fn config() -> HttpConfig {
+    let mut config = HttpConfig::new("1.2.3");
+    config.hosts.add_site("www.example.org", "www").unwrap();
+    config
+}
+
+async fn deploy(site: &Site, before: Option<&Cid>, root: &Cid) {
+    let (expected, target) = (before.cloned().map(Target), Some(Target(root.clone())));
+    let change = ReferenceChange { name: Label::new("www").unwrap(), expected, target };
+    site.access.node.change_reference(change).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_site_follows_its_reference_and_no_answer_is_kept_unasked() {
+    let site = Site::of(1, config()).await;
+    let empty = site.get("/", &[HOST]).await;
+    assert!(empty.status == 404 && empty.text().contains("--ref \"www\""), "{}", empty.text());
+    let old = site.add_folder(&[("index.html", "old")]).await;
+    let new = site.add_folder(&[("index.html", "new"), ("_redirects", "/a /")]).await;
+    deploy(&site, None, &old).await;
+    let first = site.get("/", &[HOST]).await;
+    let known = format!("If-None-Match: {}", first.header("etag").unwrap());
+    let unchanged = site.get("/", &[HOST, &known]).await;
+    deploy(&site, Some(&old), &new).await;
+    let (second, moved) = (site.get("/", &[HOST, &known]).await, site.get("/a", &[HOST]).await);
+    assert_eq!((first.text(), unchanged.status, second.text(), moved.status), ("old", 304, "new", 301));
+    second.assert_headers(&[("x-ipfs-path", &format!("/ipfs/{new}/"))]);
+    assert_eq!(site.get(&format!("/ipfs/{old}/"), &[HOST]).await.status, 404, "no other root shares the origin");
+    site.denylist.replace(format!("/ipfs/{new}/index.html").parse().unwrap());
+    let denied = site.get("/", &[HOST]).await;
+    assert_eq!(denied.status, 410);
+    for answer in [empty, first, unchanged, second, moved, denied] {
+        answer.assert_headers(&[("cache-control", "public, no-cache")]);
+    }
+}
+
+#[tokio::test]
+async fn a_date_never_hides_a_rollback() {
+    let site = Site::of(1, config()).await;
+    // The file "a", modified 1,000 seconds after the start of 1970.
+    let old = site.add_block(Codec::DAG_PB, *b"\x0a\x0c\x08\x02\x12\x01a\x18\x01\x42\x03\x08\xe8\x07").await;
+    deploy(&site, None, &old).await;
+    let since = "If-Modified-Since: Sat, 01 Jan 2000 00:00:00 GMT";
+    assert_eq!(site.visit(&old, "/", &[since]).await.status, 304);
+    let got = site.get("/", &[HOST, since]).await;
+    assert_eq!((got.text(), got.header("last-modified")), ("a", None));
+}
+
+#[tokio::test]
+async fn clients_on_other_machines_need_a_token_unless_reads_are_public() {
+    let forwarded = "X-Forwarded-For: 192.0.2.1";
+    for (public_reads, status) in [(false, 401), (true, 200)] {
+        let mut config = config();
+        config.public_reads = public_reads;
+        let site = Site::of(1, config).await;
+        deploy(&site, None, &site.add_folder(&[("index.html", "home")]).await).await;
+        assert_eq!(site.get("/", &[HOST, forwarded]).await.status, status);
+        let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Read, None, None).await);
+        site.get("/", &[HOST, forwarded, &bearer]).await.assert_headers(&[("cache-control", "private, no-cache")]);
+    }
+}
+
+#[tokio::test]
+async fn all_nodes_serve_a_deployment_at_once_and_the_last_one_without_a_majority() {
+    let (network, mut sites) = (Network::new(), Vec::new());
+    for machine in [1, 2, 3].map(Machine::new) {
+        sites.push(Site::serve(machine.node(&network, 1).await, Reach::Loopback, config()).await);
+    }
+    let mut before = None;
+    for (round, writer) in sites.iter().cycle().take(6).enumerate() {
+        let root = writer.add_folder(&[("index.html", &round.to_string())]).await;
+        deploy(writer, before.as_ref(), &root).await;
+        before = Some(root);
+        for reader in &sites {
+            assert_eq!(reader.get("/", &[HOST]).await.text(), round.to_string());
+        }
+    }
+    sites[0].access.node.shutdown().await;
+    sites[1].access.node.shutdown().await;
+    let mut roles = sites[2].access.node.roles();
+    let alone = timeout(Duration::from_secs(30), roles.wait_for(|role| role.leader.is_none())).await;
+    assert!(alone.is_ok_and(|role| role.is_ok()), "there is no leader without a majority");
+    assert_eq!(sites[2].get("/", &[HOST]).await.text(), "5");
+}
+
+const HOST: &str = "Host: WWW.example.org:8080";
