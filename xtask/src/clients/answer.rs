@@ -90,6 +90,7 @@ impl Form {
     fn header(self, reply: &Reply, name: &str) -> String {
         let value = reply.header(name);
         match name {
+            "x-content-type-options" if self == Self::Listing => String::new(),
             _ if value.is_empty() => String::new(),
             "etag" if matches!(self, Self::Listing | Self::Car) => "any".to_owned(),
             "content-type" if self == Self::Listing => value.split(';').next().unwrap_or_default().to_owned(),
@@ -124,8 +125,22 @@ fn between_replies(theirs: &Reply, ours: &Reply) -> Vec<String> {
     let form = Form::of(theirs);
     let names = HEADERS_OF_ALL.iter().chain(HEADERS_OF_CONTENT.iter().filter(|_| form != Form::Notice));
     let differing = names.filter(|name| form.header(theirs, name) != form.header(ours, name));
+    let is_encoded = percent_decoded(ours.header("x-ipfs-path")) == theirs.header("x-ipfs-path").as_bytes();
+    let differing = differing.filter(|name| !(**name == "x-ipfs-path" && is_encoded));
     let headers = differing.map(|name| contrast(name, theirs.header(name), ours.header(name)));
     headers.chain(first_difference("body", form.body(theirs), form.body(ours))).collect()
+}
+
+fn percent_decoded(text: &str) -> Vec<u8> {
+    let mut parts = text.split('%');
+    let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    for part in parts {
+        let escape = part.split_at_checked(2).and_then(|(hex, rest)| Some((u8::from_str_radix(hex, 16).ok()?, rest)));
+        let (byte, rest) = escape.unwrap_or((b'%', part));
+        bytes.push(byte);
+        bytes.extend(rest.bytes());
+    }
+    bytes
 }
 
 fn sorted(list: &str, separator: char) -> String {
@@ -214,6 +229,13 @@ mod tests {
         let located = |query| reply(200, &format!("Content-Location: /a?{query}"), "");
         assert!(equal(&located("b=1&c=2"), &located("c=2&b=1")));
         assert!(!equal(&located("b=1&c=2"), &located("b=1")));
+    }
+
+    #[test]
+    fn a_path_may_be_percent_encoded() {
+        let path = |path| reply(200, &format!("X-Ipfs-Path: {path}"), "");
+        assert!(equal(&path("/é %20"), &path("/%C3%A9%20%2520")));
+        assert!(!equal(&path("/a b"), &path("/a%21b")));
     }
 
     #[test]
