@@ -216,7 +216,7 @@ fn play(stage: &mut Stage, kit: &Kit, folder: &Path, rows: &mut Vec<Row>) -> Res
     Ok(())
 }
 
-/// Uses the web page in a browser, also while the leader is killed, and lets Prometheus judge metrics and alerts.
+/// Lets Prometheus judge metrics and alerts. A browser visits sites, and uses the web page while the leader is killed.
 fn watch(stage: &mut Stage, kit: &Kit, workspace: &Workspace, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
     let cast = stage.cast()?;
     if let Some(promtool) = tools::promtool()? {
@@ -233,6 +233,10 @@ fn watch(stage: &mut Stage, kit: &Kit, workspace: &Workspace, folder: &Path, row
         );
         return Ok(());
     };
+    let mut command = kit.node("site.js");
+    command.arg(stage.api(cast.own)?).arg(stage.gateway(cast.other)?).arg(&chromium).arg(folder.join("site"));
+    let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
+    rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", place: cast.own, ended });
     let mut command = kit.node("page.js");
     command.arg(stage.api(cast.own)?).arg(chromium).arg(folder.join("page"));
     let ended = run_and_kill(stage, cast, command, 1)?;
