@@ -1,19 +1,22 @@
 //! `blockraft add`.
 
+mod shape;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_files::disk::{AddPathError, ReadPathError, insert_path, measure};
 use blockraft_files::{
-    AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file,
-    write,
+    AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
+    add_file_with, write,
 };
-use blockraft_graph::profile::Profile;
+use blockraft_graph::metadata::Metadata;
 use bytes::Bytes;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use serde_json::json;
 
+use crate::commands::add::shape::ShapeArguments;
 use crate::commands::full_disks;
 use crate::commands::reference::parse_name;
 use crate::connection::ConnectionArguments;
@@ -35,12 +38,6 @@ pub(crate) struct AddArguments {
     /// The files, folders and pipes; `-` or no path is standard input
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// How files become blocks; equal files have equal CIDs only with the same profile
-    #[arg(long, value_enum, default_value = "kubo-v1")]
-    profile: ProfileName,
-    /// As for `ipfs add`: 1 is the profile kubo-v1, and 0 is unixfs-v0-2015
-    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(u8).range(0..=1), conflicts_with = "profile")]
-    cid_version: Option<u8>,
     /// As for `ipfs add`, and without effect: folders are always added with their content
     #[arg(short = 'r', long = "recursive")]
     _recursive: bool,
@@ -63,20 +60,9 @@ pub(crate) struct AddArguments {
     #[arg(short, long, visible_short_alias = 'Q', visible_alias = "quieter")]
     quiet: bool,
     #[command(flatten)]
+    shape: ShapeArguments,
+    #[command(flatten)]
     connection: ConnectionArguments,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum ProfileName {
-    /// `ipfs add --cid-version=1`: chunks of 256 KiB
-    #[value(name = "kubo-v1")]
-    KuboV1,
-    /// `ipfs add` with CIDs of the form Qm…
-    #[value(name = "unixfs-v0-2015")]
-    UnixfsV0,
-    /// The profile of IPIP-499: chunks of 1 MiB
-    #[value(name = "unixfs-v1-2025")]
-    UnixfsV1,
 }
 
 pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -92,7 +78,8 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     if 1 < paths.iter().filter(|path| ["-", "/dev/stdin"].map(Path::new).contains(&path.as_path())).count() {
         return Err(Failure::usage("standard input can be read only once: name it once"));
     }
-    let bytes = total_bytes(&paths, arguments.options()).await?;
+    let options = arguments.shape.options()?.wrap(arguments.wrap_with_directory).include_hidden(arguments.hidden);
+    let bytes = total_bytes(&paths, options).await?;
     let client = if arguments.only_hash { None } else { Some(arguments.connection.connect().await?) };
     let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
     let keeping = match &client {
@@ -100,7 +87,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
         _ => None,
     };
     let progress = Progress::new(bytes, output.format());
-    let adding = |sink: BlockSink| add(sink, &paths, &arguments);
+    let adding = |sink: BlockSink| add(sink, &paths, options, &arguments);
     let written = write(access, &|done| progress.show(done), adding).await;
     progress.finish();
     let written = written.map_err(|error| file_failure("adding", &error));
@@ -143,12 +130,18 @@ async fn total_bytes(paths: &[PathBuf], options: TreeOptions) -> Result<Option<u
     Ok(total)
 }
 
-async fn add(sink: BlockSink, paths: &[PathBuf], arguments: &AddArguments) -> Result<AddedTree, Failure> {
-    let mut tree = TreeBuilder::new(&sink, arguments.options());
+async fn add(
+    sink: BlockSink,
+    paths: &[PathBuf],
+    options: TreeOptions,
+    arguments: &AddArguments,
+) -> Result<AddedTree, Failure> {
+    let mut tree = TreeBuilder::new(&sink, options);
     let mut names = BTreeSet::new();
     for path in paths {
         let name = if path == Path::new("-") {
-            let file = add_file(&sink, tokio::io::stdin(), arguments.profile()).await;
+            let metadata = options.stored_metadata(Metadata::NONE);
+            let file = add_file_with(&sink, tokio::io::stdin(), options.recipe(), metadata).await;
             let file = file.map_err(|error| Failure::failed("reading standard input", &error))?;
             // The CID is the name, as in Kubo.
             let name = Bytes::from(file.cid.to_string());
@@ -203,33 +196,14 @@ fn print(added: &[AddedEntry], arguments: &AddArguments, output: &mut Output) ->
     Ok(())
 }
 
-impl AddArguments {
-    fn profile(&self) -> Profile {
-        let name = if self.cid_version == Some(0) { ProfileName::UnixfsV0 } else { self.profile };
-        name.profile()
-    }
-
-    fn options(&self) -> TreeOptions {
-        TreeOptions::new(self.profile()).wrap(self.wrap_with_directory).include_hidden(self.hidden)
-    }
-}
-
-impl ProfileName {
-    const fn profile(self) -> Profile {
-        match self {
-            Self::KuboV1 => Profile::KUBO_CID_V1,
-            Self::UnixfsV0 => Profile::UNIXFS_V0_2015,
-            Self::UnixfsV1 => Profile::UNIXFS_V1_2025,
-        }
-    }
-}
-
 const AFTER_HELP: &str = "\
 Examples:
   blockraft add photos
   cid=$(blockraft add --quiet photos) && blockraft get \"$cid/\" --output copy
   tar c . | blockraft add
   blockraft add --only-hash movie.mkv
+  blockraft add --chunker buzhash disk.img   versions of the file share most blocks
+  blockraft add --preserve-mode --preserve-mtime tools
   blockraft add --ref site public            `blockraft ref get site` tells the newest CID
 
 Prints `added CID name`, a folder after its files. Nothing is printed if anything can't be read or stored.

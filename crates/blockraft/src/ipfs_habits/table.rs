@@ -66,18 +66,6 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("add", "--to-files", "there is no mutable file system; to name the CID, use `blockraft add --ref NAME FILE`"),
     (
         "add",
-        "--chunker -s --hash --inline --inline-limit --max-directory-links --max-file-links --max-hamt-fanout --trickle -t",
-        "a profile fixes the layout, as in `blockraft add --profile unixfs-v1-2025 FILE`; for other layouts, export a \
-         CAR file from ipfs and use `blockraft import FILE`",
-    ),
-    ("add", "--raw-leaves", "raw leaves are the default; `blockraft add --cid-version 0 FILE` makes none"),
-    (
-        "add",
-        "--mode --mtime --mtime-nsecs --preserve-mode --preserve-mtime",
-        "modes and times aren't added; to keep them, export a CAR file from ipfs and use `blockraft import FILE`",
-    ),
-    (
-        "add",
         "--ignore --ignore-rules-path",
         "there are no ignore rules; name the wanted paths: `blockraft add --wrap-with-directory FILE DIR`",
     ),

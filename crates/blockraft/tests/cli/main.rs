@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "in a test, a panic is how a claim fails")]
 
+mod add_options;
 mod addresses;
 mod administrator;
 mod backups;

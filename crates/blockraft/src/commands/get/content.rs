@@ -48,7 +48,7 @@ pub(super) async fn write(
     let noun = if files == 1 { "file" } else { "files" };
     output.remark(format_args!("{}: {} in {files} {noun}", escaped(&to), size::human(bytes)));
     if has_skipped_metadata {
-        output.remark("The stored modes and modification times weren't applied.");
+        output.remark("Some stored modes or times weren't applied. Setuid and setgid never are.");
     }
     match output.format() {
         Format::Text => Ok(()),

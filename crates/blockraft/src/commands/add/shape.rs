@@ -1,0 +1,139 @@
+//! The options of `blockraft add` that shape the CIDs. Their names are those of `ipfs add`.
+
+use blockraft_blocks::HashCode;
+use blockraft_blocks::cid::CidVersion;
+use blockraft_blocks::limits::BLOCK_BYTES_MAX;
+use blockraft_files::TreeOptions;
+use blockraft_graph::metadata::Metadata;
+use blockraft_graph::profile::{Leaves, Profile};
+use blockraft_graph::recipe::{Layout, Recipe, RecipeError};
+use blockraft_graph::unixfs::UnixFsTime;
+use clap::{Args, ValueEnum, value_parser};
+
+use crate::exit::Failure;
+
+#[derive(Debug, Args)]
+pub(super) struct ShapeArguments {
+    /// How files become blocks; equal files have equal CIDs only with the same profile and options
+    #[arg(long, value_enum, default_value = "kubo-v1")]
+    profile: ProfileName,
+    /// As for `ipfs add`: 1 is the profile kubo-v1, and 0 is unixfs-v0-2015
+    #[arg(long, value_name = "VERSION", value_parser = value_parser!(u8).range(0..=1), conflicts_with = "profile")]
+    cid_version: Option<u8>,
+    /// The hash function: sha2-256, sha2-512, sha3-256, blake3 or blake2b-256
+    #[arg(long, default_value = "sha2-256", help_heading = HEADING)]
+    hash: HashCode,
+    /// Where files are cut: size-BYTES; or by content, so that versions of a file share blocks: buzhash, rabin, rabin-AVG
+    /// or rabin-MIN-AVG-MAX
+    #[arg(short = 's', long, help_heading = HEADING)]
+    chunker: Option<String>,
+    /// Build trickle trees, which have the first bytes close to the root
+    #[arg(short, long, help_heading = HEADING)]
+    trickle: bool,
+    /// Whether leaves hold a file's bytes alone; by default as in the profile
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = HEADING)]
+    raw_leaves: Option<bool>,
+    /// Put small blocks into their CIDs
+    #[arg(long, help_heading = HEADING)]
+    inline: bool,
+    /// The longest block for --inline: 32 by default, and at most 128
+    #[arg(long, value_name = "BYTES", requires = "inline", help_heading = HEADING)]
+    inline_limit: Option<u64>,
+    /// The most links in a node of a file
+    #[arg(long, value_name = "LINKS", help_heading = HEADING)]
+    max_file_links: Option<u64>,
+    /// Shard folders with more entries than this
+    #[arg(long, value_name = "LINKS", help_heading = HEADING)]
+    max_directory_links: Option<u64>,
+    /// The buckets per block of a sharded folder: a power of two from 8 to 1024, by default 256
+    #[arg(long, value_name = "BUCKETS", help_heading = HEADING)]
+    max_hamt_fanout: Option<u64>,
+    /// Store the mode of each file and folder
+    #[arg(long, help_heading = HEADING)]
+    preserve_mode: bool,
+    /// Store the modification time of each file, folder and link
+    #[arg(long, help_heading = HEADING)]
+    preserve_mtime: bool,
+    /// Store this mode for all files and folders, such as 0755
+    #[arg(long, value_parser = parse_mode, conflicts_with = "preserve_mode", help_heading = HEADING)]
+    mode: Option<u32>,
+    /// Store this modification time for all files, folders and links, in seconds since 1970
+    #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = parse_seconds, conflicts_with = "preserve_mtime", help_heading = HEADING)]
+    mtime: Option<i64>,
+    /// The nanoseconds after --mtime
+    #[arg(long, value_name = "NANOSECONDS", value_parser = value_parser!(u32).range(..1_000_000_000), requires = "mtime", help_heading = HEADING)]
+    mtime_nsecs: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum ProfileName {
+    /// `ipfs add --cid-version=1`: chunks of 256 KiB
+    #[value(name = "kubo-v1")]
+    KuboV1,
+    /// `ipfs add` with CIDs of the form Qm…
+    #[value(name = "unixfs-v0-2015")]
+    UnixfsV0,
+    /// The profile of IPIP-499: chunks of 1 MiB
+    #[value(name = "unixfs-v1-2025")]
+    UnixfsV1,
+}
+
+impl ShapeArguments {
+    pub(super) fn options(&self) -> Result<TreeOptions, Failure> {
+        let mut recipe = self.recipe().map_err(|error| Failure::usage(error.to_string()))?;
+        if recipe.profile.cid_version == CidVersion::V0 && self.hash != HashCode::Sha2_256 {
+            return Err(Failure::usage("a CIDv0 is always sha2-256").hint("use --cid-version 1"));
+        }
+        let modified = self.mtime.map(|seconds| UnixFsTime { seconds, nanoseconds: self.mtime_nsecs.unwrap_or(0) });
+        let metadata = Metadata::new(self.mode, modified);
+        let has_metadata = self.preserve_mode || self.preserve_mtime || !metadata.is_empty();
+        recipe.profile.leaves = match (self.raw_leaves, has_metadata) {
+            (Some(true), true) => {
+                return Err(Failure::usage("raw leaves can't hold a mode or a time").hint("leave --raw-leaves out"));
+            }
+            (Some(true), false) => Leaves::Raw,
+            (Some(false), _) | (None, true) => Leaves::DagPb,
+            (None, false) => recipe.profile.leaves,
+        };
+        let options = TreeOptions::with_recipe(recipe).metadata(metadata);
+        Ok(options.preserve_mode(self.preserve_mode).preserve_time(self.preserve_mtime))
+    }
+
+    fn recipe(&self) -> Result<Recipe, RecipeError> {
+        let mut recipe = Recipe::from(match self.profile {
+            _ if self.cid_version == Some(0) => Profile::UNIXFS_V0_2015,
+            ProfileName::KuboV1 => Profile::KUBO_CID_V1,
+            ProfileName::UnixfsV0 => Profile::UNIXFS_V0_2015,
+            ProfileName::UnixfsV1 => Profile::UNIXFS_V1_2025,
+        });
+        recipe.hash = self.hash;
+        recipe.layout = if self.trickle { Layout::Trickle } else { Layout::Balanced };
+        // The nodes may have a lower limit, and then refuse the blocks.
+        recipe.set_chunker(self.chunker.as_deref().unwrap_or_default(), BLOCK_BYTES_MAX as usize)?;
+        if let Some(links) = self.max_file_links {
+            recipe.set_file_links(links)?;
+        }
+        if self.inline {
+            recipe.set_inline(self.inline_limit)?;
+        }
+        recipe.set_directory_links(self.max_directory_links.unwrap_or(0));
+        recipe.set_shard_fanout(self.max_hamt_fanout.unwrap_or(0))?;
+        Ok(recipe)
+    }
+}
+
+/// Kubo reads `755` as a decimal number, and drops the bits above `0777`. Neither is what a user means.
+fn parse_mode(text: &str) -> Result<u32, &'static str> {
+    let digits = text.strip_prefix("0o").or(text.strip_prefix('0'));
+    let mode = digits.and_then(|digits| u32::from_str_radix(digits, 8).ok());
+    mode.filter(|mode| (1..=0o777).contains(mode)).ok_or("a mode is octal with a leading zero, from 0001 to 0777")
+}
+
+fn parse_seconds(text: &str) -> Result<i64, &'static str> {
+    match text.parse() {
+        Ok(0) => Err("for `ipfs add`, 0 means no time: leave the option out, or use 1"),
+        seconds => seconds.map_err(|_| "a time is seconds since 1970, as from `date +%s`"),
+    }
+}
+
+const HEADING: &str = "Options that change the CIDs";
