@@ -94,7 +94,7 @@ async fn file(asked: &Asked, mut headers: Headers, file: File, name: &str) -> Re
         Some(media_type) => media_type,
         None if name == INDEX => "text/html".to_owned(),
         None => match beginning(&file).await {
-            Ok(beginning) => by_bytes(&beginning, file.bytes).to_owned(),
+            Ok(beginning) => by_bytes(&beginning, file.bytes),
             // A later part of a file needs no block in front of it.
             Err(refusal) if refusal.status == StatusCode::NOT_FOUND && 0 < range.start => UNKNOWN.to_owned(),
             Err(refusal) => return Err(refusal),

@@ -1,6 +1,6 @@
 //! The media type of a file: by the name, and otherwise by the first bytes.
 
-use mimetype_detector::detect;
+use file_format::FileFormat;
 use serde::de::IgnoredAny;
 
 /// The media type that files with an ending like that of `name` have.
@@ -16,33 +16,39 @@ pub(crate) fn by_name(name: &str) -> Option<String> {
 /// The media type of a file of `bytes` bytes, as browsers expect it.
 ///
 /// `beginning` has the first bytes of the file, up to [`BEGINNING_BYTES`].
-pub(crate) fn by_bytes(beginning: &[u8], bytes: u64) -> &'static str {
-    if beginning.is_empty() {
-        return "text/plain";
-    }
-    // The "binary data bytes" of the WHATWG's MIME Sniffing Standard.
-    if beginning.iter().any(|byte| matches!(byte, 0..=8 | 0xb | 0xe..=0x1a | 0x1c..=0x1f)) {
-        let media_type = detect(beginning).mime();
-        return if media_type.starts_with(HTML) { HTML } else { media_type };
-    }
+pub(crate) fn by_bytes(beginning: &[u8], bytes: u64) -> String {
+    let format = FileFormat::from_bytes(beginning);
+    let signed = format.media_type();
     let is_whole = bytes <= beginning.len() as u64;
     let text = beginning.strip_prefix("\u{feff}".as_bytes()).unwrap_or(beginning).trim_ascii_start();
-    // The library reads markup in UTF-8 alone.
-    let ascii: Vec<u8> = text.trim_ascii_end().iter().map(|byte| if byte.is_ascii() { *byte } else { b'?' }).collect();
-    let detected = detect(&ascii).mime();
-    let is_tagged = text.starts_with(b"<");
-    if is_tagged && (detected.starts_with(HTML) || text.starts_with(b"<!--")) {
-        HTML
-    } else if let Some(json) = json(text, is_whole) {
-        if detected.ends_with("+json") { detected } else { json }
-    } else if (is_tagged && detected.contains("xml"))
-        || (text.starts_with(b"#!") && matches!(detected, "text/x-python" | "text/x-shellscript"))
-        || (detected == "text/csv" && is_table(text))
-        || AS_TEXT.contains(&detected)
+    // The "binary data bytes" of the WHATWG's MIME Sniffing Standard.
+    let is_binary = beginning.iter().any(|byte| matches!(byte, 0..=8 | 0xb | 0xe..=0x1a | 0x1c..=0x1f));
+    let media_type = match beginning {
+        [] => "text/plain",
+        [0xff, 0xfe, ..] => "text/plain; charset=utf-16le",
+        [0xfe, 0xff, ..] => "text/plain; charset=utf-16be",
+        _ if is_binary || AS_TEXT.contains(&signed) => {
+            USUAL.iter().find(|(rare, _)| *rare == signed).map_or(signed, |(_, usual)| usual)
+        }
+        _ => markup(text).or_else(|| json(text, is_whole)).unwrap_or_else(|| plain(beginning, is_whole)),
+    };
+    media_type.to_owned()
+}
+
+/// HTML by the tags of the MIME Sniffing Standard, SVG, and other XML.
+fn markup(text: &[u8]) -> Option<&'static str> {
+    let text = text.strip_prefix(b"<")?.to_ascii_lowercase();
+    let tag = text.split(|byte| byte.is_ascii_whitespace() || *byte == b'>').next()?;
+    let has_svg = text.windows(4).any(|four| four == b"<svg");
+    if text.starts_with(b"!doctype html")
+        || text.starts_with(b"!--")
+        || HTML_TAGS.split(' ').any(|it| it.as_bytes() == tag)
     {
-        detected
+        Some(HTML)
+    } else if tag == b"svg" || (has_svg && matches!(tag, b"?xml" | b"!doctype")) {
+        Some("image/svg+xml")
     } else {
-        plain(beginning, is_whole)
+        (tag == b"?xml").then_some("text/xml; charset=utf-8")
     }
 }
 
@@ -56,13 +62,6 @@ fn json(text: &[u8], is_whole: bool) -> Option<&'static str> {
         return Some("application/json");
     }
     text.trim_ascii_end().split(|byte| *byte == b'\n').all(is_json).then_some("application/x-ndjson")
-}
-
-/// Whether all whole lines have equally many commas. The library takes prose for a table too.
-fn is_table(text: &[u8]) -> bool {
-    let lines = text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
-    let commas: Vec<usize> = lines.map(|line| line.iter().filter(|byte| **byte == b',').count()).collect();
-    commas.iter().min() == commas.iter().max()
 }
 
 fn plain(text: &[u8], is_whole: bool) -> &'static str {
@@ -83,9 +82,26 @@ pub(crate) const UNKNOWN: &str = "application/octet-stream";
 
 const HTML: &str = "text/html";
 
-/// Formats that may consist of text. The library's other guesses for text rest on a few letters or words.
-const AS_TEXT: [&str; 7] =
-    ["application/pdf", "application/postscript", "image/gif", "text/calendar", "text/rtf", "text/vcard", "text/vtt"];
+const HTML_TAGS: &str = "a b body br div font h1 head html iframe p script style table title";
+
+/// Formats that may consist of text. Other signatures are so short that texts begin with them by chance.
+const AS_TEXT: [&str; 7] = [
+    "application/pdf",
+    "application/postscript",
+    "image/gif",
+    "text/calendar",
+    "text/vcard",
+    "text/vtt",
+    "text/x-shellscript",
+];
+
+/// Types of `file_format`, with the names that browsers know.
+const USUAL: [(&str, &str); 4] = [
+    ("application/mp4", "video/mp4"),
+    ("application/x-ebml", "video/webm"),
+    ("application/x-id3v2", "audio/mpeg"),
+    ("audio/vnd.wave", "audio/wav"),
+];
 
 /// Endings for which `mime_guess` has an outdated type.
 const REGISTERED: [(&str, &str); 8] = [

@@ -24,7 +24,6 @@ async fn the_first_bytes_tell_the_type() {
         (b"caf\xe9 au lait\n".into(), "text/plain; charset=iso-8859-1"),
         (br#"<svg xmlns="http://www.w3.org/2000/svg"></svg>"#.into(), "image/svg+xml"),
         (br#"<?xml version="1.0"?><a/>"#.into(), "text/xml; charset=utf-8"),
-        (b"a,b\n1,2\n3,4\n".into(), "text/csv"),
         (b"Well, yes\nNo, no, no\n".into(), TEXT),
         (b"import os\ndef f():\n    print(1)\n".into(), TEXT),
         (b"#!/bin/sh\necho\n".into(), "text/x-shellscript"),
@@ -37,6 +36,10 @@ async fn the_first_bytes_tell_the_type() {
         (padded(b"\0\0\0\x1cftypM4A \0\0\0\0M4A mp42isom"), "audio/x-m4a"),
         (padded(b"\0\0\0\x18ftypisom\0\0\0\0isomiso2"), "video/mp4"),
         ([&b"\xff\xfb\x90\0"[..], &[0; 413]].concat().repeat(3), "audio/mpeg"),
+        (padded(b"RIFF\x20\0\0\0WAVEfmt "), "audio/wav"),
+        (padded(b"fLaC\0\0\0\x22"), "audio/flac"),
+        (padded(b"\x1a\x45\xdf\xa3\x9f\x42\x86\x81\x01\x42\x82\x84webm"), "video/webm"),
+        (padded(b"ID3\x03"), "audio/mpeg"),
         (padded(b"II*\0\x08\0\0\0"), "image/tiff"),
         (padded(b"glTF\x02\0\0\0"), "model/gltf-binary"),
     ];
@@ -57,4 +60,13 @@ async fn endings_have_their_registered_types() {
             .await
             .assert_headers(&[("content-type", media_type)]);
     }
+}
+
+#[tokio::test]
+async fn a_false_length_in_the_first_bytes_does_no_harm() {
+    let site = Site::new().await;
+    // An ASF header that claims to be empty.
+    let bytes = [&b"\x30\x26\xb2\x75\x8e\x66\xcf\x11\xa6\xd9\x00\xaa\x00\x62\xce\x6c"[..], &[0; 700]].concat();
+    let cid = site.add_block(Codec::RAW, bytes.clone()).await;
+    assert_eq!(site.get(&format!("/ipfs/{cid}"), &[]).await.body, bytes);
 }
