@@ -1,5 +1,7 @@
 //! The HTTP server of a node, as the settings say, and its certificate, which is read again when the files change.
 
+mod denylist_file;
+
 use core::time::Duration;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -13,6 +15,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use crate::http_server::denylist_file::DenylistFile;
 use crate::http_threads::HttpThreads;
 use crate::settings::Beside;
 
@@ -25,20 +28,27 @@ pub(crate) struct Http {
 
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
 pub(crate) async fn start(node: &Node, beside: &Beside, at_kubo_addresses: bool) -> Result<Http, anyhow::Error> {
-    let (server, certificate) = match at_kubo_addresses {
-        true => (bind_free(node, KUBO_ADDRESSES, kubo_version(beside)).await?, None),
+    let (server, certificate, denylist) = match at_kubo_addresses {
+        true => (bind_free(node, KUBO_ADDRESSES, kubo_version(beside)).await?, None, None),
         false => bind(node, beside).await?,
     };
     let (api, gateway) = (server.api_address(), server.gateway_address());
+    if api.or(gateway).is_none() {
+        // The other members may still name a gateway of an earlier start. The server corrects that, and ends with the node.
+        tokio::spawn(server.run());
+        return Ok(Http { api, gateway, threads: None });
+    }
     let serving = async {
         if let Some(certificate) = certificate {
             tokio::spawn(certificate.keep());
         }
+        if let Some(denylist) = denylist {
+            tokio::spawn(denylist.keep(server.denylist()));
+        }
         server.run().await;
     };
-    let threads =
-        api.or(gateway).map(|_| HttpThreads::run(serving)).transpose().context("starting the threads for HTTP")?;
-    Ok(Http { api, gateway, threads })
+    let threads = HttpThreads::run(serving).context("starting the threads for HTTP")?;
+    Ok(Http { api, gateway, threads: Some(threads) })
 }
 
 /// Checks the settings for HTTP, and the files that they name.
@@ -48,14 +58,20 @@ pub(crate) fn check_settings(beside: &Beside) -> Result<(), anyhow::Error> {
 }
 
 /// Binds the addresses for HTTP that the settings name.
-async fn bind(node: &Node, beside: &Beside) -> Result<(Server, Option<Certificate>), anyhow::Error> {
+async fn bind(
+    node: &Node,
+    beside: &Beside,
+) -> Result<(Server, Option<Certificate>, Option<DenylistFile>), anyhow::Error> {
     let mut config = HttpConfig::new(kubo_version(beside));
     let certificate = Certificate::of(beside)?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
     (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
     config.tokens_on_loopback = beside.http_tokens_on_loopback;
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
-    config.denylist = denylist(beside)?;
+    (config.hosts, config.cors) = (beside.http_hosts.clone(), beside.http_cors);
+    config.gateway_url.clone_from(&beside.http_gateway_url);
+    let (denylist, list) = denylist(beside)?.unzip();
+    config.denylist = list.unwrap_or_default();
     let server = Server::bind(node.clone(), config).await;
     let server = server.context("listening for HTTP, as http_api and http_gateway in blockraft.toml say")?;
     for (api, address) in [("api", server.api_address()), ("gateway", server.gateway_address())] {
@@ -66,7 +82,7 @@ async fn bind(node: &Node, beside: &Beside) -> Result<(Server, Option<Certificat
             }
         }
     }
-    Ok((server, certificate))
+    Ok((server, certificate, denylist))
 }
 
 fn kubo_version(beside: &Beside) -> &str {
@@ -103,11 +119,8 @@ async fn bind_free(node: &Node, Addresses { api, gateway }: Addresses, version: 
     Ok(server)
 }
 
-fn denylist(beside: &Beside) -> Result<Denylist, anyhow::Error> {
-    let Some(file) = &beside.http_denylist else { return Ok(Denylist::default()) };
-    let text = fs::read_to_string(file).with_context(|| format!("reading http_denylist, {}", file.display()))?;
-    let list = text.parse::<Denylist>();
-    list.with_context(|| format!("http_denylist, {}, can't be used", file.display()))
+fn denylist(beside: &Beside) -> Result<Option<(DenylistFile, Denylist)>, anyhow::Error> {
+    beside.http_denylist.as_deref().map(DenylistFile::open).transpose()
 }
 
 fn check(beside: &Beside, has_certificate: bool) -> Result<(), anyhow::Error> {

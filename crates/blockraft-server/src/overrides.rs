@@ -90,6 +90,10 @@ enum Kind {
     Address,
     Path,
     Text,
+    /// `a,b`
+    List,
+    /// `a=x,b=y`
+    Table,
 }
 
 impl Kind {
@@ -109,6 +113,17 @@ impl Kind {
             Self::Address if text != "off" => address::parse_listen(text)?.to_string().into(),
             Self::Path => path::absolute(text)?.to_str().context("expected a path in UTF-8")?.into(),
             Self::Address | Self::Text => text.into(),
+            Self::List => text.split(',').map(str::trim).collect::<Vec<_>>().into(),
+            Self::Table => {
+                let mut table = toml::Table::new();
+                for pair in text.split(',') {
+                    let (key, value) = pair.split_once('=').context("expected NAME=VALUE,NAME=VALUE")?;
+                    if table.insert(key.trim().to_owned(), value.trim().into()).is_some() {
+                        bail!("expected {} only once", key.trim());
+                    }
+                }
+                table.into()
+            }
         })
     }
 }
@@ -117,8 +132,12 @@ fn kind_of(setting: &str) -> Option<Kind> {
     Some(match setting {
         "listen" | "http_api" | "http_gateway" => Kind::Address,
         "renew_from" | "http_certificate" | "http_key" | "http_denylist" => Kind::Path,
-        "collect" | "http_kubo_version" => Kind::Text,
-        "http_public_reads" | "http_insecure" | "http_tokens_on_loopback" | "inline_under_load" => Kind::Flag,
+        "collect" | "http_kubo_version" | "http_gateway_url" => Kind::Text,
+        "http_subdomain_hosts" => Kind::List,
+        "http_sites" => Kind::Table,
+        "http_cors" | "http_public_reads" | "http_insecure" | "http_tokens_on_loopback" | "inline_under_load" => {
+            Kind::Flag
+        }
         "block_bytes_max"
         | "inline_bytes_max"
         | "heartbeat_ms"

@@ -3,6 +3,8 @@
 //! Every setting has a default; a file may be empty or missing. [`Settings`] has the settings of the first release, and
 //! [`Beside`] the later ones, since programs may name all fields of [`Settings`].
 
+mod hosts;
+
 use core::num::{NonZeroU32, NonZeroU64};
 use core::time::Duration;
 use std::fs;
@@ -13,6 +15,7 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::BlockLimits;
 use blockraft_core::{Config, ConfigError, Options};
 use blockraft_driver::config::CompactionPolicy;
+use blockraft_http::{GatewayUrl, Hosts};
 use blockraft_node::{CollectionMode, CollectionPolicy, Identity, NodeConfig, ScrubPolicy};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use serde::de::Error as _;
@@ -83,6 +86,12 @@ pub(crate) struct Beside {
     pub(crate) http_tokens_on_loopback: bool,
     /// The list of content that the gateway refuses.
     pub(crate) http_denylist: Option<PathBuf>,
+    /// The web sites, and the domains with a subdomain for each root.
+    pub(crate) http_hosts: Hosts,
+    /// Whether web pages of all origins may read the gateway's answers.
+    pub(crate) http_cors: bool,
+    /// The address under which clients reach the gateway.
+    pub(crate) http_gateway_url: Option<GatewayUrl>,
     /// The version of Kubo that IPFS clients are told.
     pub(crate) http_kubo_version: Option<String>,
     /// Whether blocks of up to 4 KiB ride in the log under any load.
@@ -180,9 +189,11 @@ impl Settings {
         table.extend(overrides);
         let mut later: toml::Table = BESIDE.iter().chain(&COLLECT).filter_map(|key| table.remove_entry(*key)).collect();
         let names_http = later.keys().any(|key| key.starts_with("http_") && key != HTTP_KUBO_VERSION);
-        if later.contains_key(HTTP_DENYLIST) && !later.contains_key(HTTP_GATEWAY) {
-            // Any setting for HTTP ends the default addresses of a lone node, so the list alone would end the gateway.
-            let unused = "http_denylist needs http_gateway, for example http_gateway = \"127.0.0.1:8080\"";
+        if let Some(key) = OF_THE_GATEWAY.iter().find(|key| later.contains_key(**key))
+            && !later.contains_key(HTTP_GATEWAY)
+        {
+            // Any setting for HTTP ends the default addresses of a lone node, so this one alone would end the gateway.
+            let unused = format!("{key} needs http_gateway, for example http_gateway = \"127.0.0.1:8080\"");
             return Err(toml::de::Error::custom(unused));
         }
         if later.contains_key(HTTP_TOKENS_ON_LOOPBACK)
@@ -213,6 +224,9 @@ impl Settings {
             http_insecure: flag(take(HTTP_INSECURE))?,
             http_tokens_on_loopback: flag(take(HTTP_TOKENS_ON_LOOPBACK))?,
             http_denylist: beside_file(take(HTTP_DENYLIST))?,
+            http_hosts: hosts::hosts(take(HTTP_SUBDOMAIN_HOSTS), take(HTTP_SITES)).map_err(toml::de::Error::custom)?,
+            http_cors: take(HTTP_CORS).map_or(Ok(false), cors)?,
+            http_gateway_url: take(HTTP_GATEWAY_URL).map(gateway_url).transpose()?,
             http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose()?,
             inline_under_load: flag(take(INLINE_UNDER_LOAD))?,
             scrub: later.clone().try_into().map(Scrub::policy)?,
@@ -347,6 +361,15 @@ fn listen<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAdd
     address::parse_listen(&text).map(Some).map_err(D::Error::custom)
 }
 
+fn cors(value: toml::Value) -> Result<bool, toml::de::Error> {
+    value.as_bool().ok_or_else(|| toml::de::Error::custom("http_cors is true, for pages of all origins, or false"))
+}
+
+fn gateway_url(value: toml::Value) -> Result<GatewayUrl, toml::de::Error> {
+    let text: String = value.try_into()?;
+    text.parse().map_err(|error| toml::de::Error::custom(format!("{HTTP_GATEWAY_URL}: {error}")))
+}
+
 /// In place of an address for HTTP.
 const OFF: &str = "off";
 
@@ -359,11 +382,18 @@ const HTTP_PUBLIC_READS: &str = "http_public_reads";
 const HTTP_INSECURE: &str = "http_insecure";
 const HTTP_TOKENS_ON_LOOPBACK: &str = "http_tokens_on_loopback";
 const HTTP_DENYLIST: &str = "http_denylist";
+const HTTP_SUBDOMAIN_HOSTS: &str = "http_subdomain_hosts";
+const HTTP_SITES: &str = "http_sites";
+const HTTP_CORS: &str = "http_cors";
+const HTTP_GATEWAY_URL: &str = "http_gateway_url";
 const HTTP_KUBO_VERSION: &str = "http_kubo_version";
 const INLINE_UNDER_LOAD: &str = "inline_under_load";
 
+/// The settings without a meaning on a node without a gateway.
+const OF_THE_GATEWAY: [&str; 5] = [HTTP_DENYLIST, HTTP_SUBDOMAIN_HOSTS, HTTP_SITES, HTTP_CORS, HTTP_GATEWAY_URL];
+
 /// The settings of [`Beside`].
-pub(crate) const BESIDE: [&str; 13] = [
+pub(crate) const BESIDE: [&str; 17] = [
     "scrub_period_seconds",
     "scrub_bytes_per_second",
     INLINE_UNDER_LOAD,
@@ -376,6 +406,10 @@ pub(crate) const BESIDE: [&str; 13] = [
     HTTP_INSECURE,
     HTTP_TOKENS_ON_LOOPBACK,
     HTTP_DENYLIST,
+    HTTP_SUBDOMAIN_HOSTS,
+    HTTP_SITES,
+    HTTP_CORS,
+    HTTP_GATEWAY_URL,
     HTTP_KUBO_VERSION,
 ];
 pub(crate) const COLLECT: [&str; 3] = ["collect", "collect_after_seconds", "collect_blocks_per_second"];

@@ -1,19 +1,21 @@
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use blockraft_blocks::MemoryStore;
 use blockraft_catalog::MemoryTable;
 use blockraft_log::MemoryDisk;
-use blockraft_node::{Identity, NodeConfig, Parts};
+use blockraft_node::{Identity, Node, NodeConfig, Parts};
 use blockraft_transport::{Network, Peer};
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
-use super::{Addresses, Certificate, bind_free, check, denylist};
-use crate::settings::Beside;
+use super::{Addresses, Certificate, bind_free, check, denylist, start};
+use crate::settings::{Beside, Settings};
 
 /// Writes a new certificate, and its key for its owner alone.
 fn write(folder: &Path) -> Beside {
@@ -69,8 +71,7 @@ fn a_key_that_others_may_read_is_refused() {
     assert!(Certificate::of(&Beside::default()).unwrap().is_none());
 }
 
-#[tokio::test]
-async fn a_taken_port_costs_one_default_address() {
+async fn lone_node() -> Node {
     let (node, incarnation, boot) = (NodeId(1), Incarnation::from_bytes([1; 16]), BootNonce(1));
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
     let parts = Parts {
@@ -80,8 +81,12 @@ async fn a_taken_port_costs_one_default_address() {
         table: Arc::new(MemoryTable::new()),
     };
     let config = NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]));
-    let node = blockraft_node::start(config, parts).await.unwrap();
+    blockraft_node::start(config, parts).await.unwrap()
+}
 
+#[tokio::test]
+async fn a_taken_port_costs_one_default_address() {
+    let node = lone_node().await;
     let any_port = SocketAddr::from(([127, 0, 0, 1], 0));
     let other_program = TcpListener::bind(any_port).unwrap();
     let taken = other_program.local_addr().unwrap();
@@ -103,5 +108,50 @@ fn a_denylist_with_a_mistake_is_refused_by_its_line() {
     assert!(refusal().contains("denied.txt") && refusal().contains("line 2"), "{}", refusal());
     fs::write(&file, b"\xff\xfe").unwrap();
     assert!(refusal().contains("denied.txt"), "the file is no text");
-    assert!(denylist(&Beside::default()).unwrap().is_empty());
+    assert!(denylist(&Beside::default()).unwrap().is_none());
+}
+
+#[test]
+fn a_changed_denylist_is_read_once_it_is_at_rest_and_a_broken_one_is_reported_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("denied.txt");
+    fs::write(&path, "/ipfs/bafkqaaa\n").unwrap();
+    let (mut file, _) = denylist(&Beside { http_denylist: Some(path.clone()), ..Beside::default() }).unwrap().unwrap();
+    let mut look = || file.look().map(|list| list.map(|list| list.len()).ok());
+    assert_eq!(look(), None);
+    fs::write(&path, "").unwrap();
+    assert_eq!(look(), None, "an editor may be writing");
+    fs::write(&path, "/ipfs/bafkqaaa\n/ipfs/bafkqaaa/a\n").unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(Some(2)), None]);
+    fs::write(&path, "nonsense").unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(None), None]);
+    fs::remove_file(&path).unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(None), None]);
+    fs::write(&path, "").unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(Some(0)), None]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_running_gateway_obeys_the_settings_and_a_changed_denylist() {
+    let folder = tempfile::tempdir().unwrap();
+    let list = folder.path().join("denied.txt");
+    fs::write(&list, "").unwrap();
+    let text = "http_gateway = '127.0.0.1:0'\nhttp_denylist = 'denied.txt'\nhttp_cors = true\n\
+        http_subdomain_hosts = ['a.example']\nhttp_gateway_url = 'https://one.example'";
+    let (_, beside) = Settings::parse(text, folder.path(), toml::Table::new()).unwrap();
+    let http = start(&lone_node().await, &beside, false).await.unwrap();
+    let get = |host: &str, target: &str| {
+        let (mut stream, mut answer) = (TcpStream::connect(http.gateway.unwrap()).unwrap(), String::new());
+        write!(stream, "GET {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n").unwrap();
+        stream.read_to_string(&mut answer).unwrap();
+        answer
+    };
+    assert!(get("localhost", "/routing/v1/providers/bafkqaaa").contains("/dns/one.example/tcp/443/tls/http"));
+    let served = get("bafkqaaa.ipfs.a.example", "/");
+    assert!(served.starts_with("HTTP/1.1 200") && served.contains("access-control-allow-origin"), "{served}");
+    fs::write(&list, "/ipfs/bafkqaaa").unwrap();
+    let begun = Instant::now();
+    while !get("bafkqaaa.ipfs.a.example", "/").starts_with("HTTP/1.1 410") {
+        assert!(begun.elapsed() < Duration::from_secs(30), "the new list isn't obeyed");
+    }
 }

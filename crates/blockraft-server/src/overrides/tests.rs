@@ -63,3 +63,16 @@ fn a_wrong_value_is_refused_with_the_name_of_its_variable() {
         assert!(error.contains(wrong.0), "{error}");
     }
 }
+
+#[test]
+fn lists_and_tables_have_commas_in_variables() {
+    let gateway = "http_gateway = '127.0.0.1:1'\n";
+    let file = "http_subdomain_hosts = ['a.example', 'localhost']\n[http_sites]\n'b.example' = 'b'\n'c.example' = 'c'";
+    let variables = [("HTTP_SUBDOMAIN_HOSTS", "a.example, localhost"), ("HTTP_SITES", "b.example=b, c.example = c")];
+    let from_variables = read(gateway, &variables).expect("valid");
+    assert_eq!(from_variables, read(&format!("{gateway}{file}"), &[]).expect("valid"));
+    assert_ne!(from_variables, read(gateway, &[]).expect("valid"));
+    for wrong in ["b.example", "b.example=b,b.example=c"] {
+        assert!(read(gateway, &[("HTTP_SITES", wrong)]).expect_err("wrong").contains("BLOCKRAFT_HTTP_SITES"));
+    }
+}

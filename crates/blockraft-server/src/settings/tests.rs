@@ -225,3 +225,25 @@ fn a_node_listens_where_it_is_expected_unless_it_is_told_otherwise() {
     let error = read("listen = \"::1:4001\"").expect_err("it needs brackets");
     assert!(error.source().expect("toml says where").to_string().contains("[::1]:4001"));
 }
+
+#[test]
+fn a_wrong_setting_for_web_sites_says_what_to_write() {
+    let refusal = |text: &str| read(text).expect_err("wrong").source().expect("toml says what").to_string();
+    for (text, advice) in [
+        ("http_subdomain_hosts = 'a.example'", "[\"example.org\"]"),
+        ("http_subdomain_hosts = ['https://a.example']", "without scheme"),
+        ("http_sites = ['a.example']", "in quotes"),
+        ("[http_sites]\nwww.example.org = 'www'", "in quotes"),
+        ("[http_sites]\ncollect = 'continuous'", "move the setting"),
+        ("[http_sites]\nhttp_cors = true", "move the setting"),
+        ("http_sites = { 'a.example' = 'blockraft/token/ci' }", "can't be a site"),
+        ("http_cors = '*'", "http_cors is true"),
+        ("http_gateway_url = 'a.example'", "https://HOST"),
+    ] {
+        let said = refusal(&format!("http_gateway = '127.0.0.1:1'\n{text}"));
+        assert!(said.contains(advice), "{text}: {said}");
+    }
+    for text in ["http_subdomain_hosts = []", "http_sites = {}", "http_cors = true", "http_gateway_url = 'http://a'"] {
+        assert!(refusal(text).contains("needs http_gateway"), "{text}");
+    }
+}
