@@ -1,7 +1,9 @@
 //! UnixFS directories: entries in, blocks out, sharded above a size.
 
 mod builder;
+mod edit;
 mod reader;
 
 pub use builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder, symlink, symlink_with};
+pub use edit::{DirectoryEdit, EditDirectoryError};
 pub use reader::{Listing, Lookup, ReadDirectoryError};

@@ -1,5 +1,7 @@
 //! Sharded UnixFS directories: a hash-array-mapped trie over the names.
 
+use std::collections::BTreeMap;
+
 use blockraft_blocks::Cid;
 use bytes::Bytes;
 
@@ -48,31 +50,70 @@ impl<'a> Trie<'a> {
         Self { recipe, bits, blocks }.shard(&entries, Place::ROOT, metadata)
     }
 
+    /// Sets or removes `name` at the end of `way`, and adds the new shards of the way to `blocks`, the root last.
+    pub(crate) fn change(
+        recipe: &'a Recipe,
+        metadata: Metadata,
+        way: Vec<Shard>,
+        name: &Bytes,
+        entry: Option<Entry>,
+        blocks: &'a mut Vec<NamedBlock>,
+    ) -> Result<TrieRoot, EqualHashes> {
+        let (mut trie, mut slot) = (Self { recipe, bits: 0, blocks }, entry);
+        let no_bucket = || EqualHashes { name: name.clone() };
+        for Shard { mut slots, place, bits } in way.into_iter().rev() {
+            trie.bits = bits;
+            let index = place.index(hash(name), bits).ok_or_else(no_bucket)?;
+            let other = slots.remove(&index).filter(|old| !old.name.is_empty() && old.name != name);
+            slots.extend(match (slot, other) {
+                (Some(new), Some(other)) => {
+                    let mut both = [new, other].map(|entry| (hash(&entry.name), entry));
+                    both.sort_by_key(|(hash, _)| *hash);
+                    Some((index, trie.shard(&both, place.below(index, bits), Metadata::NONE)?.into_slot()))
+                }
+                (new, other) => new.or(other).map(|entry| (index, entry)),
+            });
+            if place == Place::ROOT {
+                return Ok(trie.encode(slots, metadata));
+            }
+            // A lone entry moves up.
+            let is_needed = 1 < slots.len() || slots.values().any(|slot| slot.name.is_empty());
+            slot = if is_needed {
+                Some(trie.encode(slots, Metadata::NONE).into_slot())
+            } else {
+                slots.into_values().next()
+            };
+        }
+        Err(no_bucket())
+    }
+
     /// Makes the shard of entries at `place`. The recursion ends with the bits of the hash.
     fn shard(&mut self, entries: &[(u64, Entry)], place: Place, metadata: Metadata) -> Result<TrieRoot, EqualHashes> {
+        let (bits, mut slots) = (self.bits, Slots::new());
+        let index = |hash: u64| place.index(hash, bits);
+        for bucket in entries.chunk_by(|(a, _), (b, _)| index(*a) == index(*b)) {
+            let Some((hash, first)) = bucket.first() else { continue };
+            let index = index(*hash).ok_or_else(|| EqualHashes { name: first.name.clone() })?;
+            let slot = match bucket {
+                [(_, entry)] => entry.clone(),
+                _ => self.shard(bucket, place.below(index, bits), Metadata::NONE)?.into_slot(),
+            };
+            slots.insert(index, slot);
+        }
+        Ok(self.encode(slots, metadata))
+    }
+
+    fn encode(&mut self, slots: Slots, metadata: Metadata) -> TrieRoot {
         let bits = self.bits;
         let digits = bits.div_ceil(4) as usize;
         let mut field = [0_u8; FANOUT_MAX as usize / 8];
         let mut links = Vec::new();
         let mut total_size = 0_u64;
-        let index = |hash: u64| place.index(hash, bits);
-        for bucket in entries.chunk_by(|(a, _), (b, _)| index(*a) == index(*b)) {
-            let Some((hash, first)) = bucket.first() else { continue };
-            let index = index(*hash).ok_or_else(|| EqualHashes { name: first.name.clone() })?;
+        for (index, Entry { name, cid, total_size: size }) in slots {
             if let Some(byte) = field.iter_mut().rev().nth(index / 8) {
                 *byte |= 1 << (index % 8);
             }
-            let mut name = format!("{index:0digits$X}").into_bytes();
-            let (cid, size) = match bucket {
-                [(_, entry)] => {
-                    name.extend_from_slice(&entry.name);
-                    (entry.cid.clone(), entry.total_size)
-                }
-                _ => {
-                    let below = self.shard(bucket, place.below(index, bits), Metadata::NONE)?;
-                    (below.cid, below.total_size)
-                }
-            };
+            let name = [format!("{index:0digits$X}").as_bytes(), &name].concat();
             total_size = total_size.saturating_add(size);
             links.push(PbLink { name: Some(name.into()), cid, size: Some(size) });
         }
@@ -87,9 +128,18 @@ impl<'a> Trie<'a> {
         let bytes = PbNode { links, data: Some(metadata.onto(message).encode().into()) }.encode();
         total_size = total_size.saturating_add(bytes.len() as u64);
         let cid = self.recipe.name_node(bytes).put_into(self.blocks);
-        Ok(TrieRoot { cid, total_size })
+        TrieRoot { cid, total_size }
     }
 }
+
+impl TrieRoot {
+    fn into_slot(self) -> Entry {
+        Entry { name: Bytes::new(), cid: self.cid, total_size: self.total_size }
+    }
+}
+
+/// The links of a shard by bucket. A link without a name leads to a shard below.
+type Slots = BTreeMap<usize, Entry>;
 
 /// The way from the root of a trie to a shard: the first bits of all hashes below.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,10 +172,9 @@ impl Place {
 }
 
 /// A shard from outside. Every entry is in the right bucket, so all names are different.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Shard {
-    /// Ordered by bucket.
-    buckets: Vec<(usize, Bucket)>,
+    slots: Slots,
     place: Place,
     bits: u32,
 }
@@ -152,7 +201,7 @@ impl Shard {
             return None;
         }
         let digits = format!("{:X}", fanout - 1).len();
-        let mut buckets: Vec<(usize, Bucket)> = Vec::with_capacity(links.len().min(FANOUT_MAX as usize));
+        let mut slots = Slots::new();
         for PbLink { name, cid, size } in links {
             let mut label = name?;
             if label.len() < digits {
@@ -160,32 +209,37 @@ impl Shard {
             }
             let name = label.split_off(digits);
             let index = usize::from_str_radix(str::from_utf8(&label).ok()?, 16).ok()?;
-            if index as u64 >= fanout || buckets.last().is_some_and(|(last, _)| *last >= index) {
+            if index as u64 >= fanout || slots.last_key_value().is_some_and(|(last, _)| *last >= index) {
                 return None;
             }
-            let below = place.below(index, bits);
-            let bucket = if name.is_empty() {
-                Bucket::Shard(cid, below)
-            } else if below.leads(hash(&name)) {
-                Bucket::Entry(Entry { name, cid, total_size: size.unwrap_or(0) })
-            } else {
+            if !name.is_empty() && !place.below(index, bits).leads(hash(&name)) {
                 return None;
-            };
-            buckets.push((index, bucket));
+            }
+            slots.insert(index, Entry { name, cid, total_size: size.unwrap_or(0) });
         }
-        Some(Self { buckets, place, bits })
+        Some(Self { slots, place, bits })
     }
 
     /// The bucket of `name`, unless empty.
-    pub(crate) fn find(&self, name: &[u8]) -> Option<&Bucket> {
+    pub(crate) fn find(&self, name: &[u8]) -> Option<Bucket> {
         let index = self.place.index(hash(name), self.bits)?;
-        let at = self.buckets.binary_search_by_key(&index, |(index, _)| *index).ok()?;
-        self.buckets.get(at).map(|(_, bucket)| bucket)
+        Some(Bucket::of(self.slots.get(&index)?.clone(), self.place.below(index, self.bits)))
     }
 
     /// All buckets, in order.
     pub(crate) fn into_buckets(self) -> impl DoubleEndedIterator<Item = Bucket> {
-        self.buckets.into_iter().map(|(_, bucket)| bucket)
+        self.slots.into_iter().map(move |(index, slot)| Bucket::of(slot, self.place.below(index, self.bits)))
+    }
+
+    /// The entries, and the shards below as entries without a name.
+    pub(crate) fn slots(&self) -> impl Iterator<Item = &Entry> {
+        self.slots.values()
+    }
+}
+
+impl Bucket {
+    fn of(slot: Entry, place: Place) -> Self {
+        if slot.name.is_empty() { Self::Shard(slot.cid, place) } else { Self::Entry(slot) }
     }
 }
 

@@ -5,6 +5,7 @@ mod dag_cbor;
 mod dag_json;
 mod dag_pb;
 mod directory;
+mod directory_edit;
 mod file;
 mod hostile;
 mod invalid_text;

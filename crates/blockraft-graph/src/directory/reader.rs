@@ -9,6 +9,7 @@ use thiserror::Error;
 use crate::dag_pb::PbLink;
 use crate::entry::Entry;
 use crate::hamt::{Bucket, Place, Shard};
+use crate::metadata::Metadata;
 use crate::node::{ReadNodeError, UnixFsNode};
 use crate::step::{Step, Wanted};
 use crate::unixfs::UnixFsKind;
@@ -95,12 +96,12 @@ impl Lookup {
     pub fn step(&mut self) -> Result<Step<Option<Entry>>, ReadDirectoryError> {
         loop {
             let Some(bytes) = self.node.bytes() else { return Ok(Step::Need(vec![self.node.cid().clone()])) };
-            let found = match Opened::open(self.node.cid(), bytes, self.place)? {
+            let found = match Opened::open(self.node.cid(), bytes, self.place)?.0 {
                 Opened::Plain(links) => {
                     let is_same = |link: &PbLink| link.name.as_deref().unwrap_or_default() == self.name;
                     links.into_iter().find(is_same).map(|link| Bucket::Entry(entry(link)))
                 }
-                Opened::Shard(shard) => shard.find(&self.name).cloned(),
+                Opened::Shard(shard) => shard.find(&self.name),
             };
             match found {
                 Some(Bucket::Shard(cid, place)) => (self.node, self.place) = (Wanted::new(cid), place),
@@ -151,7 +152,7 @@ impl Listing {
                 self.stack.push(Item::Node(node, place));
                 return Ok(Step::Need(self.missing()));
             };
-            match Opened::open(node.cid(), bytes, place)? {
+            match Opened::open(node.cid(), bytes, place)?.0 {
                 Opened::Plain(links) => {
                     let mut names = BTreeSet::new();
                     let mut entries: Vec<Item> = Vec::with_capacity(links.len());
@@ -184,18 +185,18 @@ impl Item {
 }
 
 /// A node of a directory.
-enum Opened {
+pub(super) enum Opened {
     Plain(Vec<PbLink>),
     Shard(Shard),
 }
 
 impl Opened {
-    fn open(cid: &Cid, bytes: &Bytes, place: Place) -> Result<Self, ReadDirectoryError> {
+    pub(super) fn open(cid: &Cid, bytes: &Bytes, place: Place) -> Result<(Self, Metadata), ReadDirectoryError> {
         let UnixFsNode { links, message } = UnixFsNode::read(cid, bytes)?;
         match message.kind {
-            UnixFsKind::Directory if place == Place::ROOT => Ok(Self::Plain(links)),
+            UnixFsKind::Directory if place == Place::ROOT => Ok((Self::Plain(links), Metadata::of(&message))),
             UnixFsKind::HamtShard => Shard::open(links, &message, place)
-                .map(Self::Shard)
+                .map(|shard| (Self::Shard(shard), Metadata::of(&message)))
                 .ok_or_else(|| ReadDirectoryError::Shard { cid: cid.clone() }),
             kind @ (UnixFsKind::Directory
             | UnixFsKind::Raw
@@ -206,6 +207,6 @@ impl Opened {
     }
 }
 
-fn entry(link: PbLink) -> Entry {
+pub(super) fn entry(link: PbLink) -> Entry {
     Entry { name: link.name.unwrap_or_default(), cid: link.cid, total_size: link.size.unwrap_or(0) }
 }
