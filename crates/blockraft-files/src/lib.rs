@@ -62,6 +62,7 @@ pub mod inline_root;
 mod keeping;
 pub mod list;
 pub mod missing;
+pub mod mutable;
 mod offload;
 pub mod resolve;
 mod tree;

@@ -5,6 +5,7 @@ mod folders;
 mod hostile;
 #[cfg(unix)]
 mod metadata;
+mod mutable;
 mod reads;
 mod store;
 mod threads;

@@ -1,0 +1,43 @@
+//! Mutable folders, as `ipfs files` has them: each change makes a new root, and costs only the blocks along its path.
+//!
+//! The module knows no cluster. A [`Draft`] turns a root and a [`Change`] into a new root, and the caller publishes that root.
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use blockraft_blocks::MemoryStore;
+//! use blockraft_files::StoreAccess;
+//! use blockraft_files::mutable::{Change, Draft, WriteOptions};
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let access = StoreAccess(Arc::new(MemoryStore::new()));
+//! let mut draft = Draft::new(&access, None);
+//! let mut options = WriteOptions::default();
+//! (options.create, options.parents) = (true, true);
+//! let written = draft.write("/notes/today".parse()?, options, &b"hello"[..]).await?;
+//! draft.apply(&Change::Write(written)).await?;
+//! let root = draft.store().await?.root;
+//!
+//! let file = Draft::new(&access, Some(root)).stat(&"/notes/today".parse()?).await?;
+//! assert_eq!(file.size, 5);
+//! # Ok(())
+//! # }
+//! ```
+
+mod change;
+mod draft;
+mod error;
+mod file_writer;
+mod naming;
+mod overlay;
+mod path;
+mod stat;
+mod tree;
+
+pub use change::{Change, Source, WriteOptions, WrittenFile};
+pub use draft::{Draft, StoredDraft};
+pub use error::FolderError;
+pub use naming::Naming;
+pub use path::{FolderPath, ParseFolderPathError};
+pub use stat::Stat;

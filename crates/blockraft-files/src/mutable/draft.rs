@@ -1,0 +1,302 @@
+//! The rules of each change, which are those of Kubo's `ipfs files`.
+
+use std::{fmt, io};
+
+use blockraft_blocks::{Cid, Codec};
+use blockraft_graph::entry::Entry;
+use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use bytes::Bytes;
+use futures::{Stream, StreamExt, TryStreamExt, stream};
+use tokio::io::AsyncRead;
+
+use crate::access::BlockAccess;
+use crate::add::next_piece;
+use crate::cat::cat;
+use crate::list::{ListError, list};
+use crate::mutable::change::{Change, Source, WriteOptions, WrittenFile};
+use crate::mutable::error::FolderError;
+use crate::mutable::file_writer::write_file;
+use crate::mutable::naming::Naming;
+use crate::mutable::path::FolderPath;
+use crate::mutable::stat::{Stat, encode, leaf, read_node};
+use crate::mutable::tree::{Tree, empty_folder};
+use crate::tree::EntryKind;
+use crate::writing::put;
+
+/// A version of the mutable folders that takes changes. The changed folders stay in memory until [`store`](Self::store).
+pub struct Draft<'a> {
+    tree: Tree<'a>,
+    only_adds: bool,
+}
+
+/// The result of a draft.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct StoredDraft {
+    /// The new root.
+    pub root: Cid,
+    /// The folders' new blocks.
+    pub blocks: Vec<Cid>,
+}
+
+impl<'a> Draft<'a> {
+    /// Begins with the folder `root`, or with an empty folder.
+    #[must_use]
+    pub fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
+        Self { tree: Tree::new(access, root), only_adds: false }
+    }
+
+    /// Refuses changes that replace, alter or remove an entry.
+    #[must_use]
+    pub const fn adding_only(mut self, only_adds: bool) -> Self {
+        self.only_adds = only_adds;
+        self
+    }
+
+    /// The entry at `path`.
+    ///
+    /// # Errors
+    ///
+    /// [`FolderError::Absent`], or a fault of the blocks on the way.
+    pub async fn stat(&self, path: &FolderPath) -> Result<Stat, FolderError> {
+        self.tree.find(path).await?.ok_or(FolderError::Absent)
+    }
+
+    /// The entries of a folder from [`stat`](Self::stat), as [`list`](crate::list()) gives them.
+    pub fn list(&self, folder: Cid) -> impl Stream<Item = Result<Entry, FolderError>> + Send + Unpin + '_ {
+        list(&self.tree.blocks as &dyn BlockAccess, folder).boxed().map_err(|error| match error {
+            ListError::Fetch(error) => error.into(),
+            ListError::Directory(error) => error.into(),
+        })
+    }
+
+    /// Stores a new version of a file, with `input` written into the file. [`Change::Write`] puts that version in place.
+    ///
+    /// # Errors
+    ///
+    /// [`FolderError`]; some of the blocks may be stored.
+    pub async fn write(
+        &mut self,
+        path: FolderPath,
+        options: WriteOptions,
+        input: impl AsyncRead + Unpin + Send,
+    ) -> Result<WrittenFile, FolderError> {
+        let root = self.tree.root.clone();
+        let before = self.file_to_write(&path, options).await;
+        self.tree.root = root;
+        let before = Box::new(before?);
+        let pieces = stream::try_unfold(input, |mut input| async move {
+            let piece = next_piece(&mut input).await?;
+            Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, input)))
+        });
+        let (after, bytes) = write_file(&self.tree.blocks, &before.cid, options, pieces.boxed()).await?;
+        Ok(WrittenFile { path, options, before, after: Box::new(after), bytes })
+    }
+
+    /// Applies a change, whole or not at all.
+    ///
+    /// # Errors
+    ///
+    /// [`FolderError`].
+    pub async fn apply(&mut self, change: &Change) -> Result<(), FolderError> {
+        let root = self.tree.root.clone();
+        let applied = match change {
+            Change::MakeFolder { path, parents, naming } => self.make_folder(path, *parents, *naming).await,
+            Change::Copy { from, to, parents, force } => self.copy(from, to, *parents, *force).await,
+            Change::Move { from, to } => self.rename(from, to).await,
+            Change::Remove { path, recursive, force } => self.remove(path, *recursive, *force).await,
+            Change::Write(written) => self.place(written).await,
+            Change::SetNaming(path, naming) => self.set_naming(path, *naming).await,
+            Change::SetMode(path, mode) => {
+                // The upper bits are reserved, and stay.
+                let merged = |old: Option<u32>| (old.unwrap_or(0) & !PERMISSIONS) | (mode & PERMISSIONS);
+                self.set_metadata(path, |message| message.mode = Some(merged(message.mode)).filter(|mode| *mode != 0))
+                    .await
+            }
+            Change::SetTime(path, time) => self.set_metadata(path, |message| message.modified = Some(*time)).await,
+        };
+        if applied.is_err() {
+            self.tree.root = root;
+        }
+        applied
+    }
+
+    /// Puts the new blocks.
+    ///
+    /// # Errors
+    ///
+    /// [`FolderError::Access`]; some of the blocks may be stored.
+    pub async fn store(self) -> Result<StoredDraft, FolderError> {
+        let Tree { blocks: access, root } = self.tree;
+        let (cids, blocks): (_, Vec<_>) =
+            access.take_below(&root).into_iter().map(|named| (named.cid, named.block)).unzip();
+        if !blocks.is_empty() {
+            put(&access, blocks).await?;
+        }
+        Ok(StoredDraft { root, blocks: cids })
+    }
+
+    async fn make_folder(
+        &mut self,
+        path: &FolderPath,
+        parents: bool,
+        naming: Option<Naming>,
+    ) -> Result<(), FolderError> {
+        match self.tree.find(path).await? {
+            Some(found) if found.kind != EntryKind::Folder || !parents => return Err(FolderError::Exists),
+            Some(_) => {
+                return match naming.filter(|_| !path.names.is_empty() && !self.only_adds) {
+                    Some(naming) => self.set_naming(path, naming).await,
+                    None => Ok(()),
+                };
+            }
+            None => {}
+        }
+        let (mut above, mut inherited) = (FolderPath::ROOT, Naming::of(&self.tree.root));
+        for name in &path.names {
+            above = above.join(name.clone());
+            match self.tree.find(&above).await? {
+                Some(found) => inherited = Naming::of(&found.cid),
+                None if parents || above.names == path.names => {
+                    self.tree.set_node(&above, &empty_folder(), naming.unwrap_or(inherited)).await?;
+                }
+                None => return Err(FolderError::Absent),
+            }
+        }
+        Ok(())
+    }
+
+    async fn copy(&mut self, from: &Source, to: &FolderPath, parents: bool, force: bool) -> Result<(), FolderError> {
+        let (content, name) = match from {
+            Source::Path(path) => (self.stat(path).await?, path.names.last().cloned()),
+            Source::Content(content) => (content.clone(), Some(content.cid.to_string().into())),
+        };
+        let to = if to.has_slash { to.join(name.ok_or(FolderError::Root)?) } else { to.clone() };
+        self.folder_above(&to, parents, None).await?;
+        match self.tree.find(&to).await? {
+            Some(_) if !force => return Err(FolderError::Taken),
+            Some(found) if found.kind == EntryKind::Folder => return Err(FolderError::NoFile(to)),
+            Some(_) => self.check_altering(&to)?,
+            None => {}
+        }
+        self.tree.set(&to, Some(&content)).await
+    }
+
+    async fn rename(&mut self, from: &FolderPath, to: &FolderPath) -> Result<(), FolderError> {
+        let name = from.names.last().ok_or(FolderError::Root)?;
+        let mut to = if to.has_slash { to.join(name.clone()) } else { to.clone() };
+        self.folder_above(&to, false, None).await?;
+        let content = self.stat(from).await?;
+        self.check_altering(from)?;
+        if self.tree.find(&to).await?.is_some_and(|found| found.kind == EntryKind::Folder) {
+            to = to.join(name.clone());
+            if self.tree.has(&to).await? {
+                return Err(FolderError::Taken);
+            }
+        }
+        if to.names == from.names {
+            return Ok(());
+        }
+        if to.names.starts_with(&from.names) {
+            return Err(FolderError::IntoItself(from.clone()));
+        }
+        self.tree.set(&to, Some(&content)).await?;
+        self.tree.set(from, None).await
+    }
+
+    async fn remove(&mut self, path: &FolderPath, recursive: bool, force: bool) -> Result<(), FolderError> {
+        if path.names.is_empty() {
+            return Err(FolderError::RootRemoval);
+        }
+        // With `force`, an entry goes even if its block is no UnixFS.
+        if force && !self.tree.has(path).await? {
+            return Ok(());
+        }
+        if !force && self.stat(path).await?.kind == EntryKind::Folder && !recursive {
+            return Err(FolderError::IsFolder);
+        }
+        self.check_altering(path)?;
+        self.tree.set(path, None).await
+    }
+
+    async fn place(&mut self, written: &WrittenFile) -> Result<(), FolderError> {
+        let WrittenFile { path, options, before, after, bytes } = written;
+        let now = self.file_to_write(path, *options).await?;
+        if now.cid == before.cid {
+            return self.tree.set(path, Some(after)).await;
+        }
+        let range = options.offset..options.offset.saturating_add(*bytes);
+        let access: &dyn BlockAccess = &self.tree.blocks;
+        let pieces = cat(access, after.cid.clone(), range).boxed().map_err(io::Error::other).boxed();
+        let (again, _) = write_file(access, &now.cid, *options, pieces).await?;
+        self.tree.set(path, Some(&again)).await
+    }
+
+    /// The file at `path`, or the empty file to begin with.
+    async fn file_to_write(&mut self, path: &FolderPath, options: WriteOptions) -> Result<Stat, FolderError> {
+        let no_file = || FolderError::NoFile(path.clone());
+        if path.names.is_empty() {
+            return Err(no_file());
+        }
+        let folder = self.folder_above(path, options.parents, options.naming).await?;
+        match self.tree.find(path).await? {
+            Some(found) if found.kind == EntryKind::File => self.check_altering(path).map(|()| found),
+            Some(_) => Err(no_file()),
+            None if !options.create => Err(FolderError::Absent),
+            None if path.has_slash => Err(no_file()),
+            None => {
+                let naming = options.naming.unwrap_or_else(|| Naming::of(&folder.cid));
+                let (empty, block) = encode(&leaf(UnixFsKind::File, Bytes::new()), Codec::DAG_PB, naming);
+                self.tree.blocks.add([block]);
+                Ok(empty)
+            }
+        }
+    }
+
+    /// The folder that holds the entry at `path`.
+    async fn folder_above(
+        &mut self,
+        path: &FolderPath,
+        parents: bool,
+        naming: Option<Naming>,
+    ) -> Result<Stat, FolderError> {
+        let (above, _) = path.split().ok_or(FolderError::Root)?;
+        if parents {
+            self.make_folder(&above, true, naming).await?;
+        }
+        Some(self.stat(&above).await?)
+            .filter(|found| found.kind == EntryKind::Folder)
+            .ok_or(FolderError::NoFolder(above))
+    }
+
+    async fn set_naming(&mut self, path: &FolderPath, naming: Naming) -> Result<(), FolderError> {
+        let found = self.stat(path).await?;
+        if found.kind != EntryKind::Folder {
+            return Err(FolderError::NoFolder(path.clone()));
+        }
+        self.check_altering(path)?;
+        let (node, _) = read_node(&self.tree.blocks, &found.cid).await?;
+        self.tree.set_node(path, &node, naming).await
+    }
+
+    /// As in Kubo, the changed block gets a CIDv0.
+    async fn set_metadata(&mut self, path: &FolderPath, set: impl FnOnce(&mut UnixFs)) -> Result<(), FolderError> {
+        let found = self.stat(path).await?;
+        self.check_altering(path)?;
+        let (mut node, _) = read_node(&self.tree.blocks, &found.cid).await?;
+        set(&mut node.message);
+        self.tree.set_node(path, &node, Naming::V0).await
+    }
+
+    fn check_altering(&self, path: &FolderPath) -> Result<(), FolderError> {
+        if self.only_adds { Err(FolderError::Protected(path.clone())) } else { Ok(()) }
+    }
+}
+
+impl fmt::Debug for Draft<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Draft").field("root", &self.tree.root).finish_non_exhaustive()
+    }
+}
+
+const PERMISSIONS: u32 = 0o7777;

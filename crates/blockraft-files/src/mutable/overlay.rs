@@ -1,0 +1,83 @@
+//! The blocks of a draft: new blocks in memory, on top of the stored ones.
+
+use std::collections::HashMap;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
+use blockraft_graph::dag_pb::PbNode;
+use blockraft_graph::profile::NamedBlock;
+use parking_lot::Mutex;
+
+use crate::access::{AccessError, BlockAccess};
+
+/// Reads see the new blocks. Puts go to the store at once.
+pub(super) struct Overlay<'a> {
+    stored: &'a dyn BlockAccess,
+    new: Mutex<HashMap<Multihash, Block>>,
+    /// The first stored blocks that were read, with their bytes: a change walks its path several times.
+    read: Mutex<(HashMap<Multihash, Block>, usize)>,
+}
+
+impl<'a> Overlay<'a> {
+    pub(super) fn on(stored: &'a dyn BlockAccess) -> Self {
+        Self { stored, new: Mutex::default(), read: Mutex::default() }
+    }
+
+    pub(super) fn add(&self, blocks: impl IntoIterator<Item = NamedBlock>) {
+        self.new.lock().extend(blocks.into_iter().map(|named| (*named.block.multihash(), named.block)));
+    }
+
+    /// Takes the new blocks that `root` leads to. The others were steps on the way.
+    pub(super) fn take_below(&self, root: &Cid) -> Vec<NamedBlock> {
+        let (mut new, mut ahead, mut found) = (self.new.lock(), vec![root.clone()], Vec::new());
+        while let Some(cid) = ahead.pop() {
+            if let Some(block) = cid.multihash().and_then(|name| new.remove(name)) {
+                let node = PbNode::decode_shared(block.bytes()).unwrap_or_default();
+                ahead.extend(node.links.into_iter().map(|link| link.cid));
+                found.push(NamedBlock { cid, block });
+            }
+        }
+        found
+    }
+
+    fn at_hand(&self, name: &Multihash) -> Option<Block> {
+        let new = self.new.lock().get(name).cloned();
+        new.or_else(|| self.read.lock().0.get(name).cloned())
+    }
+
+    fn remember(&self, block: &Block) {
+        let (blocks, bytes) = &mut *self.read.lock();
+        if *bytes < READ_BYTES_MAX && blocks.len() < READ_BLOCKS_MAX {
+            *bytes += block.bytes().len();
+            blocks.insert(*block.multihash(), block.clone());
+        }
+    }
+}
+
+#[async_trait]
+impl BlockAccess for Overlay<'_> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        self.stored.put_blocks(blocks).await
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        let mut found: Vec<Option<Block>> = names.iter().map(|name| self.at_hand(name)).collect();
+        let wanted = names.iter().zip(&mut found).filter(|(_, block)| block.is_none());
+        let (wanted, places): (Vec<Multihash>, Vec<_>) = wanted.map(|(name, place)| (*name, place)).unzip();
+        if !wanted.is_empty() {
+            for (place, block) in places.into_iter().zip(self.stored.get_blocks(&wanted).await?) {
+                *place = block.inspect(|block| self.remember(block));
+            }
+        }
+        Ok(found)
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        let stored = self.stored.has_blocks(names).await?;
+        let new = self.new.lock();
+        Ok(names.iter().zip(stored).map(|(name, is_stored)| is_stored || new.contains_key(name)).collect())
+    }
+}
+
+const READ_BYTES_MAX: usize = 1 << 20;
+const READ_BLOCKS_MAX: usize = 256;

@@ -1,0 +1,106 @@
+//! Paths in the mutable folders.
+
+use std::fmt;
+use std::str::FromStr;
+
+use bytes::Bytes;
+use thiserror::Error;
+
+/// An absolute path without empty names, `.` and `..`. Names are bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FolderPath {
+    pub(super) names: Vec<Bytes>,
+    /// Whether the text ended with a slash, which makes a destination the folder to put an entry into.
+    pub(super) has_slash: bool,
+}
+
+/// Text that is no path in the mutable folders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum ParseFolderPathError {
+    /// The text is empty.
+    #[error("paths must not be empty")]
+    Empty,
+    /// The path is relative.
+    #[error("paths must start with a leading slash")]
+    Relative,
+    /// No file system can have the name.
+    #[error("a name can't hold the byte 0")]
+    Nul,
+    /// The path is beyond the limits.
+    #[error("a path has at most {BYTES_MAX} bytes and {NAMES_MAX} names")]
+    TooLong,
+}
+
+impl FolderPath {
+    /// The path `/`.
+    pub const ROOT: Self = Self { names: Vec::new(), has_slash: true };
+
+    /// Reads a path. `..` takes the name before away.
+    ///
+    /// # Errors
+    ///
+    /// [`ParseFolderPathError`].
+    pub fn parse(text: &[u8]) -> Result<Self, ParseFolderPathError> {
+        match text {
+            [] => return Err(ParseFolderPathError::Empty),
+            [first, ..] if *first != b'/' => return Err(ParseFolderPathError::Relative),
+            _ if text.contains(&0) => return Err(ParseFolderPathError::Nul),
+            _ if BYTES_MAX < text.len() => return Err(ParseFolderPathError::TooLong),
+            _ => {}
+        }
+        let mut names = Vec::new();
+        for name in text.split(|byte| *byte == b'/') {
+            match name {
+                b"" | b"." => {}
+                b".." => drop(names.pop()),
+                name => names.push(Bytes::copy_from_slice(name)),
+            }
+        }
+        if NAMES_MAX < names.len() {
+            return Err(ParseFolderPathError::TooLong);
+        }
+        Ok(Self { has_slash: names.is_empty() || text.ends_with(b"/"), names })
+    }
+
+    /// The names from the root down.
+    #[must_use]
+    pub fn names(&self) -> &[Bytes] {
+        &self.names
+    }
+
+    /// Whether the path ends with a slash.
+    #[must_use]
+    pub const fn has_slash(&self) -> bool {
+        self.has_slash
+    }
+
+    /// The path of an entry of this folder.
+    #[must_use]
+    pub fn join(&self, name: Bytes) -> Self {
+        Self { names: self.names.iter().cloned().chain([name]).collect(), has_slash: false }
+    }
+
+    /// The folder above, and the last name; `None` for the root.
+    pub(super) fn split(&self) -> Option<(Self, &Bytes)> {
+        let (name, above) = self.names.split_last()?;
+        Some((Self { names: above.to_vec(), has_slash: false }, name))
+    }
+}
+
+impl FromStr for FolderPath {
+    type Err = ParseFolderPathError;
+
+    fn from_str(text: &str) -> Result<Self, ParseFolderPathError> {
+        Self::parse(text.as_bytes())
+    }
+}
+
+impl fmt::Display for FolderPath {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "/{}", String::from_utf8_lossy(&self.names.join(&b'/')))
+    }
+}
+
+const BYTES_MAX: usize = 4096;
+const NAMES_MAX: usize = 128;

@@ -1,0 +1,108 @@
+//! A root with its new blocks: finds the entry at a path, and replaces that entry up to the root.
+
+use blockraft_blocks::{Cid, Codec};
+use blockraft_graph::directory::{DirectoryEdit, Lookup, ReadDirectoryError};
+use blockraft_graph::entry::Entry;
+use blockraft_graph::node::UnixFsNode;
+use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use bytes::Bytes;
+
+use crate::access::BlockAccess;
+use crate::fetch::drive;
+use crate::mutable::error::FolderError;
+use crate::mutable::naming::Naming;
+use crate::mutable::overlay::Overlay;
+use crate::mutable::path::FolderPath;
+use crate::mutable::stat::{Stat, encode};
+
+/// One version of the mutable folders.
+pub(super) struct Tree<'a> {
+    pub(super) blocks: Overlay<'a>,
+    pub(super) root: Cid,
+}
+
+impl<'a> Tree<'a> {
+    /// Without a root, the tree is Kubo's empty folder.
+    pub(super) fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
+        let blocks = Overlay::on(access);
+        let root = root.unwrap_or_else(|| {
+            let (empty, block) = encode(&empty_folder(), Codec::DAG_PB, Naming::V0);
+            blocks.add([block]);
+            empty.cid
+        });
+        Self { blocks, root }
+    }
+
+    /// The entry at `path`; `None` if a name on the way is absent.
+    pub(super) async fn find(&self, path: &FolderPath) -> Result<Option<Stat>, FolderError> {
+        match self.trail(&path.names).await {
+            Ok((_, end)) => Stat::read(&self.blocks, &end).await.map(Some),
+            Err(FolderError::Absent) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether `path` has an entry, whose block isn't read.
+    pub(super) async fn has(&self, path: &FolderPath) -> Result<bool, FolderError> {
+        match self.trail(&path.names).await {
+            Err(FolderError::Absent) => Ok(false),
+            trail => trail.map(|_| true),
+        }
+    }
+
+    /// Makes a block of `node`, and sets the entry at `path` to that block.
+    pub(super) async fn set_node(
+        &mut self,
+        path: &FolderPath,
+        node: &UnixFsNode,
+        naming: Naming,
+    ) -> Result<(), FolderError> {
+        let (stat, block) = encode(node, Codec::DAG_PB, naming);
+        self.blocks.add([block]);
+        self.set(path, Some(&stat)).await
+    }
+
+    /// Adds, replaces or removes the entry at `path`, whose folder has to exist.
+    pub(super) async fn set(&mut self, path: &FolderPath, content: Option<&Stat>) -> Result<(), FolderError> {
+        let mut below = content.map(|content| (content.cid.clone(), content.total_size));
+        if let Some((above, _)) = path.split() {
+            let (mut folders, last) = self.trail(&above.names).await?;
+            folders.push(last);
+            for (folder, name) in folders.into_iter().zip(&path.names).rev() {
+                let (recipe, name) = (Naming::of(&folder).recipe(), name.clone());
+                let mut edit = match below {
+                    Some((cid, total_size)) => DirectoryEdit::set(folder, recipe, Entry { name, cid, total_size }),
+                    None => DirectoryEdit::remove(folder, recipe, name),
+                };
+                let built: Result<_, FolderError> =
+                    drive(&self.blocks, &mut edit, DirectoryEdit::step, DirectoryEdit::give).await;
+                let built = built?;
+                self.blocks.add(built.blocks);
+                below = Some((built.cid, built.total_size));
+            }
+        }
+        self.root = below.ok_or(FolderError::Root)?.0;
+        Ok(())
+    }
+
+    /// The folders on the way from the root, and the end of the way.
+    async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), FolderError> {
+        let (mut folders, mut end) = (Vec::new(), self.root.clone());
+        for name in names {
+            let mut lookup = Lookup::new(end.clone(), name.clone());
+            let entry = match drive(&self.blocks, &mut lookup, Lookup::step, Lookup::give).await {
+                Err(FolderError::Directory(ReadDirectoryError::Node(_) | ReadDirectoryError::Kind { .. })) => {
+                    let names = names.iter().take(folders.len()).cloned().collect();
+                    return Err(FolderError::NoFolder(FolderPath { names, has_slash: false }));
+                }
+                found => found?.ok_or(FolderError::Absent)?,
+            };
+            folders.push(std::mem::replace(&mut end, entry.cid));
+        }
+        Ok((folders, end))
+    }
+}
+
+pub(super) const fn empty_folder() -> UnixFsNode {
+    UnixFsNode { links: Vec::new(), message: UnixFs::new(UnixFsKind::Directory) }
+}
