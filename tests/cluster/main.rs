@@ -3,6 +3,7 @@
 mod catch_up;
 mod collections;
 mod deletes;
+mod folders;
 mod leadership;
 mod members;
 mod partitions;

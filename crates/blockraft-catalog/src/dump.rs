@@ -128,7 +128,7 @@ impl DumpPage {
         if let Content::Rows(rows) = &self.0 { rows } else { &[] }
     }
 
-    /// The complete pins on this page.
+    /// The complete pins on this page, without those of the mutable folders.
     ///
     /// # Errors
     /// A record is malformed, or of a newer release.
@@ -144,7 +144,7 @@ impl DumpPage {
         }
         for (_, value) in self.records(Kind::Pins) {
             let pin = GradualPin::decode(value)?;
-            if pin.phase == PinPhase::Complete {
+            if pin.phase == PinPhase::Complete && !pin.is_of_folders() {
                 pins.push(DumpedPin { root: pin.spelled_root(), mode: pin.mode, name: pin.name, notes: pin.notes });
             }
         }

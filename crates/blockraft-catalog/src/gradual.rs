@@ -10,6 +10,7 @@
 use blockraft_types::{LogIndex, Position};
 
 use crate::dag::DagRun;
+use crate::folders::FOLDERS_REFERENCE;
 use crate::gradual_pin::{GradualPin, Holding, Part, PinPhase, PinSize};
 use crate::graph_outcome::GraphOutcome;
 use crate::keys::{Keys, Kind};
@@ -22,7 +23,7 @@ use crate::pin_root::PinRoot;
 use crate::pin_store::PinStore;
 use crate::reach::Sight;
 use crate::record::{DecodeRecordError, LoadError, decode, encode};
-use crate::reference::{Reference, ReferenceChange};
+use crate::reference::{Reference, ReferenceChange, Target};
 use crate::row::Graphs;
 use crate::sharing::step::Step;
 use crate::totals::TotalsRecord;
@@ -97,7 +98,7 @@ impl GradualRun {
         Ok(pins)
     }
 
-    /// The first `limit` pins with this mode whose root matches, and that pass a test.
+    /// The first `limit` pins with this mode whose root matches, and that pass a test. No pin of the mutable folders does.
     pub(crate) fn search(
         &self,
         dag: &DagRun<'_>,
@@ -114,7 +115,8 @@ impl GradualRun {
             let is_last = pairs.len() < SEARCH_PAGE;
             for (key, id) in pairs {
                 let id = decode(&id).map_err(|source| RowError::Pin { source })?;
-                if self.pin(dag, &id)?.is_some_and(|pin| pin.spelled_root().matches(&root) && passes(&pin)) {
+                let pin = self.pin(dag, &id)?.filter(|pin| !pin.is_of_folders());
+                if pin.is_some_and(|pin| pin.spelled_root().matches(&root) && passes(&pin)) {
                     found.push(id);
                 }
                 if found.len() == limit {
@@ -169,6 +171,12 @@ impl GradualRun {
         if pin.phase == PinPhase::Releasing {
             return Ok(GraphOutcome::PinReleasing);
         }
+        if pin.is_of_folders() && self.has_requests() {
+            let folders = self.store.record::<Reference>(dag.view(), &self.keys.reference(FOLDERS_REFERENCE))?;
+            if self.folders_pin(dag, folders.as_ref().map(|folders| &folders.target))? == Some(*id) {
+                return Ok(GraphOutcome::PinAbsent);
+            }
+        }
         self.changed.push(*id);
         pin.phase = PinPhase::Releasing;
         self.store.take(Kind::Roots, self.keys.root(pin.spelled_root(), pin.mode, &pin.name));
@@ -193,6 +201,10 @@ impl GradualRun {
         if before.as_ref().map(|before| &before.target) != expected.as_ref() {
             return Ok(GraphOutcome::ReferenceDiffers);
         }
+        let is_of_folders = name.as_str() == FOLDERS_REFERENCE && self.has_requests();
+        if is_of_folders && target.is_some() && self.folders_pin(dag, target.as_ref())?.is_none() {
+            return Ok(GraphOutcome::PinIncomplete);
+        }
         match (before, target) {
             (None, None) => {}
             (Some(_), None) => self.store.take(Kind::References, key),
@@ -201,7 +213,23 @@ impl GradualRun {
             }
             (before, Some(target)) => self.store.records.set(key, encode(&Reference::moved(before, target, position))),
         }
+        if is_of_folders && let Some(pin) = self.folders_pin(dag, expected.as_ref())? {
+            self.release(dag, &pin)?;
+        }
         Ok(GraphOutcome::ReferenceMoved)
+    }
+
+    /// The complete pin that keeps `root` for the [mutable folders](crate::folders).
+    fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&Target>) -> Result<Option<PinId>, RowError> {
+        let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
+        let pins = self.named(dag, root, PinMode::Recursive, &Label::folders_pin())?;
+        let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.spelled_root() == root;
+        Ok(pins.into_iter().find(|(_, pin)| keeps(pin)).map(|(id, _)| id))
+    }
+
+    /// Whether the log has a request command. Before, members of earlier releases may apply the same entries.
+    fn has_requests(&self) -> bool {
+        self.store.totals.as_ref().is_some_and(|totals| totals.has_requests)
     }
 
     /// Moves a reference if the pin is complete. The caller knows that the import is open.

@@ -4,6 +4,7 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
+use crate::folders::FOLDERS_PIN;
 use crate::label::Label;
 use crate::notes::Notes;
 use crate::pin::PinMode;
@@ -185,7 +186,13 @@ impl GradualPin {
     /// Whether the pin is complete, and waits for [`SetPinSize`](crate::RequestCommand::SetPinSize) to correct its counts.
     #[must_use]
     pub fn needs_measuring(&self) -> bool {
-        self.phase == PinPhase::Complete && self.holding == Holding::Unmeasured
+        self.phase == PinPhase::Complete && self.holding == Holding::Unmeasured && !self.is_of_folders()
+    }
+
+    /// Whether the pin belongs to the [mutable folders](FOLDERS_PIN). Nobody asks for the size of such a pin.
+    #[must_use]
+    pub fn is_of_folders(&self) -> bool {
+        self.name.as_str() == FOLDERS_PIN
     }
 
     /// Whether the pin is complete, and shares its graph with other pins only after steps of

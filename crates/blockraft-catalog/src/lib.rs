@@ -125,6 +125,7 @@ pub mod snapshot;
 pub mod vertex;
 
 mod dag;
+mod folders;
 mod import_holder;
 mod keys;
 mod outcome_list;
@@ -155,6 +156,7 @@ pub use clients::Clients;
 pub use command::{Command, Request};
 pub use cover::Cover;
 pub use flusher::{CatalogFlushError, CatalogFlusher};
+pub use folders::{FOLDERS_PIN, FOLDERS_REFERENCE};
 pub use gradual::StepLimits;
 pub use gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use graph_command::{AnyCommand, AnyRequest, GraphCommand};

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::{Body, BodyDataStream, HttpBody};
 use axum::extract::Request;
-use axum::http::header::{CONTENT_LENGTH, TRAILER};
-use axum::http::{StatusCode, Version};
+use axum::http::header::{CONTENT_LENGTH, TRAILER, TRANSFER_ENCODING, USER_AGENT};
+use axum::http::{HeaderMap, StatusCode, Version};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -68,7 +68,7 @@ impl Buffers {
         router.layer(from_fn(move |request: Request, next: Next| {
             let effect = if may_write(&request) { Effect::Writes } else { Effect::Reads };
             let is_upload = effect == Effect::Writes && !request.body().is_end_stream();
-            let waits = request.version() <= Version::HTTP_10 || (is_upload && is_forwarded(request.headers()));
+            let waits = request.version() <= Version::HTTP_10 || (is_upload && is_proxied(request.headers()));
             let buffers = waits.then(|| buffers.clone());
             async move {
                 let response = next.run(request).await;
@@ -143,6 +143,13 @@ impl AsRef<[u8]> for Buffer {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
+}
+
+/// nginx may add no header. But nginx writes the length of the body before the client's headers, whereas Go, curl and
+/// Python name themselves first. A wrong guess only delays the lines about progress.
+fn is_proxied(headers: &HeaderMap) -> bool {
+    let mut behind_length = headers.keys().skip_while(|name| ![CONTENT_LENGTH, TRANSFER_ENCODING].contains(name));
+    is_forwarded(headers) || behind_length.any(|name| name == USER_AGENT)
 }
 
 fn has_length(response: &Response) -> bool {

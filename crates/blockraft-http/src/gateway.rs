@@ -47,7 +47,10 @@ use crate::hosts::{Host, LABEL_BYTES_MAX};
 use crate::served::Served;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
-    Router::new().route("/ipfs/{*path}", get(serve)).route("/ipns/{*path}", get(refuse_mutable))
+    Router::new()
+        .route("/ipfs/", get(serve))
+        .route("/ipfs/{*path}", get(serve))
+        .route("/ipns/{*path}", get(refuse_mutable))
 }
 
 /// Answers the requests whose host name has a meaning, and leaves the others to `router`.
@@ -72,13 +75,15 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
         Some(_) if !is_read => (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET,HEAD")]).into_response(),
         Some((_, Host::Mutable)) => refuse_mutable().await.into_response(),
         Some((origin, Host::Subdomain { root: label })) => match root_of(label) {
-            Ok(root) if label.len() <= LABEL_BYTES_MAX => serve_root(&served, &root, request).await.into_response(),
+            Ok(root) if label.len() <= LABEL_BYTES_MAX => {
+                serve_root(&served, &root, Some(label), request).await.into_response()
+            }
             root => root.and_then(|root| origin.redirect_from_subdomain(&root, &request.uri)).into_response(),
         },
         Some((_, Host::Site(reference))) => {
             site::ignore_dates(&mut request.headers);
             let mut response = match site::root(&served.node, reference).await {
-                Ok(root) => serve_root(&served, &root, request).await.into_response(),
+                Ok(root) => serve_root(&served, &root, None, request).await.into_response(),
                 Err(refusal) => refusal.into_response(),
             };
             site::revalidate(response.headers_mut());
@@ -92,8 +97,13 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
     response
 }
 
-/// Answers under an origin that belongs to one root. Only there can `_redirects` apply.
-async fn serve_root(served: &Arc<Served>, root: &Cid, request: Parts) -> Result<Response, Refusal> {
+/// Answers under an origin that belongs to one root. Only there can `_redirects` apply. `label` is the root in a host name.
+async fn serve_root(
+    served: &Arc<Served>,
+    root: &Cid,
+    label: Option<&str>,
+    request: Parts,
+) -> Result<Response, Refusal> {
     let (access, mut asked) = (PublicBlocks::new(Arc::clone(served)), Asked::below(root, request)?);
     let wants_page = match asked.chosen.form {
         Form::Value(form) => form.is_common() && asked.query.get("format").is_none(),
@@ -104,8 +114,10 @@ async fn serve_root(served: &Arc<Served>, root: &Cid, request: Parts) -> Result<
             Some(Fallback::Redirect(response)) => response,
             Some(Fallback::Page(status)) => {
                 let mut response = answer(&access, &asked).await?;
-                if response.status() == StatusCode::OK {
+                if response.status() == StatusCode::OK && status != StatusCode::OK {
                     *response.status_mut() = status;
+                    response.headers_mut().remove(header::ACCEPT_RANGES);
+                    response.headers_mut().remove("x-ipfs-roots");
                 }
                 response
             }
@@ -113,7 +125,8 @@ async fn serve_root(served: &Arc<Served>, root: &Cid, request: Parts) -> Result<
         },
         answered => answered?,
     };
-    if let Ok(path) = HeaderValue::try_from(asked.content_path()) {
+    let root = label.map_or_else(|| root.to_string(), str::to_owned);
+    if let Ok(path) = HeaderValue::try_from(format!("/ipfs/{root}{}", asked.spelled)) {
         response.headers_mut().insert("x-ipfs-path", path);
     }
     Ok(response)
@@ -133,7 +146,12 @@ async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusa
     {
         return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, format!("no block {}", asked.path.root)));
     }
-    let trail = trail::follow(access, &asked.path).await?;
+    let trail = match trail::follow(access, &asked.path).await {
+        Err(absent) if asked.only_if_cached() && absent.status == StatusCode::NOT_FOUND => {
+            return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, absent.text));
+        }
+        trail => trail?,
+    };
     if let Some(reason) = trail.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
         return Err(Refusal::denied(reason));
     }

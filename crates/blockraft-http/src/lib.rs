@@ -35,6 +35,7 @@ mod patience;
 mod pinning;
 mod position;
 mod read_ahead;
+mod references;
 mod room;
 mod routing;
 mod rpc;

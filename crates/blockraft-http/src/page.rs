@@ -60,5 +60,6 @@ const FILES: &[File] = &[
     File { path: "/page/cluster.js", media_type: SCRIPT, text: include_str!("page/cluster.js") },
     File { path: "/page/files.js", media_type: SCRIPT, text: include_str!("page/files.js") },
     File { path: "/page/upload.js", media_type: SCRIPT, text: include_str!("page/upload.js") },
+    File { path: "/page/names.js", media_type: SCRIPT, text: include_str!("page/names.js") },
     File { path: "/page/pins.js", media_type: SCRIPT, text: include_str!("page/pins.js") },
 ];

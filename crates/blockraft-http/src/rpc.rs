@@ -30,10 +30,12 @@ mod call;
 mod car;
 mod cat;
 pub(crate) mod cid_text;
+mod counterparts;
 mod dag;
 mod deadline;
 mod descent;
 pub(crate) mod failure;
+mod files;
 mod follow;
 mod get;
 mod go_mode;
@@ -95,7 +97,9 @@ async fn answer(
 }
 
 async fn admit(command: &str, mut call: Call) -> Result<Response, Failure> {
-    let Some(signature) = COMMANDS.get(command) else { return Ok(unknown()) };
+    let Some(signature) = COMMANDS.get(command) else {
+        return Ok(counterparts::refusal(command).unwrap_or_else(unknown));
+    };
     call.query = signature.admit(&call.query)?;
     call.deadline = Deadline::after(call.query.timeout()?);
     call.deadline.bound(run(command, signature, call)).await
@@ -122,6 +126,18 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "dag/put" => dag::put(call).await,
         "dag/resolve" => dag::resolve(call).await,
         "dag/stat" => dag::stat(call).await,
+        "files/chcid" => files::change::chcid(call).await,
+        "files/chmod" => files::change::chmod(call).await,
+        "files/cp" => files::change::cp(call).await,
+        "files/flush" => files::read::flush(call).await,
+        "files/ls" => files::read::ls(call).await,
+        "files/mkdir" => files::change::mkdir(call).await,
+        "files/mv" => files::change::mv(call).await,
+        "files/read" => files::read::read(call).await,
+        "files/rm" => files::change::rm(call).await,
+        "files/stat" => files::read::stat(call).await,
+        "files/touch" => files::change::touch(call).await,
+        "files/write" => files::change::write(call).await,
         "get" => get::get(call).await,
         "id" => about::id(&call),
         "ls" => ls::ls(call).await,
@@ -133,7 +149,7 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "refs" => refs::refs(call).await,
         "refs/local" => refs::local(call).await,
         "repo/gc" => repo::gc(call).await,
-        "repo/stat" => repo::stat(call).await,
+        "repo/stat" | "stats/repo" => repo::stat(call).await,
         "repo/verify" => repo::verify(call).await,
         "repo/version" => Ok(about::repo_version()),
         "resolve" => refs::resolve(call).await,

@@ -26,6 +26,8 @@ pub struct HttpConfig {
     pub gateway: Option<SocketAddr>,
     /// The version of Kubo that `/api/v0/version` tells.
     pub release: String,
+    /// The version that Kubo's own command line is told instead, if any.
+    pub release_for_kubo: Option<String>,
     /// The most concurrent requests, for RPC and gateway each. Further requests get status 429.
     pub requests_max: usize,
     /// Blocks and paths without service by the gateway, until [`Server::denylist`](crate::Server::denylist) replaces them.
@@ -86,6 +88,7 @@ impl HttpConfig {
             api: None,
             gateway: None,
             release: release.into(),
+            release_for_kubo: None,
             requests_max: 256,
             denylist: Denylist::default(),
             tls: None,

@@ -15,7 +15,9 @@ use crate::caller::Reach;
 use crate::connections::Door;
 use crate::position::{carried, told};
 use crate::served::{HttpConfig, Served};
-use crate::{admission, connections, cors, gateway, health, metrics, overview, page, pinning, routing, rpc};
+use crate::{
+    admission, connections, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc,
+};
 
 /// A server with bound addresses.
 #[derive(Debug)]
@@ -137,7 +139,7 @@ impl Server {
         let open = guarded(open, &self.served, reach, Audience::Everybody);
         let closed = self
             .ready(carried(rpc::routes(), &self.served))
-            .merge(self.ready(metrics::routes().merge(overview::routes())));
+            .merge(self.ready(metrics::routes().merge(overview::routes()).merge(references::routes())));
         let pins =
             guarded(self.ready(carried(pinning::routes(), &self.served)), &self.served, reach, Audience::Holders);
         open.merge(guarded(closed, &self.served, reach, Audience::Holders)).merge(pinning::explained(pins))

@@ -110,6 +110,7 @@ pub mod status;
 
 mod driver;
 mod dump;
+mod folders;
 mod gc;
 mod health;
 mod peers;
@@ -138,6 +139,7 @@ pub use blockraft_transport::CertificateEnds;
 pub use blockraft_wire::client::graph::{PinExtent, Sweep};
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, StoreHealth};
 pub use blockraft_wire::client::{OpenImport, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
+pub use folders::root::{Folders, FoldersError};
 pub use gc::collection::Survey;
 pub use gc::collection_policy::{CollectionMode, CollectionPolicy};
 pub use gc::import::{Import, ImportError};

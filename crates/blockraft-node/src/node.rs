@@ -86,6 +86,8 @@ pub(crate) struct Shared {
     pub(crate) put_session: OwnSession,
     /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
     pub(crate) command_session: OwnSession,
+    /// Held by the change of the mutable folders that is under way.
+    pub(crate) folders_turn: Arc<tokio::sync::Mutex<()>>,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) work_tracker: WorkTracker,
     /// Set once a stop has closed the parts, which a later node may open again.

@@ -384,6 +384,7 @@ impl Wiring {
             collection,
             link_reads: Semaphore::new(LINK_READS_MAX),
             paused_imports: PausedImports::default(),
+            folders_turn: Arc::default(),
             tasks: Mutex::new(tasks),
             work_tracker,
             closed: OnceCell::new(),

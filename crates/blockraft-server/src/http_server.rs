@@ -29,7 +29,7 @@ pub(crate) struct Http {
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
 pub(crate) async fn start(node: &Node, beside: &Beside, at_kubo_addresses: bool) -> Result<Http, anyhow::Error> {
     let (server, certificate, denylist) = match at_kubo_addresses {
-        true => (bind_free(node, KUBO_ADDRESSES, kubo_version(beside)).await?, None, None),
+        true => (bind_free(node, KUBO_ADDRESSES, versioned(beside)).await?, None, None),
         false => bind(node, beside).await?,
     };
     let (api, gateway) = (server.api_address(), server.gateway_address());
@@ -62,7 +62,7 @@ async fn bind(
     node: &Node,
     beside: &Beside,
 ) -> Result<(Server, Option<Certificate>, Option<DenylistFile>), anyhow::Error> {
-    let mut config = HttpConfig::new(kubo_version(beside));
+    let mut config = versioned(beside);
     let certificate = Certificate::of(beside)?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
     (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
@@ -85,8 +85,11 @@ async fn bind(
     Ok((server, certificate, denylist))
 }
 
-fn kubo_version(beside: &Beside) -> &str {
-    beside.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION)
+/// A configuration without addresses.
+fn versioned(beside: &Beside) -> HttpConfig {
+    let mut config = HttpConfig::new(beside.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION));
+    config.release_for_kubo = beside.http_kubo_version.is_none().then(|| VERSION_FOR_KUBO.to_owned());
+    config
 }
 
 /// The addresses of a server.
@@ -96,8 +99,11 @@ struct Addresses {
     gateway: SocketAddr,
 }
 
-async fn bind_free(node: &Node, Addresses { api, gateway }: Addresses, version: &str) -> Result<Server, anyhow::Error> {
-    let mut config = HttpConfig::new(version);
+async fn bind_free(
+    node: &Node,
+    Addresses { api, gateway }: Addresses,
+    mut config: HttpConfig,
+) -> Result<Server, anyhow::Error> {
     let mut server = Server::bind(node.clone(), config.clone()).await?;
     let mut failure = None;
     for choice in [(Some(api), Some(gateway)), (Some(api), None), (None, Some(gateway))] {
@@ -228,6 +234,9 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The version of Kubo that IPFS clients are told by default. Some compare it: `ipfshttpclient` accepts 0.4.23 to 0.8.0.
 const KUBO_VERSION: &str = "0.7.0";
+
+/// The version for Kubo's own command line, which sends line breaks in file names unescaped to versions before 0.23.
+const VERSION_FOR_KUBO: &str = "0.40.1";
 
 #[cfg(test)]
 mod tests;

@@ -49,6 +49,7 @@ pub(crate) async fn change(served: &Served, turn: Option<Turn>, change: Referenc
     match changed {
         Ok(position) => Ok((position, GraphAnswer::ReferenceChanged)),
         Err(ReferenceError::Differs { position }) => Ok((position, GraphAnswer::ReferenceDiffers)),
+        Err(ReferenceError::NotPinned) => Ok((served.node.status().last_applied(), not_pinned())),
         Err(ReferenceError::Write(error)) => undone(served, &error),
         Err(_) => Err(Refusal::OutcomeUnknown),
     }

@@ -9,6 +9,7 @@ use crate::output::Output;
 
 mod carrier;
 mod flatfs;
+mod folders;
 mod kubo;
 mod pin_list;
 mod rpc;

@@ -241,3 +241,37 @@ fn version_5_is_written_as_ever_and_survives_a_restart_and_a_snapshot() {
     assert!(target.reader().knows_requests().unwrap().value);
     assert_eq!(pin_records(&target), pin_records(&scene.catalog));
 }
+
+#[test]
+fn no_command_leaves_the_root_of_the_mutable_folders_without_its_pin() {
+    let mut scene = Scene::new();
+    let held = |root| NewPin { name: Label::folders_pin(), ..recursive(root) };
+    let target = |root: Option<PinRoot>| root.map(|root| Target(root.cid()));
+    let move_root = |from, to| {
+        ChangeReference(ReferenceChange {
+            name: Label::folders_reference(),
+            expected: target(from),
+            target: target(to),
+        })
+    };
+    scene.add(held(v0()));
+    assert_eq!(scene.ask(move_root(None, Some(v0()))), GraphOutcome::PinIncomplete);
+    scene.basic(put(2));
+    let (first, of_user) = (scene.add(held(v0())), scene.add(recursive(v1())));
+    assert_eq!(scene.ask(move_root(None, Some(v1()))), GraphOutcome::PinIncomplete, "a user may remove that pin");
+    assert_eq!(scene.ask(move_root(None, Some(v0()))), GraphOutcome::ReferenceMoved);
+    assert_eq!(scene.ask(move_root(Some(v0()), Some(v0()))), GraphOutcome::ReferenceMoved);
+
+    assert_eq!(scene.ask(ReplacePin { old: first, new: of_user }), GraphOutcome::PinAbsent);
+    let by_name = PinSelection::new(v0(), PinModes::Both, PinNames::Only(Label::folders_pin()));
+    scene.ask(RemovePins(by_name));
+    scene.remove(v1(), PinModes::Both);
+    assert_eq!(scene.remove(v0(), PinModes::Both), removed(None));
+    settle(&mut scene.catalog, &mut scene.log, of_user).unwrap();
+    let phase = |scene: &Scene| scene.catalog.reader().gradual_pin(&first).unwrap().value.unwrap().phase;
+    assert_eq!((phase(&scene), scene.basic(delete(2))), (crate::PinPhase::Complete, Outcome::HeldByPin));
+
+    scene.add(held(v1()));
+    assert_eq!(scene.ask(move_root(Some(v0()), Some(v1()))), GraphOutcome::ReferenceMoved);
+    assert_eq!(phase(&scene), crate::PinPhase::Releasing);
+}

@@ -21,8 +21,6 @@ pub(crate) struct Asked {
     pub(crate) chosen: ChosenForm,
     pub(crate) headers: HeaderMap,
     pub(crate) wants: Wants,
-    /// `/ipfs/CID` if the host names the root; empty if the path does.
-    base: String,
 }
 
 /// Whether the answer has a body.
@@ -36,17 +34,18 @@ impl Asked {
     /// A request for `/ipfs/CID/…`.
     pub(crate) fn read(request: Parts) -> Result<Self, Refusal> {
         let spelled = request.uri.path().to_owned();
-        Self::new(request, String::new(), spelled)
+        Self::new(request, "", spelled)
     }
 
     /// A request to a host that stands for `root`.
     pub(crate) fn below(root: &Cid, request: Parts) -> Result<Self, Refusal> {
         // In `Location`, two slashes in front would name another host. Browsers take a backslash for a slash.
         let spelled = format!("/{}", request.uri.path().trim_start_matches('/').replace('\\', "%5C"));
-        Self::new(request, format!("/ipfs/{root}"), spelled)
+        Self::new(request, &format!("/ipfs/{root}"), spelled)
     }
 
-    fn new(request: Parts, base: String, spelled: String) -> Result<Self, Refusal> {
+    /// `base` is `/ipfs/CID` if the host names the root, and empty if the path does.
+    fn new(request: Parts, base: &str, spelled: String) -> Result<Self, Refusal> {
         let Parts { method, uri, headers, .. } = request;
         let whole = format!("{base}{spelled}");
         let below = whole.strip_prefix("/ipfs/").unwrap_or_default();
@@ -59,17 +58,12 @@ impl Asked {
         let chosen = ChosenForm::read(&query, &headers)?;
         let wants = if method == Method::HEAD { Wants::HeadersOnly } else { Wants::Bytes };
         let asked =
-            Self { path, spelled, spelled_query: uri.query().map(str::to_owned), query, chosen, headers, wants, base };
+            Self { path, spelled, spelled_query: uri.query().map(str::to_owned), query, chosen, headers, wants };
         if asked.headers.contains_key("service-worker") && asked.path.names.is_empty() && !asked.is_folder() {
             // Browsers would give a worker from `/ipfs/CID` power over all content under `/ipfs/`.
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "a service worker needs a path below a content root"));
         }
         Ok(asked)
-    }
-
-    /// `/ipfs/CID/…` in the client's spelling, also if the host names the root.
-    pub(crate) fn content_path(&self) -> String {
-        format!("{}{}", self.base, self.spelled)
     }
 
     /// Whether the path has a slash at the end.

@@ -53,7 +53,8 @@ async function show (path, offset) {
     const cid = (await (await call('resolve', { arg: `/ipfs/${path.join('/')}` })).json()).Path.replace('/ipfs/', '')
     const { found, more } = await lines('ls', { arg: cid, stream: true, offset }, PAGE)
     const entries = found.flatMap((line) => line.Objects[0].Links)
-    const isFile = !entries.length && !offset && await hasBytes(cid)
+    // The chunks of a file are listed without names.
+    const isFile = entries.every((entry) => !entry.Name) && !offset && await hasBytes(cid)
     byId('said').textContent = `${short(path.at(-1))}: ${isFile ? 'a file' : count(entries.length, 'entry', 'entries')}`
     shown = [trail(path), actions(path, cid, isFile), isFile ? null : listing(path, entries, offset, more)]
   } catch (error) {

@@ -3,6 +3,7 @@
 import { watch } from './cluster.js'
 import { byId, failure } from './elements.js'
 import { openText, showAddress } from './files.js'
+import { showFolders, showReferences } from './names.js'
 import { showPins } from './pins.js'
 import { reason } from './server.js'
 import { acceptUploads } from './upload.js'
@@ -21,4 +22,6 @@ byId('download').addEventListener('load', ({ target }) => {
 })
 watch()
 showAddress()
+showFolders()
+showReferences()
 showPins()

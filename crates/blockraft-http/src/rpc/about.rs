@@ -7,8 +7,9 @@ use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
 
 pub(crate) fn version(call: &Call) -> Response {
+    let config = &call.served.config;
     json(&json!({
-        "Version": call.served.config.release,
+        "Version": config.release_for_kubo.as_ref().filter(|_| call.is_from_kubo()).unwrap_or(&config.release),
         "Commit": "",
         "Repo": REPO_VERSION,
         "System": format!("{}/{}", std::env::consts::ARCH, std::env::consts::OS),

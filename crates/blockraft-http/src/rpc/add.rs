@@ -19,6 +19,7 @@ use crate::rpc::block::whole;
 use crate::rpc::call::Call;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
+use crate::rpc::files::destination::Destination;
 use crate::rpc::output::Output;
 use crate::rpc::paid_access::PaidAccess;
 use crate::rpc::part_headers::{PartKind, PartStat};
@@ -27,18 +28,24 @@ use crate::rpc::pins;
 use crate::rpc::upload::Upload;
 
 pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
+    let keep = call.query.flag("pin", true)?;
+    if !keep && call.query.text("pin-name").is_some_and(|name| !name.is_empty()) {
+        return Err(Failure::bad_request("option pin-name needs a pin; leave out pin=false"));
+    }
+    let (access, destination) = (call.paid_access(), Destination::open(&call).await?);
     let adding = Adding {
         node: call.node().clone(),
         options: tree_options(&call.query, call.node().block_limits().block_bytes_max() as usize)?,
         text: call.cid_text()?,
-        keep: call.query.flag("pin", true)?,
+        keep,
+        silent: call.query.flag("silent", false)?,
         only_hash: call.query.flag("only-hash", false)?,
         progress: call.query.flag("progress", false)?,
         wrap: call.query.flag("wrap-with-directory", false)?,
+        needs_names: destination.is_some(),
         pin: pins::options(PinExtent::Recursive, call.query.text("pin-name"))?,
     };
-    let access = call.paid_access();
-    call.receive(|mut upload, output| async move { adding.run(access, &mut upload, output).await }).await
+    call.receive(|mut upload, output| async move { adding.run(access, destination, &mut upload, output).await }).await
 }
 
 struct Adding {
@@ -46,9 +53,11 @@ struct Adding {
     options: TreeOptions,
     text: CidText,
     keep: bool,
+    silent: bool,
     only_hash: bool,
     progress: bool,
     wrap: bool,
+    needs_names: bool,
     pin: PinOptions,
 }
 
@@ -69,7 +78,13 @@ impl Added {
 
 impl Adding {
     /// Files are told of only when all blocks are stored, and pinned if wished.
-    async fn run(&self, access: PaidAccess, upload: &mut Upload, output: Output) -> Result<(), Failure> {
+    async fn run(
+        &self,
+        access: PaidAccess,
+        destination: Option<Destination>,
+        upload: &mut Upload,
+        output: Output,
+    ) -> Result<(), Failure> {
         let output = Arc::new(output);
         let produce = |sink: BlockSink| {
             let output = Arc::clone(&output);
@@ -83,7 +98,10 @@ impl Adding {
             let access: &dyn BlockAccess = if self.only_hash { &HashOnly } else { &access };
             write(access, &|_| {}, produce).await?.0?.0
         };
-        for AddedEntry { path, cid, total_size, .. } in &added.entries {
+        if let Some(destination) = destination {
+            destination.take(&added.entries).await?;
+        }
+        for AddedEntry { path, cid, total_size, .. } in added.entries.iter().filter(|_| !self.silent) {
             output.line(&Line::new(path, added.stat_of(path)).added(self.text.text(cid), *total_size)).await?;
         }
         Ok(())
@@ -108,6 +126,11 @@ impl Adding {
         while let Some(part) = next {
             count.admit(&part.path)?;
             let path = clean_path(&part.path)?;
+            if self.needs_names && path.is_empty() {
+                return Err(Failure::bad_request(
+                    "to-files: cannot add unnamed files; name the file with --stdin-name",
+                ));
+            }
             if !wrap && !path.contains(&b'/') && part.stat != PartStat::default() {
                 added.stats.insert(path.clone(), part.stat);
             }

@@ -147,7 +147,8 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
             let hash = text.text(&cid);
             match remove(&access.node, &cid).await? {
                 DeleteOutcome::Deleted if quiet => {}
-                DeleteOutcome::Absent if force => {}
+                DeleteOutcome::Absent if force && quiet => {}
+                DeleteOutcome::Absent if force => output.line(&json!({ "Hash": hash })).await?,
                 DeleteOutcome::Deleted => output.line(&json!({ "Hash": hash })).await?,
                 DeleteOutcome::Absent => {
                     output.line(&json!({ "Hash": hash, "Error": Failure::absent(&cid).message() })).await?;
@@ -175,6 +176,6 @@ async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failu
     }
     Ok(match pins::root_above(node, cid, |_, _| true).await? {
         Some(root) => format!("pinned via {}", text.text(&root)),
-        None => "pinned: an unfinished pin holds the block".to_owned(),
+        None => "pinned: the mutable folders or an unfinished pin hold the block".to_owned(),
     })
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::header::TE;
+use axum::http::header::{TE, USER_AGENT};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Request, StatusCode, Version};
 use axum::response::Response;
@@ -66,6 +66,11 @@ impl Call {
         // The connection stays open only behind a whole request.
         self.body.clone().drain().await;
         Ok(self)
+    }
+
+    /// Whether the client is Kubo's command line.
+    pub(crate) fn is_from_kubo(&self) -> bool {
+        self.headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"go-ipfs-cmds"))
     }
 
     pub(crate) fn node(&self) -> &Node {

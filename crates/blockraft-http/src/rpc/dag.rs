@@ -41,7 +41,8 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     let value = values::decode(place.cid.codec(), &bytes_of(call.node(), &place.cid).await?)?;
     let steps: Vec<&str> = place.steps.iter().map(String::as_str).collect();
     let bytes = values::encode(shown, value.resolve(&steps)?.value)?;
-    let content_type = if shown == Codec::DAG_JSON { "application/json" } else { "application/octet-stream" };
+    // Kubo's command line would add a line feed to `application/json`.
+    let content_type = if shown == Codec::DAG_JSON { "text/plain" } else { "application/octet-stream" };
     call.stream(Form::Bytes(content_type), |output| async move {
         output.bytes(bytes).await;
         Ok(())

@@ -33,6 +33,8 @@ enum Fault {
     Quota,
     /// The client, with a faster upload.
     Pace,
+    /// The operator, with a token of a wider scope.
+    Scope,
 }
 
 impl Failure {
@@ -48,6 +50,15 @@ impl Failure {
         Self { fault: Fault::Pace, message: message.into() }
     }
 
+    pub(crate) fn forbidden(message: impl Into<String>) -> Self {
+        Self { fault: Fault::Scope, message: message.into() }
+    }
+
+    /// Names what the failure concerns.
+    pub(crate) fn about(self, subject: &str) -> Self {
+        Self { message: format!("{subject}: {}", self.message), ..self }
+    }
+
     /// An absent block. Clients look for the words of Kubo.
     pub(crate) fn absent(cid: &Cid) -> Self {
         Self::new(format!("ipld: could not find {cid}"))
@@ -61,7 +72,7 @@ impl Failure {
     pub(crate) fn to_json(&self) -> Value {
         let code = match self.fault {
             Fault::Request => 1,
-            Fault::Answer | Fault::Quota | Fault::Pace => 0,
+            Fault::Answer | Fault::Quota | Fault::Pace | Fault::Scope => 0,
         };
         json!({ "Message": self.message, "Code": code, "Type": "error" })
     }
@@ -103,6 +114,7 @@ impl IntoResponse for Failure {
             // 429 promises that waiting helps.
             Fault::Quota => StatusCode::INSUFFICIENT_STORAGE,
             Fault::Pace => StatusCode::REQUEST_TIMEOUT,
+            Fault::Scope => StatusCode::FORBIDDEN,
         };
         answer(status, &self.to_json())
     }

@@ -9,6 +9,7 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 
 use crate::caller::{Caller, address_of, is_browser, is_loopback};
+use crate::rpc::counterparts;
 use crate::token::Scope;
 
 /// The refusal of a request; `None` if the request may go on.
@@ -39,8 +40,13 @@ pub(crate) fn scope_of(command: &str) -> Scope {
         "block/get" | "block/stat" | "cat" | "dag/export" | "dag/get" | "dag/resolve" | "dag/stat" | "get" | "id"
         | "ls" | "pin/ls" | "pin/verify" | "refs" | "refs/local" | "repo/stat" | "repo/version" | "resolve"
         | "version" => Scope::Read,
+        "files/flush" | "files/ls" | "files/read" | "files/stat" | "stats/repo" => Scope::Read,
+        // To replace an entry, these commands need the scope of the next line.
+        "files/cp" | "files/mkdir" | "files/write" => Scope::Write,
+        "files/chcid" | "files/chmod" | "files/mv" | "files/rm" | "files/touch" => Scope::Pin,
         "add" | "block/put" | "dag/import" | "dag/put" => Scope::Write,
         "pin/add" | "pin/rm" | "pin/update" => Scope::Pin,
+        command if counterparts::advice(command).is_some() => Scope::Read,
         // New commands as well, until they get a scope here.
         _ => Scope::Admin,
     }

@@ -43,8 +43,8 @@ impl Signature {
                         return Err(Failure::bad_request(format!("option {name} has several values; send one")));
                     }
                 }
-                Treatment::Refused(Some(harmless)) if harmless.split('|').any(|known| known == value) => {}
-                Treatment::Refused(None) if truth(value) == Some(false) => {}
+                Treatment::Refused(Some(harmless)) if harmless.split('|').any(|known| known.as_bytes() == value) => {}
+                Treatment::Refused(None) if str::from_utf8(value).ok().and_then(truth) == Some(false) => {}
                 Treatment::Refused(_) => {
                     return Err(Failure::bad_request(format!(
                         "option {name} is not supported here with this value; leave it out"
@@ -53,7 +53,7 @@ impl Signature {
                 Treatment::Inert => {}
             }
         }
-        Ok(options.into_iter().chain(sent.arguments().map(|argument| ("arg", argument))).collect())
+        Ok(options.into_iter().chain(sent.bytes("arg").map(|argument| ("arg", argument))).collect())
     }
 
     /// Refuses surplus arguments.

@@ -2,33 +2,46 @@
 
 use std::time::Duration;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
+
 use crate::rpc::failure::Failure;
 
 /// The query of a request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Query {
-    pairs: Vec<(String, String)>,
+    /// Names and values. A value that is no UTF-8 has its bytes too.
+    pairs: Vec<(String, String, Option<Vec<u8>>)>,
 }
 
 impl Query {
     pub(crate) fn parse(text: &str) -> Self {
-        Self { pairs: form_urlencoded::parse(text.as_bytes()).into_owned().collect() }
+        let decode = |text: &str| percent_decode_str(&text.replace('+', " ")).collect::<Vec<u8>>();
+        let pairs = text.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            (String::from_utf8_lossy(&decode(name)).into_owned(), decode(value))
+        });
+        pairs.collect()
     }
 
     /// All names with their values, in order.
-    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        self.pairs.iter().map(|(name, text, bytes)| (name.as_str(), bytes.as_deref().unwrap_or(text.as_bytes())))
     }
 
-    /// All arguments, in order.
+    /// The values of a name as they were sent, in order.
+    pub(crate) fn bytes<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+        self.pairs().filter(move |(known, _)| *known == name).map(|(_, value)| value)
+    }
+
+    /// All arguments, in order. A path that is no UTF-8 has the form `ipfs://CID/…`, with percent-encoded names.
     pub(crate) fn arguments(&self) -> impl Iterator<Item = &str> {
-        self.pairs.iter().filter(|(name, _)| name == "arg").map(|(_, value)| value.as_str())
+        self.pairs.iter().filter(|(name, ..)| name == "arg").map(|(_, value, _)| value.as_str())
     }
 
     /// Adds the lines of `text` as arguments, without empty ones.
     pub(crate) fn add_arguments(&mut self, text: &str) -> Result<(), Failure> {
         let lines = text.trim_start_matches('\u{feff}').lines().filter(|line| !line.is_empty());
-        self.pairs.extend(lines.take(LINES_MAX + 1).map(|line| ("arg".to_owned(), line.to_owned())));
+        self.pairs.extend(lines.take(LINES_MAX + 1).map(|line| ("arg".to_owned(), line.to_owned(), None)));
         if LINES_MAX < self.pairs.len() {
             return Err(Failure::bad_request(format!("more than {LINES_MAX} arguments; send them in several calls")));
         }
@@ -47,7 +60,7 @@ impl Query {
     }
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
-        self.pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+        self.pairs.iter().find(|(known, ..)| known == name).map(|(_, value, _)| value.as_str())
     }
 
     /// An option of yes or no. A name without a value is a yes.
@@ -70,9 +83,19 @@ impl Query {
     }
 }
 
-impl<'a> FromIterator<(&'a str, &'a str)> for Query {
-    fn from_iter<I: IntoIterator<Item = (&'a str, &'a str)>>(pairs: I) -> Self {
-        Self { pairs: pairs.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect() }
+impl<N: Into<String>, V: Into<Vec<u8>>> FromIterator<(N, V)> for Query {
+    fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
+        let pair = |(name, value): (N, V)| match (name.into(), String::from_utf8(value.into())) {
+            (name, Ok(text)) => (name, text, None),
+            (name, Err(error)) => {
+                let bytes = error.into_bytes();
+                let path = percent_encode(bytes.strip_prefix(b"/ipfs/").unwrap_or(&bytes), OUTSIDE_PATHS);
+                let text =
+                    if name == "arg" { format!("ipfs://{path}") } else { String::from_utf8_lossy(&bytes).into() };
+                (name, text, Some(bytes))
+            }
+        };
+        Self { pairs: pairs.into_iter().map(pair).collect() }
     }
 }
 
@@ -109,6 +132,8 @@ fn duration(text: &str) -> Option<Duration> {
     }
     Some(sum)
 }
+
+const OUTSIDE_PATHS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/');
 
 /// The most arguments of an upload. A CID has 46 letters at least, so the bound on bytes comes first as a rule.
 const LINES_MAX: usize = 1 << 15;

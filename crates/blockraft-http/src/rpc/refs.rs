@@ -5,6 +5,7 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_node::Consistency;
 use serde_json::json;
 
+use crate::rpc::block::size_of;
 use crate::rpc::call::{Call, json};
 use crate::rpc::descent::{Descent, Repeats};
 use crate::rpc::failure::Failure;
@@ -30,7 +31,10 @@ pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
     }
     let mut roots = Vec::new();
     for path in call.query.some_arguments()? {
-        roots.push(block_at(&access, &path).await?);
+        let root = block_at(&access, &path).await?;
+        // The walk reads no block without links.
+        size_of(call.node(), &root).await?;
+        roots.push(root);
     }
     call.stream(Form::Lines, |output| async move {
         let mut descent = Descent::new(access.node, roots, unique, depth_max);

@@ -4,6 +4,7 @@ mod add_options;
 mod blocks;
 mod client;
 mod files;
+mod folders;
 mod graphs;
 mod options;
 mod pins;

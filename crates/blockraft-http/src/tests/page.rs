@@ -1,11 +1,13 @@
 //! The web page, with the answers that the page needs.
 
 use blockraft_blocks::Codec;
+use blockraft_catalog::{Label, ReferenceChange, Target};
 use serde_json::Value;
 
-use crate::HttpConfig;
 use crate::tests::client::ask;
+use crate::tests::secure::{Secure, token};
 use crate::tests::site::{SMALL, Site};
+use crate::{HttpConfig, Scope};
 
 #[tokio::test]
 async fn the_page_comes_with_all_its_files_and_runs_no_other_scripts() {
@@ -93,4 +95,30 @@ async fn a_long_folder_is_listed_from_an_offset() {
     let listed: Value = serde_json::from_slice(&listed.body).unwrap();
     let links = listed["Objects"][0]["Links"].as_array().unwrap();
     assert_eq!(links.iter().map(|link| &link["Name"]).collect::<Vec<_>>(), ["c"]);
+}
+
+#[tokio::test]
+async fn the_references_of_users_are_listed_in_pages_and_no_token_is() {
+    let secure = Secure::new(|_| {}).await;
+    let node = &secure.site.access.node;
+    let reader = token(node, "secret-name", Scope::Read, None, None).await;
+    let names: Vec<String> = (0..199).map(|number| format!("a-{number:03}")).chain(["www".to_owned()]).collect();
+    for name in &names {
+        let (name, target) = (Label::new(name).unwrap(), Some(Target("bafkqaaa".parse().unwrap())));
+        node.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
+    }
+    let (mut listed, mut path) = (Vec::new(), Some("/references".to_owned()));
+    while let Some(asked) = path {
+        let text = secure
+            .ask(secure.site.api, "GET", &asked, &[&format!("Authorization: Bearer {reader}")])
+            .await
+            .text()
+            .to_owned();
+        assert!(!text.contains("secret-name"), "{text}");
+        let page: Value = serde_json::from_str(&text).unwrap();
+        listed.extend(page["references"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap().to_owned()));
+        let query = |after| form_urlencoded::Serializer::new(String::new()).append_pair("after", after).finish();
+        path = page["next"].as_str().map(|after| format!("/references?{}", query(after)));
+    }
+    assert_eq!(listed, names);
 }

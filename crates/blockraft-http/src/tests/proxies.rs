@@ -83,6 +83,18 @@ async fn only_a_forwarded_upload_is_answered_as_a_whole() {
 }
 
 #[tokio::test]
+async fn an_upload_with_the_order_of_headers_of_nginx_is_answered_as_a_whole() {
+    let site = Site::new().await;
+    let request = String::from_utf8(upload("add?progress", &[], b"x")).unwrap();
+    let agent = "\r\nUser-Agent: go-ipfs-cmds/http\r\n";
+    for (line_end, is_whole) in [("\r\n", false), ("\r\n\r\n", true)] {
+        let answer = post(&site, request.replacen(line_end, &format!("{agent}{}", &line_end[2..]), 1).as_bytes()).await;
+        assert!(looks_complete(&answer));
+        assert_eq!(answer.header("content-length").is_some(), is_whole);
+    }
+}
+
+#[tokio::test]
 async fn a_setting_demands_tokens_on_loopback() {
     let mut config = HttpConfig::new("1.2.3");
     config.tokens_on_loopback = true;

@@ -99,3 +99,27 @@ async fn concurrent_calls_share_one_quota() {
     assert_eq!(statuses, [200, 200, 200, 200, 200, 507, 507, 507]);
     assert_eq!((secure.bytes().await, used(&secure, "ci").await), (50, 50));
 }
+
+#[tokio::test]
+async fn the_mutable_folders_obey_scopes_and_quotas() {
+    let secure = Secure::new(|_| {}).await;
+    let node = &secure.site.access.node;
+    let reader = token(node, "reader", Scope::Read, None, None).await;
+    let writer = token(node, "writer", Scope::Write, Some(1000), None).await;
+    let keeper = token(node, "keeper", Scope::Pin, None, None).await;
+    for (token, command, bytes, status) in [
+        (&reader, "files/write?arg=/a&create", 1, 403),
+        (&writer, "files/write?arg=/a&create", 1, 200),
+        (&writer, "files/write?arg=/long&create", 1000, 507),
+        (&writer, "files/write?arg=/a&truncate", 1, 403),
+        (&writer, "files/cp?arg=/a&arg=/b", 0, 200),
+        (&writer, "files/cp?arg=/a&arg=/b&force", 0, 403),
+        (&writer, "files/mv?arg=/a&arg=/c", 0, 403),
+        (&writer, "files/rm?arg=/a", 0, 403),
+        (&keeper, "files/write?arg=/a&truncate", 2, 200),
+        (&reader, "files/read?arg=/b", 0, 200),
+        (&reader, "files/stat?arg=/long", 0, 500),
+    ] {
+        assert_eq!(secure.post(token, command, &vec![7; bytes]).await.status, status, "{command}");
+    }
+}

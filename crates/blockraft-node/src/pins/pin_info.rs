@@ -51,9 +51,9 @@ impl PinInfo {
         }
     }
 
-    /// `None` for a pin that is being released.
+    /// `None` for a pin that is being released, or that belongs to the mutable folders.
     pub(crate) fn gradual((id, pin): (PinId, GradualPin)) -> Option<Self> {
-        (pin.phase != PinPhase::Releasing).then(|| Self {
+        (pin.phase != PinPhase::Releasing && !pin.is_of_folders()).then(|| Self {
             root: pin.spelled_root(),
             cid: pin.spelled_root().cid(),
             extent: extent_of(pin.mode),

@@ -23,6 +23,9 @@ pub enum ReferenceError {
         /// The position of the refused change.
         position: Position,
     },
+    /// The reference of the mutable folders moves only to a root with their pin.
+    #[error("the new root of the mutable folders isn't pinned for them")]
+    NotPinned,
     /// The write isn't known to have happened.
     #[error(transparent)]
     Write(#[from] WriteError),
@@ -119,6 +122,7 @@ impl Node {
         match outcome {
             GraphOutcome::ReferenceMoved => Ok(position),
             GraphOutcome::ReferenceDiffers => Err(ReferenceError::Differs { position }),
+            GraphOutcome::PinIncomplete => Err(ReferenceError::NotPinned),
             _ => Err(foreign_outcome().into()),
         }
     }

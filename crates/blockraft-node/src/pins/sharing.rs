@@ -1,4 +1,4 @@
-//! The chores of shared holds: measuring pins that skipped subgraphs, and converting the pins of earlier releases.
+//! The leader's chores with pins: measuring, converting the pins of earlier releases, and releasing leftovers.
 
 use core::time::Duration;
 use std::sync::Weak;
@@ -11,6 +11,7 @@ use blockraft_types::{Position, Role};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tracing::{debug, info};
 
+use crate::folders::leftovers::Leftovers;
 use crate::node::{Node, Shared};
 use crate::pins::graph::PinError;
 
@@ -63,7 +64,7 @@ async fn repeat(chore: Chore, shared: &Weak<Shared>) {
     let Some(writer) = shared.upgrade().map(|shared| shared.writer.clone()) else { return };
     let mut looks = interval(LOOK_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut after = None;
+    let (mut after, mut leftovers) = (None, Leftovers::default());
     loop {
         tokio::select! {
             _ = looks.tick() => {}
@@ -71,13 +72,13 @@ async fn repeat(chore: Chore, shared: &Weak<Shared>) {
         }
         let Some(shared) = shared.upgrade() else { return };
         if shared.driver.roles().borrow().role == Role::Leader && shared.releases.knows_requests() {
-            after = look(&Node { shared }, chore, after).await;
+            after = look(&Node { shared }, chore, after, &mut leftovers).await;
         }
     }
 }
 
 /// Does a chore for a page of pins, and returns the place of the next page.
-async fn look(node: &Node, chore: Chore, after: Option<PinCursor>) -> Option<PinCursor> {
+async fn look(node: &Node, chore: Chore, after: Option<PinCursor>, leftovers: &mut Leftovers) -> Option<PinCursor> {
     let Ok(page) = node.all_pins(after, LIST_LIMIT_MAX, Consistency::Local).await else { return after };
     let mut private = Vec::new();
     for listed in page.value.items {
@@ -86,9 +87,13 @@ async fn look(node: &Node, chore: Chore, after: Option<PinCursor>) -> Option<Pin
             ListedPin::Gradual { id, pin } if chore == Chore::Measure && pin.needs_measuring() => {
                 node.measure_pin(id, page.position, Duration::MAX).await;
             }
+            ListedPin::Gradual { id, pin } if chore == Chore::Measure && pin.is_of_folders() => {
+                leftovers.look_at(node, id, &pin).await;
+            }
             ListedPin::Gradual { .. } | ListedPin::Immediate { .. } => {}
         }
     }
+    leftovers.tidy(node).await;
     if !private.is_empty() {
         info!(pins = private.len(), "converting_pins");
     }

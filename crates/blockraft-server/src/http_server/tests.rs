@@ -91,7 +91,8 @@ async fn a_taken_port_costs_one_default_address() {
     let other_program = TcpListener::bind(any_port).unwrap();
     let taken = other_program.local_addr().unwrap();
     for (api, gateway) in [(any_port, any_port), (any_port, taken), (taken, any_port), (taken, taken)] {
-        let server = bind_free(&node, Addresses { api, gateway }, "0.7.0").await.unwrap();
+        let server =
+            bind_free(&node, Addresses { api, gateway }, blockraft_http::HttpConfig::new("0.7.0")).await.unwrap();
         let bound = (server.api_address().is_some(), server.gateway_address().is_some());
         assert_eq!(bound, (api == any_port, gateway == any_port));
     }

@@ -1,18 +1,20 @@
-//! Takes over the pins of a running Kubo, each with its blocks.
+//! Takes over the pins of a running Kubo, each with its blocks, and the mutable folders.
 //!
 //! The cluster is first asked to pin each root. The answer names missing blocks, and only missing blocks are fetched. So an
 //! interrupted import continues, and shared blocks are fetched once.
 
 use blockraft_blocks::{Block, Cid, CidTarget};
+use blockraft_catalog::FOLDERS_PIN;
 use blockraft_client::{Client, GraphError, PinExtent, PinOptions, PinOutcome};
 use blockraft_graph::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use serde_json::json;
 
-use crate::commands::pin::{exit_of, extent_name, failure, is_kept_whole, open_import};
+use crate::commands::pin::{exit_of, extent_name, failure, open_import};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{BATCH, Carrier};
+use crate::migration::folders::{Merged, merge};
 use crate::migration::pin_list::{KuboPin, PinList};
 use crate::migration::rpc::{Rpc, RpcError};
 use crate::output::Output;
@@ -42,7 +44,11 @@ pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mu
     // Collections wait until all pins are set.
     let import = open_import(client).await.map_err(|error| failure(&error))?;
     let mut moving = Move { client, rpc, block_max, carrier: Carrier::new(client, output) };
-    let moved = moving.all(&mut pins, output).await;
+    let moved = async {
+        let (counts, exit) = moving.all(&mut pins, output).await?;
+        Ok::<_, Failure>((counts, exit.max(moving.mutable_folders(output).await?)))
+    };
+    let moved = moved.await;
     moving.carrier.progress.finish();
     import.end().await;
     let (counts, exit) = moved.map_err(|failure| match failure.hint {
@@ -63,20 +69,7 @@ pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mu
         "{pinned} pins taken over, {present} were there already, {failed} failed; {} in {blocks} blocks fetched",
         size::human(bytes)
     ));
-    mention_mutable_files(client, &moving.rpc, output).await;
     Ok(exit.max(moving.carrier.exit()))
-}
-
-/// Kubo keeps the files of `ipfs files` and of IPFS Desktop without a pin.
-async fn mention_mutable_files(client: &Client, rpc: &Rpc, output: &Output) {
-    let files = "the files of `ipfs files` and IPFS Desktop";
-    match rpc.mutable_root().await {
-        Ok(Some(root)) if !is_kept_whole(client, &root, |_| true).await => output.warn(format_args!(
-            "{files} are taken over only if pinned: run `ipfs pin add {root}`, and repeat this command"
-        )),
-        Ok(_) => {}
-        Err(error) => output.warn(format_args!("{files} may have stayed behind: {}", causes(&error))),
-    }
 }
 
 fn unlisted(address: &str, error: &RpcError) -> Failure {
@@ -130,6 +123,30 @@ impl Move<'_> {
             self.carrier.progress.suspend(told)?;
         }
         Ok((counts, exit))
+    }
+
+    /// Takes over the files of `ipfs files` and of IPFS Desktop, which Kubo keeps without a pin.
+    async fn mutable_folders(&mut self, output: &Output) -> Result<Exit, Failure> {
+        let root = match self.rpc.mutable_root().await {
+            Ok(Some(root)) => root,
+            Ok(None) => return Ok(Exit::Done),
+            Err(error) => {
+                output.warn(format_args!("the files of `ipfs files` may have stayed behind: {}", causes(&error)));
+                return Ok(Exit::Done);
+            }
+        };
+        // A pin names the missing blocks, also those below present ones.
+        let pin = KuboPin { cid: root.to_string(), extent: PinExtent::Recursive, name: FOLDERS_PIN.to_owned() };
+        let _told_by_entry = self.take_over(&pin, output).await?;
+        let Merged { added, failed } = merge(self.client, root).await?;
+        self.carrier.progress.suspend(|| {
+            for (path, reason) in &failed {
+                output.complain(format_args!("{} of `ipfs files` stayed behind: {}", escaped(path), escaped(reason)));
+            }
+            output
+                .remark(format_args!("{added} files and folders of `ipfs files` taken over, {} failed", failed.len()));
+        });
+        Ok(if failed.is_empty() { Exit::Done } else { Exit::Failed })
     }
 
     /// Pins a root, and fetches missing blocks before. The inner error concerns only the pin.

@@ -44,7 +44,7 @@ fn paths_of_one_name_neither_merge_nor_replace_each_other() {
 #[test]
 fn get_tells_of_the_slash_and_of_skipped_modes() {
     let node = LoneNode::start();
-    let (plain, with_mode) = (put_folder(&node, Vec::new(), None), put_folder(&node, Vec::new(), Some(0o700)));
+    let (plain, with_mode) = (put_folder(&node, Vec::new(), None), put_folder(&node, Vec::new(), Some(0o2700)));
     let block = node.run(&["get", &plain]);
     assert_eq!((block.code, &block.stdout[..]), (0, &[10, 2, 8, 1][..]));
     assert!(block.stderr.contains(&format!("blockraft get {plain}/")));

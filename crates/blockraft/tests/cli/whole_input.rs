@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::symlink;
 
 use multibase::Base;
-use serde_json::json;
 
 use crate::harness::LoneNode;
-use crate::migration::{Mock, raw};
+use crate::http_client::HttpClient;
+use crate::migration::{Mock, raw, serve_rpc};
 
 #[test]
 fn marks_and_spaces_around_a_cid_are_no_part_of_it_but_those_of_a_name_are() {
@@ -95,18 +95,25 @@ fn links_in_a_repository_are_followed_or_named() {
 }
 
 #[test]
-fn mutable_files_that_stay_behind_are_mentioned() {
-    let node = LoneNode::start();
-    let root = node.put(b"files");
-    let is_mentioned = |entries: u64| {
-        let stat = json!({ "Hash": root, "Blocks": entries }).to_string().into_bytes();
-        let kubo =
-            Mock::start(move |command| (200, if command.starts_with("files/") { stat.clone() } else { Vec::new() }));
-        let run = node.run(&["import", "--from", &format!("http://{}", kubo.address)]);
-        assert_eq!(run.code, 0, "{}", run.stderr);
-        run.stderr.contains(&format!("ipfs pin add {root}"))
+fn mutable_folders_come_along_and_replace_nothing() {
+    let [(source, address), (target, _)] = [serve_rpc(), serve_rpc()];
+    let [theirs, ours] = [&source, &target]
+        .map(|node| HttpClient::from_traces(&fs::read_to_string(node.folder().join("node.log")).unwrap()).unwrap());
+    let write = |side: &HttpClient, path: &str, text: &str| {
+        side.upload(&format!("files/write?arg={path}&create&parents&truncate"), text.as_bytes()).done();
     };
-    assert_eq!([0, 1].map(is_mentioned), [false, true]);
-    assert_eq!(node.run(&["pin", "add", &root]).code, 0);
-    assert!(!is_mentioned(1));
+    let root = |side: &HttpClient| side.rpc("files/stat?arg=/").done()[0]["Hash"].clone();
+    write(&theirs, "/notes/both", "first");
+    assert_eq!(target.run(&["import", "--from", &address]).code, 0);
+    assert_eq!(root(&ours), root(&theirs));
+
+    write(&theirs, "/notes/new", "new");
+    write(&theirs, "/notes/both", "changed there");
+    write(&ours, "/notes/own", "own");
+    let run = target.run(&["import", "--from", &address]);
+    assert!(run.code == 1 && run.stderr.contains("/notes/both of `ipfs files` stayed behind"), "{}", run.stderr);
+    assert_eq!(target.run(&["gc", "--remove"]).code, 0);
+    let read = ["both", "new", "own"].map(|name| ours.rpc(&format!("files/read?arg=/notes/{name}")).text().to_owned());
+    assert_eq!(read, ["first", "new", "own"]);
+    assert_eq!(target.run(&["pin", "ls"]).text(), "");
 }

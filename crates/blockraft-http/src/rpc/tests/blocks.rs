@@ -22,7 +22,8 @@ async fn blocks_are_put_read_measured_and_removed() {
     assert_eq!(removed, [json!({ "Hash": key }), json!({ "Hash": other })]);
     let again = served.post(&format!("block/rm?arg={key}")).await.json();
     assert_eq!(again, json!({ "Hash": key, "Error": format!("ipld: could not find {key}") }));
-    assert!(served.post(&format!("block/rm?arg={key}&force=true")).await.lines().is_empty());
+    assert_eq!(served.post(&format!("block/rm?arg={key}&force=true")).await.json(), json!({ "Hash": key }));
+    assert!(served.post(&format!("refs?arg={key}")).await.failure().contains("could not find"));
 }
 
 #[tokio::test]

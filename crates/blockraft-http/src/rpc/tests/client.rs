@@ -50,6 +50,7 @@ pub(crate) async fn serve_from(blocks: Arc<MemoryStore>) -> Served {
     let genesis = Membership::of_voters([(node, incarnation)]);
     let node = blockraft_node::start(NodeConfig::new(identity, genesis), parts).await.unwrap();
     let mut config = HttpConfig::new("0.7.0");
+    config.release_for_kubo = Some("0.40.1".to_owned());
     config.api = Some("127.0.0.1:0".parse().unwrap());
     let server = Server::bind(node.clone(), config).await.unwrap();
     let address = server.api_address().unwrap();

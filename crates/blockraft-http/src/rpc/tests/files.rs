@@ -106,7 +106,10 @@ async fn directories_are_added_listed_and_archived() {
 
     let archive = served.post(&format!("get?arg={top}")).await;
     let around = served.post(&format!("get?arg=/ipfs/{top}/in/..")).await;
-    assert!(around.body == archive.body, "no archive leaves the folder where it is unpacked");
+    let paths = |body: &[u8]| -> Vec<_> {
+        tar::Archive::new(body).entries().unwrap().map(|entry| entry.unwrap().path_bytes().into_owned()).collect()
+    };
+    assert_eq!(paths(&around.body), paths(&archive.body), "no archive leaves the folder where it is unpacked");
     let mut unpacked = Vec::new();
     for entry in tar::Archive::new(archive.body.as_slice()).entries().unwrap() {
         let mut entry = entry.unwrap();

@@ -13,6 +13,8 @@ async fn commands_are_posted_and_known() {
     assert_eq!(served.send("OPTIONS", "version", "", b"").await.status, 200);
     assert_eq!(served.post("files/ls").await.status, 404);
     assert_eq!(served.post("version").await.json()["Version"], "0.7.0");
+    let for_kubo = served.send("POST", "version", "User-Agent: go-ipfs-cmds/http\r\n", b"").await;
+    assert_eq!(for_kubo.json()["Version"], "0.40.1");
     assert_eq!(served.post("version?stream-channels=true&paths=x&unheard=of").await.status, 200);
     let id = served.post("id").await.json()["ID"].as_str().unwrap().to_owned();
     assert_eq!((id.len(), &id[..2]), (46, "Qm"), "clients read the id as the hash of a key");
@@ -141,8 +143,8 @@ async fn a_refusal_waits_for_the_end_of_the_upload() {
     let served = serve().await;
     // More than the buffers of both sockets: a client that can't send on would never read the answer.
     let long = vec![0; 20 << 20];
-    assert!(served.upload("add?chunker=rabin", &[("a", &long)]).await.failure().contains("chunker"));
-    assert_eq!(served.upload("files/write", &[("a", &long)]).await.status, 404);
+    assert!(served.upload("add?chunker=robin", &[("a", &long)]).await.failure().contains("chunker"));
+    assert_eq!(served.upload("files/wrote", &[("a", &long)]).await.status, 404);
     assert!(served.upload("block/put", &[("a", &long)]).await.failure().contains("over 2MiB"));
 }
 
@@ -169,7 +171,7 @@ async fn links_and_paths_of_an_upload_are_bounded() {
 #[tokio::test]
 async fn options_that_would_change_the_result_are_not_ignored() {
     let served = serve().await;
-    for command in ["dag/export?arg=bafkqaaa&local-only=true", "add?mtime=7", "dag/import?local-only&pin-roots"] {
+    for command in ["dag/export?arg=bafkqaaa&local-only=true", "add?nocopy", "dag/import?local-only&pin-roots"] {
         assert!(served.upload(command, &[("", b"x")]).await.failure().contains("not supported"), "{command}");
     }
     assert_eq!(served.upload("add?preserve-mode=false", &[("", b"x")]).await.status, 200);

@@ -1,8 +1,8 @@
 //! `blockraft backup ls`.
 
 use blockraft_backup::{Backup, BackupError};
-use blockraft_catalog::PinMode;
 use blockraft_catalog::dump::DumpPage;
+use blockraft_catalog::{FOLDERS_REFERENCE, PinMode};
 use clap::Args;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
@@ -56,7 +56,11 @@ fn print_page(page: &DumpPage, output: &mut Output) -> Result<(), Failure> {
     let pins = page.pins().map_err(unread)?.into_iter().map(|pin| {
         (pin.root.cid(), if pin.mode == PinMode::Direct { "direct" } else { "recursive" }, String::from(pin.name))
     });
-    let references = page.references().map_err(unread)?.into_iter().filter(|(name, _)| !is_reserved(name));
+    let references = page
+        .references()
+        .map_err(unread)?
+        .into_iter()
+        .filter(|(name, _)| !is_reserved(name) || name == FOLDERS_REFERENCE);
     for (cid, kind, name) in pins.chain(references.map(|(name, reference)| (reference.target.0, "reference", name))) {
         let object = || json!({ "cid": cid.to_string(), "type": kind, "name": (!name.is_empty()).then_some(&name) });
         output.line(format!("{cid}  {kind}  {}", escaped(&name)).trim_end(), object)?;

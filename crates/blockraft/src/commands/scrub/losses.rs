@@ -87,7 +87,8 @@ impl Losses {
     fn note_pin(&mut self, name: Multihash, pin: &NamedPin) -> Result<(), Failure> {
         // Listings differ in the spelling of roots.
         let root = pin.root.multihash().map(|root| Cid::v1(pin.root.codec(), *root).to_string());
-        self.blocks.entry(name).or_default().pins.extend(root.map(|root| (root, pin.name.clone())));
+        let root = root.unwrap_or_else(|| pin.root.to_string());
+        self.blocks.entry(name).or_default().pins.extend([(root, pin.name.clone())]);
         self.step()
     }
 

@@ -1,0 +1,42 @@
+//! The references of users, for the web page.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{RawQuery, State};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use blockraft_catalog::Label;
+use blockraft_node::Consistency;
+use serde_json::{Value, json};
+
+use crate::rpc::failure::Failure;
+use crate::rpc::json::json as answer;
+use crate::served::Served;
+
+pub(crate) fn routes() -> Router<Arc<Served>> {
+    Router::new().route("/references", get(list))
+}
+
+/// A page behind the name in the parameter `after`. A page may be empty without being the last.
+async fn list(State(served): State<Arc<Served>>, RawQuery(query): RawQuery) -> Result<Response, Failure> {
+    let query = query.unwrap_or_default();
+    let after = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "after");
+    let after = after.map(|(_, name)| Label::new(name)).transpose();
+    let after = after.map_err(|error| Failure::bad_request(error.to_string()))?;
+    let page = served.node.references(String::new(), after, PAGE, Consistency::default()).await?.value;
+    // The program's own references hold tokens, among other records.
+    let shown = page.references.iter().filter(|(name, _)| !name.as_str().starts_with("blockraft/"));
+    let shown: Vec<Value> = shown
+        .map(|(name, reference)| json!({ "name": name.as_str(), "cid": reference.target.0.to_string() }))
+        .collect();
+    // A cursor would tell the name of such a reference. The next name of a user comes behind all of them.
+    let next =
+        page.next.map(|next| if next.as_str().starts_with("blockraft/") { BEHIND_OWN.to_owned() } else { next.into() });
+    let body = json!({ "references": shown, "next": next });
+    Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
+}
+
+const PAGE: usize = 200;
+const BEHIND_OWN: &str = "blockraft/\u{10ffff}";

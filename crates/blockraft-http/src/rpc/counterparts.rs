@@ -1,0 +1,44 @@
+//! Commands of Kubo that a node doesn't serve, each with what to do instead.
+
+use axum::http::StatusCode;
+use axum::response::Response;
+
+use crate::rpc::failure::Failure;
+use crate::rpc::json::json;
+
+/// The refusal of a command that Kubo has. Kubo's command line would drop the text of an answer with status 404.
+pub(crate) fn refusal(command: &str) -> Option<Response> {
+    let failure = Failure::new(format!("blockraft has no `ipfs {}`: {}", command.replace('/', " "), advice(command)?));
+    Some(json(StatusCode::NOT_IMPLEMENTED, &failure.to_json()))
+}
+
+pub(crate) fn advice(command: &str) -> Option<&'static str> {
+    let covers =
+        |known: &&str| command.strip_prefix(known).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+    COUNTERPARTS.iter().find(|(commands, _)| commands.iter().any(covers)).map(|(_, advice)| *advice)
+}
+
+/// The first line that has a command, or a command above, counts.
+const COUNTERPARTS: [(&[&str], &str); 15] = [
+    (&["config"], "settings are in blockraft.toml in the node's data directory, and take effect at the next start"),
+    (
+        &["shutdown"],
+        "send SIGTERM to `blockraft serve`; `blockraft can-stop` tells whether the cluster can spare the node",
+    ),
+    (&["log"], "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
+    (&["diag", "stats", "version/deps"], "use `blockraft status`, or the metrics at /metrics"),
+    (&["repo/migrate", "update", "version/check"], "install the new release node by node; stored data opens by itself"),
+    (&["repo/ls"], "use `ipfs refs local`, or `blockraft ls`"),
+    (&["files/chroot"], "remove the entries with `ipfs files rm -r`, and bring others in with `ipfs files cp`"),
+    (&["mount"], "use `ipfs files`, or copy a folder with `blockraft get CID/`"),
+    (&["object"], "change folders with `ipfs files`, and read blocks with `ipfs dag get`"),
+    (&["filestore"], "the cluster keeps its own copy of every file: use `ipfs add`"),
+    (&["pin/remote"], "the cluster is a pinning service itself, at /pins: add that address to another Kubo"),
+    (&["name", "key"], "name a CID with `blockraft ref set`, and serve the name with the setting http_sites"),
+    (
+        &["swarm", "bootstrap", "ping"],
+        "members find each other by themselves: see `blockraft status` and `blockraft members`",
+    ),
+    (&["routing", "dht", "provide", "bitswap"], "the node joins no IPFS network; its gateway answers at /routing/v1"),
+    (&["p2p", "pubsub"], "the node joins no IPFS network, and has no counterpart"),
+];

@@ -1,0 +1,140 @@
+//! The commands that change the mutable folders. Each change is durable when its answer leaves, so `flush` has no effect.
+
+use axum::response::Response;
+use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
+use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_node::{Folders, FoldersError};
+use tokio::io::AsyncReadExt;
+
+use crate::rpc::call::Call;
+use crate::rpc::failure::Failure;
+use crate::rpc::files::arguments::{naming, now, path_at, path_or_root, stored_content};
+use crate::rpc::output::Form;
+use crate::rpc::part_headers::PartKind;
+use crate::token::Scope;
+
+pub(crate) async fn mkdir(call: Call) -> Result<Response, Failure> {
+    let (path, parents) = (path_at(&call.query, 0)?, call.query.flag("parents", false)?);
+    apply(&call, Change::MakeFolder { path, parents, naming: naming(&call.query)? }).await
+}
+
+pub(crate) async fn cp(call: Call) -> Result<Response, Failure> {
+    let (source, mut to) = (path_at(&call.query, 0)?, path_at(&call.query, 1)?);
+    let (parents, force) = (call.query.flag("parents", false)?, call.query.flag("force", false)?);
+    let from = match stored_content(&call).await? {
+        Some(cid) => {
+            if let Some(name) = source.names().last().filter(|_| to.has_slash()) {
+                to = to.join(name.clone());
+            }
+            Source::Content(Stat::read(&call.access(), &cid).await.map_err(refusal)?)
+        }
+        None => Source::Path(source),
+    };
+    apply(&call, Change::Copy { from, to, parents, force }).await
+}
+
+pub(crate) async fn mv(call: Call) -> Result<Response, Failure> {
+    apply(&call, Change::Move { from: path_at(&call.query, 0)?, to: path_at(&call.query, 1)? }).await
+}
+
+pub(crate) async fn chcid(call: Call) -> Result<Response, Failure> {
+    let required = || Failure::bad_request("name the new kind of CID with the option cid-version or hash");
+    apply(&call, Change::SetNaming(path_or_root(&call.query)?, naming(&call.query)?.ok_or_else(required)?)).await
+}
+
+pub(crate) async fn chmod(call: Call) -> Result<Response, Failure> {
+    let text = call.query.argument()?;
+    let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o7777);
+    let mode = mode.ok_or_else(|| Failure::bad_request(format!("{text:?} is no octal mode such as 0644")))?;
+    apply(&call, Change::SetMode(path_at(&call.query, 1)?, mode)).await
+}
+
+pub(crate) async fn touch(call: Call) -> Result<Response, Failure> {
+    let seconds = call.query.text("mtime").map(str::parse::<i64>).transpose();
+    let seconds = seconds.map_err(|_| Failure::bad_request("option mtime is a number of seconds since 1970"))?;
+    let nanoseconds = u32::try_from(call.query.number("mtime-nsecs")?.unwrap_or(0)).ok();
+    let time = match (seconds.filter(|seconds| *seconds != 0), nanoseconds) {
+        (None, Some(0)) => now(),
+        (Some(seconds), Some(nanoseconds @ ..1_000_000_000)) => UnixFsTime { seconds, nanoseconds },
+        _ => return Err(Failure::bad_request("option mtime-nsecs is below 1000000000, and needs the option mtime")),
+    };
+    apply(&call, Change::SetTime(path_at(&call.query, 0)?, time)).await
+}
+
+/// Each path is a change of its own, and a failure doesn't stop the others.
+pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
+    let (recursive, force) = (call.query.flag("recursive", false)?, call.query.flag("force", false)?);
+    call.query.some_arguments()?;
+    let (folders, access, mut failures) = (open(&call).await?, call.paid_access(), Vec::new());
+    for text in call.query.bytes("arg") {
+        let removed = match FolderPath::parse(text) {
+            Ok(path) => folders.change(&access, &Change::Remove { path, recursive, force }).await.map_err(failure),
+            Err(error) => Err(error.into()),
+        };
+        failures.extend(removed.err().map(|failure| failure.about(&String::from_utf8_lossy(text))));
+    }
+    folders.close().await;
+    // As in Kubo, the status is 200, and each failure has a line. Clients take any text for a failure.
+    call.stream(Form::Lines, |output| async move {
+        for failure in &failures {
+            output.line(&failure.message()).await?;
+        }
+        if failures.is_empty() { Ok(()) } else { output.line(&Failure::new("can't remove some files").to_json()).await }
+    })
+    .await
+}
+
+pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
+    let (query, mut options) = (&call.query, WriteOptions::default());
+    let (path, count) = (path_at(query, 0)?, query.number("count")?.unwrap_or(u64::MAX));
+    options.offset = query.number("offset")?.unwrap_or(0);
+    options.create = query.flag("create", false)?;
+    options.parents = query.flag("parents", false)?;
+    options.truncate = query.flag("truncate", false)?;
+    options.raw_leaves = query.text("raw-leaves").map(|_| query.flag("raw-leaves", false)).transpose()?;
+    (options.naming, options.now) = (naming(query)?, Some(now()));
+    let (folders, access) = (open(&call).await?, call.paid_access());
+    call.receive(|mut upload, _| async move {
+        let one_file = || Failure::bad_request("the command needs an upload of exactly one file");
+        let part = upload.next().await?.filter(|part| part.kind == PartKind::File).ok_or_else(one_file)?;
+        let input = part.into_read(|_| {}).take(count);
+        let written = folders.draft(&access).await?.write(path, options, input).await.map_err(refusal)?;
+        if count == u64::MAX && upload.next().await?.is_some() {
+            return Err(one_file());
+        }
+        let changed = folders.change(&access, &Change::Write(written)).await;
+        folders.close().await;
+        changed.map_err(failure)
+    })
+    .await
+}
+
+/// Only a caller that may remove pins may replace or remove what is in the folders.
+pub(crate) async fn open(call: &Call) -> Result<Folders, Failure> {
+    Ok(call.node().open_folders().await.map_err(failure)?.adding_only(!call.caller.may(Scope::Pin)))
+}
+
+async fn apply(call: &Call, change: Change) -> Result<Response, Failure> {
+    let folders = open(call).await?;
+    let changed = folders.change(&call.paid_access(), &change).await;
+    folders.close().await;
+    changed.map_err(failure)?;
+    call.stream(Form::Lines, |_| async { Ok(()) }).await
+}
+
+pub(crate) fn failure(error: FoldersError) -> Failure {
+    match error {
+        FoldersError::Change(error) => refusal(error),
+        FoldersError::Pin(error) => error.into(),
+        error => error.into(),
+    }
+}
+
+pub(crate) fn refusal(error: FolderError) -> Failure {
+    match error {
+        FolderError::Fetch(error) => error.into(),
+        FolderError::Access(error) => error.into(),
+        FolderError::Protected(_) => Failure::forbidden(format!("{error} without a token of the scope {}", Scope::Pin)),
+        error => error.into(),
+    }
+}

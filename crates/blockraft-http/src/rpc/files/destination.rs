@@ -1,0 +1,56 @@
+//! The option `to-files` of `add`: the roots of an upload get paths in the mutable folders.
+
+use blockraft_files::mutable::{Change, FolderPath, Source, Stat};
+use blockraft_files::{AddedEntry, EntryKind};
+use blockraft_node::Folders;
+
+use crate::rpc::call::Call;
+use crate::rpc::failure::Failure;
+use crate::rpc::files::change::{failure, open, refusal};
+use crate::rpc::paid_access::PaidAccess;
+
+/// The place for the roots of an upload. The import protects their blocks even without a pin.
+pub(crate) struct Destination {
+    path: FolderPath,
+    folders: Folders,
+    access: PaidAccess,
+}
+
+impl Destination {
+    /// Checks the destination before the upload. `None` without the option, and for an empty one, which clients send as a
+    /// default.
+    pub(crate) async fn open(call: &Call) -> Result<Option<Self>, Failure> {
+        let Some(text) = call.query.bytes("to-files").find(|text| !text.is_empty()) else { return Ok(None) };
+        for other in ["only-hash", "wrap-with-directory"] {
+            if call.query.flag(other, false)? {
+                return Err(Failure::bad_request(format!("the options {other} and to-files exclude each other")));
+            }
+        }
+        let about = |failure: Failure| failure.about(&format!("to-files {:?}", String::from_utf8_lossy(text)));
+        let path = FolderPath::parse(text).map_err(|error| about(error.into()))?;
+        let folder = if path.has_slash() { Ok(path.clone()) } else { FolderPath::parse(&[text, b"/.."].concat()) }?;
+        let (folders, access) = (open(call).await?, call.paid_access());
+        if folders.draft(&access).await?.stat(&folder).await.map_err(refusal).map_err(about)?.kind != EntryKind::Folder
+        {
+            return Err(about(Failure::new(format!("{folder} is not a directory"))));
+        }
+        Ok(Some(Self { path, folders, access }))
+    }
+
+    /// Takes all entries of the upload, once their blocks are stored.
+    pub(crate) async fn take(self, entries: &[AddedEntry]) -> Result<(), Failure> {
+        let roots: Vec<&AddedEntry> = entries.iter().filter(|entry| !entry.path.contains(&b'/')).collect();
+        if 1 < roots.len() && !self.path.has_slash() {
+            return Err(Failure::bad_request("to-files: several entries need a folder; end the path with a slash"));
+        }
+        for AddedEntry { path: name, cid, .. } in roots {
+            let to = if self.path.has_slash() { self.path.join(name.clone()) } else { self.path.clone() };
+            let about = format!("to-files {to}");
+            let from = Source::Content(Stat::read(&self.access, cid).await.map_err(refusal)?);
+            let change = Change::Copy { from, to, parents: false, force: false };
+            self.folders.change(&self.access, &change).await.map_err(|error| failure(error).about(&about))?;
+        }
+        self.folders.close().await;
+        Ok(())
+    }
+}

@@ -1,0 +1,187 @@
+//! The commands that read the mutable folders: `files/ls`, `files/stat`, `files/read` and `files/flush`.
+
+use axum::response::Response;
+use blockraft_blocks::Cid;
+use blockraft_files::mutable::{Draft, FolderError, FolderPath, Stat};
+use blockraft_files::{CatError, EntryKind, FetchError, cat};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use serde_json::{Value, json};
+
+use crate::node_access::NodeAccess;
+use crate::rpc::block::size_of;
+use crate::rpc::call::{Call, json};
+use crate::rpc::cid_text::CidText;
+use crate::rpc::descent::{Descent, Repeats};
+use crate::rpc::failure::Failure;
+use crate::rpc::files::arguments::{path_at, path_or_root, stored_content};
+use crate::rpc::files::change::{failure, refusal};
+use crate::rpc::go_mode::GoMode;
+use crate::rpc::output::Form;
+
+pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
+    let (path, text) = (path_at(&call.query, 0)?, call.cid_text()?);
+    let is_formatted = call.query.text("format").is_some_and(|format| !format.starts_with(DEFAULT_FORMAT_START));
+    let forms = [call.query.flag("hash", false)?, call.query.flag("size", false)?, is_formatted];
+    if 1 < forms.into_iter().filter(|is_chosen| *is_chosen).count() {
+        return Err(Failure::bad_request("choose one of the options format, hash and size"));
+    }
+    let elsewhere = stored_content(&call).await?;
+    let stat = match &elsewhere {
+        Some(cid) => Stat::read(&call.access(), cid).await.map_err(refusal)?,
+        None => stat_of(&call, &path).await?,
+    };
+    let mut answer = json!({
+        "Hash": text.text(&stat.cid),
+        "Size": stat.size,
+        "CumulativeSize": stat.total_size,
+        "Blocks": stat.links,
+        "Type": if stat.kind == EntryKind::Folder { "directory" } else { "file" },
+    });
+    let mode = stat.metadata.mode.filter(|mode| mode & 0o7777 != 0);
+    if let Some(mode) = mode.or((stat.kind == EntryKind::Link).then_some(0o777)) {
+        let kind = match stat.kind {
+            EntryKind::File => GoMode::FILE,
+            EntryKind::Folder => GoMode::DIRECTORY,
+            EntryKind::Link => GoMode::SYMLINK,
+        };
+        answer["Mode"] = format!("{:04o}", kind.with_posix(mode).0).into();
+    }
+    if let Some(time) = stat.metadata.modified {
+        answer["Mtime"] = time.seconds.into();
+        if time.nanoseconds != 0 {
+            answer["MtimeNsecs"] = time.nanoseconds.into();
+        }
+    }
+    if call.query.flag("with-local", false)? {
+        // The folders hold whole graphs. Content elsewhere fails at its first absent block.
+        let bytes = if elsewhere.is_some() { local_bytes(&call, stat.cid).await? } else { stat.total_size };
+        (answer["WithLocality"], answer["Local"], answer["SizeLocal"]) = (true.into(), true.into(), bytes.into());
+    }
+    Ok(json(&answer))
+}
+
+async fn local_bytes(call: &Call, root: Cid) -> Result<u64, Failure> {
+    let (mut descent, mut bytes) = (Descent::new(call.node().clone(), vec![root], Repeats::Followed, u64::MAX), 0_u64);
+    while let Some(found) = descent.next().await? {
+        bytes = bytes.saturating_add(size_of(call.node(), &found.cid).await?);
+    }
+    Ok(bytes)
+}
+
+pub(crate) async fn flush(call: Call) -> Result<Response, Failure> {
+    let stat = stat_of(&call, &path_or_root(&call.query)?).await?;
+    Ok(json(&json!({ "Cid": call.cid_text()?.text(&stat.cid) })))
+}
+
+pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
+    let (path, text) = (path_or_root(&call.query)?, call.cid_text()?);
+    let long = call.query.flag("long", false)?.then_some(text);
+    let access = call.access();
+    let entries = latest(&call, &access, |draft| listed(draft, &access, &path, long).boxed()).await?;
+    let entries = entries.ok_or_else(|| {
+        Failure::new(format!("{path} has too many entries for one answer; list its CID with `ipfs ls --stream`"))
+    })?;
+    // Go writes an empty list as null.
+    let answer = if entries.is_empty() { "null".to_owned() } else { format!("[{entries}]") };
+    call.stream(Form::Lines, |output| async move {
+        output.bytes(format!("{{\"Entries\":{answer}}}\n")).await;
+        Ok(())
+    })
+    .await
+}
+
+/// The entries as JSON with commas between them; `None` if the text is too long.
+async fn listed(
+    draft: Draft<'_>,
+    access: &NodeAccess,
+    path: &FolderPath,
+    long: Option<CidText>,
+) -> Result<Option<String>, FolderError> {
+    let stat = draft.stat(path).await?;
+    let entries: BoxStream<'_, Result<(Bytes, Cid), FolderError>> = match stat.kind {
+        EntryKind::Folder => draft.list(stat.cid).map_ok(|entry| (entry.name, entry.cid)).boxed(),
+        EntryKind::File | EntryKind::Link => {
+            stream::iter([Ok((path.names().last().cloned().unwrap_or_default(), stat.cid))]).boxed()
+        }
+    };
+    let mut lines = entries.map_ok(|(name, cid)| line(access, name, cid, long)).try_buffered(AT_ONCE).boxed();
+    let mut text = String::new();
+    while let Some(line) = lines.try_next().await? {
+        text += &format!("{}{line}", if text.is_empty() { "" } else { "," });
+        if LISTING_BYTES_MAX < text.len() {
+            return Ok(None);
+        }
+    }
+    Ok(Some(text))
+}
+
+async fn line(access: &NodeAccess, name: Bytes, cid: Cid, long: Option<CidText>) -> Result<Value, FolderError> {
+    let name = String::from_utf8_lossy(&name);
+    let Some(text) = long else { return Ok(json!({ "Name": name, "Type": 0, "Size": 0, "Hash": "" })) };
+    let Stat { kind, size, .. } = Stat::read(access, &cid).await?;
+    Ok(json!({ "Name": name, "Type": u8::from(kind == EntryKind::Folder), "Size": size, "Hash": text.text(&cid) }))
+}
+
+pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
+    let path = path_at(&call.query, 0)?;
+    let (offset, count) = (call.query.number("offset")?.unwrap_or(0), call.query.number("count")?.unwrap_or(u64::MAX));
+    let access = call.access();
+    let opened = latest(&call, &access, |draft| {
+        async {
+            let draft = draft;
+            let stat = draft.stat(&path).await?;
+            if stat.kind != EntryKind::File {
+                return Err(FolderError::NoFile(path.clone()));
+            }
+            let mut pieces = cat(access.clone(), stat.cid, offset..offset.saturating_add(count));
+            match pieces.next().await {
+                Some(Err(CatError::Fetch(error))) => Err(error.into()),
+                first => Ok((stat.size, stream::iter(first).chain(pieces))),
+            }
+        }
+        .boxed()
+    });
+    let (size, mut pieces) = opened.await?;
+    let past_end = || Failure::new(format!("offset was past end of file ({offset} > {size})"));
+    let bytes = size.checked_sub(offset).ok_or_else(past_end)?.min(count);
+    if i64::try_from(bytes).is_err() {
+        return Err(Failure::new("the file is too long for one answer; ask for a part with the option count"));
+    }
+    call.stream(Form::Files(bytes), |output| async move {
+        while let Some(piece) = pieces.next().await {
+            output.bytes(piece?).await;
+        }
+        Ok(())
+    })
+    .await
+}
+
+async fn stat_of(call: &Call, path: &FolderPath) -> Result<Stat, Failure> {
+    latest(call, &call.access(), |draft| async move { draft.stat(path).await }.boxed()).await
+}
+
+/// Reads from the folders as of now. If a change and a collection overtake the read, an import protects the second attempt.
+async fn latest<'a, T>(
+    call: &Call,
+    access: &'a NodeAccess,
+    read: impl Fn(Draft<'a>) -> BoxFuture<'a, Result<T, FolderError>>,
+) -> Result<T, Failure> {
+    match read(Draft::new(access, call.node().folders_root().await?)).await {
+        Err(FolderError::Fetch(FetchError::Absent(_))) => {}
+        done => return done.map_err(refusal),
+    }
+    let folders = call.node().open_folders().await.map_err(failure)?;
+    read(folders.draft(access).await?).await.map_err(refusal)
+}
+
+/// `ipfs files stat` sends its default format too.
+const DEFAULT_FORMAT_START: &str = "<hash>\nSize: <size>\n";
+
+/// Entries whose blocks are read at once.
+const AT_ONCE: usize = 16;
+
+/// The longest answer of `files/ls`: about half a million entries.
+const LISTING_BYTES_MAX: usize = 64 << 20;

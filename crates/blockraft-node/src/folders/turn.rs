@@ -1,0 +1,118 @@
+//! Lets changes of the mutable folders take turns, so that no node loses every race against the leader.
+//!
+//! The changes of one node wait for a lock. A node that has lost a race joins a queue in a reference, and while the queue
+//! exists, all nodes join. The queue only saves work: the compare-and-swap of the root is what keeps changes apart.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_types::NodeId;
+use tokio::runtime::Handle;
+use tokio::sync::OwnedMutexGuard;
+use tokio::time::{Instant, sleep};
+
+use crate::node::Node;
+use crate::pins::references::ReferenceError;
+
+/// The right to try a change. Dropping the value leaves the queue in the background.
+pub(crate) struct Turn {
+    node: Node,
+    lock: Option<OwnedMutexGuard<()>>,
+    is_queued: bool,
+}
+
+impl Turn {
+    pub(crate) async fn take(node: &Node) -> Result<Self, WriteError> {
+        let lock = Some(Arc::clone(&node.shared.folders_turn).lock_owned().await);
+        let mut turn = Self { node: node.clone(), lock, is_queued: false };
+        if !Queue::read(node, Consistency::Local).await?.nodes.is_empty() {
+            turn.queue().await?;
+        }
+        Ok(turn)
+    }
+
+    /// Joins the queue, and waits until this node is first.
+    pub(crate) async fn queue(&mut self) -> Result<(), WriteError> {
+        let (node, own) = (&self.node, self.node.shared.identity.node);
+        self.is_queued = true;
+        let (mut first, mut since) = (None, Instant::now());
+        let mut queue = Queue::read(node, Consistency::Linearizable).await?;
+        while queue.nodes.first() != Some(&own) {
+            if first != queue.nodes.first().copied() {
+                (first, since) = (queue.nodes.first().copied(), Instant::now());
+            }
+            let nodes = if !queue.nodes.contains(&own) {
+                [queue.nodes.as_slice(), &[own]].concat()
+            } else if PATIENCE < since.elapsed() {
+                // The first node may be dead.
+                queue.nodes.iter().skip(1).copied().collect()
+            } else {
+                sleep(LOOK_PERIOD).await;
+                queue = Queue::read(node, Consistency::Local).await?;
+                continue;
+            };
+            queue.replace(node, nodes).await?;
+            queue = Queue::read(node, Consistency::Linearizable).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let Some(runtime) = Handle::try_current().ok().filter(|_| self.is_queued) else { return };
+        let (node, lock) = (self.node.clone(), self.lock.take());
+        runtime.spawn(async move {
+            // After a failure, the other nodes lose their patience.
+            let _failed = leave(&node).await;
+            drop(lock);
+        });
+    }
+}
+
+async fn leave(node: &Node) -> Result<(), WriteError> {
+    let own = node.shared.identity.node;
+    loop {
+        let queue = Queue::read(node, Consistency::Linearizable).await?;
+        let others: Vec<NodeId> = queue.nodes.iter().copied().filter(|other| *other != own).collect();
+        if others == queue.nodes || queue.replace(node, others).await? {
+            return Ok(());
+        }
+    }
+}
+
+/// The waiting nodes, the first in front.
+struct Queue {
+    nodes: Vec<NodeId>,
+    record: Option<Target>,
+}
+
+impl Queue {
+    async fn read(node: &Node, consistency: Consistency) -> Result<Self, WriteError> {
+        let found = node.reference(name(), consistency).await.map_err(|error| node.unread(&error))?;
+        let record = found.value.map(|reference| reference.target);
+        Ok(Self { nodes: record.as_ref().and_then(|record| record.record().ok()).unwrap_or_default(), record })
+    }
+
+    /// Returns false if another node was faster. A queue that outgrows a record begins anew.
+    async fn replace(self, node: &Node, nodes: Vec<NodeId>) -> Result<bool, WriteError> {
+        let target = Target::of_record(&nodes).ok().filter(|_| !nodes.is_empty());
+        match node.change_reference(ReferenceChange { name: name(), expected: self.record, target }).await {
+            Ok(_) => Ok(true),
+            Err(ReferenceError::Differs { .. } | ReferenceError::NotPinned) => Ok(false),
+            Err(ReferenceError::Write(error)) => Err(error),
+        }
+    }
+}
+
+fn name() -> Label {
+    Label::new("blockraft/files-queue").expect("the name is short")
+}
+
+/// How long the first node may take before the next one removes that node from the queue.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+const LOOK_PERIOD: Duration = Duration::from_millis(2);
