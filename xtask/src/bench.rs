@@ -9,6 +9,7 @@ mod catch_up;
 mod collection;
 mod compare;
 mod floors;
+mod folders;
 mod growth;
 mod http;
 mod imports;
@@ -148,6 +149,8 @@ enum Part {
     Collection,
     /// Gets over the gateway beside the native client, and beside idle and slow connections (only if named)
     Http,
+    /// A change in a mutable folder of 100,000 files, beside one of 1,000 (only if named)
+    Folders,
     /// Adds, imports, pins and gets over Kubo's RPC; with --peers beside Kubo (only if named, or with --hosts)
     Jobs,
     /// The speed of puts while a node fills (only if named, or with --hosts)
@@ -232,7 +235,7 @@ impl Bench {
             return part.compares();
         }
         if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
-            return !part.compares() && !matches!(part, Part::Imports | Part::Collection | Part::Http);
+            return !part.compares() && !matches!(part, Part::Imports | Part::Collection | Part::Http | Part::Folders);
         }
         let lacks_part = self.compare.is_wanted() && !self.only.iter().any(|part| part.compares());
         let is_implied = part == Part::Compare && (self.only.is_empty() || lacks_part || self.compare.is_special());
@@ -261,6 +264,7 @@ impl Bench {
             }
             Part::Collection => collection::measure(stage, self.seconds, self.repeats, self.collect_rate),
             Part::Http => http::measure(stage, self.seconds, self.repeats, self.connections),
+            Part::Folders => folders::measure(stage),
             Part::Jobs => self.jobs.measure(stage, &self.compare, self.seconds, self.repeats),
             Part::Growth => growth::measure(stage, &self.compare.releases(&stage.programs)?, self.growth_blocks),
             Part::Stall => match disk::lacking() {

@@ -14,6 +14,7 @@ mod cases;
 mod client;
 mod compare;
 mod daemon;
+mod folders;
 pub(crate) mod kubo;
 #[cfg(test)]
 mod manual;
@@ -22,13 +23,16 @@ mod options;
 mod relay;
 mod reply;
 mod row;
+pub(crate) mod rpc;
 mod sample;
 mod script;
+mod sequences;
 mod side;
-mod stage;
+pub(crate) mod stage;
 mod tally;
 mod tools;
 mod upload;
+mod writers;
 
 use std::fs;
 use std::num::NonZeroU32;
@@ -41,6 +45,7 @@ use clap::Args;
 
 use crate::clients::client::{Client, Task};
 use crate::clients::compare::Comparison;
+use crate::clients::folders::Folders;
 use crate::clients::kit::{Kit, WRONG_CID, lacking};
 use crate::clients::kubo::{Kubo, LACKING};
 use crate::clients::row::{Row, table};
@@ -87,12 +92,15 @@ pub(crate) struct Clients {
     dir: Option<PathBuf>,
 
     #[command(flatten)]
+    folders: Folders,
+
+    #[command(flatten)]
     choice: Choice,
 }
 
 impl Clients {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        let has_scripts = !self.kubo && !self.compare;
+        let has_scripts = self.checks_all();
         if has_scripts && let Some(lacking) = lacking() {
             bail!("{lacking}");
         }
@@ -108,6 +116,10 @@ impl Clients {
         failures.extend(ends.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")));
         ensure!(failures.is_empty(), "{}", failures.join("\n"));
         Ok(())
+    }
+
+    const fn checks_all(&self) -> bool {
+        !self.kubo && !self.compare && !self.folders.alone
     }
 
     fn run_scripts(
@@ -132,16 +144,19 @@ impl Clients {
 
     fn run_kubo(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
         let Some(kubo) = Kubo::prepare(&folder.join("kubo"))? else {
-            ensure!(!self.kubo && !self.compare, "{LACKING}");
+            ensure!(self.checks_all(), "{LACKING}");
             println!("skipped: {LACKING}");
             return Ok(());
         };
-        if !self.kubo {
+        if self.checks_all() || self.compare {
             let comparison = Comparison { only: self.only.as_deref(), control: self.control };
             let ended = Ended::of(|| comparison.check(workspace, programs, &kubo, &folder.join("comparison")));
             rows.push(Row { scenario: "table of cases", client: "Kubo", place: 0, ended });
         }
-        if self.compare {
+        if self.checks_all() || self.folders.alone {
+            rows.extend(self.folders.check(programs, folder, self.control));
+        }
+        if self.compare || self.folders.alone {
             return Ok(());
         }
         let samples = self.samples(&kubo, folder)?;
@@ -237,6 +252,7 @@ fn watch(stage: &mut Stage, kit: &Kit, workspace: &Workspace, folder: &Path, row
     command.arg(stage.api(cast.own)?).arg(stage.gateway(cast.other)?).arg(&chromium).arg(folder.join("site"));
     let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
     rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", place: cast.own, ended });
+    stage.members.blockraft(["ref", "set", "www", "bafkqaaa"])?;
     let mut command = kit.node("page.js");
     command.arg(stage.api(cast.own)?).arg(chromium).arg(folder.join("page"));
     let ended = run_and_kill(stage, cast, command, 1)?;

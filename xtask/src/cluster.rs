@@ -18,9 +18,9 @@
 
 mod chronicle;
 mod course;
-mod dice;
+pub(crate) mod dice;
 mod faults;
-mod files;
+pub(crate) mod files;
 mod nemesis;
 mod operator;
 mod outcome;

@@ -1,10 +1,11 @@
 #!/bin/sh
-# Uses a node through nginx with curl and Kubo ($IPFS): sh nginx.sh TOKEN API GATEWAY DEFAULT_API DEFAULT_GATEWAY
+# Uses a node through nginx with curl and Kubo ($IPFS): sh nginx.sh TOKEN API GATEWAY API GATEWAY API GATEWAY
 #
-# The first two ports have the configuration of the manual, the others have HTTP/1.0. Files go into the current folder.
+# The pairs of ports have the configuration of the manual, HTTP/1.0, and HTTP/1.1 without a forwarding header.
+# Files go into the current folder.
 set -eu
 
-[ $# = 5 ] || { echo "usage: sh nginx.sh TOKEN API GATEWAY DEFAULT_API DEFAULT_GATEWAY" >&2; exit 2; }
+[ $# = 7 ] || { echo "usage: sh nginx.sh TOKEN API GATEWAY API GATEWAY API GATEWAY" >&2; exit 2; }
 token=$1
 
 node() { "$IPFS" --api "/ip4/127.0.0.1/tcp/$api" --api-auth "bearer:$token" "$@"; }
@@ -69,3 +70,6 @@ done
 
 scenario "the manual's nginx" "$2" "$3"
 scenario "nginx with HTTP/1.0" "$4" "$5"
+proxy="nginx without a forwarding header" api=$6
+works node add --progress --only-hash long
+echo "ok      $proxy"

@@ -119,6 +119,17 @@ const steps = {
     await opened.getByText('Pinned', { exact: true }).waitFor()
   },
 
+  async 'the mutable folders and the references are shown' () {
+    const cid = await page.locator('#uploaded-cid').textContent()
+    const copied = await fetch(`${url}/api/v0/files/cp?arg=/ipfs/${cid}&arg=/album`, { method: 'POST' })
+    assert.equal(copied.status, 200, await copied.text())
+    await page.reload()
+    await page.locator('#folders').getByRole('link', { name: 'album', exact: true }).click()
+    await page.locator('#browser nav').getByText('album').waitFor()
+    await page.locator('#browser').getByRole('link', { name: 'notes.txt', exact: true }).waitFor()
+    await page.locator('#references').getByRole('link', { name: 'www', exact: true }).waitFor()
+  },
+
   async 'the page says that a member is away' () {
     await page.getByText(/Node \d doesn’t answer\./).waitFor()
     await page.getByText('2 of 3 members answer').waitFor()

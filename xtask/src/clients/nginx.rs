@@ -1,4 +1,4 @@
-//! Real nginx in front of a node: with the configuration of the manual, and with the defaults of nginx.
+//! Real nginx in front of a node: with the configuration of the manual, and with two minimal ones.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -31,7 +31,7 @@ pub(crate) fn check(
     let token = stage.members.blockraft(["token", "add", "nginx", "--scope", "admin"])?;
 
     let upstreams = [stage.api(0)?, stage.gateway(0)?];
-    let locations = [location, DEFAULTS].map(|text| upstreams.each_ref().map(|to| text.replace(MANUAL_API, to)));
+    let locations = [location, DEFAULTS, BARE].map(|text| upstreams.each_ref().map(|to| text.replace(MANUAL_API, to)));
     let addresses = free_addresses(locations.as_flattened().len())?;
     let _nginx = Nginx::start(program, folder, &addresses, locations.as_flattened())?;
     let mut script = kubo.shell(&workspace.root().join(SCRIPT));
@@ -87,6 +87,10 @@ const MANUAL_API: &str = "http://127.0.0.1:5001";
 /// The least that lets uploads pass. The version is named, since later releases of nginx may have another default.
 const DEFAULTS: &str =
     "location / { proxy_pass http://127.0.0.1:5001; proxy_http_version 1.0; client_max_body_size 0; }";
+
+/// HTTP/1.1, and no header that tells of the proxy.
+const BARE: &str = "location / { proxy_pass http://127.0.0.1:5001; proxy_http_version 1.1; proxy_buffering off; \
+    proxy_request_buffering off; client_max_body_size 0; }";
 
 const SCRIPT: &str = "tests/clients/rpc/nginx.sh";
 const LOG: &str = "nginx.log";

@@ -29,23 +29,40 @@ impl Reply {
         stream.write_all(format!("{}\r\nConnection: close\r\n\r\n", lines.join("\r\n")).as_bytes())?;
         let mut from = BufReader::new(stream.take(BYTES_MAX));
         let mut reply = Self::head(&mut from)?;
-        if !request.starts_with("HEAD ") && reply.header("transfer-encoding") == "chunked" {
-            reply.body = chunks(&mut from)?;
-        } else {
+        if request.starts_with("HEAD ") {
             from.read_to_end(&mut reply.body).context("can't read the body")?;
+        } else {
+            reply.read_body(&mut from)?;
         }
         Ok(reply)
     }
 
+    /// Reads the body behind the head, from a connection that ends with the reply.
+    pub(crate) fn read_body(&mut self, from: &mut impl BufRead) -> Result<()> {
+        if self.header("transfer-encoding") == "chunked" {
+            self.body = chunks(from)?;
+            self.read_headers(from)?;
+        } else {
+            from.read_to_end(&mut self.body).context("can't read the body")?;
+        }
+        Ok(())
+    }
+
     pub(crate) fn head(from: &mut impl BufRead) -> Result<Self> {
         let status = line(from)?.split(' ').nth(1).and_then(|status| status.parse().ok()).context("no status")?;
-        let mut headers = BTreeMap::<_, String>::new();
+        let mut reply = Self { status, ..Self::default() };
+        reply.read_headers(from)?;
+        Ok(reply)
+    }
+
+    /// Reads headers or trailers, up to the empty line.
+    fn read_headers(&mut self, from: &mut impl BufRead) -> Result<()> {
         while let Some((name, value)) = line(from)?.split_once(':') {
-            let joined = headers.entry(name.to_lowercase()).or_default();
+            let joined = self.headers.entry(name.to_lowercase()).or_default();
             joined.push_str(if joined.is_empty() { "" } else { ", " });
             joined.push_str(value.trim());
         }
-        Ok(Self { status, headers, body: Vec::new() })
+        Ok(())
     }
 
     /// Empty for an absent header.

@@ -104,7 +104,8 @@ fn listens(api: &SocketAddr) -> Result<()> {
     connected.map(drop).with_context(|| format!("no server listens at {api}"))
 }
 
-const COLLECTION: &str = "collect = \"continuous\"\ncollect_after_seconds = 1\ncollect_blocks_per_second = 10000\n";
+pub(crate) const COLLECTION: &str =
+    "collect = \"continuous\"\ncollect_after_seconds = 1\ncollect_blocks_per_second = 10000\n";
 
 /// How long each mix of releases works under load.
 const BETWEEN_UPGRADES: Duration = Duration::from_secs(4);
