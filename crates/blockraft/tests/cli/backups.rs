@@ -174,6 +174,20 @@ fn a_deleted_root_returns_with_its_pins() {
 }
 
 #[test]
+fn the_pin_of_an_identity_cid_is_listed_and_restored() {
+    let (trio, root) = (Trio::start(), "bafkqaatine");
+    trio.done(&["pin", "add", "--name", "inlined", root]);
+    let pins = trio.done(&["pin", "ls"]);
+    let id = text(&trio.done(&["backup", "create", "safe"])[0]["id"]);
+    trio.done(&["pin", "rm", root]);
+    trio.done(&["gc", "--remove"]);
+    let listed = trio.done(&["backup", "ls", "safe", "--id", &id]);
+    assert_eq!(listed, [json!({ "cid": root, "type": "recursive", "name": "inlined" })]);
+    trio.done(&["backup", "restore", "safe", "--root", root]);
+    assert_eq!(trio.done(&["pin", "ls"]), pins);
+}
+
+#[test]
 fn refusals_and_a_damaged_pack_name_their_cure() {
     let trio = Trio::start();
     let refused = |arguments: &[&str], cure: &str| {

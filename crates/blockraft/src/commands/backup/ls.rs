@@ -1,8 +1,13 @@
 //! `blockraft backup ls`.
 
-use blockraft_backup::{Backup, BackupError};
+use std::sync::Arc;
+
+use blockraft_backup::{Backup, BackupError, Repository};
+use blockraft_blocks::Cid;
+use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::{FOLDERS_REFERENCE, PinMode};
+use blockraft_catalog::{FOLDERS_REFERENCE, PinMode, PinRoot};
+use blockraft_files::BlockAccess;
 use clap::Args;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
@@ -29,9 +34,9 @@ pub(super) async fn run(Arguments { target, id }: Arguments, output: &mut Output
     let failed = |error| target.failure(&error);
     if let Some(id) = id {
         let backup = repository.find(Some(&id)).await.map_err(failed)?;
-        let mut pages = repository.catalog(&backup);
+        let (mut pages, mut roots) = (repository.catalog(&backup), Roots { repository: &repository, blocks: None });
         while let Some(page) = pages.try_next().await.map_err(failed)? {
-            print_page(&page, output)?;
+            print_page(&page, &mut roots, output).await?;
         }
         return Ok(Exit::Done);
     }
@@ -51,17 +56,47 @@ pub(super) fn object(Backup { id, cluster, time, position, blocks, bytes, .. }: 
     json!({ "id": id, "cluster": cluster, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes })
 }
 
-fn print_page(page: &DumpPage, output: &mut Output) -> Result<(), Failure> {
+/// Finds the CIDs of pins. The catalog has only the stand-in of an identity CID.
+struct Roots<'a> {
+    repository: &'a Repository,
+    /// Opened at the first stand-in.
+    blocks: Option<Arc<dyn BlockAccess>>,
+}
+
+impl Roots<'_> {
+    async fn cid_of(&mut self, root: PinRoot) -> Result<Cid, Failure> {
+        const ATTEMPT: &str = "reading the root of a pin";
+        if !root.is_stand_in() {
+            return Ok(root.cid());
+        }
+        let blocks = match &self.blocks {
+            Some(blocks) => blocks,
+            None => {
+                self.blocks.insert(self.repository.blocks().await.map_err(|error| Failure::failed(ATTEMPT, &error))?)
+            }
+        };
+        let vertex = root.vertex();
+        let found = blocks.get_blocks(&[vertex.multihash]).await.map_err(|error| Failure::failed(ATTEMPT, &error))?;
+        let identity = found.into_iter().flatten().find_map(|block| StandIn::identity_cid(&block, vertex.codec));
+        Ok(identity.unwrap_or_else(|| root.cid()))
+    }
+}
+
+async fn print_page(page: &DumpPage, roots: &mut Roots<'_>, output: &mut Output) -> Result<(), Failure> {
     let unread = |error| Failure::failed("reading the catalog of the backup", &error);
-    let pins = page.pins().map_err(unread)?.into_iter().map(|pin| {
-        (pin.root.cid(), if pin.mode == PinMode::Direct { "direct" } else { "recursive" }, String::from(pin.name))
-    });
+    let mut pins = Vec::new();
+    for pin in page.pins().map_err(unread)? {
+        let kind = if pin.mode == PinMode::Direct { "direct" } else { "recursive" };
+        pins.push((roots.cid_of(pin.root).await?, kind, String::from(pin.name)));
+    }
     let references = page
         .references()
         .map_err(unread)?
         .into_iter()
         .filter(|(name, _)| !is_reserved(name) || name == FOLDERS_REFERENCE);
-    for (cid, kind, name) in pins.chain(references.map(|(name, reference)| (reference.target.0, "reference", name))) {
+    for (cid, kind, name) in
+        pins.into_iter().chain(references.map(|(name, reference)| (reference.target.0, "reference", name)))
+    {
         let object = || json!({ "cid": cid.to_string(), "type": kind, "name": (!name.is_empty()).then_some(&name) });
         output.line(format!("{cid}  {kind}  {}", escaped(&name)).trim_end(), object)?;
     }

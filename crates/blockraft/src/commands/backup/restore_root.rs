@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use blockraft_backup::{Backup, BackupError, Repository};
-use blockraft_blocks::Cid;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
+use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::dump::DumpedPin;
-use blockraft_catalog::{PinMode, PinRoot, Vertex};
+use blockraft_catalog::{PinMode, PinRoot};
 use blockraft_client::{Client, PinExtent, PinOptions};
 use blockraft_files::{BlockAccess, ExportError, Written, export_large, import};
 use blockraft_graph::car::CarOptions;
@@ -33,20 +33,20 @@ pub(super) async fn run(
     connection: &ConnectionArguments,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
-    let vertex = Vertex::of(root).ok_or_else(|| Failure::usage("--root: an identity CID names no stored block"))?;
+    let vertex = PinRoot::for_cid(root).vertex();
     let (repository, _) = target.open(output)?;
     let client = connection.connect().await?;
     let backups = candidates(&repository, id, output).await.map_err(|error| target.failure(&error))?;
-    let mut pins = newest_pins(target, &repository, &backups, vertex).await?;
+    let mut pins = newest_pins(target, &repository, &backups, root).await?;
     let mut is_direct = pins.iter().all(|(_, options)| options.extent == PinExtent::Direct);
     if is_direct && (is_recursive || pins.is_empty()) {
         pins.push((root.clone(), PinOptions::default()));
         is_direct = false;
-    } else if is_direct && !vertex.is_raw() {
+    } else if is_direct && root.codec() != Codec::RAW {
         output.warn("the root had only direct pins, so only its own block is restored; --recursive restores the graph");
     }
     // A raw block has no links, so a direct pin gets its block alone.
-    let copied = if is_direct { Cid::v1(blockraft_blocks::Codec::RAW, vertex.multihash) } else { root.clone() };
+    let copied = if is_direct { Cid::v1(Codec::RAW, vertex.multihash) } else { root.clone() };
     let blocks = repository.blocks().await.map_err(|error| target.failure(&error))?;
 
     let keeping = open_import(&client).await.map_err(|error| failure(&error))?;
@@ -90,14 +90,14 @@ async fn newest_pins(
     target: &TargetArgument,
     repository: &Repository,
     backups: &[Backup],
-    root: Vertex,
+    root: &Cid,
 ) -> Result<Vec<(Cid, PinOptions)>, Failure> {
-    let mut pins = Vec::new();
+    let (mut pins, vertex) = (Vec::new(), PinRoot::for_cid(root).vertex());
     for backup in backups.iter().rev() {
         let mut pages = repository.catalog(backup);
         while let Some(page) = pages.try_next().await.map_err(|error| target.failure(&error))? {
             let found = page.pins().map_err(|error| Failure::failed("reading the catalog of a backup", &error))?;
-            pins.extend(found.into_iter().filter(|pin| pin.root.vertex() == root).map(request_of));
+            pins.extend(found.into_iter().filter(|pin| pin.root.vertex() == vertex).map(|pin| request_of(&pin, root)));
         }
         if !pins.is_empty() {
             break;
@@ -106,12 +106,13 @@ async fn newest_pins(
     Ok(pins)
 }
 
-fn request_of(pin: DumpedPin) -> (Cid, PinOptions) {
+fn request_of(pin: &DumpedPin, asked: &Cid) -> (Cid, PinOptions) {
     let extent = if pin.mode == PinMode::Direct { PinExtent::Direct } else { PinExtent::Recursive };
     let meta = pin.notes.as_map().iter().filter(|(key, _)| key.as_str() != ORDER_NOTE);
     let mut options = PinOptions::new(extent).named(pin.name.as_str());
     options.is_exact = pin.root != PinRoot::any(pin.root.vertex());
-    (pin.root.cid(), meta.fold(options, |options, (key, value)| options.with_meta(key.as_str(), value.as_str())))
+    let root = if pin.root.is_stand_in() { asked.clone() } else { pin.root.cid() };
+    (root, meta.fold(options, |options, (key, value)| options.with_meta(key.as_str(), value.as_str())))
 }
 
 async fn copy(blocks: Arc<dyn BlockAccess>, root: Cid, client: &Client, output: &Output) -> Result<Written, Failure> {
