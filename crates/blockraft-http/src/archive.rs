@@ -30,6 +30,8 @@ pub(crate) enum ArchiveError {
     Refused(#[from] AccessError),
     #[error("no archive may lead out of its folder; a CAR file holds any names")]
     Name(#[from] UnsafeName),
+    #[error("an archive can't have both a symbolic link and a name with `../`; a CAR file holds any names")]
+    LinkAndClimb,
     #[error("a path has more than {PATH_BYTES_MAX} bytes")]
     LongPath,
     #[error("a file is shorter than its root says")]
@@ -53,7 +55,8 @@ where
         return Err(UnsafeName { name }.into());
     }
     let heads = Heads::new(precision, SystemTime::now());
-    let mut writer = Writer { heads, check, way: Vec::new(), names: Vec::new(), file: None };
+    let mut writer =
+        Writer { heads, check, way: Vec::new(), names: Vec::new(), file: None, has_link: false, has_climb: false };
     let first = writer.begin(name.to_vec(), root);
     let rest = stream::try_unfold(Some(writer), |writer| async move {
         let Some(mut writer) = writer else { return Ok::<_, ArchiveError>(None) };
@@ -74,6 +77,9 @@ struct Writer<A, C> {
     /// The names from the root to the last entry.
     names: Vec<Bytes>,
     file: Option<File>,
+    /// A name that climbs can make a folder at the path of a symbolic link, whose entries would land at the link's target.
+    has_link: bool,
+    has_climb: bool,
 }
 
 /// A file behind its head.
@@ -108,9 +114,14 @@ where
             };
             let path = self.path_of(&name)?;
             self.names.truncate(self.way.len() - 1);
+            self.has_climb |= name.starts_with(b"../");
             self.names.push(name);
             (self.check)(&self.names, &cid)?;
             let entry = Opened::read(access, cid).await?;
+            self.has_link |= matches!(entry.content, Content::Symlink { .. });
+            if self.has_link && self.has_climb {
+                return Err(ArchiveError::LinkAndClimb);
+            }
             return Ok(Some(self.begin(path, entry)));
         }
         Ok(None)

@@ -62,7 +62,7 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
     let (mut request, body) = request.into_parts();
     let origin = Origin::of(&request, &served);
     let host = origin.as_ref().and_then(|origin| Some((origin, served.config.hosts.find(origin.authority.host())?)));
-    let is_chosen_by_header = host.is_some() && request.headers.contains_key(FORWARDED_HOST);
+    let is_chosen_by_header = request.headers.contains_key(FORWARDED_HOST);
     let is_read = matches!(request.method, Method::GET | Method::HEAD);
     let mut response = match host {
         None | Some((_, Host::Domain)) => {
@@ -76,6 +76,8 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
         Some((_, Host::Mutable)) => refuse_mutable().await.into_response(),
         Some((origin, Host::Subdomain { root: label })) => match root_of(label) {
             Ok(root) if label.len() <= LABEL_BYTES_MAX => {
+                // Links in listings name the host that the client used.
+                request.headers.extend(origin.authority.as_str().parse().ok().map(|host| (header::HOST, host)));
                 serve_root(&served, &root, Some(label), request).await.into_response()
             }
             root => root.and_then(|root| origin.redirect_from_subdomain(&root, &request.uri)).into_response(),

@@ -106,8 +106,9 @@ impl Hosts {
 }
 
 fn subdomain<'a>(name: &'a str, domain: &str) -> Option<Host<'a>> {
-    let (root, rest) = name.split_once('.')?;
-    let (namespace, _) = rest.split_once('.').filter(|(_, rest)| rest.eq_ignore_ascii_case(domain))?;
+    let (front, end) = name.split_at_checked(name.len().checked_sub(domain.len())?)?;
+    // A longer name mustn't become a path gateway: its pages could use the cookies of the subdomain above.
+    let (root, namespace) = front.strip_suffix('.').filter(|_| end.eq_ignore_ascii_case(domain))?.rsplit_once('.')?;
     if namespace.eq_ignore_ascii_case("ipfs") {
         return Some(Host::Subdomain { root });
     }

@@ -5,7 +5,7 @@ use axum::http::{HeaderMap, Method, StatusCode, header};
 use blockraft_blocks::Cid;
 use blockraft_graph::path::{ContentPath, ParsePathError};
 
-use crate::gateway::form::ChosenForm;
+use crate::gateway::form::{ChosenForm, is_format};
 use crate::gateway::query::Query;
 use crate::gateway::refusal::Refusal;
 
@@ -50,11 +50,15 @@ impl Asked {
         let whole = format!("{base}{spelled}");
         let below = whole.strip_prefix("/ipfs/").unwrap_or_default();
         let path = format!("ipfs://{below}").parse().map_err(|error: ParsePathError| {
-            let text = format!("{spelled} is no path to content");
+            let text = format!("invalid path {spelled:?}");
             let Refusal { text: cause, .. } = Refusal::of(StatusCode::BAD_REQUEST, &error);
             Refusal::new(StatusCode::BAD_REQUEST, format!("{text}: {cause}"))
         })?;
-        let query = Query::parse(uri.query().unwrap_or_default());
+        let mut query = Query::parse(uri.query().unwrap_or_default());
+        // Under the origin of a site, other formats belong to the site's scripts.
+        if !base.is_empty() && query.get("format").is_some_and(|name| !is_format(name)) {
+            query.remove("format");
+        }
         let chosen = ChosenForm::read(&query, &headers)?;
         let wants = if method == Method::HEAD { Wants::HeadersOnly } else { Wants::Bytes };
         let asked =

@@ -61,7 +61,7 @@ async fn rules(access: &PublicBlocks, root: &Cid) -> Result<Option<String>, Refu
         found => found?,
     };
     if FILE_BYTES_MAX < bytes {
-        return Err(unusable(&format!("the file has {bytes} bytes, and may have {FILE_BYTES_MAX}")));
+        return Err(unusable(&format!("redirects file size cannot exceed {FILE_BYTES_MAX} bytes, and is {bytes}")));
     }
     let pieces: Vec<Bytes> = cat(access.clone(), cid, 0..bytes).try_collect().await?;
     // A comment in another encoding does no harm.
@@ -83,8 +83,9 @@ async fn file(access: &PublicBlocks, path: &ContentPath) -> Result<(Cid, u64), R
     Err(unusable(&format!("{path} is no file")))
 }
 
+/// Conformance tests look for the first words.
 fn unusable(cause: &str) -> Refusal {
-    Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the site's _redirects can't be used: {cause}"))
+    Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, format!("could not parse _redirects: {cause}"))
 }
 
 const FILE_BYTES_MAX: u64 = 64 << 10;

@@ -109,6 +109,11 @@ impl ChosenForm {
     }
 }
 
+/// Whether the specifications have a format of this name.
+pub(crate) fn is_format(name: &str) -> bool {
+    matches!(name, "raw" | "car" | "tar" | "ipns-record") || VALUE_FORMS.iter().any(|form| form.name == name)
+}
+
 impl CarForm {
     fn read(query: &Query, accepted: &[(&'static str, String)]) -> Result<Self, Refusal> {
         let bad = |name: &str, value: &str, known: &str| {

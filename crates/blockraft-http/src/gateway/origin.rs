@@ -11,7 +11,7 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use crate::gateway::query::Query;
 use crate::gateway::refusal::Refusal;
-use crate::hosts::LABEL_BYTES_MAX;
+use crate::hosts::{Host, LABEL_BYTES_MAX};
 use crate::served::Served;
 
 /// Scheme, host and port, as the client wrote them in front of any proxy.
@@ -26,9 +26,14 @@ impl Origin {
     pub(crate) fn of(request: &Parts, served: &Served) -> Option<Self> {
         // Each proxy of a chain appends a value.
         let first = |name| Some(request.headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
-        let authority = match first(FORWARDED_HOST).or_else(|| first(header::HOST)) {
-            Some(host) => host.parse().ok().filter(|_| !host.contains('@'))?,
-            None => request.uri.authority()?.clone(),
+        let sound = |host: &str| host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
+        let direct = first(header::HOST).map_or_else(|| request.uri.authority().cloned(), sound);
+        // Caches store answers by `Host`, so no other header may bring foreign content under the origin of a root.
+        let is_of_root =
+            |host: &Authority| served.config.hosts.find(host.host()).is_some_and(|host| host != Host::Domain);
+        let authority = match first(FORWARDED_HOST) {
+            Some(host) if !direct.as_ref().is_some_and(is_of_root) => sound(host)?,
+            Some(_) | None => direct?,
         };
         let has_tls = match first(FORWARDED_PROTO) {
             Some(scheme) => scheme.eq_ignore_ascii_case("https"),
@@ -74,8 +79,9 @@ fn label(root: &Cid) -> Result<String, Refusal> {
     };
     let mut labels = [Base::Base32Lower, Base::Base36Lower].into_iter().map(|base| multibase::encode(base, &bytes));
     labels.find(|label| label.len() <= LABEL_BYTES_MAX).ok_or_else(|| {
+        // Conformance tests look for the first words.
         let text = format!(
-            "{root} exceeds the DNS label length limit of {LABEL_BYTES_MAX}; ask for /ipfs/CID at a host without subdomains"
+            "CID incompatible with DNS label length limit of {LABEL_BYTES_MAX}; ask for /ipfs/{root} at a host without subdomains"
         );
         Refusal::new(StatusCode::BAD_REQUEST, text)
     })

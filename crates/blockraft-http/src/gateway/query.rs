@@ -18,6 +18,10 @@ impl Query {
         self.get(name).filter(|value| !value.is_empty())
     }
 
+    pub(crate) fn remove(&mut self, name: &str) {
+        self.0.retain(|(known, _)| known != name);
+    }
+
     /// The text of the query with the parameters `set` in place of those of equal names, sorted by name.
     pub(crate) fn with(&self, set: &[(&str, String)]) -> String {
         let kept = self.0.iter().map(|(name, value)| (name.as_str(), value));

@@ -86,7 +86,7 @@ impl From<ArchiveError> for Refusal {
                 Some(Excluded::Denied(reason)) => Self::denied(*reason),
                 Some(Excluded::TooMany) | None => error.into(),
             },
-            ArchiveError::Name(_) | ArchiveError::LongPath | ArchiveError::ShortFile => {
+            ArchiveError::Name(_) | ArchiveError::LinkAndClimb | ArchiveError::LongPath | ArchiveError::ShortFile => {
                 Self::of(StatusCode::UNPROCESSABLE_ENTITY, &error)
             }
         }

@@ -96,9 +96,11 @@ fn failure(error: ArchiveError) -> Failure {
         ArchiveError::Open(error) => error.into(),
         ArchiveError::List(error) => error.into(),
         ArchiveError::Cat(error) => error.into(),
-        ArchiveError::Refused(_) | ArchiveError::Name(_) | ArchiveError::LongPath | ArchiveError::ShortFile => {
-            error.into()
-        }
+        ArchiveError::Refused(_)
+        | ArchiveError::Name(_)
+        | ArchiveError::LinkAndClimb
+        | ArchiveError::LongPath
+        | ArchiveError::ShortFile => error.into(),
     }
 }
 

@@ -104,6 +104,24 @@ async fn a_proxy_names_host_and_scheme_but_opens_nothing() {
 }
 
 #[tokio::test]
+async fn no_host_name_and_no_header_brings_other_content_under_the_origin_of_a_root() {
+    let (open, other) = (with_domain(true).await, format!("/ipfs/{}", inline(2)));
+    let (own, forwarded) = ("Host: bafkqaaa.ipfs.gateway.example", "X-Forwarded-Host: other.example");
+    assert_eq!(open.get(&other, &[own, forwarded]).await.status, open.get(&other, &[own]).await.status);
+    assert_eq!(open.get(&other, &["Host: x.bafkqaaa.ipfs.gateway.example"]).await.status, 400);
+    open.get("/ipfs/nonsense", &[forwarded]).await.assert_headers(&[("vary", "X-Forwarded-Host")]);
+}
+
+#[tokio::test]
+async fn a_site_keeps_formats_of_its_own_and_the_links_of_its_listings_behind_a_proxy() {
+    let open = with_domain(true).await;
+    let root = open.add_folder(&[("page", "text")]).await;
+    assert_eq!(open.visit(&root, "/page?format=pdf", &[]).await.text(), "text");
+    let listing = open.get("/", &[&format!("X-Forwarded-Host: {root}.ipfs.gateway.example")]).await;
+    assert!(listing.text().contains("//gateway.example/ipfs/"), "{}", listing.text());
+}
+
+#[tokio::test]
 async fn an_ipfs_address_in_uri_leads_to_its_path() {
     let site = Site::new().await;
     let got = site.get("/ipfs/?uri=ipfs%3A%2F%2Fbafkqaaa%2Fa%2520b%2F%3Fx%3D1%23f", &[]).await;

@@ -112,6 +112,16 @@ async fn a_name_may_climb_as_far_as_the_root() {
 }
 
 #[tokio::test]
+async fn no_folder_climbs_onto_a_symbolic_link() {
+    let site = Site::new().await;
+    let link = add(&site, UnixFs { data: Some("../outside".into()), ..UnixFs::new(UnixFsKind::Symlink) }, &[]).await;
+    let folder = add(&site, DIRECTORY, &[("x", &add(&site, file("text"), &[]).await)]).await;
+    let inner = add(&site, DIRECTORY, &[("../a", &folder)]).await;
+    let top = add(&site, DIRECTORY, &[("a", &link), ("b", &inner)]).await;
+    assert_eq!(site.get(&format!("/ipfs/{top}?format=tar"), &[]).await.status, 422);
+}
+
+#[tokio::test]
 async fn the_denylist_holds_inside_of_an_archive() {
     let inline: Cid = "bafkqabtimvwgy3yk".parse().unwrap();
     let fill = async |site: &Site, bytes: usize| {
