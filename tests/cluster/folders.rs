@@ -77,6 +77,27 @@ async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byt
 }
 
 #[tokio::test]
+async fn a_long_write_keeps_what_another_node_wrote_meanwhile() {
+    let cluster = Cluster::start(3).await;
+    let (node, other) = (cluster.node(cluster.follower().await), cluster.node(cluster.leader().await));
+    write_byte(node, 0).await;
+    let (folders, blocks, mut options) =
+        (node.open_folders().await.expect("opened"), Blocks(node), WriteOptions::default());
+    options.offset = 2;
+    let mut draft = folders.draft(&blocks).await.expect("read");
+    let written =
+        draft.write("/shared/f".parse().expect("a path"), options, &vec![9; 2 << 20][..]).await.expect("written");
+    write_byte(other, 1).await;
+    folders.change(&blocks, &Change::Write(written)).await.expect("changed");
+    let draft = folders.draft(&blocks).await.expect("read");
+    let file = draft.stat(&"/shared/f".parse().expect("a path")).await.expect("there");
+    let pieces: Vec<_> = cat(blocks, file.cid, 0..3).try_collect().await.expect("whole");
+    assert_eq!((pieces.concat(), file.size), (vec![1, 2, 9], 2 + (2 << 20)));
+    folders.close().await;
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn the_pin_and_the_turn_of_a_dead_node_go_and_the_pin_of_the_root_stays() {
     let mut cluster = Cluster::start(3).await;
     let (dead, leader) = (cluster.follower().await, cluster.leader().await);

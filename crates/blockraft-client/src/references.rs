@@ -76,6 +76,7 @@ impl Client {
         {
             Answered { answer: GraphAnswer::ReferenceChanged, .. } => Ok(()),
             Answered { answer: GraphAnswer::ReferenceDiffers, .. } => Err(GraphError::ReferenceDiffers),
+            Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),
             Answered { node, .. } => Err(GraphError::Unexpected { node }),
         }
     }

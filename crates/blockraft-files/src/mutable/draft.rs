@@ -81,16 +81,28 @@ impl<'a> Draft<'a> {
         options: WriteOptions,
         input: impl AsyncRead + Unpin + Send,
     ) -> Result<WrittenFile, FolderError> {
-        let root = self.tree.root.clone();
-        let before = self.file_to_write(&path, options).await;
-        self.tree.root = root;
-        let before = Box::new(before?);
+        let before = self.file_before(&path, options).await?;
         let pieces = stream::try_unfold(input, |mut input| async move {
             let piece = next_piece(&mut input).await?;
             Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, input)))
         });
         let (after, bytes) = write_file(&self.tree.blocks, &before.cid, options, pieces.boxed()).await?;
         Ok(WrittenFile { path, options, before, after: Box::new(after), bytes })
+    }
+
+    /// Repeats a write on this draft's version of the file, after [`FolderError::Overtaken`].
+    ///
+    /// # Errors
+    ///
+    /// As [`write`](Self::write).
+    pub async fn rewrite(&mut self, written: &WrittenFile) -> Result<WrittenFile, FolderError> {
+        let WrittenFile { path, options, after, bytes, .. } = written;
+        let before = self.file_before(path, *options).await?;
+        let access: &dyn BlockAccess = &self.tree.blocks;
+        let range = options.offset..options.offset.saturating_add(*bytes);
+        let pieces = cat(access, after.cid.clone(), range).boxed().map_err(io::Error::other).boxed();
+        let (after, _) = write_file(access, &before.cid, *options, pieces).await?;
+        Ok(WrittenFile { before, after: Box::new(after), ..written.clone() })
     }
 
     /// Applies a change, whole or not at all.
@@ -222,14 +234,24 @@ impl<'a> Draft<'a> {
     async fn place(&mut self, written: &WrittenFile) -> Result<(), FolderError> {
         let WrittenFile { path, options, before, after, bytes } = written;
         let now = self.file_to_write(path, *options).await?;
-        if now.cid == before.cid {
+        // Of an emptied file, only the mode and the use of times last.
+        let lasting = |file: &Stat| (file.metadata.mode, file.metadata.modified.is_some());
+        if now.cid == before.cid || (options.truncate && lasting(&now) == lasting(before)) {
             return self.tree.set(path, Some(after)).await;
         }
-        let range = options.offset..options.offset.saturating_add(*bytes);
-        let access: &dyn BlockAccess = &self.tree.blocks;
-        let pieces = cat(access, after.cid.clone(), range).boxed().map_err(io::Error::other).boxed();
-        let (again, _) = write_file(access, &now.cid, *options, pieces).await?;
-        self.tree.set(path, Some(&again)).await
+        if QUICK_BYTES_MAX < *bytes {
+            return Err(FolderError::Overtaken);
+        }
+        let again = self.rewrite(written).await?;
+        self.tree.set(path, Some(&again.after)).await
+    }
+
+    /// Like `file_to_write`, without new folders in the draft.
+    async fn file_before(&mut self, path: &FolderPath, options: WriteOptions) -> Result<Box<Stat>, FolderError> {
+        let root = self.tree.root.clone();
+        let before = self.file_to_write(path, options).await;
+        self.tree.root = root;
+        before.map(Box::new)
     }
 
     /// The file at `path`, or the empty file to begin with.
@@ -300,3 +322,6 @@ impl fmt::Debug for Draft<'_> {
 }
 
 const PERMISSIONS: u32 = 0o7777;
+
+/// The longest write that a change repeats by itself. Other changes wait meanwhile.
+const QUICK_BYTES_MAX: u64 = 1 << 20;

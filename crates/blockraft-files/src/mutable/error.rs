@@ -45,6 +45,9 @@ pub enum FolderError {
     /// The change would alter an entry, and the draft [only adds](crate::mutable::Draft::adding_only).
     #[error("{0} exists, and may not be changed")]
     Protected(FolderPath),
+    /// The file changed during a long write, which needs a [rewrite](crate::mutable::Draft::rewrite).
+    #[error("others keep changing the file during the write; try again")]
+    Overtaken,
     /// A write begins too far behind the end of its file.
     #[error("a write begins at most {bytes_max} bytes behind the end of its file")]
     Hole {

@@ -35,7 +35,7 @@ pub(super) async fn write_file(
     let raw_leaves = options.raw_leaves.unwrap_or(naming != Naming::V0);
     let input = Input { pieces: pieces.fuse().boxed(), at_hand: Bytes::new(), taken: 0, zeros: 0, zeros_per_leaf: 0 };
     let produce = |sink| async move {
-        let mut writer = Writer { access, sink, input, naming, raw_leaves, zero_leaf: None };
+        let mut writer = Writer { access, sink, input, naming, raw_leaves, raw_zeros: raw_leaves, zero_leaf: None };
         let root = writer.run(file, options).await?;
         Ok((root, writer.input.taken))
     };
@@ -49,6 +49,8 @@ struct Writer<'a> {
     /// The naming of new blocks.
     naming: Naming,
     raw_leaves: bool,
+    /// Whether the leaves of a gap are raw blocks.
+    raw_zeros: bool,
     /// The last leaf of a gap.
     zero_leaf: Option<Stat>,
 }
@@ -88,7 +90,9 @@ impl Writer<'_> {
             self.overwrite(&mut root, options.offset, 0).await?;
         }
         if root.codec == Codec::RAW && self.input.has_more().await? {
-            self.raw_leaves = true;
+            // In Kubo, what comes first behind a raw block is raw too: the gap, or else the bytes.
+            self.raw_leaves |= self.input.zeros == 0;
+            self.raw_zeros = true;
             let first = self.close(std::mem::replace(&mut root, self.branch())).await;
             root.push(first);
         }
@@ -212,7 +216,8 @@ impl Writer<'_> {
             return Ok(same);
         }
         let bytes = if zeros == 0 { self.input.take(LEAF_BYTES).await? } else { vec![0; zeros as usize].into() };
-        let codec = if self.raw_leaves { Codec::RAW } else { Codec::DAG_PB };
+        let is_raw = if zeros == 0 { self.raw_leaves } else { self.raw_zeros };
+        let codec = if is_raw { Codec::RAW } else { Codec::DAG_PB };
         let made = self.close(Open { node: leaf(UnixFsKind::Raw, bytes), codec, naming: self.naming }).await;
         if 0 < zeros {
             self.zero_leaf = Some(made.clone());

@@ -75,7 +75,7 @@ impl FolderPath {
         self.has_slash
     }
 
-    /// The path of an entry of this folder.
+    /// The path of an entry of this folder. A change refuses to make an entry whose name no file can have.
     #[must_use]
     pub fn join(&self, name: Bytes) -> Self {
         Self { names: self.names.iter().cloned().chain([name]).collect(), has_slash: false }

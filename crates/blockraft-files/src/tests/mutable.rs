@@ -102,6 +102,24 @@ fn a_write_that_another_overtook_is_done_again_on_the_newer_file() {
 }
 
 #[test]
+fn an_overtaken_long_write_is_left_to_the_caller_unless_the_write_empties_the_file() {
+    run(async {
+        let (store, long) = (Counted::new(), vec![7; 2 << 20]);
+        let mut draft = Draft::new(&store, None);
+        let partial = draft.write(path("/f"), at(4), long.as_slice()).await.unwrap();
+        let whole = draft.write(path("/f"), WriteOptions { truncate: true, ..at(0) }, long.as_slice()).await.unwrap();
+        write(&mut draft, at(0), b"fast!").await;
+        let refused = draft.apply(&Change::Write(partial.clone())).await;
+        assert!(matches!(refused, Err(FolderError::Overtaken)), "{refused:?}");
+        let again = draft.rewrite(&partial).await.unwrap();
+        draft.apply(&Change::Write(again)).await.unwrap();
+        assert!(content(&store, &draft.stat(&path("/f")).await.unwrap()).await == [b"fast", &long[..]].concat());
+        draft.apply(&Change::Write(whole)).await.unwrap();
+        assert!(content(&store, &draft.stat(&path("/f")).await.unwrap()).await == long);
+    });
+}
+
+#[test]
 fn a_file_that_is_rewritten_often_keeps_a_small_root() {
     run(async {
         let store = Counted::new();

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
-use blockraft_catalog::{Label, Notes, PinId, PinRoot};
+use blockraft_catalog::{FOLDERS_PIN, Label, Notes, PinId, PinRoot};
 use blockraft_node::{Consistency, Node, ORDER_NOTE, PinInfo};
 use serde::Deserialize;
 use serde_json::Value;
@@ -58,8 +58,11 @@ impl Order {
             Label::new(text).map_err(|_| Refusal::bad_request(refusal))
         };
         let name = label("a name", body.name.unwrap_or_default())?;
-        if name.as_str() == NAMELESS {
-            return Err(Refusal::bad_request(format!("the name {NAMELESS} is taken; use another")));
+        if [NAMELESS, FOLDERS_PIN].contains(&name.as_str()) {
+            return Err(Refusal::bad_request(format!(
+                "the name {} is taken; use another",
+                name.as_str().escape_debug()
+            )));
         }
         let mut meta = BTreeMap::new();
         for (key, value) in body.meta.unwrap_or_default() {

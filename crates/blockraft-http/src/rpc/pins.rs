@@ -1,8 +1,8 @@
 //! Kubo's rules for pins as options, and its words for why a pin fails or a block stays.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::Vertex;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
+use blockraft_catalog::{FOLDERS_PIN, Vertex};
 use blockraft_node::{Node, PinError, PinExtent, PinOptions};
 use tokio::sync::Semaphore;
 
@@ -15,6 +15,9 @@ pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOption
     let name = name.unwrap_or_default();
     if LABEL_BYTES_MAX < name.len() {
         return Err(Failure::bad_request(format!("a pin's name has at most {LABEL_BYTES_MAX} bytes")));
+    }
+    if name == FOLDERS_PIN {
+        return Err(Failure::bad_request(format!("the name {name:?} is taken; use another")));
     }
     Ok(PinOptions::new(extent).named(name).exact_cid().exclusive())
 }

@@ -108,6 +108,25 @@ impl Folders {
     /// # Errors
     /// See [`FoldersError`]. Only after [`WriteError::Unknown`], or if the future is dropped, may the change have happened.
     pub async fn change(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
+        let mut changed = self.publish(blocks, change).await;
+        let Change::Write(written) = change else { return changed };
+        for _ in 0..REWRITES_MAX {
+            if !matches!(changed, Err(FoldersError::Change(FolderError::Overtaken))) {
+                break;
+            }
+            // Other changes go on meanwhile.
+            let again = self.draft(blocks).await?.rewrite(written).await?;
+            changed = self.publish(blocks, &Change::Write(again)).await;
+        }
+        changed
+    }
+
+    /// Ends the import. Dropping the value does so in the background.
+    pub async fn close(self) {
+        self.keeping.end().await;
+    }
+
+    async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
         // The first pin of large content takes long, and other changes needn't wait meanwhile.
         let large = change.content().filter(|content| EARLY_PIN_BYTES < content.total_size);
         let mut spent = Vec::new();
@@ -120,11 +139,6 @@ impl Folders {
             let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
         }
         changed
-    }
-
-    /// Ends the import. Dropping the value does so in the background.
-    pub async fn close(self) {
-        self.keeping.end().await;
     }
 
     /// Adds the pins that the change has no more use for to `spent`.
@@ -179,6 +193,9 @@ impl Folders {
 
 /// After one lost race, a change waits in the queue. Further losses are rare.
 const ATTEMPTS_MAX: usize = 64;
+
+/// How often a long write is repeated because others changed its file.
+const REWRITES_MAX: usize = 8;
 
 /// Content with more bytes is pinned before the change takes its turn.
 const EARLY_PIN_BYTES: u64 = 8 << 20;

@@ -87,9 +87,9 @@ async fn take(client: &Client, path: &FolderPath, cid: &Cid) -> Result<Taken, Fa
             Err(error) => return Ok(Taken::Failed(causes(&error))),
         };
         match publish(client, before, root).await {
-            Ok(()) => return Ok(if is_whole { Taken::Added } else { Taken::ByEntries }),
+            Ok(false) => {}
+            Ok(true) => return Ok(if is_whole { Taken::Added } else { Taken::ByEntries }),
             Err(GraphError::Incomplete { .. }) if is_whole && theirs.kind == EntryKind::Folder => is_whole = false,
-            Err(GraphError::ReferenceDiffers) => {}
             Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })) => return Err(failure(&error)),
             Err(error) => return Ok(Taken::Failed(causes(&error))),
         }
@@ -97,10 +97,14 @@ async fn take(client: &Client, path: &FolderPath, cid: &Cid) -> Result<Taken, Fa
     Ok(Taken::Failed("others change the folders all the time".to_owned()))
 }
 
-/// The leader releases the pin if the reference doesn't move.
-async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<(), GraphError> {
+/// Whether the reference has moved. Otherwise the leader releases the pin, or has done so too early.
+async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, GraphError> {
     client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
-    client.change_reference(ReferenceChange { name: FOLDERS_REFERENCE.to_owned(), expected, target: Some(root) }).await
+    let change = ReferenceChange { name: FOLDERS_REFERENCE.to_owned(), expected, target: Some(root) };
+    match client.change_reference(change).await {
+        Err(GraphError::ReferenceDiffers | GraphError::Impossible { .. }) => Ok(false),
+        changed => changed.map(|()| true),
+    }
 }
 
 /// How often an entry is tried while others change the folders.

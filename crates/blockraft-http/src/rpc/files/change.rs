@@ -3,7 +3,7 @@
 use axum::response::Response;
 use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
 use blockraft_graph::unixfs::UnixFsTime;
-use blockraft_node::{Folders, FoldersError};
+use blockraft_node::{Folders, FoldersError, Obstacle, WriteError};
 use tokio::io::AsyncReadExt;
 
 use crate::rpc::call::Call;
@@ -68,7 +68,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     let (folders, access, mut failures) = (open(&call).await?, call.paid_access(), Vec::new());
     for text in call.query.bytes("arg") {
         let removed = match FolderPath::parse(text) {
-            Ok(path) => folders.change(&access, &Change::Remove { path, recursive, force }).await.map_err(failure),
+            Ok(path) => folders.change(&access, &Change::Remove { path, recursive, force }).await.map_err(unremoved),
             Err(error) => Err(error.into()),
         };
         failures.extend(removed.err().map(|failure| failure.about(&String::from_utf8_lossy(text))));
@@ -82,6 +82,23 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
         if failures.is_empty() { Ok(()) } else { output.line(&Failure::new("can't remove some files").to_json()).await }
     })
     .await
+}
+
+/// A removal stores the changed folders, so even a removal fails on a full disk.
+fn unremoved(error: FoldersError) -> Failure {
+    match &error {
+        FoldersError::Change(FolderError::Access(access))
+            if matches!(
+                access.source.downcast_ref(),
+                Some(WriteError::NotProposed { reason: Obstacle::DiskFull, .. })
+            ) =>
+        {
+            Failure::new(
+                "the disk is full, and a removal stores new folders; free other blocks, or lower disk_reserve_bytes",
+            )
+        }
+        _ => failure(error),
+    }
 }
 
 pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
