@@ -21,6 +21,9 @@ struct Manual {
 /// Facts in the page's own spelling.
 type Facts = BTreeSet<String>;
 
+/// Finds the facts in a section of the page.
+type ReadFacts = fn(&str) -> Facts;
+
 impl Manual {
     fn read() -> Self {
         let workspace = Workspace::find().unwrap();
@@ -31,7 +34,7 @@ impl Manual {
 
     fn faults(&self) -> Vec<String> {
         let headers = HEADERS_OF_ALL.iter().chain(&HEADERS_OF_CONTENT).map(|name| format!("`{name}`"));
-        let sections: [(_, Facts, fn(&str) -> Facts); 6] = [
+        let sections: [(_, Facts, ReadFacts); 6] = [
             ("# Compatibility with Kubo", self.counts(), |text| rows(text, 4)),
             ("## Settings", SETTINGS.lines().map(|line| format!("`{line}`")).collect(), code),
             ("## Supported commands", self.commands(), code),

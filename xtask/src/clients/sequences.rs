@@ -85,9 +85,13 @@ impl Sequences {
 fn paths(side: Rpc) -> Result<Vec<(String, bool)>> {
     let (mut found, mut folders) = (Vec::new(), vec![String::new()]);
     while let Some(folder) = folders.pop() {
-        for (name, is_folder) in side.entries(&format!("{folder}/"))?.into_iter().filter(|(name, _)| name.len() == 1) {
-            folders.extend(is_folder.then(|| format!("{folder}/{name}")));
-            found.push((format!("{folder}/{name}"), is_folder));
+        // After a long listing, the point at which Kubo shards a folder depends on Kubo's cache.
+        let listed = side.json(&format!("files/ls?arg={folder}/"), &[])?;
+        let names = listed["Entries"].as_array().into_iter().flatten().filter_map(|entry| entry["Name"].as_str());
+        for path in names.filter(|name| name.len() == 1).map(|name| format!("{folder}/{name}")) {
+            let is_folder = side.json(&format!("files/stat?arg={path}"), &[])?["Type"] == "directory";
+            folders.extend(is_folder.then(|| path.clone()));
+            found.push((path, is_folder));
         }
     }
     found.sort();
