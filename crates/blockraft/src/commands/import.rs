@@ -36,7 +36,7 @@ pub(crate) struct ImportArguments {
     /// The CAR files; `-` or no file is standard input
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Take over from Kubo: the address of a running one, such as http://127.0.0.1:5001, with all pins; or a repository on the disk, such as ~/.ipfs, without pins
+    /// Take over from Kubo: the address of a running one, such as http://127.0.0.1:5001, with all pins and `ipfs files`; or a repository on the disk, such as ~/.ipfs, without pins
     #[arg(long, value_name = "SOURCE", conflicts_with_all = ["files", "no_pin", "reference"])]
     from: Option<String>,
     /// The longest block to accept; nodes have a limit of their own
@@ -268,7 +268,7 @@ Examples:
   ipfs dag export bafybei… | blockraft import
   blockraft import --ref site site.car
   blockraft import part1.car part2.car            a graph that is split over files
-  blockraft import --from http://127.0.0.1:5001   all pins of a running Kubo, with their names and blocks
+  blockraft import --from http://127.0.0.1:5001   the pins of a running Kubo with names and blocks, and `ipfs files`
   blockraft import --from ~/.ipfs                 all blocks of a repository on the disk
 
 With --from, blocks and pins that the cluster has aren't fetched again, so repeat the command after a failure. Kubo's own
@@ -280,4 +280,5 @@ The complete roots are pinned all the same, and a reference stays as it is.
 JSON: {\"source\", \"roots\", \"blocks\", \"created\", \"bytes\", \"missing\", \"error\"}, an object per file.
 In graphs of more than 262144 blocks besides raw leaves, the pin alone looks for missing ones: \"missing\" is null, and the exit code tells.
 From a running Kubo: {\"cid\", \"type\", \"name\", \"outcome\", \"error\"} per pin, with the outcome pinned, present or failed. The
-last object has the sums: {\"source\", \"blocks\", \"bytes\", \"present\", \"left_out\"}, and from a running Kubo \"pinned\" and \"failed\"";
+last object has the sums: {\"source\", \"blocks\", \"bytes\", \"present\", \"left_out\"}, and from a running Kubo \"pinned\", \"failed\",
+and \"paths_left\" if files or folders of `ipfs files` stayed behind";

@@ -27,7 +27,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     (
         "files chcid, files chmod, files chroot, files cp, files flush, files mkdir, files mv, files rm, files touch, \
          files write, object patch",
-        "there is no mutable file system; change the folder on the disk, then use `blockraft add --ref NAME DIR`",
+        "the mutable folders are at a node's http_api: use `ipfs --api /ip4/127.0.0.1/tcp/5001 files`",
     ),
     ("filestore", NO_FILESTORE),
     ("id, diag, ping, stats, repo stat", "use `blockraft status`"),
@@ -63,7 +63,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
 pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("add", "--pin", "pinning is the default; for --pin=false, use `blockraft add --no-pin FILE`"),
     ("add", "--pin-name", "add first, then use `blockraft pin add --name NAME CID`"),
-    ("add", "--to-files", "there is no mutable file system; to name the CID, use `blockraft add --ref NAME FILE`"),
+    ("add", "--to-files", "use `ipfs add --to-files` with a node's http_api, or `blockraft add --ref NAME FILE`"),
     (
         "add",
         "--ignore --ignore-rules-path",
@@ -89,7 +89,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ),
     ("dag put", "--allow-big-block", "the nodes set the limit: `blockraft serve --block-max 4MiB`"),
     ("dag put", SURPLUS, "run `blockraft dag put FILE` once for each file"),
-    ("files", "--flush -f", "there is no mutable file system; `blockraft files CID` lists a folder"),
+    ("files", "--flush -f", "leave the option out; `blockraft files CID` lists a folder"),
     (
         "get",
         "--archive -a --compress -C --compression-level -l",

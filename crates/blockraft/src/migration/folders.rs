@@ -1,4 +1,6 @@
 //! Merges Kubo's mutable folders into those of the cluster. No entry of the cluster is replaced.
+//!
+//! Entries come in batches, each with one new root. A batch that can't be pinned is halved, down to the entry at fault.
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
@@ -17,84 +19,147 @@ pub(super) struct Merged {
     pub(super) added: u64,
     /// The entries that stayed behind, each with the reason.
     pub(super) failed: Vec<(FolderPath, String)>,
+    /// Why this client can't change the folders at all.
+    pub(super) barred: Option<GraphError>,
+}
+
+/// An entry of Kubo's folders.
+#[derive(Clone)]
+struct Item {
+    path: FolderPath,
+    cid: Cid,
+    /// False for a folder that can't be pinned. Then its sound entries come along.
+    is_whole: bool,
+}
+
+/// What a draft made of an item.
+enum Taken {
+    Added(EntryKind),
+    Present,
+    /// The cluster has a folder at the path, and the entries are merged.
+    ByEntries,
+    Failed(String),
 }
 
 /// The caller has an import open, and has put all blocks below `theirs` that Kubo has.
 pub(super) async fn merge(client: &Client, theirs: Cid) -> Result<Merged, Failure> {
-    let (mut merged, mut ahead) = (Merged::default(), vec![(FolderPath::ROOT, theirs)]);
-    while let Some((path, cid)) = ahead.pop() {
-        match take(client, &path, &cid).await? {
-            Taken::Added => merged.added += 1,
-            Taken::Present => {}
-            Taken::Failed(reason) => merged.failed.push((path, reason)),
-            Taken::ByEntries => {
-                let entries = list(client, cid).map_ok(|entry| (path.join(entry.name), entry.cid));
-                match entries.try_collect::<Vec<_>>().await {
-                    Ok(entries) => ahead.extend(entries.into_iter().rev()),
-                    Err(error) => merged.failed.push((path, causes(&error))),
+    let mut merged = Merged::default();
+    let mut ahead = vec![vec![Item { path: FolderPath::ROOT, cid: theirs, is_whole: true }]];
+    while let Some(mut batch) = ahead.pop() {
+        let (taken, published) = take(client, &batch).await?;
+        match (published, batch.as_mut_slice(), taken.as_slice()) {
+            (Ok(()), ..) => {
+                for (item, taken) in batch.into_iter().zip(taken) {
+                    ahead.extend(merged.note(client, item, taken).await.chunks(BATCH).rev().map(<[Item]>::to_vec));
                 }
+            }
+            (Err(error), ..) if is_barring(&error) => return Ok(Merged { barred: Some(error), ..merged }),
+            (Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })), ..) => {
+                return Err(failure(&error));
+            }
+            (Err(_), [item], [Taken::Added(EntryKind::Folder)]) => {
+                item.is_whole = false;
+                ahead.push(batch);
+            }
+            (Err(error), [item], _) => merged.failed.push((item.path.clone(), reason_of(&error))),
+            (Err(_), ..) => {
+                let second = batch.split_off(batch.len() / 2);
+                ahead.extend([second, batch]);
             }
         }
     }
     Ok(merged)
 }
 
-enum Taken {
-    Added,
-    Present,
-    /// The cluster has a folder at the path, and the entries are merged one by one.
-    ByEntries,
-    Failed(String),
+impl Merged {
+    /// Counts a published item, and returns the items below that are yet to come.
+    async fn note(&mut self, client: &Client, Item { path, cid, .. }: Item, taken: Taken) -> Vec<Item> {
+        match taken {
+            Taken::Added(_) => self.added += 1,
+            Taken::Present => {}
+            Taken::Failed(reason) => self.failed.push((path, reason)),
+            Taken::ByEntries => {
+                let items = list(client, cid).map_ok(|entry| Item {
+                    path: path.join(entry.name),
+                    cid: entry.cid,
+                    is_whole: true,
+                });
+                match items.try_collect().await {
+                    Ok(items) => return items,
+                    Err(error) => self.failed.push((path, causes(&error))),
+                }
+            }
+        }
+        Vec::new()
+    }
 }
 
-async fn take(client: &Client, path: &FolderPath, cid: &Cid) -> Result<Taken, Failure> {
-    let theirs = match Stat::read(client, cid).await {
-        Ok(theirs) => theirs,
-        Err(error) => return Ok(Taken::Failed(causes(&error))),
-    };
-    // Kubo can hold a folder without all its blocks. Then the whole entries of that folder come along.
-    let mut is_whole = true;
+/// Places the items in the latest root. They count only if the new root was published.
+async fn take(client: &Client, batch: &[Item]) -> Result<(Vec<Taken>, Result<(), GraphError>), Failure> {
     for _ in 0..ATTEMPTS_MAX {
-        let before = client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await;
-        let before = before.map_err(|error| failure(&error))?.map(|reference| reference.current.target);
-        let mut draft = Draft::new(client, before.clone());
-        let changed = match draft.stat(path).await {
-            Ok(ours) if ours.cid == theirs.cid => return Ok(Taken::Present),
-            Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => {
-                return Ok(Taken::Failed("the cluster has other content there; move that away, and repeat".to_owned()));
-            }
-            Ok(ours) if path.names().is_empty() && ours.links == 0 && is_whole => {
-                draft = Draft::new(client, Some(cid.clone()));
-                Ok(())
-            }
-            Ok(_) => return Ok(Taken::ByEntries),
-            Err(FolderError::Absent) if is_whole => {
-                let from = Source::Content(theirs.clone());
-                draft.apply(&Change::Copy { from, to: path.clone(), parents: false, force: false }).await
-            }
-            Err(FolderError::Absent) => {
-                draft.apply(&Change::MakeFolder { path: path.clone(), parents: false, naming: None }).await
-            }
-            Err(error) => Err(error),
+        let before = match client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await {
+            Ok(reference) => reference.map(|reference| reference.current.target),
+            Err(error) => return Ok((Vec::new(), Err(error))),
         };
-        let root = match async {
-            changed?;
-            draft.store().await
+        let (mut draft, mut taken) = (Draft::new(client, before.clone()), Vec::new());
+        for item in batch {
+            taken.push(place(client, &mut draft, item).await.unwrap_or_else(|error| Taken::Failed(causes(&error))));
         }
-        .await
-        {
-            Ok(stored) => stored.root,
-            Err(error) => return Ok(Taken::Failed(causes(&error))),
-        };
-        match publish(client, before, root).await {
+        let stored = draft.store().await.map_err(|error| Failure::failed("storing the merged folders", &error))?;
+        if before.as_ref() == Some(&stored.root) {
+            return Ok((taken, Ok(())));
+        }
+        match publish(client, before, stored.root).await {
             Ok(false) => {}
-            Ok(true) => return Ok(if is_whole { Taken::Added } else { Taken::ByEntries }),
-            Err(GraphError::Incomplete { .. }) if is_whole && theirs.kind == EntryKind::Folder => is_whole = false,
-            Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })) => return Err(failure(&error)),
-            Err(error) => return Ok(Taken::Failed(causes(&error))),
+            published => return Ok((taken, published.map(|_| ()))),
         }
     }
-    Ok(Taken::Failed("others change the folders all the time".to_owned()))
+    Err(Failure::failed("merging the folders", &GraphError::ReferenceDiffers))
+}
+
+async fn place<'a>(client: &'a Client, draft: &mut Draft<'a>, item: &Item) -> Result<Taken, FolderError> {
+    let (Item { path, cid, is_whole }, theirs) = (item, Stat::read(client, &item.cid).await?);
+    match draft.stat(path).await {
+        Ok(ours) if ours.cid == theirs.cid => Ok(Taken::Present),
+        Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => {
+            Ok(Taken::Failed("the cluster has other content there; move that away, and repeat".to_owned()))
+        }
+        Ok(ours) if path.names().is_empty() && ours.links == 0 && *is_whole => {
+            *draft = Draft::new(client, Some(cid.clone()));
+            Ok(Taken::Added(EntryKind::Folder))
+        }
+        Ok(_) => Ok(Taken::ByEntries),
+        Err(FolderError::Absent) if *is_whole => {
+            let (kind, from) = (theirs.kind, Source::Content(theirs));
+            draft.apply(&Change::Copy { from, to: path.clone(), parents: false, force: false }).await?;
+            Ok(Taken::Added(kind))
+        }
+        Err(FolderError::Absent) => {
+            let made = Change::MakeFolder { path: path.clone(), parents: false, naming: None };
+            let mode = theirs.metadata.mode.map(|mode| Change::SetMode(path.clone(), mode));
+            let time = theirs.metadata.modified.map(|time| Change::SetTime(path.clone(), time));
+            for change in [Some(made), mode, time].into_iter().flatten() {
+                draft.apply(&change).await?;
+            }
+            Ok(Taken::ByEntries)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// The root in the text of an incomplete pin would mean nothing to the reader.
+fn reason_of(error: &GraphError) -> String {
+    match error {
+        GraphError::Incomplete { missing, .. } if let Some(first) = missing.first() => {
+            format!("Kubo didn't supply block {first}")
+        }
+        error => causes(error),
+    }
+}
+
+/// Whether the client lacks the right to change the folders, or a member is too old for them.
+pub(super) const fn is_barring(error: &GraphError) -> bool {
+    matches!(error, GraphError::MemberTooOld { .. } | GraphError::TooOld { .. } | GraphError::Refused { .. })
 }
 
 /// Whether the reference has moved. Otherwise the leader releases the pin, or has done so too early.
@@ -107,5 +172,8 @@ async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bo
     }
 }
 
-/// How often an entry is tried while others change the folders.
+/// How often a batch is tried while others change the folders.
 const ATTEMPTS_MAX: usize = 100;
+
+/// The entries of a batch. The draft keeps a version of their folder for each.
+const BATCH: usize = 256;

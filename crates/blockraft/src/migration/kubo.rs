@@ -14,7 +14,7 @@ use crate::commands::pin::{exit_of, extent_name, failure, open_import};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{BATCH, Carrier};
-use crate::migration::folders::{Merged, merge};
+use crate::migration::folders::{Merged, is_barring, merge};
 use crate::migration::pin_list::{KuboPin, PinList};
 use crate::migration::rpc::{Rpc, RpcError};
 use crate::output::Output;
@@ -33,6 +33,8 @@ struct Move<'a> {
     rpc: Rpc,
     block_max: usize,
     carrier: Carrier<'a>,
+    /// The files and folders of `ipfs files` that stayed behind.
+    paths_left: u64,
 }
 
 pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
@@ -43,7 +45,7 @@ pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mu
     let mut pins = PinList::read(&rpc).await.map_err(|error| unlisted(&address, &error))?;
     // Collections wait until all pins are set.
     let import = open_import(client).await.map_err(|error| failure(&error))?;
-    let mut moving = Move { client, rpc, block_max, carrier: Carrier::new(client, output) };
+    let mut moving = Move { client, rpc, block_max, carrier: Carrier::new(client, output), paths_left: 0 };
     let moved = async {
         let (counts, exit) = moving.all(&mut pins, output).await?;
         Ok::<_, Failure>((counts, exit.max(moving.mutable_folders(output).await?)))
@@ -59,10 +61,14 @@ pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mu
     let (left_out, Counts { pinned, present, failed }) = (moving.carrier.left_out(), counts);
     if output.format() == crate::output::Format::Json {
         output.line("", || {
-            json!({
+            let mut sums = json!({
                 "source": address, "pinned": pinned, "present": present, "failed": failed, "blocks": blocks,
                 "bytes": bytes, "left_out": left_out,
-            })
+            });
+            if 0 < moving.paths_left {
+                sums["paths_left"] = moving.paths_left.into();
+            }
+            sums
         })?;
     }
     output.remark(format_args!(
@@ -137,8 +143,19 @@ impl Move<'_> {
         };
         // A pin names the missing blocks, also those below present ones.
         let pin = KuboPin { cid: root.to_string(), extent: PinExtent::Recursive, name: FOLDERS_PIN.to_owned() };
-        let _told_by_entry = self.take_over(&pin, output).await?;
-        let Merged { added, failed } = merge(self.client, root).await?;
+        let Merged { added, failed, barred } = match self.pin(&root, &pin).await {
+            Err(error) if is_barring(&error) => Merged { barred: Some(error), ..Merged::default() },
+            _ => {
+                let _told_by_entry = self.take_over(&pin, output).await?;
+                merge(self.client, root).await?
+            }
+        };
+        self.paths_left = (failed.len() + usize::from(barred.is_some())) as u64;
+        if let Some(error) = barred {
+            let cure = "repeat the command as the client admin, with release 0.2.0 on all members";
+            output.warn(format_args!("the files of `ipfs files` stayed behind: {}; {cure}", causes(&error)));
+            return Ok(Exit::Done);
+        }
         self.carrier.progress.suspend(|| {
             for (path, reason) in &failed {
                 output.complain(format_args!("{} of `ipfs files` stayed behind: {}", escaped(path), escaped(reason)));

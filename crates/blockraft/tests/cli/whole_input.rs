@@ -3,7 +3,13 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
+use blockraft_blocks::{Block, Cid, HashCode};
+use blockraft_graph::directory::DirectoryBuilder;
+use blockraft_graph::entry::Entry;
+use blockraft_graph::metadata::Metadata;
+use blockraft_graph::recipe::Recipe;
 use multibase::Base;
+use serde_json::json;
 
 use crate::harness::LoneNode;
 use crate::http_client::HttpClient;
@@ -104,6 +110,9 @@ fn mutable_folders_come_along_and_replace_nothing() {
     };
     let root = |side: &HttpClient| side.rpc("files/stat?arg=/").done()[0]["Hash"].clone();
     write(&theirs, "/notes/both", "first");
+    target.done(&["client", "issue", "guest", "--out", "guest"]);
+    let guest = target.run(&["import", "--from", &address, "--client", "guest"]);
+    assert!(guest.code == 0 && guest.stderr.contains("as the client admin"), "{}", guest.stderr);
     assert_eq!(target.run(&["import", "--from", &address]).code, 0);
     assert_eq!(root(&ours), root(&theirs));
 
@@ -116,4 +125,34 @@ fn mutable_folders_come_along_and_replace_nothing() {
     let read = ["both", "new", "own"].map(|name| ours.rpc(&format!("files/read?arg=/notes/{name}")).text().to_owned());
     assert_eq!(read, ["first", "new", "own"]);
     assert_eq!(target.run(&["pin", "ls"]).text(), "");
+}
+
+#[test]
+fn a_folder_with_an_absent_block_comes_along_in_few_steps_and_keeps_its_mode() {
+    let mut inner = DirectoryBuilder::with_recipe(Recipe::default()).with_metadata(Metadata::new(Some(0o700), None));
+    for name in (0..200).map(|number: u32| number.to_string()) {
+        inner.add(Entry { cid: raw(name.as_bytes()), total_size: name.len() as u64, name: name.into() }).unwrap();
+    }
+    let (inner, mut top) = (inner.finish().unwrap(), DirectoryBuilder::with_recipe(Recipe::default()));
+    top.add(inner.clone().into_entry("inner")).unwrap();
+    let top = top.finish().unwrap();
+    let files =
+        (0..200).filter(|number| *number != 77).map(|number| Block::hash(HashCode::Sha2_256, number.to_string()));
+    let blocks: Vec<Block> = inner.blocks.into_iter().chain(top.blocks).map(|named| named.block).chain(files).collect();
+    let mock = Mock::start(move |command| {
+        let Some(rest) = command.strip_prefix("block/get?arg=") else {
+            let root = json!({ "Hash": top.cid.to_string() }).to_string();
+            return (200, if command.starts_with("files/stat") { root.into_bytes() } else { Vec::new() });
+        };
+        let cid: Cid = rest.split('&').next().unwrap().parse().unwrap();
+        let found = blocks.iter().find(|block| cid.multihash() == Some(block.multihash()));
+        found.map_or((500, Vec::new()), |block| (200, block.bytes().to_vec()))
+    });
+    let (target, http) = LoneNode::start_with_http();
+    let run = target.run(&["import", "--json", "--from", &format!("http://{}", mock.address)]);
+    assert!(run.code == 1 && run.stderr.contains("/inner/77 of `ipfs files` stayed behind"), "{}", run.stderr);
+    assert_eq!(run.objects().pop().unwrap()["paths_left"], 1);
+    let folder = http.rpc("files/stat?arg=/inner").done().remove(0);
+    assert!(folder["Blocks"] == 199 && folder["Mode"].as_str().unwrap().ends_with("700"), "{folder}");
+    assert!(target.done(&["ls"]).len() < 250, "a root for each entry would take 400 further blocks");
 }
