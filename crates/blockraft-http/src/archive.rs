@@ -2,8 +2,6 @@
 
 pub(crate) mod head;
 
-use std::time::SystemTime;
-
 use blockraft_blocks::Cid;
 use blockraft_files::{AccessError, BlockAccess, CatError, Content, ListError, OpenError, cat};
 use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
@@ -12,7 +10,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
-use crate::archive::head::{Heads, Precision, RECORD_BYTES, padding};
+use crate::archive::head::{Heads, RECORD_BYTES, padding};
 use crate::opened::Opened;
 use crate::read_ahead::Entries;
 
@@ -44,7 +42,7 @@ pub(crate) enum ArchiveError {
 pub(crate) fn archive<A, C>(
     root: Opened<A>,
     name: Bytes,
-    precision: Precision,
+    heads: Heads,
     check: C,
 ) -> Result<BoxStream<'static, Result<Bytes, ArchiveError>>, ArchiveError>
 where
@@ -54,7 +52,6 @@ where
     if !is_safe_name(&name) {
         return Err(UnsafeName { name }.into());
     }
-    let heads = Heads::new(precision, SystemTime::now());
     let mut writer =
         Writer { heads, check, way: Vec::new(), names: Vec::new(), file: None, has_link: false, has_climb: false };
     let first = writer.begin(name.to_vec(), root);

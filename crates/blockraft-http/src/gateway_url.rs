@@ -5,11 +5,10 @@ use std::str::FromStr;
 
 use axum::http::Uri;
 use axum::http::uri::Authority;
-use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// Scheme, host and port of a gateway, such as `https://one.example.org`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewayUrl {
     /// A name, or an IP address without brackets.
     pub(crate) host: String,

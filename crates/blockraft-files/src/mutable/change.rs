@@ -58,6 +58,7 @@ pub enum Change {
 
 /// The content of a copy.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub enum Source {
     /// An entry, as it is at the moment of the copy.
     Path(FolderPath),

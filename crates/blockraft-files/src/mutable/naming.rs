@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 /// How new blocks get their CIDs. New entries inherit the naming of their folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Naming {
     /// CIDv0 with SHA2-256. Raw blocks have a CIDv1 all the same.
     V0,

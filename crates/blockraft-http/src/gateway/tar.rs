@@ -1,5 +1,7 @@
 //! The file or directory at the end of a path as a tar archive.
 
+use std::time::SystemTime;
+
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Cid;
@@ -8,7 +10,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use thiserror::Error;
 
-use crate::archive::head::Precision;
+use crate::archive::head::{Heads, Precision};
 use crate::archive::{ArchiveError, archive};
 use crate::denylist::Reason;
 use crate::gateway::asked::{Asked, Wants};
@@ -39,7 +41,8 @@ pub(crate) async fn tar(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> 
     }
     headers.set(header::CONTENT_TYPE, "application/x-tar");
     headers.attach(asked, &format!("{end}.tar"));
-    let mut pieces = archive(root, end.to_string().into(), Precision::Seconds, check(access.clone(), asked))?.fuse();
+    let heads = Heads::new(Precision::Seconds, SystemTime::now());
+    let mut pieces = archive(root, end.to_string().into(), heads, check(access.clone(), asked))?.fuse();
     // A status can tell of a fault only in front of the first byte.
     let (mut held, mut bytes) = (Vec::new(), 0);
     while bytes < HELD_BYTES

@@ -25,8 +25,17 @@ pub(crate) struct MemberGateway {
 /// The stored form. The host may be an unspecified address.
 #[derive(Debug, Serialize, Deserialize)]
 struct Record {
+    #[serde(with = "StoredUrl")]
     url: GatewayUrl,
     is_open: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "GatewayUrl")]
+struct StoredUrl {
+    host: String,
+    port: u16,
+    has_tls: bool,
 }
 
 /// The address of this node's gateway, as far as the configuration tells.

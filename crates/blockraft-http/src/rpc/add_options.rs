@@ -41,7 +41,7 @@ fn recipe(query: &Query, block_bytes_max: usize) -> Result<Recipe, Failure> {
         recipe.layout = Layout::Trickle;
     }
     recipe.set_chunker(query.text("chunker").unwrap_or_default(), block_bytes_max).map_err(refusal)?;
-    if let Some(links) = query.number("max-file-links")? {
+    if let Some(links) = query.number("max-file-links")?.filter(|links| *links != 0) {
         recipe.set_file_links(links).map_err(refusal)?;
     }
     // Kubo's command always sends the limit, also without `inline`.

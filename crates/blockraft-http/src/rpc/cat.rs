@@ -18,19 +18,20 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
     let (mut parts, mut total) = (Vec::new(), 0);
     for path in paths {
         let cid = block_at(&access, &path).await?;
-        let bytes = match open(&access, &cid).await? {
-            Content::File { bytes } => bytes,
+        let (bytes, target) = match open(&access, &cid).await? {
+            Content::File { bytes } => (bytes, None),
             Content::Directory => return Err(Failure::new("this dag node is a directory")),
-            Content::Symlink { .. } => return Err(Failure::new("this dag node is a symlink")),
+            // As in Kubo, the content of a symbolic link is its target.
+            Content::Symlink { target } => (target.len() as u64, Some(target)),
         };
-        if bytes == 0 {
+        if bytes == 0 && target.is_none() {
             // A malformed file has to fail now: the announced length may be reached before its turn.
             read(access.clone(), cid.clone(), 0..0).next().await.transpose()?;
         }
         let start = skip.min(bytes);
         let taken = (bytes - start).min(length.unwrap_or(u64::MAX) - total);
         (skip, total) = (skip - start, total + taken);
-        parts.push((cid, start..start + taken));
+        parts.push((cid, target, start..start + taken));
         if length == Some(total) {
             break;
         }
@@ -39,7 +40,11 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
         return Err(Failure::new("the files are too long for one answer; ask for a part with the option length"));
     }
     call.stream(Form::Files(total), |output| async move {
-        for (cid, range) in parts {
+        for (cid, target, range) in parts {
+            if let Some(target) = target {
+                output.bytes(target.slice(range.start as usize..range.end as usize)).await;
+                continue;
+            }
             let mut pieces = read(access.clone(), cid, range);
             while let Some(piece) = pieces.next().await {
                 output.bytes(piece?).await;

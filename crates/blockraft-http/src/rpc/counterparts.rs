@@ -19,11 +19,11 @@ pub(crate) fn advice(command: &str) -> Option<&'static str> {
 }
 
 /// The first line that has a command, or a command above, counts.
-const COUNTERPARTS: [(&[&str], &str); 15] = [
+const COUNTERPARTS: [(&[&str], &str); 16] = [
     (&["config"], "settings are in blockraft.toml in the node's data directory, and take effect at the next start"),
     (
         &["shutdown"],
-        "send SIGTERM to `blockraft serve`; `blockraft can-stop` tells whether the cluster can spare the node",
+        "send SIGTERM to `blockraft serve`; `blockraft members can-stop ID` tells whether the cluster can spare the node",
     ),
     (&["log"], "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
     (&["diag", "stats", "version/deps"], "use `blockraft status`, or the metrics at /metrics"),
@@ -40,5 +40,6 @@ const COUNTERPARTS: [(&[&str], &str); 15] = [
         "members find each other by themselves: see `blockraft status` and `blockraft members`",
     ),
     (&["routing", "dht", "provide", "bitswap"], "the node joins no IPFS network; its gateway answers at /routing/v1"),
+    (&["cid", "multibase", "commands"], "the command needs no node: run the command without --api"),
     (&["p2p", "pubsub"], "the node joins no IPFS network, and has no counterpart"),
 ];

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::response::Response;
 use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_catalog::PinRoot;
 use blockraft_graph::codec as values;
 use serde_json::json;
 
@@ -42,7 +43,8 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     let steps: Vec<&str> = place.steps.iter().map(String::as_str).collect();
     let bytes = values::encode(shown, value.resolve(&steps)?.value)?;
     // Kubo's command line would add a line feed to `application/json`.
-    let content_type = if shown == Codec::DAG_JSON { "text/plain" } else { "application/octet-stream" };
+    let text_type = if call.is_from_kubo() { "text/plain" } else { "application/json" };
+    let content_type = if shown == Codec::DAG_JSON { text_type } else { "application/octet-stream" };
     call.stream(Form::Bytes(content_type), |output| async move {
         output.bytes(bytes).await;
         Ok(())
@@ -70,7 +72,8 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
                 let size = size_of(&access.node, &found.cid).await?;
                 blocks += 1;
                 bytes += size;
-                if found.cid.multihash().is_none_or(|multihash| all.insert(*multihash)) {
+                let name = PinRoot::for_cid(&found.cid);
+                if all.insert((name.vertex().multihash, name.is_stand_in())) {
                     unique_bytes += size;
                 }
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_catalog::Vertex;
+use blockraft_catalog::{PinRoot, Vertex};
 use blockraft_graph::dag_pb::{PbLink, PbNode};
 use blockraft_graph::links::{LinksLimits, links};
 use blockraft_node::Node;
@@ -60,7 +60,8 @@ impl Descent {
         while let Some(found) = self.pending.pop() {
             self.name_bytes = self.name_bytes.map(|bytes| bytes - found.name.len());
             let mut is_new = true;
-            if let (Some(seen), Some(vertex)) = (&mut self.seen, Vertex::of(&found.cid)) {
+            if let Some(seen) = &mut self.seen {
+                let vertex = PinRoot::for_cid(&found.cid).vertex();
                 let before = seen.get(&vertex).copied();
                 // Met nearer to the root, a block leads further within the limit.
                 if before.is_some_and(|depth| self.depth_max == u64::MAX || depth <= found.depth) {

@@ -27,16 +27,17 @@ pub(crate) async fn block_at(access: &NodeAccess, path: &str) -> Result<Cid, Fai
     Err(Failure::new(format!("{path:?} leads to a value inside of {}, and not to a block", place.cid)))
 }
 
-/// Follows a path to a block or a value.
+/// Follows a path to a block or a value. Below `/ipld/`, a directory is data like any other block.
 pub(crate) async fn follow(access: &NodeAccess, path: &str) -> Result<Place, Failure> {
-    let parsed: ContentPath = path.parse().map_err(|error| {
+    let as_data = path.strip_prefix("/ipld/");
+    let parsed: ContentPath = as_data.unwrap_or(path).parse().map_err(|error| {
         let failure = Failure::from(error);
         Failure::bad_request(format!("invalid path {path:?}: {}", failure.message()))
     })?;
     let (mut cid, mut names) = (parsed.root, parsed.names);
     while !names.is_empty() {
         let mut failure = None;
-        if cid.codec() == Codec::DAG_PB {
+        if cid.codec() == Codec::DAG_PB && as_data.is_none() {
             let step = ContentPath { root: cid.clone(), names: vec![names.remove(0)] };
             let name = step.names.clone();
             match resolve(access, step).await {

@@ -2,6 +2,7 @@
 
 use std::io::Write;
 use std::mem;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use axum::response::Response;
 use blockraft_files::{Content, cat};
@@ -13,7 +14,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use tokio::task::yield_now;
 
-use crate::archive::head::Precision;
+use crate::archive::head::{Heads, Precision};
 use crate::archive::{ArchiveError, archive};
 use crate::node_access::NodeAccess;
 use crate::opened::Opened;
@@ -37,7 +38,9 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     } else {
         // Without the option the client unpacks the archive.
         let precision = if is_archive { Precision::Seconds } else { Precision::Nanoseconds };
-        archive(root, name, precision, |_, _| Ok(())).map_err(failure)?.map_err(failure).boxed()
+        // Other clients get the same archive each time.
+        let unstored = if call.is_from_kubo() { SystemTime::now() } else { UNIX_EPOCH };
+        archive(root, name, Heads::new(precision, unstored), |_, _| Ok(())).map_err(failure)?.map_err(failure).boxed()
     };
     let form = Form::Bytes(if compression.is_some() { "application/gzip" } else { "application/x-tar" });
     let answer = call.stream(form, move |output| async move {

@@ -11,7 +11,7 @@ async fn commands_are_posted_and_known() {
     assert_eq!(get.status, 405);
     assert!(get.head.contains("allow: options, post"), "{}", get.head);
     assert_eq!(served.send("OPTIONS", "version", "", b"").await.status, 200);
-    assert_eq!(served.post("files/ls").await.status, 404);
+    assert_eq!(served.post("files/list").await.status, 404);
     assert_eq!(served.post("version").await.json()["Version"], "0.7.0");
     let for_kubo = served.send("POST", "version", "User-Agent: go-ipfs-cmds/http\r\n", b"").await;
     assert_eq!(for_kubo.json()["Version"], "0.40.1");

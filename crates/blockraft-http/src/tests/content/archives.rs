@@ -68,11 +68,12 @@ async fn an_archive_has_stored_modes_and_times() {
 }
 
 #[tokio::test]
-async fn an_entry_without_a_stored_time_has_the_present_one() {
+async fn an_entry_without_a_stored_time_has_the_present_one_for_kubo_alone() {
     let site = Site::new().await;
     let cid = site.add(b"more than a single chunk").await.cid;
     let before = UNIX_EPOCH.elapsed().unwrap().as_secs();
-    let got = get(&site, &cid, "").await;
+    assert_eq!(unpack(&get(&site, &cid, "").await.body, &cid)[0].2, "0");
+    let got = ask(site.api, "POST", &format!("/api/v0/get?arg={cid}"), &["User-Agent: go-ipfs-cmds/http"]).await;
     got.assert_headers(&[("x-content-length", "24")]);
     let (_, mode, time, text) = unpack(&got.body, &cid).remove(0);
     assert_eq!((mode, text.as_str()), (0o644, "more than a single chunk"));
