@@ -131,9 +131,10 @@ impl Chooser {
             3..=11 => {
                 files.push((String::new(), self.bytes()));
                 let path = if kind <= 7 { self.new_path() } else { self.known_as(false) };
-                // Kubo makes the folders even if it then refuses to make the file.
+                // Kubo makes or alters the folders even if it then refuses to write the file.
                 let create =
                     self.pick(&["", "&create=true", "&create=true", "&create=true", "&create=true&parents=true"]);
+                let create = if self.known.contains(&(path.clone(), true)) { "&create=true" } else { create };
                 let place = match self.writes_whole {
                     true => "&truncate=true".to_owned(),
                     false => format!("&offset={}{}", self.offset(), self.maybe(6, "&truncate=true")),

@@ -113,7 +113,10 @@ fn the_url_of_a_gateway_has_a_scheme_a_host_and_no_more() {
     let longest = format!("https://{}:65535", "a".repeat(120));
     for sound in ["https://a.example", "http://192.0.2.1:8080/", "HTTP://[::1]", &longest] {
         let url: GatewayUrl = sound.parse().unwrap();
-        assert!(blockraft_catalog::Target::of_record(&(url, true)).is_ok(), "{sound} fits into a record");
+        assert!(
+            blockraft_catalog::Target::of_record(&(url.host, url.port, url.has_tls, true)).is_ok(),
+            "{sound} fits into a record"
+        );
     }
     let long = format!("https://{}", "a".repeat(121));
     for wrong in [
