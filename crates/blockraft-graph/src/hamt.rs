@@ -9,7 +9,7 @@ use crate::dag_pb::{PbLink, PbNode};
 use crate::entry::Entry;
 use crate::metadata::Metadata;
 use crate::profile::NamedBlock;
-use crate::recipe::Recipe;
+use crate::recipe::{FANOUT_MAX, FANOUT_MIN, Recipe};
 use crate::unixfs::{UnixFs, UnixFsKind};
 
 /// The trie over a directory's entries.
@@ -279,9 +279,3 @@ pub(crate) fn hash(name: &[u8]) -> u64 {
 
 /// The multicodec number of the hash.
 const MURMUR3: u64 = 0x22;
-
-/// The fewest buckets of a shard: a byte of the bit field.
-pub(crate) const FANOUT_MIN: u64 = 8;
-
-/// The most buckets of a readable shard, as in kubo.
-pub(crate) const FANOUT_MAX: u64 = 1024;

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::chunker::{Chunker, Rabin};
-use crate::hamt::{FANOUT_MAX, FANOUT_MIN};
 use crate::profile::{NamedBlock, Profile};
 use crate::protobuf::push_varint;
 
@@ -238,3 +237,9 @@ const FILE_LINKS_MAX: usize = 10_000;
 
 /// The average of a plain `rabin`.
 const RABIN_AVERAGE_BYTES: usize = 256 << 10;
+
+/// The fewest buckets of a shard: a byte of the bit field.
+pub(crate) const FANOUT_MIN: u64 = 8;
+
+/// The most buckets of a readable shard, as in kubo.
+pub(crate) const FANOUT_MAX: u64 = 1024;

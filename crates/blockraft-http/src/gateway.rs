@@ -77,7 +77,9 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
         Some((origin, Host::Subdomain { root: label })) => match root_of(label) {
             Ok(root) if label.len() <= LABEL_BYTES_MAX => {
                 // Links in listings name the host that the client used.
-                request.headers.extend(origin.authority.as_str().parse().ok().map(|host| (header::HOST, host)));
+                if let Ok(host) = origin.authority.as_str().parse() {
+                    request.headers.insert(header::HOST, host);
+                }
                 serve_root(&served, &root, Some(label), request).await.into_response()
             }
             root => root.and_then(|root| origin.redirect_from_subdomain(&root, &request.uri)).into_response(),

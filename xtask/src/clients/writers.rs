@@ -35,7 +35,7 @@ pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control:
         let is_over = &is_over;
         let writers: Vec<_> =
             (0..NODES).zip(nodes.clone()).map(|(own, node)| scope.spawn(move || write(node, own, is_over))).collect();
-        let kills = kill(&mut stage, time);
+        let kills = kill(&mut stage, &nodes, time);
         is_over.store(true, Ordering::Relaxed);
         (
             kills,
@@ -45,7 +45,7 @@ pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control:
                 .collect::<Result<Vec<_>>>(),
         )
     });
-    let (kills, told) = (kills?, told?);
+    let ((kills, collected), told) = (kills?, told?);
     stage.gather()?;
     if control && let Some((name, _)) = told[0].files.iter().find(|(_, bytes)| bytes.is_some()) {
         nodes[0].call(&format!("files/rm?arg={FOLDER}/{name}"), &[])?;
@@ -57,23 +57,35 @@ pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control:
     }
     let counts: Vec<_> = told.iter().map(|told| format!("{} ({} failed)", told.acknowledged, told.failed)).collect();
     println!("no change of a mutable folder was lost in {kills} kills; acknowledged: {}", counts.join(", "));
+    println!("of the unpinned blocks put before each kill, {collected} were collected while the writers went on");
     let fallen = stage.members.fallen();
     ensure!(fallen.is_empty(), "{}", fallen.join("\n"));
     Ok(())
 }
 
-/// Kills the leader and a follower by turns, and returns the number of kills.
-fn kill(stage: &mut Stage, time: Duration) -> Result<usize> {
-    let (begun, mut dice, mut kills) = (Instant::now(), Dice::new(0), 0);
-    while begun.elapsed() < time || kills < 2 {
+/// Kills the leader and a follower by turns. Returns the number of kills, and of the loose blocks from between the kills
+/// that were collected. The import of a killed node spares all younger blocks for half a minute.
+fn kill(stage: &mut Stage, nodes: &[Rpc], time: Duration) -> Result<(usize, usize)> {
+    let put_loose = |node: Rpc, text: String| {
+        let put = node.json("block/put", &[(String::new(), text.into_bytes())])?;
+        put["Key"].as_str().map(str::to_owned).context("block/put told no CID")
+    };
+    let is_gone = |node: Rpc, cid: &str| matches!(node.ask(&format!("block/stat?arg={cid}"), &[]), Ok(Err(text)) if text.contains("could not find"));
+    let first = put_loose(nodes[0], "before the kills".to_owned())?;
+    wait::until(COLLECTION_TIME_MAX, || is_gone(nodes[0], &first).then_some(()))
+        .context("nothing is collected beside the writers")?;
+    let (begun, mut dice, mut loose) = (Instant::now(), Dice::new(0), Vec::new());
+    while begun.elapsed() < time || loose.len() < 2 {
         wait::pause(Duration::from_millis(1_500 + dice.below(1_000)));
         let cast = stage.cast()?;
-        stage.members.kill(if kills % 2 == 0 { cast.leader } else { cast.own });
+        let victim = if loose.len() % 2 == 0 { cast.leader } else { cast.own };
+        loose.push(put_loose(nodes[cast.leader], format!("before kill {}", loose.len()))?);
+        stage.members.kill(victim);
         wait::pause(Duration::from_millis(dice.below(3_000)));
         stage.members.start_all()?;
-        kills += 1;
     }
-    Ok(kills)
+    let leader = nodes[stage.cast()?.leader];
+    Ok((loose.len(), loose.iter().filter(|cid| is_gone(leader, cid)).count()))
 }
 
 fn write(node: Rpc, own: usize, is_over: &AtomicBool) -> Told {
@@ -125,6 +137,8 @@ fn judge(node: Rpc, told: &Told) -> Result<()> {
 const FOLDER: &str = "/shared";
 const MARKS: &str = "marks";
 const MARK: u8 = b'x';
+
+const COLLECTION_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// A writer with fewer changes has starved.
 const ACKNOWLEDGED_MIN: usize = 10;

@@ -176,6 +176,7 @@ async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failu
     }
     Ok(match pins::root_above(node, cid, |_, _| true).await? {
         Some(root) => format!("pinned via {}", text.text(&root)),
+        None if node.folders_root().await?.is_none() => "pinned: an unfinished pin holds the block".to_owned(),
         None => "pinned: the mutable folders or an unfinished pin hold the block".to_owned(),
     })
 }

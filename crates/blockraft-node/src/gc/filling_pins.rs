@@ -43,6 +43,8 @@ struct Progress {
     since: Instant,
     /// The root, while the pin holds no block.
     awaited: Option<Multihash>,
+    /// False for a small change of the mutable folders: its import protects the blocks, and such changes may never end.
+    pauses: bool,
 }
 
 impl FillingPins {
@@ -82,7 +84,7 @@ impl FillingPins {
             return Ok(true);
         }
         let mut roots = Vec::new();
-        for progress in self.known.values().filter(|progress| is_recent(progress.since)) {
+        for progress in self.known.values().filter(|progress| progress.pauses && is_recent(progress.since)) {
             match progress.awaited {
                 Some(root) if roots.len() < ROOTS_MAX => roots.push(root),
                 Some(_) | None => return Ok(true),
@@ -133,9 +135,11 @@ impl FillingPins {
         }
         let vertices = [pin.vertices, pin.frontier.ahead, pin.frontier.lacking];
         let awaited = (pin.vertices == 0).then_some(pin.root.multihash);
-        let known = self.known.entry(id).or_insert(Progress { vertices, since: now, awaited });
+        let pauses = !pin.is_of_folders() || SMALL_CHANGE_MAX < pin.vertices;
+        let progress = Progress { vertices, since: now, awaited, pauses };
+        let known = self.known.entry(id).or_insert(progress);
         if known.vertices != vertices {
-            *known = Progress { vertices, since: now, awaited };
+            *known = progress;
         }
     }
 }
@@ -145,6 +149,9 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
 /// How long a pin has to stand still until the leader goes on with the pin: clients and other nodes come first.
 const IDLE_TIME: Duration = Duration::from_secs(5);
+
+/// The vertices from which on a pin of the mutable folders pauses collection, as for a copy of a large old graph.
+const SMALL_CHANGE_MAX: u64 = 1_000;
 
 /// Pages of the listing that a call reads, at most.
 const PAGES_MAX: usize = 4;

@@ -27,7 +27,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     (
         "files chcid, files chmod, files chroot, files cp, files flush, files mkdir, files mv, files rm, files touch, \
          files write, object patch",
-        "the mutable folders are at a node's http_api: use `ipfs --api /ip4/127.0.0.1/tcp/5001 files`",
+        "the mutable folders are at a node's http_api: give that address to Kubo's own command line, with --api",
     ),
     ("filestore", NO_FILESTORE),
     ("id, diag, ping, stats, repo stat", "use `blockraft status`"),
@@ -63,7 +63,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
 pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("add", "--pin", "pinning is the default; for --pin=false, use `blockraft add --no-pin FILE`"),
     ("add", "--pin-name", "add first, then use `blockraft pin add --name NAME CID`"),
-    ("add", "--to-files", "use `ipfs add --to-files` with a node's http_api, or `blockraft add --ref NAME FILE`"),
+    ("add", "--to-files", "point Kubo's own command line at a node's http_api, or use `blockraft add --ref NAME FILE`"),
     (
         "add",
         "--ignore --ignore-rules-path",

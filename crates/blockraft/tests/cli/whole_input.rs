@@ -54,7 +54,6 @@ fn arguments_without_effect_get_a_warning() {
     let kubo = Mock::start(|_| (200, Vec::new())).address;
     for (command, said) in [
         (format!("pin add --json --meta a=1 --meta a=2 {cid}"), "a=1 is dropped"),
-        ("pin add --name n bafkqaaa".to_owned(), "no pin keeps the name"),
         ("put --chunk 1GiB".to_owned(), "--chunk is lowered"),
         (format!("import --from http://user:word@{kubo}"), "aren't sent"),
     ] {
@@ -62,6 +61,8 @@ fn arguments_without_effect_get_a_warning() {
         assert!(run.code == 0 && run.stderr.contains(said), "{command}: {}", run.stderr);
     }
     assert_eq!(node.run(&["pin", "add", "--name", "n", "--meta", "a=1", "--meta", "b=2", &cid]).stderr, "");
+    assert_eq!(node.run(&["pin", "add", "--name", "kept", "bafkqaaa"]).stderr, "");
+    assert!(node.run(&["pin", "ls"]).text().lines().any(|line| line.contains("bafkqaaa") && line.contains("kept")));
 }
 
 #[test]

@@ -41,6 +41,18 @@ async fn a_pin_counts_until_it_is_complete_or_has_not_moved_for_a_while() {
 }
 
 #[tokio::test]
+async fn a_small_change_of_the_mutable_folders_stops_no_collection() {
+    let node = lone_node(HOUR).await;
+    node.put(block(0)).await.expect("put");
+    node.link(root(), Links::new([leaf(2)]).expect("few")).await.expect("linked");
+    for (name, is_moving) in [(Label::folders_pin(), false), (Label::default(), true)] {
+        node.open_pin(root(), PinMode::Recursive, name, Notes::default()).await.expect("opened");
+        assert_eq!(FillingPins::default().is_any_moving(&node.shared.rows, Instant::now()).ok(), Some(is_moving));
+    }
+    node.shutdown().await;
+}
+
+#[tokio::test]
 async fn a_pin_that_moves_again_counts_at_once_however_many_others_wait() {
     let node = lone_node(HOUR).await;
     let (mut pins, begun) = (FillingPins::default(), Instant::now());
