@@ -64,14 +64,18 @@ pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control:
 }
 
 /// Kills the leader and a follower by turns. Returns the number of kills, and of the loose blocks from between the kills
-/// that were collected. The import of a killed node spares all younger blocks for half a minute.
+/// that were collected.
 fn kill(stage: &mut Stage, nodes: &[Rpc], time: Duration) -> Result<(usize, usize)> {
     let put_loose = |node: Rpc, text: String| {
         let put = node.json("block/put", &[(String::new(), text.into_bytes())])?;
         put["Key"].as_str().map(str::to_owned).context("block/put told no CID")
     };
-    let is_gone = |node: Rpc, cid: &str| matches!(node.ask(&format!("block/stat?arg={cid}"), &[]), Ok(Err(text)) if text.contains("could not find"));
+    // A look-up of the block itself would renew the block for the writers' imports.
+    let is_gone = |node: Rpc, cid: &str| {
+        node.call("refs/local", &[]).is_ok_and(|all| !String::from_utf8_lossy(&all).contains(cid))
+    };
     let first = put_loose(nodes[0], "before the kills".to_owned())?;
+    ensure!(!is_gone(nodes[0], &first), "the listing lacks a new block");
     wait::until(COLLECTION_TIME_MAX, || is_gone(nodes[0], &first).then_some(()))
         .context("nothing is collected beside the writers")?;
     let (begun, mut dice, mut loose) = (Instant::now(), Dice::new(0), Vec::new());
@@ -83,6 +87,8 @@ fn kill(stage: &mut Stage, nodes: &[Rpc], time: Duration) -> Result<(usize, usiz
         stage.members.kill(victim);
         wait::pause(Duration::from_millis(dice.below(3_000)));
         stage.members.start_all()?;
+        // The import of a killed node would spare all younger blocks. The imports of running changes end too.
+        stage.members.blockraft(["imports", "end", "--all"])?;
     }
     let leader = nodes[stage.cast()?.leader];
     Ok((loose.len(), loose.iter().filter(|cid| is_gone(leader, cid)).count()))
