@@ -37,7 +37,7 @@ pub enum CidVersion {
 pub enum CidTarget {
     /// A block, to be looked up in a store.
     Stored(Multihash),
-    /// The bytes themselves (identity "hash"), at most [`INLINE_BYTES_MAX`]: served directly, never stored.
+    /// The bytes themselves (identity "hash"), at most [`INLINE_BYTES_MAX`]: served directly, stored only for a pin.
     Inline(Bytes),
 }
 
