@@ -100,6 +100,11 @@ impl Active {
         self.allocated.saturating_sub(self.tail)
     }
 
+    /// The length of the file once the staged bytes are written.
+    pub(crate) fn file_bytes(&self) -> u64 {
+        self.staged_from + self.staged.len() as u64
+    }
+
     /// The space for sealing the segment after one more record, and for beginning the next.
     pub(crate) fn rolling_bytes(&self) -> u64 {
         (self.records() as u64 + 1) * FOOTER_LINE_BYTES_MAX + TRAILER_BYTES as u64 + RECORDS_FROM
@@ -112,10 +117,10 @@ impl Active {
             Ok(()) => self.allocated += more,
             Err(error) if is_full(&error) => {
                 // A failed reservation may keep all the space that it found, which other writers need.
-                let end = self.staged_from;
-                self.file.truncate(end).map_err(Failure::to(|| format!("release space of segment {}", self.number)))?;
-                if self.allocated <= end || self.file.allocate(end, self.allocated - end).is_err() {
-                    self.allocated = end;
+                let (end, allocated) = (self.staged_from, self.allocated);
+                self.release()?;
+                if end < allocated && self.file.allocate(end, allocated - end).is_ok() {
+                    self.allocated = allocated;
                 }
                 return Ok(Room::Refused);
             }
@@ -123,6 +128,14 @@ impl Active {
             Err(_) => {}
         }
         Ok(Room::Expected)
+    }
+
+    /// Returns the reserved space to the file system.
+    pub(crate) fn release(&mut self) -> Result<(), Failure> {
+        let release = || format!("release space of segment {}", self.number);
+        self.file.truncate(self.staged_from).map_err(Failure::to(release))?;
+        self.allocated = self.staged_from;
+        Ok(())
     }
 
     /// Appends a record. Returns its location, and how many bytes the call wrote to the file; the rest stays staged.

@@ -56,10 +56,25 @@ impl Segments {
     ///
     /// As [`write`](Self::write).
     pub fn compact(&mut self, thoroughness: Thoroughness) -> Result<(), WriteError> {
-        self.guarded(|segments| segments.try_compact(thoroughness))
+        self.guarded(|segments| segments.compact_step(thoroughness))
     }
 
-    fn try_compact(&mut self, thoroughness: Thoroughness) -> Result<(), Failure> {
+    /// In a bounded store, does a few more steps on segments without live blocks. A batch of puts can fill several
+    /// segments, so that one step per batch would fall behind.
+    pub(crate) fn remove_dead(&mut self) -> Result<(), WriteError> {
+        for _ in 0..DEAD_STEPS_MAX {
+            let next = self.compaction.as_ref().map(|emptied| emptied.segment);
+            let next = next.or_else(|| self.worth_emptying(Thoroughness::Lazy));
+            let is_dead = next.is_some_and(|next| self.space.usage(next).is_none_or(|usage| usage.live_bytes == 0));
+            if !(self.bound.is_some() && is_dead && self.has_compaction_due(Thoroughness::Lazy)) {
+                break;
+            }
+            self.compact(Thoroughness::Lazy)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn compact_step(&mut self, thoroughness: Thoroughness) -> Result<(), Failure> {
         if self.is_outgrown(0) && self.reserve(0)? == Room::Expected {
             self.roll_if_outgrown(0)?;
         }
@@ -147,9 +162,13 @@ impl Segments {
 
     /// The segment with the largest share of dead bytes, if the share is large enough.
     fn worth_emptying(&self, thoroughness: Thoroughness) -> Option<u64> {
-        let least_percent = match thoroughness {
-            Thoroughness::Lazy => 50,
-            Thoroughness::Thorough => THOROUGH_PERCENT,
+        let (live_bytes, file_bytes) = (self.space.live_bytes(), self.file_bytes());
+        let least_percent = match (thoroughness, self.bound) {
+            (Thoroughness::Thorough, _) => THOROUGH_PERCENT,
+            (Thoroughness::Lazy, Some(bound)) if bound.is_pressing(live_bytes, file_bytes) => THOROUGH_PERCENT,
+            // The oldest blocks are deleted first, so the rest of a half dead segment is about to die too.
+            (Thoroughness::Lazy, Some(_)) if self.space.sealed_bytes() / 2 < live_bytes => 100,
+            (Thoroughness::Lazy, _) => 50,
         };
         let active = (thoroughness == Thoroughness::Thorough && self.active.records() > 0)
             .then(|| (self.active.number(), self.active.record_bytes()));
@@ -289,6 +308,8 @@ enum Carried {
 
 /// So many records are examined before waiting writes go first. Each costs up to two index look-ups, even if dead.
 const STEP_RECORDS_MAX: usize = 512;
+/// So many further steps without copies of blocks may go before waiting writes.
+const DEAD_STEPS_MAX: usize = 16;
 /// How often compaction tries to read a body.
 const READS_MAX: usize = 2;
 

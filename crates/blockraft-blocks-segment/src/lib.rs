@@ -24,6 +24,7 @@
 //! - A failed write or sync poisons the store for good. A full disk doesn't: while less than a reserve is free, puts
 //!   are refused, but deletes and compaction go on. Puts are refused in the same way if a quota leaves no room for the
 //!   next extent; the reserve is then not kept, unless the reported free space shows the quota.
+//! - The segment files can be given a bound on their bytes: see [`SegmentStore::bound_bytes`].
 //! - The number of open files is bounded for any number of segments: see [`OpenFiles`]. While the process is at its
 //!   limit of open files, puts that need a new segment are refused; later they succeed again.
 //! - The index can be deleted at any time while the store is closed: the next opening rebuilds it from the segments.
@@ -66,8 +67,10 @@
 //! ```
 
 mod active;
+mod admission;
 mod backfill;
 mod batch;
+mod bound;
 mod compaction;
 pub mod disk;
 mod emptying;

@@ -79,6 +79,7 @@ impl Rebuilder {
             }
         }
         rebuilt.status = segments.status.clone();
+        rebuilt.bound = segments.bound;
         *segments = rebuilt;
         *reader.0.write() = Some(segments.reader());
         true

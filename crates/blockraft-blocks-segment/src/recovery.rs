@@ -183,16 +183,17 @@ impl Opening {
             // The store may have more segments than files that may be open at once.
             let file = self.reader.files().open(number).map_err(Failure::to(|| reading(number)))?;
             let segment = Segment { number, mark, file: Retrying::new(file) };
+            let file_bytes = segment.file.length().map_err(Failure::to(|| reading(number)))?;
             if self.is_indexed(number)
                 && let Some(trailer) = read_trailer(&segment.file, mark).map_err(Failure::to(|| reading(number)))?
             {
-                self.space.seal(number, trailer.table_from.saturating_sub(RECORDS_FROM));
+                self.space.seal(number, trailer.table_from.saturating_sub(RECORDS_FROM), file_bytes);
                 continue;
             }
             let table = read_table(&segment.file, segment.mark).map_err(Failure::to(|| reading(segment.number)))?;
             match table {
                 Some(table) => {
-                    self.space.seal(segment.number, table.tail.saturating_sub(RECORDS_FROM));
+                    self.space.seal(segment.number, table.tail.saturating_sub(RECORDS_FROM), file_bytes);
                     self.replay(segment.number, &table.entries, table.tail)?;
                 }
                 None if segment.number == highest => active = self.resume(segment, synced)?,
@@ -361,7 +362,8 @@ impl Opening {
             }
         }
         let tail = entries.last().map_or(RECORDS_FROM, |entry| entry.offset + entry.kind.record_bytes(entry.length));
-        self.space.seal(segment.number, tail - RECORDS_FROM);
+        let file_bytes = segment.file.length().map_err(Failure::to(|| reading(segment.number)))?;
+        self.space.seal(segment.number, tail - RECORDS_FROM, file_bytes);
         self.replay(segment.number, &entries, tail)
     }
 

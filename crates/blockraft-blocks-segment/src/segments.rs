@@ -2,20 +2,17 @@
 //!
 //! The code is the only writer of segments. It blocks, and has no thread, clock or queue of its own, so that a
 //! simulator runs exactly the production code.
-//!
-//! One call of [`Segments::write`] is one group commit: all records are appended, one sync makes them durable, and only
-//! then does the index learn of them. So a put never reports "already present" for bytes that a power cut could still
-//! take.
 
 use std::sync::Arc;
 
-use blockraft_blocks::limits::{BlockTooLarge, check_storable_bytes};
+use blockraft_blocks::limits::BlockTooLarge;
 use blockraft_blocks::{Block, Multihash, VouchedBlock, WriteError};
 use bytes::Bytes;
 use tracing::warn;
 
-use crate::active::{Active, Room, room_for};
+use crate::active::{Active, Room};
 use crate::batch::Batch;
+use crate::bound::Bound;
 use crate::disk::{Disk, are_too_many_open};
 use crate::emptying::Emptying;
 use crate::failure::Failure;
@@ -77,6 +74,13 @@ pub enum Written {
         /// The free space in bytes.
         free_bytes: u64,
     },
+    /// The [bound](crate::SegmentStore::bound_bytes) on the segment files leaves no room for the block.
+    BeyondBound {
+        /// The bytes between the files and the bound.
+        free_bytes: u64,
+        /// How many bytes below the bound the put may not use.
+        reserve_bytes: u64,
+    },
     /// The block needs a new segment, but too many files are open.
     TooManyFiles,
     /// The block is larger than any store accepts.
@@ -95,6 +99,7 @@ pub struct Segments {
     pub(crate) active: Active,
     pub(crate) space: Space,
     pub(crate) blocks: u64,
+    pub(crate) bound: Option<Bound>,
     pub(crate) compaction: Option<Emptying>,
     pub(crate) recovered: Recovered,
     pub(crate) status: Status,
@@ -102,7 +107,7 @@ pub struct Segments {
     /// After a refusal, compaction is put off until the next write.
     pub(crate) room_to_compact: Room,
     flush_due: bool,
-    tight: bool,
+    pub(crate) tight: bool,
     pub(crate) poisoned_by: Option<String>,
     /// Whether the store is poisoned by a failure that no new index cures.
     pub(crate) is_poisoned_for_good: bool,
@@ -142,6 +147,7 @@ impl Segments {
             active,
             space,
             blocks,
+            bound: None,
             compaction: None,
             recovered,
             status: Status::default(),
@@ -164,25 +170,6 @@ impl Segments {
     #[must_use]
     pub fn recovered(&self) -> &Recovered {
         &self.recovered
-    }
-
-    /// Carries out `writes` in order, durably, with one sync, and returns the result of each.
-    ///
-    /// If a put is refused because the disk is full, or too many files are open for a new segment, the other writes are
-    /// still done.
-    ///
-    /// # Errors
-    ///
-    /// [`WriteError::Failed`] once, when a write or sync fails: any part of the batch may be done. From then on
-    /// [`WriteError::Poisoned`].
-    pub fn write(&mut self, writes: &[Write]) -> Result<Vec<Written>, WriteError> {
-        let writes: Vec<VouchedWrite> = writes.iter().cloned().map(VouchedWrite::from).collect();
-        self.write_vouched(&writes)
-    }
-
-    /// As [`write`](Self::write).
-    pub(crate) fn write_vouched(&mut self, writes: &[VouchedWrite]) -> Result<Vec<Written>, WriteError> {
-        self.guarded(|segments| segments.try_write(writes))
     }
 
     /// Makes the index durable, so that the next opening has no records to replay.
@@ -239,98 +226,6 @@ impl Segments {
         })
     }
 
-    fn try_write(&mut self, writes: &[VouchedWrite]) -> Result<Vec<Written>, Failure> {
-        if self.more_files == MoreFiles::Refused {
-            self.more_files = MoreFiles::Doubtful;
-        }
-        self.room_to_compact = Room::Expected;
-        let free_bytes = self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))?;
-        let reserve_bytes = self.options.reserve_bytes;
-        let mut room = free_bytes + self.active.reserved_bytes();
-        let mut batch = self.locate_together(writes)?;
-        let mut written = Vec::with_capacity(writes.len());
-        for write in writes {
-            written.push(match write {
-                VouchedWrite::Put(block) => {
-                    let written = self.put(&mut batch, block, (free_bytes, reserve_bytes), &mut room)?;
-                    self.tight = match written {
-                        Written::Full { .. } => true,
-                        Written::Created => false,
-                        _ => self.tight,
-                    };
-                    written
-                }
-                VouchedWrite::PutReserved(block) => {
-                    self.put(&mut batch, block, (free_bytes, reserve_bytes / 2), &mut room)?
-                }
-                VouchedWrite::Delete(multihash) => self.delete(&mut batch, multihash)?,
-            });
-        }
-        self.commit(batch)?;
-        Ok(written)
-    }
-
-    /// Begins a batch for `writes`. The blocks of many writes are located with one look-up.
-    fn locate_together(&self, writes: &[VouchedWrite]) -> Result<Batch, Failure> {
-        if writes.len() < LOCATED_TOGETHER_MIN {
-            return Ok(Batch::new(&self.index));
-        }
-        let name = |write: &VouchedWrite| match write {
-            VouchedWrite::Put(block) | VouchedWrite::PutReserved(block) => *block.multihash(),
-            VouchedWrite::Delete(multihash) => *multihash,
-        };
-        Batch::locating(&self.index, writes.iter().map(name).collect())
-    }
-
-    /// Stores a block if afterwards at least `kept_bytes` of `room` are left.
-    fn put(
-        &mut self,
-        batch: &mut Batch,
-        block: &VouchedBlock,
-        (free_bytes, kept_bytes): (u64, u64),
-        room: &mut u64,
-    ) -> Result<Written, Failure> {
-        if let Err(too_large) = check_storable_bytes(block.bytes().len() as u64) {
-            return Ok(Written::TooLarge(too_large));
-        }
-        let multihash = *block.multihash();
-        if let Some(location) = batch.locate(&multihash)?
-            && !self.reader.is_damaged(&multihash, &location)
-            // An unread tombstone may follow the record.
-            && !self.space.has_unread_from(location.segment)
-            && (batch.is_changed(&multihash) || self.reader.has_intact(block))
-        {
-            return Ok(Written::AlreadyPresent);
-        }
-        let kind = RecordKind::Block(multihash);
-        let left = room.checked_sub(room_for(kind, block.bytes().len() as u32));
-        let Some(left) = left.filter(|left| kept_bytes <= *left) else {
-            return Ok(Written::Full { free_bytes: free_bytes.min(*room) });
-        };
-        let bytes = kind.record_bytes(block.bytes().len() as u32);
-        if self.reserve(bytes)? == Room::Refused {
-            // The free space doesn't show a quota. The rest of the group commit doesn't ask again.
-            *room = 0;
-            return Ok(Written::Full { free_bytes: 0 });
-        }
-        self.roll_if_outgrown(bytes)?;
-        if self.is_outgrown(bytes) {
-            return Ok(Written::TooManyFiles);
-        }
-        *room = left;
-        let location = self.append(kind, block.bytes(), block.checksum())?;
-        batch.add_block(&multihash, location)?;
-        Ok(Written::Created)
-    }
-
-    fn delete(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<Written, Failure> {
-        if batch.locate(multihash)?.is_none() {
-            return Ok(Written::Absent);
-        }
-        self.bury(batch, multihash)?;
-        Ok(Written::Deleted)
-    }
-
     /// Appends a tombstone.
     pub(crate) fn bury(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<(), Failure> {
         let kind = RecordKind::Tombstone(*multihash);
@@ -359,15 +254,34 @@ impl Segments {
         if bytes <= self.active.reserved_bytes() {
             return Ok(Room::Expected);
         }
-        let free_bytes = self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))?;
         // Extents must not eat into the reserve, though the record itself may.
-        let spare = free_bytes.saturating_sub(self.options.reserve_bytes);
-        self.active.reserve(bytes, self.options.extent_bytes.min(spare))
+        let spare = self.disk_free_bytes()?.saturating_sub(self.options.reserve_bytes);
+        let bounded = self.bound.map_or(u64::MAX, |bound| bound.extent_bytes(self.file_bytes()));
+        self.active.reserve(bytes, self.options.extent_bytes.min(spare).min(bounded))
+    }
+
+    pub(crate) fn disk_free_bytes(&self) -> Result<u64, Failure> {
+        self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))
+    }
+
+    fn segment_bytes_max(&self) -> u64 {
+        self.options.segment_bytes_max.min(self.bound.map_or(u64::MAX, Bound::segment_bytes))
+    }
+
+    /// Sets the bound on the segment files. An extent from before may be too large for it, and is released.
+    pub(crate) fn set_bound(&mut self, bound: Option<Bound>) -> Result<(), WriteError> {
+        self.bound = bound;
+        if bound.is_some() { self.guarded(|segments| segments.active.release()) } else { Ok(()) }
+    }
+
+    /// The disk space of all segment files.
+    pub(crate) fn file_bytes(&self) -> u64 {
+        self.space.sealed_file_bytes() + self.active.file_bytes() + self.active.reserved_bytes()
     }
 
     /// Whether the active segment, not being empty, has no room for a record of `bytes`.
     pub(crate) fn is_outgrown(&self, bytes: u64) -> bool {
-        let is_too_long = self.active.record_bytes() + RECORDS_FROM + bytes > self.options.segment_bytes_max;
+        let is_too_long = self.active.record_bytes() + RECORDS_FROM + bytes > self.segment_bytes_max();
         self.active.records() > 0 && (is_too_long || self.active.records() >= self.options.segment_records_max)
     }
 
@@ -391,7 +305,7 @@ impl Segments {
         };
         self.more_files = MoreFiles::Allowed;
         self.status.bytes_written += self.active.seal()?;
-        self.space.seal(last, self.active.record_bytes());
+        self.space.seal(last, self.active.record_bytes(), self.active.file_bytes());
         self.active = Active::begin(&*self.disk, next, file)?;
         self.status.bytes_written += RECORDS_FROM;
         self.status.syncs += 3;
@@ -411,7 +325,7 @@ impl Segments {
     /// Syncs the appended records, then updates the index.
     pub(crate) fn commit(&mut self, batch: Batch) -> Result<(), Failure> {
         if self.active.is_dirty() {
-            self.active.pad(self.options.segment_bytes_max);
+            self.active.pad(self.segment_bytes_max());
             self.status.bytes_written += self.active.sync()?;
             self.status.syncs += 1;
         }
@@ -446,6 +360,3 @@ pub(crate) enum Flushed {
     /// Once fewer files are open.
     Later,
 }
-
-/// Fewer blocks are looked up one by one, which needs no view of the index.
-const LOCATED_TOGETHER_MIN: usize = 8;

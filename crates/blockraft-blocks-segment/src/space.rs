@@ -14,6 +14,8 @@ use crate::index::{Tracking, Usage};
 pub(crate) struct Space {
     /// The number of record bytes in each sealed segment with a readable header.
     sealed: BTreeMap<u64, u64>,
+    /// The length of the file of each segment in `sealed`.
+    lengths: BTreeMap<u64, u64>,
     usages: BTreeMap<u64, Usage>,
     /// Segments that compaction keeps since a part can't be read: the given block, or an unknown part.
     held: BTreeMap<u64, Option<Multihash>>,
@@ -25,6 +27,7 @@ pub(crate) struct Space {
     ranking: BTreeSet<Rank>,
     live_bytes: u64,
     sealed_bytes: u64,
+    sealed_file_bytes: u64,
     #[cfg(test)]
     pub(crate) ranks_computed: parking_lot::Mutex<u64>,
 }
@@ -66,6 +69,11 @@ impl Space {
         self.sealed_bytes
     }
 
+    /// The bytes of the sealed files, with headers and footers.
+    pub(crate) fn sealed_file_bytes(&self) -> u64 {
+        self.sealed_file_bytes
+    }
+
     /// Whether an older segment may have dead records that no grave lists.
     pub(crate) fn follows_untracked(&self, segment: u64) -> bool {
         self.untracked.first().is_some_and(|untracked| *untracked < segment)
@@ -83,11 +91,14 @@ impl Space {
         });
     }
 
-    pub(crate) fn seal(&mut self, segment: u64, record_bytes: u64) {
+    pub(crate) fn seal(&mut self, segment: u64, record_bytes: u64, file_bytes: u64) {
+        self.sealed_file_bytes += file_bytes;
+        self.sealed_file_bytes -= self.lengths.insert(segment, file_bytes).unwrap_or(0);
         self.change(segment, |space| space.sealed.insert(segment, record_bytes));
     }
 
     pub(crate) fn remove(&mut self, segment: u64) {
+        self.sealed_file_bytes -= self.lengths.remove(&segment).unwrap_or(0);
         self.change(segment, |space| {
             space.sealed.remove(&segment);
             space.usages.remove(&segment);

@@ -17,8 +17,9 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
 
 use crate::active::segment_of;
+use crate::bound::Bound;
 use crate::disk::{DirectoryDisk, Disk};
-use crate::options::{OpenFiles, Options};
+use crate::options::{InvalidOption, OpenFiles, Options};
 use crate::reader::Reader;
 use crate::rebuilder::{CurrentReader, Rebuilder};
 use crate::recovered::Recovered;
@@ -181,6 +182,29 @@ impl SegmentStore {
         self.status.lock().clone()
     }
 
+    /// Bounds the disk space of the segment files, or lifts the bound. The index doesn't count.
+    ///
+    /// The bound holds for all later writes, until the store is closed. It suits a cache whose oldest blocks are deleted
+    /// first.
+    ///
+    /// - A put of a new block fails with [`WriteError::Full`] if the files would exceed 15/16 of the bound. A reserved
+    ///   put may use the whole bound. Deletes and compaction are limited by the disk only.
+    /// - Before a put is refused for dead records, it waits for a thorough compaction.
+    /// - New segments and extents take at most 1/32 of the bound.
+    /// - Compaction waits for a segment to die wholly, unless half of all record bytes are dead, or the files exceed 7/8
+    ///   of the bound.
+    ///
+    /// A block takes about 120 bytes more than its length, and so does its deletion for a while.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidOption`] if the bound is below 2 MiB.
+    pub fn bound_bytes(&self, bytes: Option<u64>) -> Result<(), InvalidOption> {
+        // A closed store has no writes to bound.
+        let _ = self.send(Request::Bound(bytes.map(Bound::new).transpose()?));
+        Ok(())
+    }
+
     /// Compacts each segment with at least a tenth of dead space, the active segment included.
     ///
     /// Puts go on meanwhile.
@@ -243,6 +267,7 @@ impl SegmentStore {
         let outcome = |written| match written {
             Written::Created => Ok(PutOutcome::Created),
             Written::Full { free_bytes } => Err(WriteError::Full { free_bytes, reserve_bytes: self.reserve_bytes }),
+            Written::BeyondBound { free_bytes, reserve_bytes } => Err(WriteError::Full { free_bytes, reserve_bytes }),
             Written::TooManyFiles => Err(WriteError::TooManyFiles),
             Written::TooLarge(too_large) => Err(too_large.into()),
             Written::AlreadyPresent | Written::Deleted | Written::Absent => Ok(PutOutcome::AlreadyPresent),

@@ -1,3 +1,4 @@
+mod bound;
 mod compaction;
 mod damage;
 mod files;

@@ -8,6 +8,7 @@ use blockraft_blocks::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
+use crate::bound::Bound;
 use crate::compaction::Thoroughness;
 use crate::rebuilder::{CurrentReader, Rebuilder};
 use crate::segments::{Segments, VouchedWrite, Written};
@@ -25,6 +26,7 @@ pub(crate) enum Request {
     Reclaim {
         reply: Reply,
     },
+    Bound(Option<Bound>),
     /// Rebuilds the index if it is damaged.
     Rebuild {
         reply: Reply,
@@ -87,6 +89,7 @@ impl Writer {
                 // A failure poisons the store, and the next write reports it.
                 let thoroughness = self.thoroughness();
                 let _ = self.with_sound_index(|segments| segments.compact(thoroughness));
+                let _ = self.with_sound_index(Segments::remove_dead);
             }
             self.publish();
         }
@@ -126,6 +129,11 @@ impl Writer {
                 Request::Reclaim { reply } => {
                     self.commit(&mut writes, &mut waiting);
                     self.reclaiming.push(reply);
+                }
+                Request::Bound(bound) => {
+                    self.commit(&mut writes, &mut waiting);
+                    // A failure poisons the store, and the next write reports it.
+                    let _ = self.segments.set_bound(bound);
                 }
                 Request::Rebuild { reply } => {
                     self.rebuild();

@@ -55,6 +55,8 @@ struct State {
     counters: DiskCounters,
     #[cfg(test)]
     bytes_read: usize,
+    #[cfg(test)]
+    peak_bytes: u64,
     open_files: usize,
     open_files_max: usize,
     preferred_page_bytes: Option<NonZeroU32>,
@@ -120,6 +122,8 @@ impl MemoryDisk {
                 counters: DiskCounters::default(),
                 #[cfg(test)]
                 bytes_read: 0,
+                #[cfg(test)]
+                peak_bytes: 0,
                 open_files: 0,
                 open_files_max: usize::MAX,
                 preferred_page_bytes: None,
@@ -178,6 +182,12 @@ impl MemoryDisk {
     #[cfg(test)]
     pub(crate) fn take_bytes_read(&self) -> usize {
         std::mem::take(&mut self.state.lock().bytes_read)
+    }
+
+    /// The most space that all files together have asked for so far.
+    #[cfg(test)]
+    pub(crate) fn peak_bytes(&self) -> u64 {
+        self.state.lock().peak_bytes
     }
 
     /// Cuts the power in the middle of the step that comes after `steps` others.
@@ -448,6 +458,10 @@ impl State {
         let free_bytes = self.capacity_bytes.saturating_sub(used_bytes);
         let file = self.file(file)?;
         let more = to.saturating_sub(file.current.len().max(file.allocated));
+        #[cfg(test)]
+        {
+            self.peak_bytes = self.peak_bytes.max(used_bytes + more as u64);
+        }
         if more as u64 > self.quota_bytes.saturating_sub(used_bytes) {
             return Err(Errno::DQUOT.into());
         }

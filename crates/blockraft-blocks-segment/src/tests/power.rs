@@ -85,7 +85,10 @@ impl World {
                 let expected = match written {
                     Written::Created | Written::AlreadyPresent => Expected::Present,
                     Written::Deleted | Written::Absent => Expected::Absent,
-                    Written::Full { .. } | Written::TooManyFiles | Written::TooLarge(_) => {
+                    Written::Full { .. }
+                    | Written::BeyondBound { .. }
+                    | Written::TooManyFiles
+                    | Written::TooLarge(_) => {
                         unreachable!("there is room for all")
                     }
                 };

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use blockraft_blocks::{Block, BlockStore, DeleteOutcome, HashCode, Lookup, Multihash, VouchedStore};
+use blockraft_blocks::{Block, BlockStore, DeleteOutcome, HashCode, Lookup, Multihash, VouchedStore, WriteError};
 use futures::executor::block_on;
 use tempfile::TempDir;
 
@@ -82,6 +82,17 @@ fn any_call_that_meets_damage_in_the_index_succeeds_after_a_rebuild() {
         block_on(store.close()).unwrap();
         assert_eq!(open(&directory).recovered().replayed_records, 0, "the rebuilt index wasn't kept");
     }
+}
+
+#[test]
+fn the_bound_on_the_files_outlasts_a_rebuild() {
+    let directory = filled();
+    flip(&index_file(&directory, ".sst"), 50);
+    let store = open(&directory);
+    store.bound_bytes(Some(2 << 20)).unwrap();
+    assert_whole(&store);
+    let refusal = block_on(store.put(Block::hash(HashCode::Blake3, vec![0; 2 << 20])));
+    assert!(matches!(refusal, Err(WriteError::Full { .. })), "{refusal:?}");
 }
 
 #[test]

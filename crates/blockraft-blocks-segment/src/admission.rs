@@ -1,0 +1,171 @@
+//! The puts and deletes of a group commit, and the room that a put needs.
+//!
+//! One call of [`Segments::write`] is one group commit: all records are appended, one sync makes them durable, and only
+//! then does the index learn of them. So a put never reports "already present" for bytes that a power cut could still
+//! take.
+
+use blockraft_blocks::limits::check_storable_bytes;
+use blockraft_blocks::{Multihash, VouchedBlock, WriteError};
+
+use crate::active::{Room, room_for};
+use crate::batch::Batch;
+use crate::bound::Bound;
+use crate::compaction::Thoroughness;
+use crate::failure::Failure;
+use crate::format::RecordKind;
+use crate::format::segment::RECORDS_FROM;
+use crate::segments::{MoreFiles, Segments, VouchedWrite, Write, Written};
+
+impl Segments {
+    /// Carries out `writes` in order, durably, with one sync, and returns the result of each.
+    ///
+    /// If a put is refused because the disk is full, or too many files are open for a new segment, the other writes are
+    /// still done.
+    ///
+    /// # Errors
+    ///
+    /// [`WriteError::Failed`] once, when a write or sync fails: any part of the batch may be done. From then on
+    /// [`WriteError::Poisoned`].
+    pub fn write(&mut self, writes: &[Write]) -> Result<Vec<Written>, WriteError> {
+        let writes: Vec<VouchedWrite> = writes.iter().cloned().map(VouchedWrite::from).collect();
+        self.write_vouched(&writes)
+    }
+
+    /// As [`write`](Self::write).
+    pub(crate) fn write_vouched(&mut self, writes: &[VouchedWrite]) -> Result<Vec<Written>, WriteError> {
+        self.guarded(|segments| segments.try_write(writes))
+    }
+
+    fn try_write(&mut self, writes: &[VouchedWrite]) -> Result<Vec<Written>, Failure> {
+        if self.more_files == MoreFiles::Refused {
+            self.more_files = MoreFiles::Doubtful;
+        }
+        self.room_to_compact = Room::Expected;
+        let free_bytes = self.disk_free_bytes()?;
+        let reserve_bytes = self.options.reserve_bytes;
+        let kept = Kept { of_disk: reserve_bytes, of_bound: self.bound.map_or(0, Bound::reserve_bytes) };
+        let mut room = free_bytes + self.active.reserved_bytes();
+        let mut batch = self.locate_together(writes)?;
+        let mut written = Vec::with_capacity(writes.len());
+        for write in writes {
+            written.push(match write {
+                VouchedWrite::Put(block) => {
+                    let written = self.put(&mut batch, block, (free_bytes, kept), &mut room)?;
+                    self.tight = match written {
+                        Written::Full { .. } => true,
+                        Written::Created => false,
+                        _ => self.tight,
+                    };
+                    written
+                }
+                VouchedWrite::PutReserved(block) => self.put(
+                    &mut batch,
+                    block,
+                    (free_bytes, Kept { of_disk: reserve_bytes / 2, of_bound: 0 }),
+                    &mut room,
+                )?,
+                VouchedWrite::Delete(multihash) => self.delete(&mut batch, multihash)?,
+            });
+        }
+        self.commit(batch)?;
+        Ok(written)
+    }
+
+    /// Begins a batch for `writes`. The blocks of many writes are located with one look-up.
+    fn locate_together(&self, writes: &[VouchedWrite]) -> Result<Batch, Failure> {
+        if writes.len() < LOCATED_TOGETHER_MIN {
+            return Ok(Batch::new(&self.index));
+        }
+        let name = |write: &VouchedWrite| match write {
+            VouchedWrite::Put(block) | VouchedWrite::PutReserved(block) => *block.multihash(),
+            VouchedWrite::Delete(multihash) => *multihash,
+        };
+        Batch::locating(&self.index, writes.iter().map(name).collect())
+    }
+
+    /// Stores a block if afterwards at least the `kept` bytes of `room` and of the bound are left.
+    fn put(
+        &mut self,
+        batch: &mut Batch,
+        block: &VouchedBlock,
+        (free_bytes, kept): (u64, Kept),
+        room: &mut u64,
+    ) -> Result<Written, Failure> {
+        if let Err(too_large) = check_storable_bytes(block.bytes().len() as u64) {
+            return Ok(Written::TooLarge(too_large));
+        }
+        let multihash = *block.multihash();
+        if let Some(location) = batch.locate(&multihash)?
+            && !self.reader.is_damaged(&multihash, &location)
+            // An unread tombstone may follow the record.
+            && !self.space.has_unread_from(location.segment)
+            && (batch.is_changed(&multihash) || self.reader.has_intact(block))
+        {
+            return Ok(Written::AlreadyPresent);
+        }
+        let kind = RecordKind::Block(multihash);
+        let needed = room_for(kind, block.bytes().len() as u32);
+        if let Some(bound) = self.bound {
+            let files_max = bound.bytes() - kept.of_bound;
+            if self.needs_compaction_for(needed, files_max) {
+                // Compaction reads the index, which must know all appended records.
+                self.commit(core::mem::replace(batch, Batch::new(&self.index)))?;
+                while self.needs_compaction_for(needed, files_max) && self.has_compaction_due(Thoroughness::Thorough) {
+                    self.compact_step(Thoroughness::Thorough)?;
+                }
+                *room = self.disk_free_bytes()? + self.active.reserved_bytes();
+            }
+            if !self.fits(needed, files_max) {
+                let free_bytes = bound.bytes().saturating_sub(self.file_bytes());
+                return Ok(Written::BeyondBound { free_bytes, reserve_bytes: kept.of_bound });
+            }
+        }
+        let Some(left) = room.checked_sub(needed).filter(|left| kept.of_disk <= *left) else {
+            return Ok(Written::Full { free_bytes: free_bytes.min(*room) });
+        };
+        let bytes = kind.record_bytes(block.bytes().len() as u32);
+        if self.reserve(bytes)? == Room::Refused {
+            // The free space doesn't show a quota. The rest of the group commit doesn't ask again.
+            *room = 0;
+            return Ok(Written::Full { free_bytes: 0 });
+        }
+        self.roll_if_outgrown(bytes)?;
+        if self.is_outgrown(bytes) {
+            return Ok(Written::TooManyFiles);
+        }
+        *room = left;
+        let location = self.append(kind, block.bytes(), block.checksum())?;
+        batch.add_block(&multihash, location)?;
+        Ok(Written::Created)
+    }
+
+    fn delete(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<Written, Failure> {
+        if batch.locate(multihash)?.is_none() {
+            return Ok(Written::Absent);
+        }
+        self.bury(batch, multihash)?;
+        Ok(Written::Deleted)
+    }
+
+    /// Whether the files stay within `files_max` with `needed` more bytes.
+    fn fits(&self, needed: u64, files_max: u64) -> bool {
+        // The record may begin a new segment, which reserves the space for its own end and for the next header.
+        let more = needed + self.active.rolling_bytes() + 2 * RECORDS_FROM;
+        self.file_bytes() + more.saturating_sub(self.active.reserved_bytes()) <= files_max
+    }
+
+    /// Whether `needed` more bytes fit beside the live records, but not beside the files.
+    fn needs_compaction_for(&self, needed: u64, files_max: u64) -> bool {
+        !self.fits(needed, files_max) && self.space.live_bytes() + needed <= files_max
+    }
+}
+
+/// The bytes that a put must leave free.
+#[derive(Clone, Copy, Debug)]
+struct Kept {
+    of_disk: u64,
+    of_bound: u64,
+}
+
+/// Fewer blocks are looked up one by one, which needs no view of the index.
+const LOCATED_TOGETHER_MIN: usize = 8;

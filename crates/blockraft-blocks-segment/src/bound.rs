@@ -1,0 +1,39 @@
+//! A bound on the disk space of the segment files, and the sizes that follow from it.
+
+use crate::options::InvalidOption;
+
+/// The most bytes in all segment files together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Bound(u64);
+
+impl Bound {
+    pub(crate) fn new(bytes: u64) -> Result<Self, InvalidOption> {
+        if bytes < BYTES_MIN { Err(InvalidOption { option: "bound_bytes" }) } else { Ok(Self(bytes)) }
+    }
+
+    pub(crate) fn bytes(self) -> u64 {
+        self.0
+    }
+
+    /// The part that ordinary puts leave to reserved puts, deletes and compaction. It holds the copies of two segments.
+    pub(crate) fn reserve_bytes(self) -> u64 {
+        self.0 / 16
+    }
+
+    pub(crate) fn segment_bytes(self) -> u64 {
+        self.0 / 32
+    }
+
+    /// The largest extent on top of `file_bytes`. It doesn't reach into the reserve.
+    pub(crate) fn extent_bytes(self, file_bytes: u64) -> u64 {
+        (self.0 - self.reserve_bytes()).saturating_sub(file_bytes).min(self.segment_bytes())
+    }
+
+    /// Whether the files are close to the reserve, and the live records aren't.
+    pub(crate) fn is_pressing(self, live_bytes: u64, file_bytes: u64) -> bool {
+        (live_bytes..file_bytes).contains(&(self.0 - 2 * self.reserve_bytes()))
+    }
+}
+
+/// Gives segments of 64 KiB, the smallest that the options allow.
+const BYTES_MIN: u64 = 2 << 20;
