@@ -1,17 +1,17 @@
-//! The catalog of a backup: the pages of a dump, each behind its length as u32 LE, in numbered chunks.
+//! The catalog of a backup: the pages of a dump, in numbered chunks.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 
 use blockraft_catalog::dump::DumpPage;
 use blockraft_objects::ObjectStore;
-use bytes::Bytes;
+use blockraft_packs::chunk::{frame, key, take_page};
+use blockraft_packs::layout::read;
+use blockraft_packs::manifest::{Backup, digest};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::error::BackupError;
-use crate::layout::{CATALOGS, read};
-use crate::manifest::{Backup, digest};
 
 /// Keeps a dump in a temporary file, so that the node can close its view before the blocks are copied.
 pub(crate) struct Spool {
@@ -25,7 +25,7 @@ impl Spool {
     }
 
     pub(crate) fn push(&mut self, page: &[u8]) -> io::Result<()> {
-        let framed = [&u32::try_from(page.len()).map_err(io::Error::other)?.to_le_bytes(), page].concat();
+        let framed = frame(page);
         match self.chunk_lengths.last_mut() {
             Some(length) if *length + framed.len() <= CHUNK_BYTES_MAX => *length += framed.len(),
             _ => self.chunk_lengths.push(framed.len()),
@@ -58,23 +58,15 @@ pub(crate) fn pages<'a>(
             return Err(BackupError::Damaged { id: backup.id.clone(), key });
         };
         let next = move || {
-            (!rest.is_empty()).then(|| take_page(&mut rest).ok_or_else(|| BackupError::Newer { key: key.clone() }))
+            (!rest.is_empty()).then(|| {
+                take_page(&mut rest)
+                    .and_then(|page| DumpPage::decode(&page).ok())
+                    .ok_or_else(|| BackupError::Newer { key: key.clone() })
+            })
         };
         Ok(stream::iter(std::iter::from_fn(next)))
     };
     stream::iter(backup.chunks.clone().into_iter().enumerate()).then(chunk).try_flatten().boxed()
-}
-
-/// Takes the first page off a chunk. After a failure, nothing is left.
-fn take_page(chunk: &mut Bytes) -> Option<DumpPage> {
-    let whole = std::mem::take(chunk);
-    let (length, rest) = whole.split_first_chunk()?;
-    let (page, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-    DumpPage::decode(&whole.slice_ref(page)).ok().inspect(|_| *chunk = whole.slice_ref(rest))
-}
-
-pub(crate) fn key(id: &str, number: usize) -> String {
-    format!("{CATALOGS}/{id}.{number}")
 }
 
 const CHUNK_BYTES_MAX: usize = if cfg!(test) { 256 } else { 8 << 20 };

@@ -2,16 +2,16 @@
 
 use blockraft_catalog::CatalogState;
 use blockraft_catalog::dump::DumpPage;
+use blockraft_packs::manifest::{self, Backup};
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::mpsc;
 
 use crate::catalog_chunks::Spool;
+use crate::clock::now;
 use crate::entries::{Entries, Entry, Order, Sorter};
 use crate::error::BackupError;
 use crate::inventory::{Access, Inventory};
-use crate::layout::now;
 use crate::lock::{Lock, Purpose};
-use crate::manifest::{self, Backup};
 use crate::pack_writer::{Check, PackWriter};
 use crate::repository::Repository;
 use crate::source::{Source, SourcePage};
@@ -44,6 +44,7 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     pub async fn create(&self, source: &mut dyn Source) -> Result<Created, BackupError> {
+        self.refuse_bucket().await?;
         let lock = Lock::store(&*self.store, Purpose::Create).await?;
         lock.around(self.lock_lifetime, self.create_locked(source, &lock)).await
     }
@@ -61,11 +62,12 @@ impl Repository {
                 // The next state lacks the deleted blocks, and has few new ones.
                 continue;
             }
-            let (id, CatalogState { position, blocks, bytes, .. }) = (manifest::new_id(time), state);
+            let (id, CatalogState { position, blocks, bytes, .. }) = (manifest::id(time, rand::random()), state);
             let chunks = spool.upload(&*self.store, &id).await?;
             written_bytes += chunks.iter().map(|(length, _)| length).sum::<u64>();
             let cluster = source.cluster().to_string();
-            let backup = Backup { id, cluster, time, position, blocks, bytes, chunks, format: manifest::FORMAT };
+            let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
+            backup.chunks = chunks;
             self.publish(&backup, lock).await?;
             return Ok(Created { backup, new_blocks, written_bytes });
         }

@@ -68,6 +68,9 @@ pub enum BackupError {
         /// The object.
         key: String,
     },
+    /// The store holds the packs and checkpoints of a cluster.
+    #[error("this is the bucket of a cluster, which only that cluster may change: keep backups in another place")]
+    BucketOfCluster,
     /// Pruning excludes all other writers.
     #[error("another run was at work {seconds} s ago, and holds {key}")]
     Locked {

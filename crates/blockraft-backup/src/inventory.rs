@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use blockraft_objects::ObjectStore;
+use blockraft_packs::index::Index;
+use blockraft_packs::layout::{INDEXES, PACKS, PackId, Unreadable, list, read};
+use blockraft_packs::pack::scan;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::entries::{Entries, Entry, Order, Sorter};
 use crate::error::BackupError;
-use crate::index::Index;
-use crate::layout::{INDEXES, PACKS, PackId, list, read};
-use crate::pack::scan;
 
 #[derive(Debug)]
 pub(crate) struct Inventory {
@@ -51,9 +51,10 @@ impl Inventory {
         let mut stored = stream::iter((0..).zip(packs.clone())).map(stored).buffered(READS_MAX);
         let (mut copies, mut damaged) = (Sorter::new(Order::Name)?, Vec::new());
         while let Some((group, pack, bytes)) = stored.try_next().await? {
-            let index = match Index::decode(pack.id, &bytes)? {
-                Some(index) => index,
-                None => {
+            let index = match Index::decode(&bytes) {
+                Ok(index) => index,
+                Err(Unreadable::Newer) => return Err(BackupError::Newer { key: pack.id.index_key() }),
+                Err(Unreadable::Damaged) => {
                     // A run that was killed leaves packs without an index.
                     damaged.extend((!bytes.is_empty()).then(|| pack.id.index_key()));
                     rebuild(&**store, pack, access).await?

@@ -27,15 +27,12 @@
 //! while they sort: don't share a runtime with a node.
 
 mod catalog_chunks;
+mod clock;
 mod create;
 mod entries;
 mod error;
-mod index;
 mod inventory;
-mod layout;
 mod lock;
-mod manifest;
-mod pack;
 mod pack_reader;
 mod pack_writer;
 mod prune;
@@ -45,9 +42,9 @@ mod retention;
 mod source;
 mod verify;
 
+pub use blockraft_packs::manifest::Backup;
 pub use create::Created;
 pub use error::{BackupError, Cause};
-pub use manifest::Backup;
 pub use prune::Pruned;
 pub use repository::{Listing, Repository};
 pub use restore::{Lack, OnLack};

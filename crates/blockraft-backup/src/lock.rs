@@ -6,12 +6,13 @@
 use std::time::Duration;
 
 use blockraft_objects::ObjectStore;
+use blockraft_packs::layout::{list, read};
 use bytes::Bytes;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
+use crate::clock::now;
 use crate::error::BackupError;
-use crate::layout::{LOCKS, list, now, read};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -106,6 +107,8 @@ async fn put(store: &dyn ObjectStore, purpose: Purpose) -> Result<String, Backup
 async fn require(store: &dyn ObjectStore, key: &str) -> Result<(), BackupError> {
     read(store, key, 0..1).await?.map(drop).ok_or(BackupError::LockLost)
 }
+
+const LOCKS: &str = "locks";
 
 const RENEWED_EVERY: Duration = Duration::from_secs(60);
 

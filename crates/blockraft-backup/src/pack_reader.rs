@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Block;
+use blockraft_packs::layout::read;
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 
 use crate::entries::{Entries, Entry};
 use crate::error::BackupError;
 use crate::inventory::Inventory;
-use crate::layout::read;
 
 /// The entries of a span with their blocks; `None` for a damaged or missing copy.
 pub(crate) type Span = Vec<(Entry, Option<Block>)>;

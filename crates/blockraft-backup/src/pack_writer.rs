@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use blockraft_blocks::Block;
 use blockraft_objects::ObjectStore;
+use blockraft_packs::layout::{PackId, read};
+use blockraft_packs::pack::OpenPack;
 use tokio::task::JoinSet;
 
 use crate::error::BackupError;
-use crate::layout::{PackId, read};
-use crate::pack::OpenPack;
 
 pub(crate) struct PackWriter {
     store: Arc<dyn ObjectStore>,
@@ -37,7 +37,7 @@ impl PackWriter {
             Some(pack) if pack.has_room_for(&block) => pack.push(block),
             _ => {
                 self.upload(UPLOADS_MAX).await?;
-                self.open = Some(OpenPack::new(block));
+                self.open = Some(OpenPack::new(block, PACK_BYTES_MAX));
             }
         }
         Ok(())
@@ -70,6 +70,9 @@ impl PackWriter {
         Ok(())
     }
 }
+
+/// Tests fill many packs with few blocks.
+const PACK_BYTES_MAX: usize = if cfg!(test) { 2 << 10 } else { 32 << 20 };
 
 /// Uploads while another pack fills.
 const UPLOADS_MAX: usize = 1;

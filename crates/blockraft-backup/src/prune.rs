@@ -5,15 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use blockraft_packs::chunk;
+use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, list};
+use blockraft_packs::manifest::{self, Backup};
 use futures::TryStreamExt;
 
-use crate::catalog_chunks;
+use crate::clock::now;
 use crate::entries::{Entries, Order, Sorter};
 use crate::error::BackupError;
 use crate::inventory::{Access, Inventory, Pack};
-use crate::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, list, now};
 use crate::lock::{Lock, Purpose};
-use crate::manifest::{self, Backup};
 use crate::pack_writer::{Check, PackWriter};
 use crate::repository::Repository;
 use crate::retention::Retention;
@@ -63,6 +64,7 @@ impl Repository {
     pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
         // A wrong store gets no lock.
         retention.split(self.list().await?, now())?;
+        self.refuse_bucket().await?;
         let lock = Lock::store(&*self.store, Purpose::Prune).await?;
         lock.around(self.lock_lifetime, self.prune_locked(retention, &lock)).await
     }
@@ -124,7 +126,7 @@ impl Repository {
         let kept: BTreeSet<&str> = kept.iter().map(|backup| backup.id.as_str()).collect();
         let unused = |name: &str| {
             let (id, number) = name.split_once('.').filter(|(id, _)| !kept.contains(id))?;
-            Some(catalog_chunks::key(&manifest::parse_id(id)?, number.parse().ok()?))
+            Some(chunk::key(&manifest::parse_id(id)?, number.parse().ok()?))
         };
         let chunks = list(&*self.store, CATALOGS, unused).await?;
         for key in chunks.keys() {

@@ -1,17 +1,18 @@
 //! The backups in one object store.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_catalog::dump::DumpPage;
 use blockraft_objects::ObjectStore;
+use blockraft_packs::layout::{CLUSTER_MARKER, MANIFESTS, Unreadable, list, read};
+use blockraft_packs::manifest::{self, Backup};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::error::BackupError;
-use crate::layout::{MANIFESTS, list, read};
-use crate::manifest::{self, Backup};
 use crate::{catalog_chunks, lock};
 
 /// The backups in an object store. Calls need a tokio runtime with time enabled.
@@ -63,7 +64,12 @@ impl Repository {
         while let Some((id, bytes)) = stored.try_next().await? {
             match Backup::decode(&id, &bytes) {
                 Ok(backup) => listing.backups.push(backup),
-                Err(error) => listing.unreadable.push((id, error)),
+                Err(Unreadable::Newer) => {
+                    listing.unreadable.push((id.clone(), BackupError::Newer { key: manifest::key(&id) }));
+                }
+                Err(Unreadable::Damaged) => {
+                    listing.unreadable.push((id.clone(), BackupError::Damaged { key: manifest::key(&id), id }));
+                }
             }
         }
         listing.backups.sort_by_key(|backup| (backup.time, backup.position));
@@ -84,9 +90,13 @@ impl Repository {
             return Err(BackupError::Ambiguous);
         }
         let none = || id.map_or(BackupError::Empty, |id| BackupError::Unknown { id: id.to_owned() });
-        let [by_time, by_position] =
-            manifest::ORDERS.map(|order| backups.iter().max_by(|one, other| order(one, other)));
+        let [by_time, by_position] = ORDERS.map(|order| backups.iter().max_by(|one, other| order(one, other)));
         if by_time == by_position { by_time.cloned().ok_or_else(none) } else { Err(BackupError::Ambiguous) }
+    }
+
+    /// Keeps backups and prunes out of a cluster's bucket, whose packs hold live blocks.
+    pub(crate) async fn refuse_bucket(&self) -> Result<(), BackupError> {
+        read(&*self.store, CLUSTER_MARKER, 0..1).await?.map_or(Ok(()), |_| Err(BackupError::BucketOfCluster))
     }
 
     /// The catalog of a backup, page by page.
@@ -100,6 +110,12 @@ impl fmt::Debug for Repository {
         f.debug_struct("Repository").field("store", &self.store).finish_non_exhaustive()
     }
 }
+
+/// The two orders of a cluster's backups. They differ after a wrong clock, or after a start from an old data directory.
+pub(crate) const ORDERS: [fn(&Backup, &Backup) -> Ordering; 2] = [
+    |one, other| (one.time, one.position).cmp(&(other.time, other.position)),
+    |one, other| (one.position, one.time).cmp(&(other.position, other.time)),
+];
 
 /// Manifests that are read at a time.
 const READS_MAX: usize = 16;

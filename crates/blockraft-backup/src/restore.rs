@@ -6,12 +6,12 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
+use blockraft_packs::manifest::Backup;
 use futures::TryStreamExt;
 
 use crate::entries::{Entry, Order, Sorter};
 use crate::error::BackupError;
 use crate::inventory::{Access, Inventory};
-use crate::manifest::Backup;
 use crate::pack_reader::joins_span;
 use crate::repository::Repository;
 

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use blockraft_packs::manifest::Backup;
+
 use crate::error::BackupError;
-use crate::manifest::{Backup, ORDERS};
-use crate::repository::Listing;
+use crate::repository::{Listing, ORDERS};
 
 /// The rules of a prune. By default, all backups stay.
 ///

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use blockraft_packs::index::Index;
+use blockraft_packs::layout::read;
+use blockraft_packs::manifest::Backup;
+use blockraft_packs::pack::scan;
 use futures::TryStreamExt;
 
 use crate::entries::{Entries, Entry, Order, Sorter};
 use crate::error::BackupError;
-use crate::index::Index;
 use crate::inventory::{Access, Inventory};
-use crate::layout::read;
-use crate::manifest::Backup;
-use crate::pack::scan;
 use crate::repository::{Listing, Repository};
 use crate::restore::{Lack, OnLack};
 

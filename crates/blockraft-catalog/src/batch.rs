@@ -9,7 +9,8 @@
 //!
 //! In version 2, a command of a session has its turn in front, and sessions can be opened. Version 3 adds imports,
 //! links, pins and the collection of blocks. Version 4 adds gradual pins, and version 5 request commands and
-//! [wide](Links::is_wide) links. A batch is written in the oldest version that has all of its commands.
+//! [wide](Links::is_wide) links. Version 6 adds the commands for a bucket.
+//! A batch is written in the oldest version that has all of its commands.
 //!
 //! Two kinds of limits exist. [`BatchLimits`] apply to makers of batches and can be configured; the constants in this
 //! file belong to the format and apply to readers. A member with lower limits must still apply every batch that the
@@ -22,6 +23,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::cold::command::{ColdChange, ColdCommand};
 use crate::command::{Command, Request};
 use crate::graph_command::{AnyCommand, AnyRequest, GraphCommand};
 use crate::links::{Links, LinksError};
@@ -316,7 +318,7 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
 /// # Errors
 /// As [`decode`].
 pub fn decode_any(body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBatchError> {
-    decode_until(REQUESTS_VERSION, body)
+    decode_until(COLD_VERSION, body)
 }
 
 fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBatchError> {
@@ -441,6 +443,7 @@ impl WireCommand {
             | Self::Unpin { .. }
             | Self::Collect { .. } => GRAPHS_VERSION,
             Self::Graph(GraphCommand::Request(_)) => REQUESTS_VERSION,
+            Self::Graph(GraphCommand::Cold(_)) => COLD_VERSION,
             Self::Graph(_) => GRADUAL_VERSION,
         }
     }
@@ -455,6 +458,10 @@ impl WireCommand {
                     GraphCommand::AdvancePin { .. }
                         | GraphCommand::CollectOlder { .. }
                         | GraphCommand::Renew { .. }
+                        | GraphCommand::Cold(ColdCommand {
+                            change: ColdChange::Enqueue(..) | ColdChange::Locate(..),
+                            ..
+                        })
                         | GraphCommand::Request(RequestCommand::RemovePins(_) | RequestCommand::ConvertPin(_))
                 )
         )
@@ -525,6 +532,9 @@ const GRAPHS_VERSION: u8 = 3;
 const GRADUAL_VERSION: u8 = 4;
 /// A batch with [request commands](RequestCommand) or wide links.
 const REQUESTS_VERSION: u8 = 5;
+
+/// A batch with commands for a bucket.
+const COLD_VERSION: u8 = 6;
 
 /// A count of at most [`COMMANDS_MAX`] as a varint.
 const COUNT_BYTES_MAX: usize = 2;

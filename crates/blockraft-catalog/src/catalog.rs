@@ -7,6 +7,8 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 use crate::applied::{Applied, ApplyError};
+use crate::cold::run::ColdRun;
+use crate::cold::tier::Tier;
 use crate::command::Request;
 use crate::dag::DagRun;
 use crate::flusher::CatalogFlusher;
@@ -46,6 +48,7 @@ pub struct Catalog<T: Table> {
     collects_since: Option<LogIndex>,
     step_limits: StepLimits,
     graphs: Graphs,
+    tier: Option<Tier>,
     installed: Option<Position>,
     /// `Failed` for good after the first failed write: the content of the table is unknown from then on.
     writes: Writes,
@@ -115,6 +118,7 @@ impl<T: Table> Catalog<T> {
             LoadError::Table(source) => OpenError::Table { source },
             LoadError::Record(source) => OpenError::State { source },
         })?;
+        let tier = read_record(table.view().as_ref(), &keys.first(Kind::Tier))?;
         let catalog = Self {
             shared: Arc::new(Shared::new(table, state, slot)),
             keys,
@@ -128,6 +132,7 @@ impl<T: Table> Catalog<T> {
             collects_since,
             step_limits: StepLimits::FORMAT,
             graphs,
+            tier,
             installed,
             writes: Writes::Sound,
         };
@@ -205,8 +210,11 @@ impl<T: Table> Catalog<T> {
         let bonds = KeyRange { first: &keys.first(Kind::Bonds), end: &keys.end(Kind::Bonds) };
         let bonds = view.scan(bonds, 1).map_err(|source| InstallError::Read { source })?;
         let totals = view.get(&keys.totals()).map_err(|source| InstallError::Read { source })?;
+        let tier = view.get(&keys.first(Kind::Tier)).map_err(|source| InstallError::Read { source })?;
         drop(view);
+        let tier = tier.map(|tier| decode(&tier)).transpose().map_err(|source| InstallError::Clients { source })?;
         let graphs = match totals {
+            _ if tier.is_some() => Graphs::Cold,
             Some(record) => TotalsRecord::decode(&record).map_err(|source| InstallError::Clients { source })?.graphs(),
             None if bonds.is_empty() && imports.is_empty() => Graphs::Never,
             None => Graphs::Ever,
@@ -236,7 +244,7 @@ impl<T: Table> Catalog<T> {
         }
         (self.state, self.keys, self.membership) = (state, keys, membership);
         (self.sessions, self.imports, self.graphs) = (sessions, imports, graphs);
-        self.collects_since = collects_since;
+        (self.collects_since, self.tier) = (collects_since, tier);
         self.shared.set_import(self.newest_import());
         self.installed = Some(position);
         self.shared.install(state, slot);
@@ -362,12 +370,13 @@ impl<T: Table> Catalog<T> {
             graphs: self.graphs,
             dag: DagRun::on(self.shared.table().view(), self.keys, self.shared.pin_limits()),
             gradual: GradualRun::on(self.keys, self.step_limits),
+            cold: ColdRun::on(self.keys, self.tier.clone()),
             sessions: SessionsRun::on(&self.sessions, self.session_limits),
             imports: ImportsRun::on(&self.imports, self.import_limits),
             collects_since: self.collects_since,
         };
         let applied = entries.iter().map(|entry| run.apply(entry, requests(entry))).collect::<Result<Vec<_>, _>>()?;
-        let Ran { state, graphs, sessions, imports, collects_since, newest_import, changed_pins, mut batch } =
+        let Ran { state, graphs, sessions, imports, collects_since, newest_import, changed_pins, tier, mut batch } =
             run.finish(self.genesis, self.shared.slot());
         let membership = entries.iter().rev().find_map(membership_of);
         if let Some(membership) = &membership {
@@ -385,6 +394,7 @@ impl<T: Table> Catalog<T> {
         self.shared.set_import(newest_import);
         self.shared.change_pins(&changed_pins);
         (self.state, self.graphs, self.collects_since) = (state, graphs, collects_since);
+        self.tier = tier;
         self.sessions.take(sessions);
         self.imports.take(imports);
         self.membership = membership.or_else(|| self.membership.take());

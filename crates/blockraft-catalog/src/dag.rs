@@ -259,7 +259,7 @@ impl<'a> DagRun<'a> {
         Ok(self.row(multihash)?.map_or(0, |row| u64::from(row.length)))
     }
 
-    fn row(&self, multihash: &Multihash) -> Result<Option<Row>, RowError> {
+    pub(crate) fn row(&self, multihash: &Multihash) -> Result<Option<Row>, RowError> {
         match self.rows.get(multihash) {
             Some(known) => Ok(known.row),
             None => row_in(self.view.as_ref(), self.keys, multihash),

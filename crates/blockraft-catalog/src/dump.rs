@@ -1,7 +1,7 @@
 //! A catalog as a sequence of pages, for backups.
 //!
 //! A dump has the state, then the rows, then the records of pins and references. Unlike a snapshot, a dump lacks what
-//! belongs to one cluster: members, sessions and open imports.
+//! belongs to one cluster: members, sessions, open imports and the bucket.
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
@@ -72,13 +72,17 @@ impl Export<'_> {
         core::iter::from_fn(move || {
             let read = match cursor.take()? {
                 Cursor::State => Ok((Content::State(self.manifest().state), Some(Cursor::Rows(None)))),
-                Cursor::Rows(after) => self.rows(after, LIST_LIMIT_MAX).map(|page| {
+                Cursor::Rows(after) => self.rows_without_places(after, LIST_LIMIT_MAX).map(|page| {
                     let next = if page.next.is_some() { Cursor::Rows(page.next) } else { Cursor::Records(None) };
                     (Content::Rows(page.rows), Some(next))
                 }),
-                Cursor::Records(after) => self
-                    .pins(after.as_deref(), LIST_LIMIT_MAX)
-                    .map(|page| (Content::Records(page.records), page.next.map(|next| Cursor::Records(Some(next))))),
+                Cursor::Records(after) => self.pins(after.as_deref(), LIST_LIMIT_MAX).map(|mut page| {
+                    // The records of a bucket come last.
+                    let tier = page.records.iter().position(|record| *record.name == [Kind::Tier.name()]);
+                    page.records.truncate(tier.unwrap_or(usize::MAX));
+                    let next = page.next.filter(|_| tier.is_none());
+                    (Content::Records(page.records), next.map(|next| Cursor::Records(Some(next))))
+                }),
             };
             Some(read.map(|(content, next)| {
                 cursor = next;

@@ -3,6 +3,7 @@
 use blockraft_types::{ImportId, LogIndex, Turn};
 use serde::{Deserialize, Serialize};
 
+use crate::cold::command::ColdCommand;
 use crate::command::{Command, Request};
 use crate::label::Label;
 use crate::names::Names;
@@ -75,6 +76,8 @@ pub enum GraphCommand {
     },
     /// A command that needs release 0.2.0 on all members.
     Request(RequestCommand),
+    /// A command for a bucket.
+    Cold(ColdCommand),
 }
 
 /// Any command of a batch.
@@ -109,6 +112,7 @@ impl GraphCommand {
             Self::CollectOlder { .. } | Self::Renew { .. } => true,
             Self::Request(RequestCommand::Enable | RequestCommand::AbandonPin { .. }) => true,
             Self::Request(RequestCommand::ConvertPin(_) | RequestCommand::SetPinSize { .. }) => true,
+            Self::Cold(_) => true,
             Self::MoveReference(_) | Self::Publish { .. } | Self::Request(_) => false,
         }
     }

@@ -4,6 +4,7 @@ use blockraft_types::{ImportId, Position};
 use serde::{Deserialize, Serialize};
 
 use crate::applied::{Applied, PayloadChange};
+use crate::cold::stamp::Stamp;
 use crate::outcome::{Outcome, Settled};
 use crate::pin::PinMode;
 use crate::pin_id::PinId;
@@ -98,6 +99,13 @@ pub enum GraphOutcome {
         /// The widest mode among the pins; `None` if there was no such pin.
         widest: Option<PinMode>,
     },
+    /// A command for a bucket is carried out.
+    ColdDone {
+        /// The stamp of the command.
+        stamp: Stamp,
+    },
+    /// No change: the state of the bucket doesn't allow the command.
+    ColdRefused,
 }
 
 /// The outcome of any command.

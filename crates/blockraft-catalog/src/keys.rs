@@ -21,6 +21,10 @@
 //! | `h`, `H` | private holds of gradual pins | the multihash, the id, and the codec |
 //! | `v`, `V` | shares | the multihash and the codec |
 //! | `e`, `E` | referrers without room in their share | the multihash, the codec, and the encoded referrer |
+//! | `a`, `A` | the bucket | |
+//! | `d`, `D` | packs | their ids |
+//! | `k`, `K` | places of blocks | the multihash |
+//! | `q`, `Q` | lengths of blocks, by place | the pack or 0 for the queue, the offset or order, and the multihash |
 //!
 //! In each pair of letters, the lower case belongs to the first [`Slot`] and the upper case to the second.
 
@@ -29,6 +33,7 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::key_list::KeyList;
 use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
 
+use crate::cold::stamp::Stamp;
 use crate::gradual_pin::Part;
 use crate::label::Label;
 use crate::pin::PinMode;
@@ -61,6 +66,10 @@ pub(crate) enum Kind {
     References,
     Shares,
     Referrers,
+    Tier,
+    Packs,
+    Places,
+    Contents,
 }
 
 impl Keys {
@@ -70,6 +79,10 @@ impl Keys {
 
     pub(crate) const fn in_slot(self, slot: Slot) -> Self {
         Self { slot, ..self }
+    }
+
+    pub(crate) const fn in_other_slot(self) -> Self {
+        self.in_slot(self.slot.other())
     }
 
     pub(crate) fn state(self) -> Vec<u8> {
@@ -268,6 +281,19 @@ impl Keys {
         name.ok_or(DecodeRecordError::Pin)
     }
 
+    pub(crate) fn pack(self, id: Stamp) -> Vec<u8> {
+        [&self.first(Kind::Packs)[..], &id.0.to_be_bytes()].concat()
+    }
+
+    pub(crate) fn place(self, multihash: &Multihash) -> Vec<u8> {
+        self.of_block(Kind::Places, multihash)
+    }
+
+    /// The start of all keys of the blocks in a pack, or in the queue.
+    pub(crate) fn contents_of(self, pack: Option<Stamp>) -> Vec<u8> {
+        [&self.first(Kind::Contents)[..], &pack.unwrap_or(Stamp::ZERO).0.to_be_bytes()].concat()
+    }
+
     fn of_block(self, kind: Kind, multihash: &Multihash) -> Vec<u8> {
         let mut key = self.first(kind);
         key.extend_from_slice(multihash.as_bytes());
@@ -296,7 +322,7 @@ impl Keys {
 
 impl Kind {
     /// All kinds, rows first.
-    pub(crate) const ALL: [Self; 13] = [
+    pub(crate) const ALL: [Self; 17] = [
         Self::Rows,
         Self::Bonds,
         Self::Links,
@@ -310,6 +336,10 @@ impl Kind {
         Self::References,
         Self::Shares,
         Self::Referrers,
+        Self::Tier,
+        Self::Packs,
+        Self::Places,
+        Self::Contents,
     ];
 
     /// The letter of the kind in snapshots, whatever the slot.
@@ -332,6 +362,10 @@ impl Kind {
             Self::References => b'f',
             Self::Shares => b'v',
             Self::Referrers => b'e',
+            Self::Tier => b'a',
+            Self::Packs => b'd',
+            Self::Places => b'k',
+            Self::Contents => b'q',
         };
         match slot {
             Slot::First => letter,

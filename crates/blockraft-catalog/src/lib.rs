@@ -18,8 +18,9 @@
 //! block the catalog counts the pins that cover the block. A collector therefore asks for [the blocks without a pin](CatalogReader::collectable)
 //! and has no mark phase.
 //!
-//! The catalog is not a block store: it knows names, lengths and positions, never where the bytes are. It reads no
-//! clock, draws no random number and keeps no map whose order could differ between replicas.
+//! The catalog is not a block store: it knows names, lengths and positions, and with a bucket the [packs](cold), but
+//! never where a member keeps the bytes. It reads no clock, draws no random number and keeps no map whose order could
+//! differ between replicas.
 //!
 //! # Place in the workspace
 //!
@@ -90,6 +91,7 @@ pub mod batch;
 pub mod bond;
 pub mod catalog;
 pub mod clients;
+pub mod cold;
 pub mod command;
 pub mod cover;
 pub mod dump;

@@ -61,6 +61,13 @@ pub enum RowError {
         #[source]
         source: DecodeRecordError,
     },
+    /// A record of the bucket is damaged.
+    #[error("a record of the bucket is damaged")]
+    Bucket {
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
     /// The table couldn't be read.
     #[error("reading a row")]
     Table {
@@ -172,6 +179,12 @@ pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> R
 pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
     let record = view.get(key).map_err(|source| RowError::Table { source })?;
     record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+}
+
+/// As [`record_in`], for a record of the bucket.
+pub(crate) fn cold_record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
+    let record = view.get(key).map_err(|source| RowError::Table { source })?;
+    record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Bucket { source })
 }
 
 pub(crate) fn pin_in(view: &dyn View, keys: Keys, id: &PinId) -> Result<Option<GradualPin>, RowError> {

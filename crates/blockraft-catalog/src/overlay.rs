@@ -18,6 +18,11 @@ impl Overlay {
         }
     }
 
+    /// The record, if it was set on top of the view.
+    pub(crate) fn changed(&self, key: &[u8]) -> Option<Vec<u8>> {
+        self.changed.get(key).cloned().flatten()
+    }
+
     pub(crate) fn set(&mut self, key: Vec<u8>, value: Vec<u8>) {
         self.changed.insert(key, Some(value));
     }

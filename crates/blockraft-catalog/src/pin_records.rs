@@ -1,8 +1,10 @@
-//! The records of gradual pins and references, as a snapshot carries them.
+//! The records of gradual pins, references, the bucket and its packs, as a snapshot carries them.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use bytes::Bytes;
 
+use crate::cold::pack::Pack;
+use crate::cold::tier::Tier;
 use crate::gradual_pin::GradualPin;
 use crate::keys::{Keys, Kind};
 use crate::moment::RowError;
@@ -37,6 +39,8 @@ pub(crate) struct ReceivedRecords {
     after: Option<(usize, Bytes)>,
     expected: Option<Totals>,
     found: Totals,
+    tier: Option<Tier>,
+    packs: u64,
 }
 
 impl PinRecordPage {
@@ -94,6 +98,8 @@ impl ReceivedRecords {
                 Kind::Roots => drop(decode::<PinId>(value)?),
                 Kind::Shares => drop(decode::<Share>(value)?),
                 Kind::Frontiers | Kind::Holds | Kind::Referrers => decode::<()>(value)?,
+                Kind::Tier if rest.is_empty() => self.tier = Some(decode(value)?),
+                Kind::Packs if key == keys.pack(decode::<Pack>(value)?.id) => self.packs += 1,
                 _ => return Err(DecodeRecordError::Pin),
             }
             if let Some(found) = self.found.of(kind) {
@@ -107,7 +113,12 @@ impl ReceivedRecords {
 
     /// Whether the snapshot has all records that its totals count.
     pub(crate) fn is_whole(&self) -> bool {
-        self.expected.unwrap_or_default() == self.found
+        self.expected.unwrap_or_default() == self.found && self.tier.as_ref().map_or(0, |tier| tier.packs) == self.packs
+    }
+
+    /// The number of rows that must have a place.
+    pub(crate) fn places(&self) -> u64 {
+        self.tier.as_ref().map_or(0, |tier| tier.queued.blocks.saturating_add(tier.packed.blocks))
     }
 
     /// Whether the snapshot has any record.
@@ -124,7 +135,7 @@ fn place(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
 }
 
 /// The kinds in the order of a snapshot: the totals first.
-const KINDS: [Kind; 8] = [
+const KINDS: [Kind; 10] = [
     Kind::Totals,
     Kind::Pins,
     Kind::Roots,
@@ -133,6 +144,8 @@ const KINDS: [Kind; 8] = [
     Kind::References,
     Kind::Shares,
     Kind::Referrers,
+    Kind::Tier,
+    Kind::Packs,
 ];
 
 /// A page ends after this number of bytes.

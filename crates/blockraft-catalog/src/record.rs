@@ -53,6 +53,9 @@ pub enum DecodeRecordError {
     /// The record of a session contradicts itself, or its key is malformed.
     #[error("a record of a session contradicts itself")]
     Session,
+    /// A record of the bucket contradicts itself, or its key is malformed.
+    #[error("a record of the bucket contradicts itself")]
+    Bucket,
 }
 
 /// Why records couldn't be loaded from a table.

@@ -50,6 +50,8 @@ pub(crate) enum Graphs {
     Gradual,
     /// The catalog had a [request command](crate::RequestCommand). Releases before 0.2.0 must not open the table.
     Requests,
+    /// The catalog had a command for a bucket. A release without buckets must not open the table.
+    Cold,
 }
 
 /// One of two places for the rows. The other slot is empty, or holds a snapshot that is not yet or no longer in force.
@@ -87,6 +89,7 @@ impl StateRecord {
             (Graphs::Never, Slot::First) => encode(&(genesis, state)),
             (Graphs::Never, Slot::Second) => encode_as(SLOT_VERSION, &(genesis, state, slot)),
             (Graphs::Ever, _) => encode_as(GRAPHS_VERSION, &(genesis, state, slot)),
+            (Graphs::Cold, _) => encode_as(COLD_VERSION, &(genesis, state, slot)),
             (Graphs::Requests, _) => encode_as(REQUESTS_VERSION, &(genesis, state, slot)),
             (Graphs::Gradual, _) => encode_as(GRADUAL_VERSION, &(genesis, state, slot)),
         }
@@ -94,6 +97,7 @@ impl StateRecord {
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         let (version, graphs) = match record.first() {
+            Some(&COLD_VERSION) => (COLD_VERSION, Graphs::Cold),
             Some(&REQUESTS_VERSION) => (REQUESTS_VERSION, Graphs::Requests),
             Some(&GRADUAL_VERSION) => (GRADUAL_VERSION, Graphs::Gradual),
             Some(&GRAPHS_VERSION) => (GRAPHS_VERSION, Graphs::Ever),
@@ -115,3 +119,6 @@ const GRAPHS_VERSION: u8 = 3;
 const GRADUAL_VERSION: u8 = 4;
 /// A state record of a table that had a request command.
 const REQUESTS_VERSION: u8 = 5;
+
+/// A state record of a table that had a command for a bucket.
+const COLD_VERSION: u8 = 6;

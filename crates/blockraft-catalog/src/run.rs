@@ -5,6 +5,9 @@ use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Positio
 
 use crate::applied::{ApplyError, PayloadChange};
 use crate::batch;
+use crate::cold::run::ColdRun;
+use crate::cold::stamp::Stamp;
+use crate::cold::tier::Tier;
 use crate::command::{Command, Request};
 use crate::dag::{DagRun, Removal};
 use crate::gradual::GradualRun;
@@ -33,6 +36,7 @@ pub(crate) struct Run<'a> {
     pub(crate) graphs: Graphs,
     pub(crate) dag: DagRun<'a>,
     pub(crate) gradual: GradualRun,
+    pub(crate) cold: ColdRun,
     pub(crate) sessions: SessionsRun<'a>,
     pub(crate) imports: ImportsRun<'a>,
     /// The entry with the first [`CollectOlder`](GraphCommand::CollectOlder).
@@ -49,6 +53,7 @@ pub(crate) struct Ran {
     /// As [`Run::newest_import`] after the last entry.
     pub(crate) newest_import: Option<LogIndex>,
     pub(crate) changed_pins: Vec<PinId>,
+    pub(crate) tier: Option<Tier>,
     pub(crate) batch: WriteBatch,
 }
 
@@ -73,6 +78,11 @@ impl Run<'_> {
             }
             (EntryKind::Blank | EntryKind::Membership(_), _) => Vec::new(),
         };
+        // A leader's first entry is blank. Only a forced recovery begins a term with a configuration.
+        if matches!(entry.head.kind, EntryKind::Membership(_)) && applied.term < position.term {
+            self.cold.begin(Stamp::of(position.index, 0));
+            self.cold.begin_epoch(entry.head.chain);
+        }
         let put = |request: &AnyRequest| match request.command {
             AnyCommand::Basic(Command::Put { multihash, .. }) => Some(multihash),
             _ => None,
@@ -84,6 +94,10 @@ impl Run<'_> {
         let mut effects = Vec::with_capacity(requests.len());
         for (number, AnyRequest { turn, command }) in (0..).zip(requests) {
             self.dag.begin(self.collects_since.map(|_| position));
+            self.cold.begin(Stamp::of(position.index, number));
+            if !matches!(command, AnyCommand::Graph(GraphCommand::Cold(_))) {
+                self.cold.outdate_checkpoints();
+            }
             let outcome = match command {
                 AnyCommand::Basic(command) => {
                     self.settle(position, number, Request { turn, command }).map(|(settled, effect)| {
@@ -191,6 +205,7 @@ impl Run<'_> {
             }
             GraphCommand::AdvancePin { pin } => PinRules { dag, gradual }.advance(&pin),
             GraphCommand::Request(command) => self.settle_request(position, number, None, command),
+            GraphCommand::Cold(command) => self.cold.obey(dag, command),
             GraphCommand::ReleasePin { pin } => gradual.release(dag, &pin),
             GraphCommand::MoveReference(change) => gradual.move_reference(dag, position, change),
             GraphCommand::Publish { import: _, pin, reference } => gradual.publish(dag, position, pin, reference),
@@ -247,8 +262,10 @@ impl Run<'_> {
             Command::Put { multihash, length, inline } => {
                 let outcome = self.dag.put(multihash, length, position)?;
                 if outcome != Outcome::Created {
+                    self.cold.put_again(self.dag.view(), &multihash)?;
                     return Ok((outcome, None));
                 }
+                self.cold.created(multihash, length);
                 self.state.blocks += 1;
                 self.state.bytes += u64::from(length);
                 return Ok((outcome, Some(PayloadChange::Live { multihash, length, inline })));
@@ -278,6 +295,7 @@ impl Run<'_> {
             Removal::Absent => return Ok((Outcome::Absent, None)),
             Removal::Held => return Ok((Outcome::HeldByPin, None)),
         };
+        self.cold.unplace(self.dag.view(), multihash, length)?;
         // Saturating, since a damaged table must not panic: each row was counted when the put created it.
         self.state.blocks = self.state.blocks.saturating_sub(1);
         self.state.bytes = self.state.bytes.saturating_sub(u64::from(length));
@@ -286,19 +304,21 @@ impl Run<'_> {
 
     pub(crate) fn finish(self, genesis: ChainDigest, slot: Slot) -> Ran {
         let newest_import = self.newest_import();
-        let Self { keys, state, mut graphs, dag, mut gradual, sessions, imports, collects_since } = self;
+        let Self { keys, state, mut graphs, dag, mut gradual, cold, sessions, imports, collects_since } = self;
         let (sessions, imports) = (sessions.finish(), imports.finish());
         if dag.has_bonds() || !imports.is_empty() {
             graphs = graphs.max(Graphs::Ever);
         }
-        graphs = gradual.graphs().unwrap_or(graphs);
+        let (tier, cold_changes) = cold.finish();
+        graphs = if tier.is_some() { Graphs::Cold } else { gradual.graphs().unwrap_or(graphs) };
         let changed_pins = gradual.take_changed();
         let mut changes = dag.finish(sessions.changes(keys).len() + 1);
         changes.extend(gradual.finish(collects_since));
+        changes.extend(cold_changes);
         changes.extend(sessions.changes(keys));
         changes.extend(imports.changes(keys));
         changes.push(Change::Set { key: keys.state(), value: StateRecord { genesis, state, slot, graphs }.encode() });
         let batch = WriteBatch { changes };
-        Ran { state, graphs, sessions, imports, collects_since, newest_import, changed_pins, batch }
+        Ran { state, graphs, sessions, imports, collects_since, newest_import, changed_pins, tier, batch }
     }
 }

@@ -17,9 +17,11 @@ use thiserror::Error;
 
 use crate::bond::{Bond, CarriedBond};
 use crate::clients::Clients;
+use crate::cold::carried;
+use crate::cold::tier::Tier;
 use crate::imports::Imports;
 use crate::keys::{Keys, Kind};
-use crate::moment::{RowError, bonds_in, links_in, moment_of, rows_in};
+use crate::moment::{RowError, bonds_in, cold_record_in, links_in, moment_of, rows_in};
 use crate::pin_records::{PinRecord, PinRecordPage, ReceivedRecords};
 use crate::record::{DecodeRecordError, LoadError, decode, encode};
 use crate::row::{CatalogState, Graphs, Row, StateRecord};
@@ -52,7 +54,8 @@ pub struct ExportRow {
     pub multihash: Multihash,
     /// The row of the block.
     pub row: Row,
-    /// The encoded [bond](CarriedBond) of the block; empty without a bond.
+    /// The encoded [bond](CarriedBond) of the block; empty without a bond. In a cluster with a bucket,
+    /// the block's [place](crate::cold::without_place) comes first.
     pub bond: Bytes,
 }
 
@@ -69,10 +72,11 @@ pub struct ExportPage {
 ///
 /// While an `Export` exists, the table can't reclaim the space of replaced rows, so drop it soon.
 pub struct Export<'a> {
-    view: Box<dyn View + 'a>,
-    keys: Keys,
+    pub(crate) view: Box<dyn View + 'a>,
+    pub(crate) keys: Keys,
     manifest: Manifest,
     graphs: Graphs,
+    tier: Option<Tier>,
 }
 
 impl<'a> Export<'a> {
@@ -82,7 +86,8 @@ impl<'a> Export<'a> {
         let membership = view.get(&keys.membership()).map_err(|source| RowError::Table { source })?;
         let membership = membership.map(|record| decode(&record)).transpose();
         let membership = membership.map_err(|source| RowError::State { source })?;
-        Ok(Self { view, keys, manifest: Manifest { state, membership }, graphs })
+        let tier = cold_record_in(view.as_ref(), &keys.first(Kind::Tier))?;
+        Ok(Self { view, keys, manifest: Manifest { state, membership }, graphs, tier })
     }
 
     /// The metadata of the snapshot.
@@ -99,6 +104,17 @@ impl<'a> Export<'a> {
     /// # Errors
     /// The table is damaged or can't be read. A page is never short unless [`ExportPage::next`] says so.
     pub fn rows(&self, after: Option<Multihash>, limit: usize) -> Result<ExportPage, RowError> {
+        let mut page = self.rows_without_places(after, limit)?;
+        let Some(tier) = self.tier.as_ref().filter(|tier| tier.is_in_use()) else { return Ok(page) };
+        for row in &mut page.rows {
+            if let Some(place) = cold_record_in(self.view.as_ref(), &self.keys.place(&row.multihash))? {
+                row.bond = carried::join(place, tier.phase, &row.bond);
+            }
+        }
+        Ok(page)
+    }
+
+    pub(crate) fn rows_without_places(&self, after: Option<Multihash>, limit: usize) -> Result<ExportPage, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let found = rows_in(self.view.as_ref(), self.keys, after, limit)?;
         let mut bonds = match found.last() {
@@ -157,7 +173,8 @@ impl<'a> Export<'a> {
             LoadError::Table(source) => RowError::Table { source },
             LoadError::Record(source) => RowError::Pin { source },
         })?;
-        Ok(record.map_or(0, |record| record.totals.sum().saturating_add(1)))
+        let of_bucket = self.tier.as_ref().map_or(0, |tier| tier.packs.saturating_add(1));
+        Ok(record.map_or(0, |record| record.totals.sum().saturating_add(1)).saturating_add(of_bucket))
     }
 
     fn carried(&self, multihash: Multihash, bond: Bond) -> Result<Bytes, RowError> {
@@ -169,7 +186,7 @@ impl<'a> Export<'a> {
         let carried = CarriedBond { bond, links };
         Ok(match self.graphs {
             Graphs::Never | Graphs::Ever => carried.encode(),
-            Graphs::Gradual | Graphs::Requests => carried.encode_with_gradual_pins(),
+            Graphs::Gradual | Graphs::Requests | Graphs::Cold => carried.encode_with_gradual_pins(),
         })
     }
 }
@@ -189,6 +206,8 @@ pub struct SnapshotImporter<T: Table> {
     after: Option<Multihash>,
     blocks: u64,
     bytes: u64,
+    /// The number of rows with a place.
+    places: u64,
     state: State,
     pins: Pins,
     /// The records of gradual pins, for the import with this number.
@@ -281,7 +300,7 @@ impl<T: Table> SnapshotImporter<T> {
     pub(crate) fn new(shared: Arc<Shared<T>>, group: Keys) -> Self {
         let received = (0, ReceivedRecords::default());
         let (state, pins) = (State::Open, Pins::Unknown);
-        Self { shared, group, after: None, blocks: 0, bytes: 0, state, pins, received, import: 0 }
+        Self { shared, group, after: None, blocks: 0, bytes: 0, places: 0, state, pins, received, import: 0 }
     }
 
     /// Writes the next rows, and removes the rows of an earlier import in their range.
@@ -312,15 +331,26 @@ impl<T: Table> SnapshotImporter<T> {
             let others = Kind::ALL.into_iter().filter(|&kind| kind != Kind::Rows);
             changes.extend(others.map(|kind| Change::RemoveRange { first: keys.first(kind), end: keys.end(kind) }));
         }
+        let mut places = 0;
         for row in rows {
             changes.push(Change::Set { key: keys.row(&row.multihash), value: row.row.encode() });
-            put_bond(row, keys, &mut changes)?;
+            let multihash = row.multihash;
+            let (place, bond) =
+                carried::split(&row.bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
+            if let Some(place) = place {
+                let (length, key) = (row.row.length, keys.place(&multihash));
+                changes.push(Change::Set { key, value: encode(&place) });
+                changes.push(Change::Set { key: place.of(multihash, length).key(keys), value: encode(&length) });
+                places += 1;
+            }
+            put_bond(multihash, bond, keys, &mut changes)?;
         }
         self.write(changes)?;
         if rows.iter().any(|row| CarriedBond::is_with_gradual_pins(&row.bond)) {
             self.pins = Pins::Expected;
         }
         self.after = newest;
+        self.places += places;
         self.blocks += rows.len() as u64;
         self.bytes += rows.iter().map(|row| u64::from(row.row.length)).sum::<u64>();
         if last {
@@ -371,7 +401,8 @@ impl<T: Table> SnapshotImporter<T> {
             return Err(SnapshotImportError::Totals { expected: blocks, found: self.blocks });
         }
         let received = Some(&self.received.1).filter(|_| self.received.0 == self.import);
-        let is_whole = received.is_none_or(ReceivedRecords::is_whole);
+        let has_places = received.map_or(0, ReceivedRecords::places) == self.places;
+        let is_whole = has_places && received.is_none_or(ReceivedRecords::is_whole);
         if !is_whole || self.pins == Pins::Expected && received.is_none_or(ReceivedRecords::is_empty) {
             return Err(SnapshotImportError::PinTotals);
         }
@@ -427,7 +458,7 @@ impl<T: Table> SnapshotImporter<T> {
     /// Begins again from the first name, with another snapshot.
     pub const fn restart(&mut self) {
         (self.after, self.blocks, self.bytes, self.state) = (None, 0, 0, State::Open);
-        (self.pins, self.import) = (Pins::Unknown, self.import + 1);
+        (self.places, self.pins, self.import) = (0, Pins::Unknown, self.import + 1);
     }
 
     fn keys(&self) -> Keys {
@@ -495,12 +526,16 @@ pub enum InstallError {
 }
 
 /// Adds the changes that write a row's bond and its links.
-fn put_bond(row: &ExportRow, keys: Keys, changes: &mut Vec<Change>) -> Result<(), SnapshotImportError> {
-    if row.bond.is_empty() {
+fn put_bond(
+    multihash: Multihash,
+    bond: &[u8],
+    keys: Keys,
+    changes: &mut Vec<Change>,
+) -> Result<(), SnapshotImportError> {
+    if bond.is_empty() {
         return Ok(());
     }
-    let multihash = row.multihash;
-    let carried = CarriedBond::decode(&row.bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
+    let carried = CarriedBond::decode(bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
     changes.push(Change::Set { key: keys.bond(&multihash), value: carried.bond.encode() });
     for (&codec, links) in carried.bond.linked.iter().zip(&carried.links) {
         changes.push(Change::Set { key: keys.links(&Vertex { multihash, codec }), value: links.encode() });

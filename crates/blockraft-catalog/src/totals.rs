@@ -88,6 +88,7 @@ impl Totals {
             Kind::Shares => Some(&mut self.shares),
             Kind::Referrers => Some(&mut self.referrers),
             Kind::Rows | Kind::Bonds | Kind::Links | Kind::Sessions | Kind::Imports | Kind::Totals => None,
+            Kind::Tier | Kind::Packs | Kind::Places | Kind::Contents => None,
         }
     }
 }

@@ -238,6 +238,11 @@ impl<G: AppendGate> Replica<G> {
         &self.gate
     }
 
+    /// The gate, for calls that are no events. The replica learns of their consequences with the next event or tick.
+    pub const fn gate_mut(&mut self) -> &mut G {
+        &mut self.gate
+    }
+
     fn tick(&mut self) {
         self.tick += 1;
         let patience = u64::from(self.raft.storage_ticks_max());

@@ -108,7 +108,8 @@ pub enum Effect<P> {
     /// Write rows beside the state machine's state; answer with `ChunkImported`. Rows without an `after` begin a new
     /// snapshot. Earlier imported rows in the same range are replaced.
     ImportChunk {
-        /// The rows. All named blocks are durable on this node, except blocks of which no member has a good copy.
+        /// The rows. All named blocks are durable on this node, except blocks in a bucket, and blocks of which no
+        /// member has a good copy.
         chunk: Chunk,
     },
     /// All rows are imported: make the import durable; answer with `ImportSealed`.

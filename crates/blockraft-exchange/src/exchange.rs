@@ -1,6 +1,7 @@
 //! The data plane of a node: events in, effects out.
 
 mod applying;
+mod bucket;
 mod questions;
 mod repairs;
 mod shortage;
@@ -14,6 +15,7 @@ use crate::config::{Config, ConfigError};
 use crate::debt::Measure;
 use crate::dissemination::{self, Dissemination};
 use crate::effect::{Admission, Effect, ProposalRefusal, PutFailure, Space};
+use crate::eviction::Eviction;
 use crate::fetch::{self, Fetches, Purpose};
 use crate::gate::{Gate, GateMove};
 use crate::identity::Identity;
@@ -54,6 +56,9 @@ pub struct Exchange<P> {
     room_watch: RoomWatch<P>,
     inlines: Inlines<P>,
     reclamation: Reclamation,
+    eviction: Eviction,
+    /// Tells by the bond of a row whether a snapshot does without its payload.
+    is_left_out: fn(&[u8]) -> bool,
     exports: SnapshotExports,
     import: SnapshotImport,
     /// The last entry applied on this node.
@@ -94,6 +99,8 @@ impl<P: Payload> Exchange<P> {
             room_watch: RoomWatch::new(config.full_ticks),
             inlines: Inlines::new(),
             reclamation: Reclamation::new(),
+            eviction: Eviction::default(),
+            is_left_out: |_| false,
             exports: SnapshotExports::default(),
             import: SnapshotImport::new(),
             applied: LogIndex::ZERO,

@@ -7,6 +7,7 @@
 mod outcomes;
 pub(crate) mod record;
 mod superseded;
+mod watch;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -53,6 +54,7 @@ pub(crate) struct Ledger<P> {
     /// Deleted blocks, by their delete entry, until the log is compacted past the entry.
     held: BTreeMap<LogIndex, BTreeSet<Multihash>>,
     held_blocks: usize,
+    watched: BTreeSet<Multihash>,
     compacted: LogIndex,
     completed: VecDeque<Completed>,
     changed: VecDeque<Multihash>,
@@ -83,6 +85,7 @@ impl<P: Payload> Ledger<P> {
             due_later: Vec::new(),
             held: BTreeMap::new(),
             held_blocks: 0,
+            watched: BTreeSet::new(),
             compacted: LogIndex::ZERO,
             completed: VecDeque::new(),
             changed: VecDeque::new(),
@@ -345,6 +348,7 @@ impl<P: Payload> Ledger<P> {
 
     /// Forgets all rows after a snapshot has replaced the state: every row must be checked again.
     pub(crate) fn forget_rows(&mut self) {
+        self.watched.clear();
         let names: Vec<Multihash> = self.records.keys().copied().collect();
         for name in names {
             if let Some(record) = self.records.get_mut(&name) {
@@ -522,6 +526,7 @@ impl<P: Payload> Ledger<P> {
 
     /// Updates the counts, the reclamation schedule and the tracking of a block after a change.
     fn settle(&mut self, name: Multihash) {
+        self.watched.remove(&name);
         let Some(record) = self.records.get_mut(&name) else { return };
 
         let logged = record.log_entries > 0;

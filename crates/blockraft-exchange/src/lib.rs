@@ -105,6 +105,7 @@ pub mod ticket;
 mod arrivals;
 mod cursor_map;
 mod dissemination;
+mod eviction;
 mod fetch;
 mod fetch_window;
 mod gate;

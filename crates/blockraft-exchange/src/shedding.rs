@@ -54,21 +54,21 @@ impl Shedding {
         }
     }
 
-    /// Drops the stored blocks in the range of `chunk` that the chunk doesn't name.
+    /// Drops the stored blocks in the range of `chunk` that the chunk doesn't name, or leaves in a bucket.
     pub(crate) fn compare<P: Payload>(
         &mut self,
         chunk: &Chunk,
-        config: &Config,
+        (config, is_left_out): (&Config, fn(&[u8]) -> bool),
         (ledger, reclamation, out): (&mut Ledger<P>, &mut Reclamation, &mut Vec<Effect<P>>),
     ) -> Need {
         while let Some(&Named { name, .. }) = self.page.front() {
             match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
-                Ok(_) => {}
+                Ok(place) if chunk.rows.get(place).is_some_and(|row| !is_left_out(&row.bond)) => {}
                 // A store that lists out of order must not lose the blocks of earlier chunks.
                 Err(_) if Some(name) <= chunk.after => {}
                 Err(place) if place == chunk.rows.len() && chunk.rest == Rest::More => return Need::NextChunk,
-                Err(_) if config.reclaims_max <= ledger.reclaiming() + reclamation.checking() => return Need::Store,
-                Err(_) => ledger.shed(name, out),
+                _ if config.reclaims_max <= ledger.reclaiming() + reclamation.checking() => return Need::Store,
+                _ => ledger.shed(name, out),
             }
             self.page.pop_front();
         }

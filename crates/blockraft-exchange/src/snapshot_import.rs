@@ -1,7 +1,7 @@
 //! The import of a snapshot: chunks of names from one peer, payloads from all peers.
 //!
 //! Names arrive in order, at most two chunks ahead. A chunk is passed to the state machine only when all named blocks
-//! are durable on this node, or lost on all members. Blocks that are already durable are
+//! are durable on this node, in a bucket, or lost on all members. Blocks that are already durable are
 //! not fetched, whether they came from an earlier import, another snapshot or the log.
 //!
 //! The exporting peer may fail or close its export. The import then asks the current leader for a newer snapshot;
@@ -167,6 +167,7 @@ pub(crate) struct Round<'a, P> {
     pub(crate) view: &'a View,
     pub(crate) applied: LogIndex,
     pub(crate) lacks_room: bool,
+    pub(crate) is_left_out: fn(&[u8]) -> bool,
     pub(crate) reclamation: &'a mut Reclamation,
     pub(crate) ledger: &'a mut Ledger<P>,
     pub(crate) fetches: &'a mut Fetches,
@@ -510,7 +511,11 @@ impl SnapshotImport {
     fn advance<P: Payload>(&mut self, round: &mut Round<'_, P>) {
         let Stage::Pulling(pull) = &mut self.stage else { return };
         while let (Some(shedding), Some(filling)) = (&mut pull.shedding, pull.chunks.front()) {
-            match shedding.compare(&filling.chunk, round.config, (round.ledger, round.reclamation, round.out)) {
+            match shedding.compare(
+                &filling.chunk,
+                (round.config, round.is_left_out),
+                (round.ledger, round.reclamation, round.out),
+            ) {
                 Need::Store => break,
                 Need::NextChunk => drop(pull.chunks.pop_front()),
                 Need::Nothing => {
@@ -537,7 +542,7 @@ impl SnapshotImport {
                 filling.begun += 1;
                 let name = row.named.name;
                 round.ledger.lease(name, Holder::Transfer);
-                if round.ledger.presence(name) != Presence::Durable {
+                if !(round.is_left_out)(&row.bond) && round.ledger.presence(name) != Presence::Durable {
                     filling.missing.insert(name);
                     missing += 1;
                     round.fetches.want(row.named, Purpose::Snapshot);

@@ -99,6 +99,14 @@ impl<P: MemberPayload> NodeGate<P> {
         core::mem::take(&mut self.pending)
     }
 
+    /// Calls the data plane, for [evictions](Exchange::begin_eviction) and other calls without an [`Input`]. The
+    /// effects go to the channel.
+    pub fn call<T>(&mut self, call: impl FnOnce(&mut Exchange<P>) -> T) -> T {
+        let result = call(&mut self.exchange);
+        self.drain();
+        result
+    }
+
     /// Updates the gate's own state, before the data plane gets the event.
     fn note(&mut self, event: &Input<P>) {
         match event {

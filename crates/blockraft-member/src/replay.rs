@@ -164,7 +164,8 @@ pub fn page_of_rows(
 /// The blocks in `spoken` that the store lacks.
 ///
 /// A missing block is damage, since an entry enters the log only after its blocks are stored. Blocks of entries up to
-/// `applied` are skipped if they are no longer visible: a later entry deleted them.
+/// `applied` are skipped if they are no longer visible: a later entry deleted them. So are blocks that a
+/// bucket has.
 ///
 /// # Errors
 /// The store can't report on the blocks. No result is known then.
@@ -174,15 +175,16 @@ pub async fn lost(
     applied: LogIndex,
     spoken: Vec<Spoken>,
 ) -> Result<Vec<Spoken>, StoreReadError> {
-    let is_deleted = |spoken: &Spoken| {
-        spoken.index <= applied && rows.visible(&spoken.named.name).is_ok_and(|row| row.value.is_none())
-    };
+    let is_deleted = |name: &Multihash| rows.visible(name).is_ok_and(|row| row.value.is_none());
+    let is_packed = |name: &Multihash| rows.located(name).is_ok_and(|located| located.is_some());
+    let is_unneeded =
+        |spoken: &Spoken| spoken.index <= applied && (is_deleted(&spoken.named.name) || is_packed(&spoken.named.name));
     let mut lost = Vec::new();
     for piece in spoken.chunks(STAT_NAMES_MAX) {
         let names: Vec<Multihash> = piece.iter().map(|spoken| spoken.named.name).collect();
         let found = blocks.stat_many(&names).await?;
         let missing = piece.iter().zip(found).filter(|(_, found)| found.is_none()).map(|(spoken, _)| *spoken);
-        lost.extend(missing.filter(|spoken| !is_deleted(spoken)));
+        lost.extend(missing.filter(|spoken| !is_unneeded(spoken)));
     }
     Ok(lost)
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
+use blockraft_catalog::cold::{is_left_in_bucket, without_place};
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{
@@ -28,7 +29,7 @@ pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u
     let found = page.rows.len();
     let fits = |row: &ExportRow| {
         let has_room = payload_bytes < payload_bytes_max;
-        payload_bytes += u64::from(row.row.length);
+        payload_bytes += if is_left_in_bucket(&row.bond) { 0 } else { u64::from(row.row.length) };
         has_room
     };
     let rows: Vec<ManifestRow> = page.rows.into_iter().take_while(fits).map(manifest_row).collect();
@@ -166,8 +167,8 @@ pub enum ChunkError {
 pub fn received_chunk(after: Option<Multihash>, rest: Rest, body: &Bytes) -> Result<Chunk, ChunkError> {
     let (rows, clients) = decode_rows(body)?;
     ChunkExtras::decode(&clients)?;
-    for row in rows.iter().filter(|row| !row.bond.is_empty()) {
-        CarriedBond::decode(&row.bond)?;
+    for row in &rows {
+        Some(without_place(&row.bond)?).filter(|bond| !bond.is_empty()).map(CarriedBond::decode).transpose()?;
     }
     Ok(Chunk { after, rows: rows.into_iter().map(received_row).collect(), rest, clients })
 }

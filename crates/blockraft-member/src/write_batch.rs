@@ -38,18 +38,20 @@ enum Kind {
     Put,
     Graph,
     Enable,
+    Cold,
     Other,
 }
 
 /// Moves as many commands of the first command's kind as fit from `gathered` into a batch.
 ///
-/// Puts and their pins are one kind, commands for gradual pins and references another, [`RequestCommand::Enable`] the third, and all
-/// other commands the fourth.
+/// Puts and their pins are one kind, commands for gradual pins and references another, [`RequestCommand::Enable`] the third,
+/// commands for a bucket the fourth, and all other commands the fifth.
 pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
     let kind = |submission: &Submission<T>| match submission.request.command {
         AnyCommand::Basic(Command::Put { .. })
         | AnyCommand::Graph(GraphCommand::Request(RequestCommand::PinLeaf(_))) => Kind::Put,
         AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)) => Kind::Enable,
+        AnyCommand::Graph(GraphCommand::Cold(_)) => Kind::Cold,
         AnyCommand::Graph(_) => Kind::Graph,
         _ => Kind::Other,
     };

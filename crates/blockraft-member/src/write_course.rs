@@ -12,6 +12,7 @@ use core::time::Duration;
 
 use blockraft_blocks::Block;
 use blockraft_catalog::batch::INLINE_BYTES_MAX;
+use blockraft_catalog::cold::Place;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, AnyRequest, Command, ForeignOutcome, GraphOutcome, Outcome, PutOutcome, Settled,
     TurnRefusal,
@@ -123,10 +124,19 @@ pub enum Confirmed {
 pub enum Copy {
     /// The copy is complete.
     Whole,
-    /// The copy is complete, and still on its way from the log to the block store.
+    /// The copy is complete, but other members' stores may lack the block: it is still on its way from the log to the
+    /// block store, or it is in a bucket.
     Pending,
     /// The copy is damaged or absent, or couldn't be read in time.
     Doubtful,
+}
+
+impl Copy {
+    /// The state of a complete copy in the store, for a block at this place.
+    #[must_use]
+    pub const fn whole_at(place: Option<Place>) -> Self {
+        if matches!(place, Some(Place::Packed { .. })) { Self::Pending } else { Self::Whole }
+    }
 }
 
 /// The fate of a submitted command.

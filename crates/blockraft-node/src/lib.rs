@@ -43,6 +43,7 @@
 //! - one traces how long puts took
 //! - one notes the age of log entries, and removes old blocks if told to
 //! - one renews blocks after another put, or when an open import may need the blocks
+//! - one does the chores for a bucket, and every request of a cold read has one
 //! - one restores blocks after the start that the store has lost
 //!
 //! All of them end with [`Node::shutdown`]. Two more group small writes into rounds, and end with the node's last handle.
@@ -108,6 +109,7 @@ mod renamed;
 pub mod start;
 pub mod status;
 
+mod cold;
 mod driver;
 mod dump;
 mod folders;
@@ -124,6 +126,7 @@ mod write;
 
 pub use answer::{Answer, Count, ListPage, Written};
 pub use blockraft_catalog::{DeleteOutcome, Outcome, PutOutcome, Row};
+pub use blockraft_cold::ColdPolicy;
 pub use blockraft_driver::{InForce, Standing, StopReason};
 pub use blockraft_exchange::status::StoreStatus;
 pub use blockraft_exchange::{Debt, Reserve};
@@ -137,8 +140,11 @@ pub use blockraft_member::{
 };
 pub use blockraft_transport::CertificateEnds;
 pub use blockraft_wire::client::graph::{PinExtent, Sweep};
+pub use blockraft_wire::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, StoreHealth};
 pub use blockraft_wire::client::{OpenImport, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
+pub use cold::admin::BucketError;
+pub use cold::bucket::BucketOpener;
 pub use folders::root::{Folders, FoldersError};
 pub use gc::collection::Survey;
 pub use gc::collection_policy::{CollectionMode, CollectionPolicy};

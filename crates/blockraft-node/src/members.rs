@@ -6,6 +6,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
+use blockraft_catalog::cold::Phase;
 use blockraft_driver::{InForce, Standing};
 use blockraft_transport::PeerAddress;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
@@ -68,6 +69,12 @@ pub enum MembersObstacle {
     /// The leader refused for now.
     #[error(transparent)]
     Leader(ChangeRefusal),
+    /// A learner can't use the cluster's bucket.
+    #[error("node {node} hasn't used the cluster's bucket yet: `blockraft bucket status` says why")]
+    NoBucket {
+        /// The learner.
+        node: NodeId,
+    },
     /// The change is in the log and not finished.
     #[error("the change is under way")]
     UnderWay,
@@ -134,6 +141,16 @@ impl Node {
         self.change_members(MembershipChange::Reconfigure { promote, remove }).await
     }
 
+    /// A learner that `change` promotes, although it hasn't used the bucket.
+    fn promotes_without_bucket(&self, change: &MembershipChange) -> Option<NodeId> {
+        let MembershipChange::Reconfigure { promote, .. } = change else { return None };
+        let tier = self.shared.rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Attached)?;
+        let memberships = self.memberships();
+        let membership = &memberships.borrow().membership;
+        let is_learner = |node: NodeId| membership.incarnation(node).is_some() && !membership.is_voter(node);
+        promote.iter().copied().find(|node| is_learner(*node) && !tier.is_ready(*node))
+    }
+
     /// Whether this node was removed, and the last configuration known here is as `change` asks. A removed node can't
     /// ask the leader.
     fn left_after(&self, change: &MembershipChange) -> bool {
@@ -162,6 +179,12 @@ impl Node {
         let (mut outcome, mut reason) = (MembersOutcome::AlreadySo, MembersObstacle::NoLeader);
         let no_change = MembershipChange::Reconfigure { promote: BTreeSet::new(), remove: BTreeSet::new() };
         let mut question = &change;
+        while let Some(node) = self.promotes_without_bucket(&change) {
+            if deadline <= Instant::now() {
+                return Err(MembersError::NotYet { within, reason: MembersObstacle::NoBucket { node } });
+            }
+            sleep(PAUSE).await;
+        }
         loop {
             if self.left_after(&change) {
                 return Ok(MembersOutcome::Changed);

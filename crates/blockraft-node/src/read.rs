@@ -1,6 +1,8 @@
 //! Reads: read indexes, look-ups in the catalog, and the bytes of blocks.
 
 pub(crate) mod batch;
+mod cold;
+pub(crate) mod index_rounds;
 pub mod read_error;
 pub(crate) mod reader;
 pub(crate) mod uptime;

@@ -30,6 +30,8 @@ use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
+use crate::cold::bucket::Bucket;
+use crate::cold::host::ColdHost;
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
 use crate::gc::collection::Collector;
@@ -58,7 +60,8 @@ use crate::plane::group_gate::{GroupGate, Inputs};
 use crate::plane::log_holds::LogHolds;
 use crate::plane::log_repair::LogRepair;
 use crate::plane::snapshot_tasks::{Exports, import_all};
-use crate::read::reader::{CHECKS_MAX, ReadIndexAsker, Reader, Renewal, SCANS_MAX, confirm_rounds};
+use crate::read::index_rounds::{ReadIndexAsker, confirm_rounds};
+use crate::read::reader::{CHECKS_MAX, Reader, Renewal, SCANS_MAX};
 use crate::read::uptime::Uptime;
 use crate::scrub::background::scrub;
 use crate::scrub::copies::Copies;
@@ -132,6 +135,7 @@ async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) 
         decoded: assembly.machine.bodies(),
         waiting: Arc::new(Waiting::default()),
         log_holds: LogHolds::default(),
+        bucket: Arc::new(Bucket::new(identity.cluster)),
         rollback_guard,
         verifier: Verifier::timed_by(Arc::clone(&put_timer)),
         put_timer,
@@ -223,6 +227,7 @@ struct Wiring {
     decoded: Arc<DecodedBodies>,
     waiting: Arc<Waiting>,
     log_holds: LogHolds,
+    bucket: Arc<Bucket>,
     rollback_guard: Arc<RollbackGuard>,
     verifier: Verifier,
     put_timer: Arc<PutTimer>,
@@ -343,7 +348,15 @@ impl Wiring {
         let batch_limits = write_batch::limits(&limits);
         // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
         tokio::spawn(batch_commands(commands, requests.clone(), batch_limits, distance, writer.closing.clone()));
+        let cold = ColdHost {
+            identity: self.identity,
+            reader: reader.clone(),
+            writer: writer.clone(),
+            log_holds: self.log_holds.clone(),
+            work_token: work_token.clone(),
+        };
         tasks.extend([
+            tokio::spawn(cold.do_chores()),
             tokio::spawn(inbox.run()),
             tokio::spawn(confirm_rounds(askers, requests.clone())),
             tokio::spawn(work_token.clone().at(lag)),
@@ -417,6 +430,9 @@ impl Wiring {
             blocks: Arc::clone(&self.blocks),
             inline: Arc::clone(&self.inline),
             waiting: Arc::clone(&self.waiting),
+            bucket: Arc::clone(&self.bucket),
+            cache: Arc::default(),
+            verifier: self.verifier.clone(),
             rounds,
             renewals,
             collection,
@@ -468,6 +484,7 @@ impl Wiring {
             applied_feed,
             exports: Arc::new(Exports::new(work_token.clone(), self.rows.clone(), genesis)),
             put_timer: Arc::clone(&self.put_timer),
+            gauge: Arc::clone(&self.bucket.gauge),
             scrub,
             imports,
         };

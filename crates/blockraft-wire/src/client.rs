@@ -6,6 +6,7 @@
 //! Every answer carries the position at which it is true, and every request the highest position that the client has
 //! seen. So a client that changes from node to node never reads back in time.
 
+mod bucket;
 mod cid_bytes;
 mod consistency;
 mod dump;
@@ -28,6 +29,7 @@ mod request;
 mod response;
 mod status;
 
+pub use bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use consistency::Consistency;
 pub use dump::{DUMP_BLOCKS_MAX, DUMP_BYTES_MAX, DumpAnswer, DumpOperation};
 pub use graph::{GraphAnswer, GraphOperation};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use blockraft_blocks::MemoryStore;
 use blockraft_files::StoreAccess;
 use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_packs::layout::PackId;
 use bytes::Bytes;
 
-use crate::layout::PackId;
 use crate::tests::cluster::{Cluster, copy_of, objects, repository, restored};
 use crate::{BackupError, Depth, OnLack, Retention};
 

@@ -57,7 +57,7 @@ async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects(
         (all().remove(&ids[3]).keep_last(1), vec![1, 3]),
     ];
     for (rule, expected) in rules {
-        let later = crate::layout::now() + 2 * day.as_secs();
+        let later = crate::clock::now() + 2 * day.as_secs();
         let (_, removed) = rule.split(repository(&store).list().await.unwrap(), later).unwrap();
         assert_eq!((0..4).filter(|place| removed.contains(&ids[*place])).collect::<Vec<_>>(), expected, "{rule:?}");
     }
@@ -98,7 +98,7 @@ async fn a_prune_yields_to_a_backup_and_a_backup_with_a_broken_lock_leaves_no_ma
 async fn a_backup_yields_to_a_prune_until_its_lock_is_old() {
     for (age, is_locked) in [(0, true), (601, false)] {
         let store = MemoryObjects::new();
-        store.put(&format!("locks/prune-{}-1", crate::layout::now() - age), "\n".into()).await.unwrap();
+        store.put(&format!("locks/prune-{}-1", crate::clock::now() - age), "\n".into()).await.unwrap();
         let created = repository(&store).create(&mut Cluster::with([1])).await;
         assert_eq!(matches!(created, Err(BackupError::Locked { .. })), is_locked, "{created:?}");
         assert_eq!(objects(&store, "manifests").await.is_empty(), is_locked);
@@ -110,7 +110,7 @@ async fn a_backup_of_a_cluster_that_went_back_is_neither_pruned_nor_passed_over(
     let store = MemoryObjects::new();
     let mut further = repository(&store).create(&mut Cluster::with(0..9)).await.unwrap().backup;
     further.time -= 60;
-    store.put(&crate::manifest::key(&further.id), further.encode()).await.unwrap();
+    store.put(&blockraft_packs::manifest::key(&further.id), further.encode()).await.unwrap();
     repository(&store).create(&mut Cluster::with([20])).await.unwrap();
     assert_eq!(repository(&store).prune(&Retention::default().keep_last(1)).await.unwrap().kept, 2);
     assert!(matches!(repository(&store).find(None).await, Err(BackupError::Ambiguous)));

@@ -37,9 +37,14 @@ impl<P: Payload> Exchange<P> {
     }
 
     /// The compaction index needed to reclaim deleted blocks, if urgent: the store is short of space, or too many
-    /// deleted blocks are waiting.
+    /// deleted blocks are waiting. Or the index that [an eviction needs](Self::want_compaction).
     #[must_use]
     pub fn compaction_wanted(&self) -> Option<LogIndex> {
+        self.compaction_for_deletes()
+            .max(self.eviction.compaction_wanted(self.ledger.compacted_through(), self.compaction_floor()))
+    }
+
+    fn compaction_for_deletes(&self) -> Option<LogIndex> {
         let (first, blocks) = self.ledger.held_back()?;
         (self.ledger.is_short() || self.config.deleted_blocks_max < blocks).then_some(first)
     }

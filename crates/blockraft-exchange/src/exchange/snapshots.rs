@@ -101,6 +101,7 @@ impl<P: Payload> Exchange<P> {
             view: &self.view,
             applied: self.applied,
             lacks_room: self.room_watch.has_shortage(),
+            is_left_out: self.is_left_out,
             reclamation: &mut self.reclamation,
             ledger: &mut self.ledger,
             fetches: &mut self.fetches,

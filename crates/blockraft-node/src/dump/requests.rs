@@ -45,13 +45,13 @@ impl Node {
         }
     }
 
-    /// The bytes on this node, whether or not the block has a row.
+    /// The bytes on this node, whether or not the block has a row, or in the bucket.
     async fn stored_copy(&self, name: Multihash) -> Result<Option<Bytes>, ReadError> {
         let reader = &self.shared.reader;
         let deadline = reader.deadline();
         if let Some(block) = reader.vouched_copy(name, deadline).await {
             return Ok(Some(block.bytes().clone()));
         }
-        Ok(reader.copy(name, deadline).await?.map(|block| block.into_bytes()))
+        Ok(reader.copy_or_cold(name, deadline).await?.map(|block| block.into_bytes()))
     }
 }

@@ -6,13 +6,14 @@
 
 use std::sync::Arc;
 
+use blockraft_catalog::cold::{ColdChange, ColdCommand};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{AnyCommand, AnyRequest, CatalogReader, GraphCommand, RequestCommand};
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 
 use crate::driver::NodeDriver;
-use crate::plane::exchange_frame::{GRADUAL_PINS_SINCE, REQUESTS_SINCE};
+use crate::plane::exchange_frame::{BUCKET_SINCE, GRADUAL_PINS_SINCE, REQUESTS_SINCE};
 
 /// Looks at the members in force, as seen by this node.
 #[derive(Clone, Debug)]
@@ -38,6 +39,11 @@ impl Releases {
         if self.knows_requests() { None } else { self.older_than(REQUESTS_SINCE) }
     }
 
+    /// The first member that isn't known to run a release with buckets.
+    pub(crate) fn without_buckets(&self) -> Option<NodeId> {
+        self.older_than(BUCKET_SINCE)
+    }
+
     /// Whether this node has applied a request command.
     pub(crate) fn knows_requests(&self) -> bool {
         self.rows.knows_requests().is_ok_and(|known| known.value)
@@ -45,6 +51,15 @@ impl Releases {
 
     /// Whether a leader may propose a batch with graph commands.
     pub(crate) fn allow(&self, requests: &[AnyRequest]) -> bool {
+        let proposes_bucket = |request: &AnyRequest| {
+            matches!(
+                request.command,
+                AnyCommand::Graph(GraphCommand::Cold(ColdCommand { change: ColdChange::Propose(_), .. }))
+            )
+        };
+        if requests.iter().any(proposes_bucket) {
+            return self.without_buckets().is_none();
+        }
         let mut commands = requests.iter().filter_map(|request| match &request.command {
             AnyCommand::Graph(GraphCommand::Request(command)) => Some(command),
             _ => None,

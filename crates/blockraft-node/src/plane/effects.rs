@@ -10,6 +10,7 @@ use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{BlockStore, Multihash, ReadError, VouchedBlock, WriteError};
 use blockraft_catalog::CatalogReader;
 use blockraft_catalog::table::Table;
+use blockraft_cold::Gauge;
 use blockraft_exchange::effect::Space;
 use blockraft_exchange::input::{PushOutcome, ServeOutcome, StoreFailure};
 use blockraft_exchange::message::{BulkHeader, Message};
@@ -58,6 +59,7 @@ pub(crate) struct Plane {
     /// To whoever puts snapshots together. The data plane wants one thing at a time.
     pub(crate) imports: mpsc::UnboundedSender<Job>,
     pub(crate) put_timer: Arc<PutTimer>,
+    pub(crate) gauge: Arc<Gauge>,
     /// Told of damaged copies, and of a snapshot that was installed without some of its blocks.
     pub(crate) scrub: watch::Sender<ScrubState>,
     /// Fields are dropped in their order: nothing of the disks is held any more when this goes.
@@ -168,9 +170,9 @@ impl Plane {
     }
 
     async fn store(&self, block: VouchedBlock, space: Space) {
-        let name = *block.multihash();
+        let (name, length) = (*block.multihash(), block.bytes().len());
         let begun = Instant::now();
-        let result = write_one(self.blocks.as_ref(), block, space).await;
+        let result = write_one(self.blocks.as_ref(), block, space).await.inspect(|()| self.gauge.stored(length as u32));
         self.put_timer.block_write.end(begun);
         let result = result.map_err(|error| self.store_failure("put", name, error));
         self.tell(Input::Stored { name, result });
@@ -185,6 +187,7 @@ impl Plane {
         let together = write_together(self.blocks.as_ref(), &blocks).await.is_ok();
         self.put_timer.block_write.end(begun);
         if together {
+            blocks.iter().for_each(|block| self.gauge.stored(block.bytes().len() as u32));
             return self.tell(Inputs::each(blocks, |block| Input::Stored { name: *block.multihash(), result: Ok(()) }));
         }
         for block in blocks {

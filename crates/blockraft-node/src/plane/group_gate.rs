@@ -9,7 +9,7 @@ use std::sync::Arc;
 use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;
 use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent};
-use blockraft_exchange::{Effect, Input};
+use blockraft_exchange::{Effect, Exchange, Input};
 use blockraft_member::gate::NodeGate;
 use blockraft_types::{Entry, LogIndex};
 use bytes::Bytes;
@@ -20,7 +20,11 @@ use crate::plane::gauges::Gauges;
 use crate::plane::log_holds::LogHolds;
 
 /// Inputs for the data plane that take one place in the loop's queue.
-pub(crate) struct Inputs(Box<dyn Iterator<Item = Input<VouchedBlock>> + Send>);
+pub(crate) enum Inputs {
+    Each(Box<dyn Iterator<Item = Input<VouchedBlock>> + Send>),
+    /// A call without an [`Input`], which must not block.
+    Call(Box<dyn FnOnce(&mut Exchange<VouchedBlock>) + Send>),
+}
 
 impl Inputs {
     /// An input for each item, in order. The loop calls `input`, which must not block.
@@ -28,13 +32,13 @@ impl Inputs {
         items: impl IntoIterator<Item = T, IntoIter: Send + 'static>,
         input: impl FnMut(T) -> Input<VouchedBlock> + Send + 'static,
     ) -> Self {
-        Self(Box::new(items.into_iter().map(input)))
+        Self::Each(Box::new(items.into_iter().map(input)))
     }
 }
 
 impl From<Input<VouchedBlock>> for Inputs {
     fn from(input: Input<VouchedBlock>) -> Self {
-        Self(Box::new(core::iter::once(input)))
+        Self::Each(Box::new(core::iter::once(input)))
     }
 }
 
@@ -93,7 +97,14 @@ impl AppendGate for GroupGate {
         self.call(|gate| gate.admit_proposal(ticket, body))
     }
 
-    fn handle(&mut self, Inputs(inputs): Inputs) -> GateChanges {
+    fn handle(&mut self, inputs: Inputs) -> GateChanges {
+        let inputs = match inputs {
+            Inputs::Each(inputs) => inputs,
+            Inputs::Call(call) => {
+                self.call(|gate| gate.call(call));
+                Box::new(core::iter::empty())
+            }
+        };
         self.effects.send(|push| self.gate.handle_all(inputs, push))
     }
 

@@ -59,7 +59,7 @@ impl ReadBatch {
             return Ok(None);
         };
         loop {
-            if let Some(block) = self.reader.copy(multihash, deadline).await? {
+            if let Some(block) = self.reader.copy_or_cold(multihash, deadline).await? {
                 return Ok(Some(block));
             }
             // Look at the row again before calling it damage: a delete may have been applied in between.

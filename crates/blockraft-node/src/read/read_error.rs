@@ -27,6 +27,14 @@ pub enum ReadError {
         /// The block.
         multihash: Multihash,
     },
+    /// The block exists, but only in the cluster's bucket, which failed. Ask again, or ask another node.
+    #[error("block {multihash} exists, but can't be read from the bucket: {what}")]
+    Bucket {
+        /// The block.
+        multihash: Multihash,
+        /// The failure.
+        what: String,
+    },
     /// The node's storage failed.
     #[error("this node's storage failed: {what}")]
     Storage {

@@ -3,7 +3,6 @@
 //! The catalog is as up to date as the caller asked. A copy that is damaged or still on its way is repaired from a
 //! peer.
 
-use core::future::Future;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -27,16 +26,18 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::warn;
 
 use crate::answer::{Answer, Count, ListPage};
+use crate::cold::bucket::Bucket;
+use crate::cold::cache::Cache;
 use crate::driver::NodeDriver;
 use crate::gc::collection_policy::Collection;
-use crate::peers::requests::{ReadIndexFailure, Requests};
+use crate::peers::requests::ReadIndexFailure;
+use crate::plane::group_gate::Inputs;
+use crate::read::index_rounds::ReadIndexAsker;
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
 use crate::scrub::state::State as ScrubState;
 use crate::waiting::{Repair, Waiting};
-
-/// A caller waiting for the next read index.
-pub(crate) type ReadIndexAsker = oneshot::Sender<Result<LogIndex, ReadIndexFailure>>;
+use crate::write::verifier::Verifier;
 
 /// Blocks to be renewed, and the caller that waits. The answer is the entry of the renewal, or `None` after a failure.
 #[derive(Debug)]
@@ -53,6 +54,9 @@ pub(crate) struct Reader {
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) inline: Arc<InlinePending>,
+    pub(crate) bucket: Arc<Bucket>,
+    pub(crate) cache: Arc<Cache>,
+    pub(crate) verifier: Verifier,
     pub(crate) waiting: Arc<Waiting>,
     pub(crate) rounds: mpsc::Sender<ReadIndexAsker>,
     pub(crate) renewals: mpsc::Sender<Renewal>,
@@ -341,14 +345,17 @@ impl Reader {
         if inline.holds(&name) {
             return Copy::Pending;
         }
+        let whole = Copy::whole_at(rows.place(&name).ok().and_then(|place| place.value));
         // The caller has the bytes and may want to heal the block, so the copy is read.
         if timeout(COPY_READ_TIMEOUT, self.reads_copy(name)).await == Ok(true) {
-            return Copy::Whole;
+            return whole;
         }
         match timeout(COPY_READ_TIMEOUT, blocks.get(name)).await {
-            Ok(Ok(Lookup::Present(_))) => Copy::Whole,
+            Ok(Ok(Lookup::Present(_))) => whole,
             // Between the two looks the block may have gone from the log's memory into the store, or been deleted.
             Ok(Ok(Lookup::Absent | Lookup::Damaged)) if inline.holds(&name) => Copy::Pending,
+            // The copy was evicted.
+            Ok(Ok(Lookup::Absent)) if whole == Copy::Pending => Copy::Doubtful,
             Ok(Ok(Lookup::Absent | Lookup::Damaged)) => {
                 if let Ok(AsOf { value: Some(Row { length, .. }), .. }) = rows.visible(&name) {
                     // A stopped driver refuses the put as well.
@@ -373,7 +380,7 @@ impl Reader {
                     course.came_up(self.sight()).map_err(storage)?
                 }
                 Step::Copy => {
-                    let copy = self.copy(multihash, deadline).await?;
+                    let copy = self.copy_or_cold(multihash, deadline).await?;
                     if copy.is_none() && deadline <= Instant::now() {
                         return Err(ReadError::NoCopy { multihash });
                     }
@@ -524,9 +531,18 @@ impl Reader {
     }
 
     pub(crate) async fn repair(&self, multihash: Multihash, length: u32, deadline: Instant) -> Result<(), ReadError> {
+        self.await_repair(multihash, Input::Repair { name: multihash, length }.into(), deadline).await
+    }
+
+    /// Begins a repair with `question`, and waits for its end.
+    pub(super) async fn await_repair(
+        &self,
+        multihash: Multihash,
+        question: Inputs,
+        deadline: Instant,
+    ) -> Result<(), ReadError> {
         let mut place = self.waiting.repairs.wait(multihash);
-        let question = Input::Repair { name: multihash, length };
-        self.driver.gate(question.into()).map_err(|_| ReadError::Stopping)?;
+        self.driver.gate(question).map_err(|_| ReadError::Stopping)?;
         match timeout_at(deadline, place.answer()).await {
             Ok(Some(Repair::Done)) => Ok(()),
             Ok(Some(Repair::Failed)) | Err(_) => Err(ReadError::NoCopy { multihash }),
@@ -549,28 +565,6 @@ impl Reader {
     }
 }
 
-/// Serves requests for a read index: all waiting callers share the next round, which begins after the last of them
-/// asked.
-pub(crate) async fn confirm_rounds(mut askers: mpsc::Receiver<ReadIndexAsker>, requests: Requests) {
-    let mut round = Vec::new();
-    while askers.recv_many(&mut round, ROUND_ASKERS_MAX).await != 0 {
-        let confirmed = requests.read_index();
-        let gathered = core::mem::take(&mut round);
-        answer_round(gathered, confirmed).await;
-    }
-}
-
-async fn answer_round(
-    askers: Vec<ReadIndexAsker>,
-    confirmed: impl Future<Output = Result<LogIndex, ReadIndexFailure>>,
-) {
-    let confirmed = confirmed.await;
-    for asker in askers {
-        // The client may have gone away.
-        let _ = asker.send(confirmed);
-    }
-}
-
 fn storage(error: RowError) -> ReadError {
     ReadError::Storage { what: error.to_string() }
 }
@@ -583,9 +577,6 @@ pub(crate) const CHECKS_MAX: usize = 4;
 
 /// Rows read on the caller's thread: fewer than a switch to another thread is worth.
 const LOOKED_UP_HERE_MAX: usize = 64;
-
-/// Callers that share a round, at most.
-const ROUND_ASKERS_MAX: usize = 1_024;
 
 /// Pause before the leader is asked again, unless role, term or leader changes.
 const READ_INDEX_PAUSE: Duration = Duration::from_millis(50);

@@ -100,7 +100,7 @@ async fn repair_queued(copies: &Copies) {
 /// Asks for the unrepairable blocks again: a peer may have come back.
 async fn retry(copies: &Copies) -> Result<(), ReadError> {
     let names = unrepairable(copies).await;
-    if !copies.has_peers() {
+    if !copies.has_sources() {
         return Ok(());
     }
     let mut repairs = stream::iter(names).map(|name| copies.repair(name)).buffer_unordered(RETRIES_MAX);

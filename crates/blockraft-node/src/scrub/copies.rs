@@ -74,7 +74,7 @@ impl Copies {
         Ok(bad)
     }
 
-    /// Asks the peers for a copy that was found bad, and notes the result.
+    /// Asks the bucket and the peers for a copy that was found bad, and notes the result.
     pub(crate) async fn repair(&self, name: Multihash) -> Result<Verdict, ReadError> {
         let verdict = self.fetch(name).await;
         if !matches!(verdict, Err(ReadError::Stopping)) {
@@ -86,6 +86,9 @@ impl Copies {
     async fn fetch(&self, name: Multihash) -> Result<Verdict, ReadError> {
         let _place = self.repairs.acquire().await.map_err(|_| ReadError::Stopping)?;
         let verdict = self.judge(name).await?;
+        if verdict == Verdict::Bad && self.reader.repair_from_bucket(name, Instant::now() + REPAIR_TIMEOUT).await {
+            return self.judge(name).await;
+        }
         if verdict != Verdict::Bad || !self.has_peers() {
             return Ok(verdict);
         }
@@ -97,7 +100,12 @@ impl Copies {
         }
     }
 
-    pub(crate) fn has_peers(&self) -> bool {
+    /// Whether a later repair may succeed.
+    pub(crate) fn has_sources(&self) -> bool {
+        self.has_peers() || self.reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use()))
+    }
+
+    fn has_peers(&self) -> bool {
         1 < self.reader.driver.memberships().borrow().membership.members().count()
     }
 
@@ -147,15 +155,20 @@ impl Copies {
         self.read(names, depth).await?.map_err(|error| storage(&error))
     }
 
-    /// The store's answer, if there is one in time. A store on a disk reads and hashes on its own threads.
+    /// The store's answer, if there is one in time. A store on a disk reads and hashes on its own threads. A block in a
+    /// sound pack needs no copy.
     async fn read(&self, names: Vec<Multihash>, depth: Depth) -> Result<Result<Vec<bool>, StoreError>, ReadError> {
         let blocks = &self.reader.blocks;
         let read = async move {
-            let is_whole = |copy: &Lookup| matches!(copy, Lookup::Present(_));
-            match depth {
-                Depth::Presence => blocks.has_many(&names).await,
-                Depth::Hash => blocks.get_many(&names).await.map(|copies| copies.iter().map(is_whole).collect()),
-            }
+            // `None` for an absent copy.
+            let is_whole = |copy: &Lookup| (*copy != Lookup::Absent).then_some(*copy != Lookup::Damaged);
+            let copies: Vec<_> = match depth {
+                Depth::Presence => blocks.has_many(&names).await?.into_iter().map(|has| has.then_some(true)).collect(),
+                Depth::Hash => blocks.get_many(&names).await?.iter().map(is_whole).collect(),
+            };
+            let absent = names.into_iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(name, _)| name);
+            let mut cold = self.reader.are_cold(absent.collect()).await.into_iter();
+            Ok(copies.into_iter().map(|copy| copy.or_else(|| cold.next()).unwrap_or(false)).collect())
         };
         match timeout_at(self.reader.deadline(), read).await {
             Ok(Err(StoreError::Closed)) => Err(ReadError::Stopping),

@@ -204,7 +204,7 @@ impl Writer {
         Ok(self.run_without_room(None, command.into()).await?.settled.into())
     }
 
-    async fn run_without_room(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
+    pub(crate) async fn run_without_room(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
         let (mut course, _admit) = WriteCourse::command(turn, command, &self.limits);
         let step = course.admitted(self.now());
         self.follow((course, step), None).await
@@ -303,7 +303,9 @@ impl Writer {
             Ok(Some(position)) => (Confirmed::Present(position), self.view()),
             Err(ReadError::NotConfirmed { .. }) => (Confirmed::Nothing, self.view()),
             Err(ReadError::Stopping) => (Confirmed::Nothing, self.stopping()),
-            Ok(None) | Err(ReadError::NoCopy { .. } | ReadError::Storage { .. }) => (Confirmed::Absent, self.view()),
+            Ok(None) | Err(ReadError::NoCopy { .. } | ReadError::Bucket { .. } | ReadError::Storage { .. }) => {
+                (Confirmed::Absent, self.view())
+            }
         }
     }
 
@@ -312,6 +314,11 @@ impl Writer {
         let length = put.map(|put| put.block.bytes().len() as u32); // a block is at most 64 MiB
         if let Some(length) = length {
             self.limits.blocks.check(length.into())?;
+        }
+        if let Some(Put { reader, .. }) = put
+            && reader.bucket.is_tight()
+        {
+            Box::pin(reader.bucket.wait_for_room(self.limits.request_timeout / 2)).await;
         }
         let _place = self.puts.acquire().await.map_err(|_| WriteError::Stopping)?;
         let _bytes = match length {

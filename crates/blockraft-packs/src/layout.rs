@@ -2,32 +2,51 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use bytes::Bytes;
 use futures::{TryStreamExt, future};
 
-/// The random name of a pack and its index.
+/// Why an object can't be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unreadable {
+    /// The bytes are wrong.
+    #[error("the object is damaged")]
+    Damaged,
+    /// A newer release wrote the object.
+    #[error("the object has the format of a newer release")]
+    Newer,
+}
+
+/// The name of a pack and its index, which is never used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PackId(pub(crate) u128);
+pub struct PackId(pub u128);
 
 impl PackId {
-    pub(crate) fn parse(name: &str) -> Option<Self> {
+    /// Reads the name of an index, or of a pack without `.car`.
+    #[must_use]
+    pub fn parse(name: &str) -> Option<Self> {
         u128::from_str_radix(name, 16).ok().filter(|id| format!("{id:032x}") == name).map(Self)
     }
 
-    pub(crate) fn pack_key(self) -> String {
+    /// The key of the pack.
+    #[must_use]
+    pub fn pack_key(self) -> String {
         format!("{PACKS}/{:032x}.car", self.0)
     }
 
-    pub(crate) fn index_key(self) -> String {
+    /// The key of the index.
+    #[must_use]
+    pub fn index_key(self) -> String {
         format!("{INDEXES}/{:032x}", self.0)
     }
 }
 
 /// The lengths of the objects in `folder`, by their parsed names. Objects with foreign names are left out.
-pub(crate) async fn list<N: Ord>(
+///
+/// # Errors
+/// The listing failed.
+pub async fn list<N: Ord>(
     store: &dyn ObjectStore,
     folder: &str,
     parse: impl Fn(&str) -> Option<N>,
@@ -37,7 +56,10 @@ pub(crate) async fn list<N: Ord>(
 }
 
 /// The bytes of `range`; `None` if the object is missing or too short, or if no sound object is so long.
-pub(crate) async fn read(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Result<Option<Bytes>, ObjectError> {
+///
+/// # Errors
+/// The request failed.
+pub async fn read(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Result<Option<Bytes>, ObjectError> {
     if range.is_empty() {
         return Ok(Some(Bytes::new()));
     }
@@ -50,16 +72,20 @@ pub(crate) async fn read(store: &dyn ObjectStore, key: &str, range: Range<u64>) 
     }
 }
 
-/// Seconds since 1970.
-pub(crate) fn now() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
-}
+/// The folder of the packs.
+pub const PACKS: &str = "packs";
 
-pub(crate) const PACKS: &str = "packs";
-pub(crate) const INDEXES: &str = "indexes";
-pub(crate) const CATALOGS: &str = "catalogs";
-pub(crate) const MANIFESTS: &str = "manifests";
-pub(crate) const LOCKS: &str = "locks";
+/// The folder of the indexes.
+pub const INDEXES: &str = "indexes";
+
+/// The folder of the chunks of catalogs.
+pub const CATALOGS: &str = "catalogs";
+
+/// The folder of the manifests.
+pub const MANIFESTS: &str = "manifests";
+
+/// The key of the object that marks a repository as the bucket of a cluster. Only that cluster may change the repository.
+pub const CLUSTER_MARKER: &str = "cluster";
 
 /// More than a pack with the longest block.
 const OBJECT_BYTES_MAX: u64 = 65 << 20;

@@ -1,5 +1,7 @@
 //! A pack: a CARv1 file of blocks under raw CIDs, whose root is the first block.
 
+use std::fmt;
+
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
 use blockraft_graph::car::CarEncoder;
 use bytes::Bytes;
@@ -8,27 +10,33 @@ use unsigned_varint::decode;
 use crate::index::Index;
 
 /// A pack that takes more blocks.
-pub(crate) struct OpenPack {
+pub struct OpenPack {
+    bytes_max: usize,
     encoder: CarEncoder,
     bytes: Vec<u8>,
     blocks: Vec<(Multihash, u32, u32)>,
 }
 
 impl OpenPack {
-    pub(crate) fn new(first: Block) -> Self {
+    /// A pack with room for `bytes_max`. A longer block has a pack of its own.
+    #[must_use]
+    pub fn new(first: Block, bytes_max: usize) -> Self {
         let (encoder, header) = CarEncoder::begin(&[first.cid(Codec::RAW)]);
-        let mut bytes = Vec::with_capacity(BYTES_MAX.max(header.len() + HEAD_BYTES_MAX + first.bytes().len()));
+        let mut bytes = Vec::with_capacity(bytes_max.max(header.len() + HEAD_BYTES_MAX + first.bytes().len()));
         bytes.extend_from_slice(&header);
-        let mut pack = Self { encoder, bytes, blocks: Vec::new() };
+        let mut pack = Self { bytes_max, encoder, bytes, blocks: Vec::new() };
         pack.push(first);
         pack
     }
 
-    pub(crate) fn has_room_for(&self, block: &Block) -> bool {
-        self.blocks.len() < BLOCKS_MAX && self.bytes.len() + HEAD_BYTES_MAX + block.bytes().len() <= BYTES_MAX
+    /// Whether the block fits.
+    #[must_use]
+    pub fn has_room_for(&self, block: &Block) -> bool {
+        self.blocks.len() < BLOCKS_MAX && self.bytes.len() + HEAD_BYTES_MAX + block.bytes().len() <= self.bytes_max
     }
 
-    pub(crate) fn push(&mut self, block: Block) {
+    /// Adds a block.
+    pub fn push(&mut self, block: Block) {
         let name = *block.multihash();
         let [head, body] = self.encoder.section(&block.cid(Codec::RAW), block.into_bytes());
         self.bytes.extend_from_slice(&head);
@@ -36,14 +44,22 @@ impl OpenPack {
         self.bytes.extend_from_slice(&body);
     }
 
-    pub(crate) fn close(self) -> (Bytes, Index) {
+    /// The bytes of the pack, and its index.
+    #[must_use]
+    pub fn close(self) -> (Bytes, Index) {
         let index = Index { pack_bytes: self.bytes.len() as u64, blocks: self.blocks };
         (self.bytes.into(), index)
     }
 }
 
+impl fmt::Debug for OpenPack {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OpenPack").field("blocks", &self.blocks.len()).finish_non_exhaustive()
+    }
+}
+
 /// Builds the index of a pack from its bytes. Unlike a CAR decoder, the scan goes on behind a damaged block.
-pub(crate) fn scan(pack: &[u8]) -> Index {
+pub fn scan(pack: &[u8]) -> Index {
     let (mut blocks, mut rest) = (Vec::new(), pack);
     while let Some((section, behind)) = decode::usize(rest).ok().and_then(|(length, at)| at.split_at_checked(length)) {
         rest = behind;
@@ -63,10 +79,8 @@ fn block_in(section: &[u8]) -> Option<(Multihash, &[u8])> {
     name.names(body).then_some((name, body))
 }
 
-/// A longer block has a pack of its own. Tests fill many packs with few blocks.
-const BYTES_MAX: usize = if cfg!(test) { 2 << 10 } else { 32 << 20 };
-
-const BLOCKS_MAX: usize = 32_768;
+/// The most blocks in a pack.
+pub const BLOCKS_MAX: usize = 32_768;
 
 /// The length of a section, and the longest CID.
-const HEAD_BYTES_MAX: usize = 80;
+pub const HEAD_BYTES_MAX: usize = 80;

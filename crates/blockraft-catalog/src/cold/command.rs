@@ -1,0 +1,110 @@
+//! The commands for a bucket.
+
+use blockraft_blocks::Multihash;
+use serde::{Deserialize, Serialize};
+
+use crate::cold::pack::{Amount, Epoch};
+use crate::cold::stamp::Stamp;
+use crate::cold::tier::{Backfill, Report};
+use crate::label::Label;
+use crate::names::{NAMES_MAX, Names, TooManyNames};
+
+/// A command for a bucket, in version 6 of batches. A repetition does no harm.
+///
+/// The outcome is [`ColdDone`](crate::GraphOutcome::ColdDone) or [`ColdRefused`](crate::GraphOutcome::ColdRefused).
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ColdCommand {
+    /// The [attachment](crate::cold::Tier::id). Commands for another attachment are refused.
+    pub tier: u64,
+    /// The change.
+    pub change: ColdChange,
+}
+
+/// A change of a bucket's records. The order of the variants belongs to the format: new variants come last.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ColdChange {
+    /// Ask the members to try a bucket, unless one is in use.
+    Propose(Label),
+    /// Record a member's answer to the command `.0`.
+    Report(Stamp, Report),
+    /// Use the bucket that the command `.0` proposed, or began to detach.
+    Attach(Stamp),
+    /// Ask the members to fetch all blocks back.
+    BeginDetach,
+    /// Forget the bucket that the command `.0` proposed, or began to detach.
+    Detach(Stamp),
+    /// Queue blocks from before the attachment.
+    Enqueue(Names, Backfill),
+    /// Open a pack, before its upload. The stamp of this command is the pack's id.
+    Reserve {
+        /// The uploader's random number.
+        nonce: u32,
+        /// The length of the object.
+        length: u32,
+        /// The blocks in the object.
+        written: Amount,
+        /// The state in which the blocks were visible. Refused if a purge was asked for since.
+        seen: Stamp,
+        /// Seconds since 1970.
+        time: u64,
+    },
+    /// Give visible blocks their places in an open pack that was read back.
+    Locate(Stamp, Offsets),
+    /// Close a pack.
+    Seal(Stamp),
+    /// Record that a pack is missing or wrong.
+    MarkDamaged(Stamp),
+    /// Record that a pack was read whole at the time `.1`.
+    MarkChecked(Stamp, u64),
+    /// Allow the removal of a sealed pack that neither a block nor a checkpoint needs, from the time `.1` on.
+    Condemn(Stamp, u64),
+    /// Drop the record of a condemned pack.
+    Forget(Stamp),
+    /// Ask for a checkpoint of the present state or a later one.
+    WantCheckpoint,
+    /// Hold all packs for a checkpoint at this time. The stamp of this command names the checkpoint.
+    BeginCheckpoint(u64),
+    /// Record that the checkpoint `.0` is stored except for its manifest, and needs no pack after `.1`.
+    CompleteCheckpoint(Stamp, Stamp),
+    /// Record that the manifest of a checkpoint is stored.
+    PublishCheckpoint(Stamp),
+    /// Allow the removal of a checkpoint that is open, or older than a published one.
+    DropCheckpoint(Stamp),
+    /// End the hold of a dropped checkpoint.
+    ForgetCheckpoint(Stamp),
+    /// Ask for the removal of all bytes of deleted blocks. Refused while former epochs aren't adopted.
+    WantPurge,
+    /// Record that the purge that the command `.0` asked for is done.
+    EndPurge(Stamp),
+    /// Record that all missing packs are marked, as of this epoch.
+    Surveyed(Epoch),
+    /// Take over the objects of former epochs.
+    Adopt,
+}
+
+/// At most [`NAMES_MAX`] blocks with the offsets of their bytes.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(into = "Vec<(Multihash, u32)>", try_from = "Vec<(Multihash, u32)>")]
+pub struct Offsets(pub(crate) Vec<(Multihash, u32)>);
+
+impl Offsets {
+    /// The blocks, in lists of at most [`NAMES_MAX`].
+    pub fn lists(blocks: &[(Multihash, u32)]) -> impl Iterator<Item = Self> {
+        blocks.chunks(NAMES_MAX).map(|blocks| Self(blocks.to_vec()))
+    }
+}
+
+impl TryFrom<Vec<(Multihash, u32)>> for Offsets {
+    type Error = TooManyNames;
+
+    fn try_from(blocks: Vec<(Multihash, u32)>) -> Result<Self, TooManyNames> {
+        if NAMES_MAX < blocks.len() { Err(TooManyNames) } else { Ok(Self(blocks)) }
+    }
+}
+
+impl From<Offsets> for Vec<(Multihash, u32)> {
+    fn from(offsets: Offsets) -> Self {
+        offsets.0
+    }
+}

@@ -1,0 +1,130 @@
+//! Reading the records of a bucket. Every call fails only as [`CatalogReader::visible`] does.
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_table::table::{Table, View};
+use blockraft_types::LogIndex;
+use serde::de::DeserializeOwned;
+
+use crate::cold::pack::Pack;
+use crate::cold::place::{Place, Placed};
+use crate::cold::stamp::Stamp;
+use crate::cold::tier::{Phase, Tier};
+use crate::keys::{Keys, Kind};
+use crate::moment::{RowError, cold_record_in, row_in, scan};
+use crate::overlay::{after_prefix, behind};
+use crate::reader::{AsOf, CatalogReader};
+use crate::record::decode;
+use crate::snapshot::Export;
+
+/// A block in a pack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Located {
+    /// The pack.
+    pub pack: Pack,
+    /// The offset of the block's bytes.
+    pub offset: u32,
+    /// The length of the block.
+    pub length: u32,
+}
+
+impl<T: Table> CatalogReader<T> {
+    /// The record of the bucket, if the log ever named one.
+    pub fn tier(&self) -> Result<AsOf<Option<Tier>>, RowError> {
+        self.record(|keys| keys.first(Kind::Tier))
+    }
+
+    /// The record of a pack.
+    pub fn pack(&self, id: Stamp) -> Result<AsOf<Option<Pack>>, RowError> {
+        self.record(|keys| keys.pack(id))
+    }
+
+    /// The place of a block.
+    pub fn place(&self, name: &Multihash) -> Result<AsOf<Option<Place>>, RowError> {
+        self.record(|keys| keys.place(name))
+    }
+
+    /// The pack and the range of a block, if it is in a pack.
+    pub fn located(&self, name: &Multihash) -> Result<Option<Located>, RowError> {
+        let view = self.view();
+        let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
+        let Some(Place::Packed { pack, offset, .. }) = cold_record_in(view, &keys.place(name))? else {
+            return Ok(None);
+        };
+        let found = cold_record_in(view, &keys.pack(pack))?.zip(row_in(view, keys, name)?);
+        Ok(found.map(|(pack, row)| Located { pack, offset, length: row.length }))
+    }
+
+    /// The next packs after `after`, oldest first. `limit` is at most [`LIST_LIMIT_MAX`].
+    pub fn packs(&self, after: Stamp, limit: usize) -> Result<Vec<Pack>, RowError> {
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let pairs = scan(view.as_ref(), &behind(keys.pack(after)), &keys.end(Kind::Packs), limit.min(LIST_LIMIT_MAX))?;
+        pairs.iter().map(|(_, pack)| decode(pack).map_err(|source| RowError::Bucket { source })).collect()
+    }
+
+    /// The next blocks of a pack, or of the queue for `None`: at most [`LIST_LIMIT_MAX`], and none at the end.
+    pub fn contents(&self, pack: Option<Stamp>, after: Option<&Placed>) -> Result<AsOf<Vec<Placed>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: contents_in(view.as_ref(), keys, pack, after)? })
+    }
+
+    /// For each block that may be evicted, the entry that must leave the log first.
+    ///
+    /// Such a block is in a pack without known damage, and a snapshot in the other slot doesn't need its bytes.
+    pub fn evictable(&self, names: &[Multihash]) -> Result<Vec<Option<LogIndex>>, RowError> {
+        let view = self.view();
+        let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
+        let tier: Option<Tier> = cold_record_in(view, &keys.first(Kind::Tier))?;
+        let Some(tier) = tier.filter(|tier| tier.phase == Phase::Attached && !tier.is_in_doubt) else {
+            return Ok(vec![None; names.len()]);
+        };
+        let needed = |name| {
+            let Some(Place::Packed { pack, needed, .. }) = cold_record_in(view, &keys.place(name))? else {
+                return Ok(None);
+            };
+            let is_damaged = 0 < tier.damaged_packs
+                && cold_record_in(view, &keys.pack(pack))?.is_none_or(|pack: Pack| pack.is_damaged);
+            Ok((!is_damaged && !snapshot_needs(view, keys.in_other_slot(), name)?).then_some(needed))
+        };
+        names.iter().map(needed).collect()
+    }
+
+    fn record<R: DeserializeOwned>(&self, key: impl FnOnce(Keys) -> Vec<u8>) -> Result<AsOf<Option<R>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: cold_record_in(view.as_ref(), &key(keys))? })
+    }
+}
+
+impl Export<'_> {
+    /// The next blocks that wait for a pack: at most [`LIST_LIMIT_MAX`], and none at the end.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read.
+    pub fn queued(&self, after: Option<&Placed>) -> Result<Vec<Placed>, RowError> {
+        contents_in(self.view.as_ref(), self.keys, None, after)
+    }
+}
+
+/// Whether the slot has a row of the block, and a member that installs the slot must have the bytes.
+fn snapshot_needs(view: &dyn View, keys: Keys, name: &Multihash) -> Result<bool, RowError> {
+    if row_in(view, keys, name)?.is_none() {
+        return Ok(false);
+    }
+    Ok(!matches!(cold_record_in(view, &keys.place(name))?, Some(Place::Packed { .. })))
+}
+
+fn contents_in(
+    view: &dyn View,
+    keys: Keys,
+    pack: Option<Stamp>,
+    after: Option<&Placed>,
+) -> Result<Vec<Placed>, RowError> {
+    let all = keys.contents_of(pack);
+    let first = after.map_or_else(|| all.clone(), |after| behind(after.key(keys)));
+    let pairs = scan(view, &first, &after_prefix(all), LIST_LIMIT_MAX)?;
+    pairs.iter().map(|pair| Placed::decode(keys, pair).map_err(|source| RowError::Bucket { source })).collect()
+}

@@ -1,0 +1,220 @@
+//! The rules of the commands for a bucket. Each rule is decided from the replicated state alone.
+
+use blockraft_types::ChainDigest;
+
+use crate::cold::command::{ColdChange, ColdCommand, Offsets};
+use crate::cold::pack::{Amount, Epoch, Pack, PackState};
+use crate::cold::place::Place;
+use crate::cold::run::ColdRun;
+use crate::cold::stamp::Stamp;
+use crate::cold::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, EPOCHS_MAX, Phase, REPORTS_MAX, Tier};
+use crate::dag::DagRun;
+use crate::graph_outcome::GraphOutcome;
+use crate::moment::RowError;
+use crate::names::Names;
+
+impl ColdRun {
+    pub(crate) fn obey(&mut self, dag: &DagRun<'_>, command: ColdCommand) -> Result<GraphOutcome, RowError> {
+        let stamp = self.now;
+        Ok(if self.carry_out(dag, command)? { GraphOutcome::ColdDone { stamp } } else { GraphOutcome::ColdRefused })
+    }
+
+    /// Begins an epoch at the entry of a forced recovery, whose digest is `chain`.
+    pub(crate) fn begin_epoch(&mut self, chain: ChainDigest) {
+        let Some(tier) = self.tier.as_mut().filter(|tier| tier.is_in_use()) else { return };
+        let [a, b, c, d, ..] = *chain.as_bytes();
+        tier.former.append(&mut tier.adopted);
+        tier.former.push(core::mem::replace(&mut tier.epoch, Epoch(u32::from_le_bytes([a, b, c, d]))));
+        tier.former.drain(..tier.former.len().saturating_sub(EPOCHS_MAX));
+        (tier.is_in_doubt, tier.purge_wanted, tier.checkpoint_wanted) = (true, tier.purged, self.now);
+    }
+
+    /// Whether the command was carried out.
+    fn carry_out(&mut self, dag: &DagRun<'_>, ColdCommand { tier: id, change }: ColdCommand) -> Result<bool, RowError> {
+        let now = self.now;
+        if let ColdChange::Propose(address) = change {
+            let is_free = self.tier.as_ref().is_none_or(|tier| !tier.is_in_use());
+            if is_free {
+                self.tier = Some(Tier { id, address, since: now, ..Tier::default() });
+            }
+            return Ok(is_free);
+        }
+        let Some(tier) = self.tier.as_mut().filter(|tier| tier.id == id) else { return Ok(false) };
+        match (change, tier.phase) {
+            (ColdChange::Report(since, report), _) if since == tier.since => {
+                tier.reports.retain(|other| other.node != report.node);
+                tier.reports.push(report);
+                tier.reports.drain(..tier.reports.len().saturating_sub(REPORTS_MAX));
+            }
+            (ColdChange::Attach(since), Phase::Probing | Phase::Attached) if since == tier.since => {
+                tier.phase = Phase::Attached;
+            }
+            (ColdChange::Attach(since), Phase::Detaching) if since == tier.since => tier.ask_anew(Phase::Attached, now),
+            (ColdChange::BeginDetach, Phase::Attached) => tier.ask_anew(Phase::Detaching, now),
+            (ColdChange::BeginDetach, Phase::Detaching) => {}
+            (ColdChange::Detach(since), Phase::Probing | Phase::Detaching | Phase::Detached) if since == tier.since => {
+                let address = core::mem::take(&mut tier.address);
+                self.wipe(Tier { id, address, since, phase: Phase::Detached, ..Tier::default() });
+            }
+            (ColdChange::MarkDamaged(pack), Phase::Attached | Phase::Detaching) => {
+                return self.change_pack(dag, pack, |pack, _| Some(Pack { is_damaged: true, ..pack }));
+            }
+            (change, Phase::Attached) => return self.carry_out_attached(dag, change),
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn carry_out_attached(&mut self, dag: &DagRun<'_>, change: ColdChange) -> Result<bool, RowError> {
+        let now = self.now;
+        let Some(tier) = &mut self.tier else { return Ok(false) };
+        match change {
+            ColdChange::Enqueue(names, through) => {
+                tier.backfill = tier.backfill.max(through);
+                self.backfill(dag, &names)?;
+            }
+            ColdChange::Reserve { nonce, length, written, seen, time } if tier.purge_wanted <= seen => {
+                let pack = Pack {
+                    id: now,
+                    epoch: tier.epoch,
+                    nonce,
+                    length,
+                    written,
+                    live: Amount::default(),
+                    state: PackState::Open,
+                    changed: now,
+                    dead_since: None,
+                    is_damaged: false,
+                    checked: time,
+                };
+                self.replace_pack(None, Some(pack));
+            }
+            ColdChange::Locate(pack, offsets) => return self.locate(dag, pack, offsets),
+            ColdChange::Seal(pack) => return self.change_pack(dag, pack, |pack, _| Some(pack.sealed(now))),
+            ColdChange::MarkChecked(pack, checked) => {
+                return self.change_pack(dag, pack, |pack, _| Some(Pack { checked, ..pack }));
+            }
+            ColdChange::Condemn(pack, time) => {
+                return self.change_pack(dag, pack, |pack, tier| {
+                    let is_unused = pack.state == PackState::Sealed && pack.live.blocks == 0;
+                    (is_unused && !tier.holds(&pack)).then_some(Pack { state: PackState::Condemned { time }, ..pack })
+                });
+            }
+            ColdChange::Forget(pack) => match self.pack(dag.view(), pack)? {
+                Some(Pack { state: PackState::Open | PackState::Sealed, .. }) => return Ok(false),
+                condemned => self.replace_pack(condemned, None),
+            },
+            ColdChange::WantPurge if tier.former.is_empty() => tier.purge_wanted = now,
+            ColdChange::EndPurge(wanted) if wanted == tier.purge_wanted => tier.purged = wanted,
+            ColdChange::Surveyed(epoch) if epoch == tier.epoch => tier.is_in_doubt = false,
+            ColdChange::Adopt => tier.adopted.append(&mut tier.former),
+            change => return Ok(tier.change_checkpoints(&change, now)),
+        }
+        Ok(true)
+    }
+
+    fn backfill(&mut self, dag: &DagRun<'_>, names: &Names) -> Result<(), RowError> {
+        for name in names.as_slice() {
+            if let Some(row) = dag.row(name)?
+                && self.place(dag.view(), name)?.is_none()
+            {
+                self.enqueue(*name, row.length, Stamp::of(row.created.index, 0));
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves the blocks that are still visible into an open pack.
+    fn locate(&mut self, dag: &DagRun<'_>, id: Stamp, Offsets(blocks): Offsets) -> Result<bool, RowError> {
+        let view = dag.view();
+        let Some(before) = self.pack(view, id)?.filter(|pack| pack.state == PackState::Open) else { return Ok(false) };
+        let mut after = before;
+        for (name, offset) in blocks {
+            let Some(row) = dag.row(&name)? else { continue };
+            let needed = match self.place(view, &name)? {
+                Some(Place::Packed { pack, .. }) if pack == id => continue,
+                Some(Place::Packed { needed, .. }) => {
+                    // Only a newer checkpoint lets the old pack go.
+                    self.outdate_checkpoints();
+                    needed
+                }
+                Some(Place::Queued { .. }) | None => self.now.index(),
+            };
+            self.unplace(view, name, row.length)?;
+            self.set_place(name, row.length, Place::Packed { pack: id, offset, needed });
+            self.count(|tier| tier.packed.add(row.length));
+            after.live.add(row.length);
+        }
+        self.replace_pack(Some(before), Some(after));
+        Ok(true)
+    }
+
+    /// Whether the pack exists, and `change` has a new record for it.
+    fn change_pack(
+        &mut self,
+        dag: &DagRun<'_>,
+        id: Stamp,
+        change: impl FnOnce(Pack, &Tier) -> Option<Pack>,
+    ) -> Result<bool, RowError> {
+        let before = self.pack(dag.view(), id)?;
+        let Some(after) = before.zip(self.tier.as_ref()).and_then(|(pack, tier)| change(pack, tier)) else {
+            return Ok(false);
+        };
+        self.replace_pack(before, Some(after));
+        Ok(true)
+    }
+}
+
+impl Pack {
+    fn sealed(self, now: Stamp) -> Self {
+        if self.state != PackState::Open {
+            return self;
+        }
+        // A block without a place here may have been deleted before the reservation.
+        let dead_since = (self.live != self.written).then_some(self.id);
+        Self { state: PackState::Sealed, changed: now, dead_since, ..self }
+    }
+}
+
+impl Tier {
+    fn ask_anew(&mut self, phase: Phase, now: Stamp) {
+        (self.phase, self.since, self.reports) = (phase, now, Vec::new());
+    }
+
+    /// Whether `change` concerns checkpoints, and was carried out.
+    fn change_checkpoints(&mut self, change: &ColdChange, now: Stamp) -> bool {
+        use CheckpointState::{Complete, Dropped, Open, Published};
+        match *change {
+            ColdChange::WantCheckpoint => self.checkpoint_wanted = now,
+            ColdChange::BeginCheckpoint(time) if self.checkpoints.len() < CHECKPOINTS_MAX => {
+                self.checkpoint_time = time.max(self.checkpoint_time.saturating_add(1));
+                let (time, epoch) = (self.checkpoint_time, self.epoch);
+                self.checkpoints.push(Checkpoint { begun: now, through: Stamp(u64::MAX), time, epoch, state: Open });
+            }
+            ColdChange::CompleteCheckpoint(begun, through) => {
+                let Some(checkpoint) = self.checkpoint(begun, &[Open, Complete]) else { return false };
+                (checkpoint.state, checkpoint.through) = (Complete, through);
+            }
+            ColdChange::PublishCheckpoint(begun) => {
+                let Some(checkpoint) = self.checkpoint(begun, &[Complete, Published]) else { return false };
+                checkpoint.state = Published;
+            }
+            ColdChange::DropCheckpoint(begun) => {
+                // The manifest of a complete checkpoint may arrive at any time, and must not be the newest then.
+                let has_successor = self.published().any(|other| begun < other.begun);
+                let states: &[_] = if has_successor { &[Open, Complete, Published, Dropped] } else { &[Open, Dropped] };
+                let Some(checkpoint) = self.checkpoint(begun, states) else { return false };
+                checkpoint.state = Dropped;
+            }
+            ColdChange::ForgetCheckpoint(begun) => {
+                self.checkpoints.retain(|checkpoint| checkpoint.begun != begun || checkpoint.state != Dropped);
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    fn checkpoint(&mut self, begun: Stamp, states: &[CheckpointState]) -> Option<&mut Checkpoint> {
+        self.checkpoints.iter_mut().find(|checkpoint| checkpoint.begun == begun && states.contains(&checkpoint.state))
+    }
+}

@@ -1,0 +1,34 @@
+//! The place of a command in the log, as one number.
+
+use blockraft_types::LogIndex;
+use serde::{Deserialize, Serialize};
+
+/// The place of a command in the log. Later commands have greater stamps. Packs and checkpoints are named by stamps.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Stamp(pub u64);
+
+impl Stamp {
+    /// Before all commands.
+    pub const ZERO: Self = Self(0);
+
+    /// The stamp of command `number`, counted from 0, in the entry at `index`.
+    #[must_use]
+    pub const fn of(index: LogIndex, number: u32) -> Self {
+        Self(index.0 << NUMBER_BITS | number as u64)
+    }
+
+    /// The greatest stamp of the entry at `index`.
+    #[must_use]
+    pub const fn end_of(index: LogIndex) -> Self {
+        Self::of(index, (1 << NUMBER_BITS) - 1)
+    }
+
+    /// The entry of the command.
+    #[must_use]
+    pub const fn index(self) -> LogIndex {
+        LogIndex(self.0 >> NUMBER_BITS)
+    }
+}
+
+/// Enough for the 4,096 commands of a batch.
+const NUMBER_BITS: u32 = 12;

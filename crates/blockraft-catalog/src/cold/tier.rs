@@ -1,0 +1,175 @@
+//! The record of a cluster's bucket.
+
+use blockraft_blocks::Multihash;
+use blockraft_types::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::cold::pack::{Amount, Epoch, Pack};
+use crate::cold::stamp::Stamp;
+use crate::label::Label;
+
+/// The bucket of a cluster, with its totals and checkpoints.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Tier {
+    /// The random number of this attachment, which is part of the name of its folder.
+    pub id: u64,
+    /// The bucket and the prefix, as the operator wrote them.
+    pub address: Label,
+    /// Whether the bucket is in use.
+    pub phase: Phase,
+    /// The command that the reports answer.
+    pub since: Stamp,
+    /// The members' answers, oldest first.
+    pub reports: Vec<Report>,
+    /// How far the blocks from before the attachment are queued.
+    pub backfill: Backfill,
+    /// The present epoch.
+    pub epoch: Epoch,
+    /// Earlier epochs, whose objects another history may still use.
+    pub former: Vec<Epoch>,
+    /// Earlier epochs that an operator declared ended.
+    pub adopted: Vec<Epoch>,
+    /// Whether the packs have yet to be compared with the bucket, after a forced recovery.
+    pub is_in_doubt: bool,
+    /// The blocks that wait for a pack.
+    pub queued: Amount,
+    /// The blocks in packs.
+    pub packed: Amount,
+    /// The number of packs.
+    pub packs: u64,
+    /// The total length of the packs.
+    pub pack_bytes: u64,
+    /// The number of packs that [need healing](Pack::needs_healing).
+    pub damaged_packs: u64,
+    /// The checkpoints, oldest first.
+    pub checkpoints: Vec<Checkpoint>,
+    /// The time of the last checkpoint that was begun.
+    pub checkpoint_time: u64,
+    /// The last request for a checkpoint.
+    pub checkpoint_wanted: Stamp,
+    /// The last command that outdated the checkpoints.
+    pub changed: Stamp,
+    /// The last request for a purge.
+    pub purge_wanted: Stamp,
+    /// The last request for a purge that is done.
+    pub purged: Stamp,
+}
+
+/// Whether a bucket is in use.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Phase {
+    /// The members try the bucket.
+    #[default]
+    Probing,
+    /// Blocks are packed, and may be evicted.
+    Attached,
+    /// The members fetch all blocks back.
+    Detaching,
+    /// The bucket isn't used.
+    Detached,
+}
+
+/// A member's view of the bucket.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Report {
+    /// The member.
+    pub node: NodeId,
+    /// Whether the member has used the bucket; while the bucket is being detached, whether the member has all blocks.
+    pub is_ready: bool,
+    /// The member's present failure.
+    pub trouble: Option<Label>,
+}
+
+/// How far the blocks from before the attachment are queued.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Backfill {
+    /// None of them.
+    #[default]
+    Start,
+    /// The blocks up to this name.
+    Through(Multihash),
+    /// All of them.
+    Done,
+}
+
+/// A copy of the catalog in the bucket, and its hold on packs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Checkpoint {
+    /// The command that began the checkpoint.
+    pub begun: Stamp,
+    /// No later pack holds a block of the checkpoint.
+    pub through: Stamp,
+    /// Seconds since 1970; greater than in any earlier checkpoint.
+    pub time: u64,
+    /// The epoch of the checkpoint.
+    pub epoch: Epoch,
+    /// The step in the life of the checkpoint.
+    pub state: CheckpointState,
+}
+
+/// The steps in the life of a checkpoint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CheckpointState {
+    /// Blocks and catalog are being stored.
+    Open,
+    /// The manifest may be written.
+    Complete,
+    /// The manifest is stored.
+    Published,
+    /// The manifest and the catalog may be removed.
+    Dropped,
+}
+
+impl Tier {
+    /// Whether blocks have places.
+    #[must_use]
+    pub const fn is_in_use(&self) -> bool {
+        matches!(self.phase, Phase::Attached | Phase::Detaching)
+    }
+
+    /// Whether the cluster may remove objects of `epoch`.
+    #[must_use]
+    pub fn owns(&self, epoch: Epoch) -> bool {
+        epoch == self.epoch || self.adopted.contains(&epoch)
+    }
+
+    /// The report of a member.
+    #[must_use]
+    pub fn report_of(&self, node: NodeId) -> Option<&Report> {
+        self.reports.iter().find(|report| report.node == node)
+    }
+
+    /// Whether the member [is ready](Report::is_ready).
+    #[must_use]
+    pub fn is_ready(&self, node: NodeId) -> bool {
+        self.report_of(node).is_some_and(|report| report.is_ready)
+    }
+
+    /// The checkpoints with a manifest, oldest first.
+    pub fn published(&self) -> impl DoubleEndedIterator<Item = &Checkpoint> {
+        self.checkpoints.iter().filter(|checkpoint| checkpoint.state == CheckpointState::Published)
+    }
+
+    /// Whether a checkpoint may need a pack that has no live block.
+    #[must_use]
+    pub fn holds(&self, pack: &Pack) -> bool {
+        self.checkpoints.iter().any(|checkpoint| pack.id <= checkpoint.through && checkpoint.begun < pack.changed)
+    }
+
+    /// Whether a purge waits for the removal of the pack.
+    #[must_use]
+    pub fn purges(&self, pack: &Pack) -> bool {
+        self.purged < self.purge_wanted && pack.dead_since.is_some_and(|since| since < self.purge_wanted)
+    }
+}
+
+/// The most reports. The oldest report goes first, and a member repeats a report that is missing.
+pub(crate) const REPORTS_MAX: usize = 64;
+
+/// The most checkpoints in any state.
+pub(crate) const CHECKPOINTS_MAX: usize = 128;
+
+/// The most earlier epochs. The objects of a forgotten epoch stay in the bucket.
+pub(crate) const EPOCHS_MAX: usize = 32;

@@ -1,0 +1,153 @@
+//! The leader stores checkpoints, and removes old ones. A checkpoint is a backup that shares the cluster's packs.
+
+use blockraft_catalog::CatalogState;
+use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, Placed, Stamp};
+use blockraft_packs::chunk;
+use blockraft_packs::layout::CATALOGS;
+use blockraft_packs::manifest::{self, Backup};
+use futures::TryStreamExt;
+use tracing::info;
+
+use crate::error::ColdError;
+use crate::folder::{Folder, checkpoint_id};
+use crate::gather::Batches;
+use crate::host::CheckpointPart;
+use crate::work::{IDLE, Pause, Round, Work};
+
+pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
+    if let Some(old) = dispensable(round) {
+        remove(round, old).await?;
+    } else if is_due(round) {
+        create(round).await?;
+    } else {
+        return Ok(IDLE);
+    }
+    Ok(0)
+}
+
+/// A checkpoint that was given up, or has enough successors.
+fn dispensable<'a>(round: &'a Round<'_>) -> Option<&'a Checkpoint> {
+    let tier = &round.tier;
+    tier.checkpoints.iter().find(|checkpoint| {
+        let successors = tier.published().filter(|other| checkpoint.begun < other.begun).count();
+        match checkpoint.state {
+            CheckpointState::Open | CheckpointState::Dropped => true,
+            CheckpointState::Complete => 0 < successors,
+            CheckpointState::Published => round.policy.checkpoints_kept.clamp(1, KEPT_MAX) <= successors,
+        }
+    })
+}
+
+fn is_due(round: &Round<'_>) -> bool {
+    let tier = &round.tier;
+    if tier.backfill != Backfill::Done || tier.is_in_doubt {
+        return false;
+    }
+    let Some((oldest, newest)) = tier.published().next().zip(tier.published().next_back()) else { return true };
+    // An old checkpoint holds deleted blocks, so a cluster at rest goes on until all checkpoints are alike.
+    let is_outdated = oldest.begun < tier.changed;
+    let interval = round.policy.checkpoint_interval.as_secs();
+    newest.begun < tier.checkpoint_wanted || is_outdated && interval <= round.host.seconds().abs_diff(newest.time)
+}
+
+async fn remove(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
+    round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
+    if round.tier.owns(checkpoint.epoch) {
+        let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
+        folder.delete(&manifest::key(&id)).await?;
+        let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
+        for number in folder.list(CATALOGS, number).await?.into_keys() {
+            folder.delete(&chunk::key(&id, number)).await?;
+        }
+    }
+    round.change(ColdChange::ForgetCheckpoint(checkpoint.begun)).await.map(drop)
+}
+
+async fn create(round: &Round<'_>) -> Result<(), ColdError> {
+    let mut folder = round.folder().await?;
+    let turn = round.work.queue_turn.lock().await;
+    let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
+    let (tier, _) = round.tier_now()?;
+    let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(ColdError::Outdated)?;
+    let hold = LogHold::take(round.work);
+    let mut parts = round.member.view();
+
+    let (mut open, mut through) = (Batches::default(), Stamp::ZERO);
+    let first_page = loop {
+        match parts.try_next().await?.ok_or(ColdError::Outdated)? {
+            CheckpointPart::Queued(blocks) => {
+                let batches: Vec<_> = blocks.into_iter().filter_map(|block| open.push(round, block)).collect();
+                for batch in batches {
+                    through = through.max(pack_all(round, &batch).await?);
+                }
+            }
+            CheckpointPart::Page(page) => break page,
+        }
+    };
+    through = through.max(pack_all(round, &open.take()).await?);
+    drop((hold, turn));
+
+    let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(ColdError::Outdated)?;
+    let cluster = round.member.cluster().to_string();
+    let mut backup = Backup::new(checkpoint_id(checkpoint), cluster, checkpoint.time, position, (blocks, bytes));
+    let mut pages = chunk::frame(&first_page.encode());
+    while let Some(CheckpointPart::Page(page)) = parts.try_next().await? {
+        let page = chunk::frame(&page.encode());
+        if CHUNK_BYTES_MAX < pages.len() + page.len() {
+            put_chunk(round, &folder, &mut backup, core::mem::take(&mut pages)).await?;
+        }
+        pages.extend(page);
+    }
+    put_chunk(round, &folder, &mut backup, pages).await?;
+
+    round.change(ColdChange::CompleteCheckpoint(begun, through.max(Stamp::end_of(position.index)))).await?;
+    // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
+    while let Err(error) = folder.put(&manifest::key(&backup.id), backup.encode()).await {
+        round.work.gauge.note(CHORE, Some(error.to_string()));
+        round.member.sleep(round.policy.beat * IDLE).await;
+        folder = round.folder().await.unwrap_or(folder);
+        round.tier_now()?;
+    }
+    round.change(ColdChange::PublishCheckpoint(begun)).await?;
+    info!(id = backup.id, blocks, "stored_checkpoint");
+    Ok(())
+}
+
+/// Packs blocks of the checkpoint, also those that were deleted since. Returns the pack.
+async fn pack_all(round: &Round<'_>, blocks: &[Placed]) -> Result<Stamp, ColdError> {
+    match round.pack(blocks).await? {
+        (pack, None) => Ok(pack.unwrap_or_default()),
+        // The hold on the log has ended, and the next checkpoint lacks the block.
+        (_, Some(name)) if round.host.rows().visible(&name)?.value.is_none() => Err(ColdError::Outdated),
+        (_, Some(name)) => Err(ColdError::NoCopy { name }),
+    }
+}
+
+async fn put_chunk(round: &Round<'_>, folder: &Folder, backup: &mut Backup, pages: Vec<u8>) -> Result<(), ColdError> {
+    let (digest, pages) = round.host.aside(move || (manifest::digest(&pages), pages)).await?;
+    let key = chunk::key(&backup.id, backup.chunks.len());
+    backup.chunks.push((pages.len() as u64, digest));
+    Ok(folder.put(&key, pages.into()).await?)
+}
+
+/// Ends the hold on the log when dropped.
+struct LogHold<'a>(&'a Work);
+
+impl<'a> LogHold<'a> {
+    fn take(work: &'a Work) -> Self {
+        *work.log_hold.lock() = Some(work.member.hold_log());
+        Self(work)
+    }
+}
+
+impl Drop for LogHold<'_> {
+    fn drop(&mut self) {
+        *self.0.log_hold.lock() = None;
+    }
+}
+
+pub(crate) const CHORE: &str = "storing a checkpoint";
+
+const CHUNK_BYTES_MAX: usize = 8 << 20;
+
+const KEPT_MAX: usize = 100;

@@ -1,0 +1,126 @@
+//! The chores of a member, each repeated in rounds.
+
+use core::fmt;
+use std::sync::Arc;
+
+use blockraft_catalog::cold::Phase;
+use futures::future::{BoxFuture, FutureExt, join, join_all};
+use parking_lot::Mutex;
+use tracing::{info, warn};
+
+use crate::error::ColdError;
+use crate::eviction::Evictor;
+use crate::gauge::Gauge;
+use crate::host::Member;
+use crate::queue::Packer;
+use crate::report::{self, Reporter};
+use crate::scrub::Scrubber;
+use crate::sweep::Sweeper;
+use crate::tidy::Tidier;
+use crate::upload::Uploader;
+use crate::work::{IDLE, Pause, Round, Work};
+use crate::{checkpoint, fetch_back, purge};
+
+/// The work of one member on the cluster's bucket. Without a bucket, the chores only look at the catalog now and then.
+pub struct Chores(Work);
+
+/// One round of a chore with the state `S`.
+type Step<S> = for<'a> fn(&'a mut S, &'a Round<'a>) -> BoxFuture<'a, Result<Pause, ColdError>>;
+
+impl Chores {
+    /// The chores of `member`.
+    #[must_use]
+    pub fn new(member: Arc<dyn Member>, gauge: Arc<Gauge>) -> Self {
+        let (uploader, queue_turn) = (Uploader::default(), tokio::sync::Mutex::new(()));
+        Self(Work { member, gauge, uploader, queue_turn, log_hold: Mutex::default(), fetched_back: Mutex::default() })
+    }
+
+    /// The chores of every member. Never ends.
+    pub async fn serve(&self) {
+        let in_use = &[Phase::Probing, Phase::Attached, Phase::Detaching];
+        let reports = self.repeat("reporting", in_use, |state: &mut Reporter, round| state.round(round).boxed());
+        // One chore, so that no eviction is under way while the blocks come back.
+        let copies = self.repeat(
+            "keeping copies",
+            &[Phase::Attached, Phase::Detaching],
+            |state: &mut Evictor, round| match round.tier.phase {
+                Phase::Detaching => fetch_back::round(round).boxed(),
+                _ => state.round(round).boxed(),
+            },
+        );
+        join(reports, copies).await;
+    }
+
+    /// The chores of the leader. Never ends.
+    pub async fn lead(&self) {
+        let attached = &[Phase::Attached];
+        join_all([
+            self.repeat("packing", attached, |state: &mut Packer, round| state.round(round).boxed()),
+            self.repeat(checkpoint::CHORE, attached, |(): &mut (), round| checkpoint::round(round).boxed()),
+            self.repeat("tidying packs", attached, |state: &mut Tidier, round| state.round(round).boxed()),
+            self.repeat("sweeping", attached, |state: &mut Sweeper, round| state.round(round).boxed()),
+            self.repeat("purging", attached, |(): &mut (), round| purge::round(round).boxed()),
+            self.repeat("scrubbing", attached, |state: &mut Scrubber, round| state.round(round).boxed()),
+            self.repeat("detaching", &[Phase::Detaching], |(): &mut (), round| report::end_detachment(round).boxed()),
+        ])
+        .await;
+    }
+
+    fn repeat<S: Default + Send + 'static>(
+        &self,
+        chore: &'static str,
+        phases: &'static [Phase],
+        step: Step<S>,
+    ) -> BoxFuture<'_, ()> {
+        let work = &self.0;
+        let rounds = async move {
+            let (mut state, mut failures, trouble) = (S::default(), 0_u32, Trouble(&work.gauge, chore));
+            loop {
+                let done = match work.round(phases) {
+                    Ok(Some(round)) => step(&mut state, &round).await,
+                    Ok(None) => {
+                        state = S::default();
+                        Ok(IDLE)
+                    }
+                    Err(error) => Err(error),
+                };
+                failures = if done.is_ok() { 0 } else { failures.saturating_add(1) };
+                trouble.note(done.as_ref().err());
+                let beats = done.unwrap_or(1 << failures.min(BACKOFF_DOUBLINGS));
+                work.member.sleep(work.member.policy().beat * beats).await;
+            }
+        };
+        rounds.boxed()
+    }
+}
+
+impl fmt::Debug for Chores {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Chores").finish_non_exhaustive()
+    }
+}
+
+/// The failure of a chore, which ends with the chore.
+struct Trouble<'a>(&'a Gauge, &'static str);
+
+impl Trouble<'_> {
+    fn note(&self, error: Option<&ColdError>) {
+        let Self(gauge, chore) = *self;
+        match error {
+            // Elections and other changes of the cluster are no trouble of the bucket.
+            Some(ColdError::Outdated | ColdError::Cluster(_)) => {}
+            Some(error) if !gauge.note(chore, Some(error.to_string())) => warn!(chore, %error, "bucket_chore_failed"),
+            None if gauge.note(chore, None) => info!(chore, "bucket_chore_works"),
+            Some(_) | None => {}
+        }
+    }
+}
+
+impl Drop for Trouble<'_> {
+    fn drop(&mut self) {
+        self.0.note(self.1, None);
+    }
+}
+
+/// A failing chore is tried every 64 beats in the end.
+const BACKOFF_DOUBLINGS: u32 = 6;

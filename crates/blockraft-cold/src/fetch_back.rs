@@ -1,0 +1,67 @@
+//! While a bucket is being detached, each member stores a copy of every packed block.
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{Placed, Stamp};
+use futures::future::try_join_all;
+
+use crate::error::ColdError;
+use crate::folder::Folder;
+use crate::gather::spans;
+use crate::work::{IDLE, Pause, Round};
+
+pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
+    let since = round.tier.since;
+    if *round.work.fetched_back.lock() == Some(since) {
+        return Ok(IDLE);
+    }
+    // Otherwise a power cut could take the catalog back to a state that allows evictions.
+    if round.member.want_compaction(since.index()).await? < since.index() {
+        return Ok(1);
+    }
+    let (mut folder, mut after, mut lacking) = (None, Stamp::ZERO, None);
+    loop {
+        let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+        let Some(last) = packs.last() else { break };
+        after = last.id;
+        for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
+            round.tier_now()?;
+            lacking = lacking.or(fetch_pack(round, &mut folder, pack.id).await?);
+        }
+    }
+    if let Some(name) = lacking {
+        return Err(ColdError::NoCopy { name });
+    }
+    *round.work.fetched_back.lock() = Some(since);
+    Ok(IDLE)
+}
+
+/// Returns a block without a good copy, if there is one. A member with all blocks doesn't need the bucket.
+async fn fetch_pack(round: &Round<'_>, folder: &mut Option<Folder>, id: Stamp) -> Result<Option<Multihash>, ColdError> {
+    let (mut after, mut lacking) = (None, None);
+    loop {
+        let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
+        let Some(last) = page.last() else { return Ok(lacking) };
+        after = Some(*last);
+        let names: Vec<Multihash> = page.iter().map(|block| block.name).collect();
+        let stored = page.into_iter().zip(round.member.has_copies(&names).await?);
+        let missing: Vec<Placed> = stored.filter(|(_, is_stored)| !is_stored).map(|(block, _)| block).collect();
+        for span in spans(&missing) {
+            let folder = match folder {
+                Some(folder) => folder,
+                None => folder.insert(round.folder().await?),
+            };
+            let copies = round.collect(folder, span, lacking.is_none()).await?;
+            for (block, _) in span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()) {
+                lacking = lacking.or(round.host.rows().located(&block.name)?.map(|_| block.name));
+            }
+            let copies: Vec<_> = copies.into_iter().flatten().collect();
+            for group in copies.chunks(KEPT_AT_ONCE) {
+                try_join_all(group.iter().map(|block| round.member.keep(block.clone()))).await?;
+            }
+        }
+    }
+}
+
+/// Less than the data plane's limit for repairs.
+const KEPT_AT_ONCE: usize = 128;

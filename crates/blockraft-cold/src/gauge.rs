@@ -1,0 +1,101 @@
+//! What a member's reads, writes and chores tell each other.
+
+use core::sync::atomic::{AtomicU64, Ordering};
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_catalog::cold::Stamp;
+use parking_lot::Mutex;
+
+use crate::policy::ColdPolicy;
+
+/// A member's local bytes and present failures.
+#[derive(Debug, Default)]
+pub struct Gauge {
+    /// The bytes of the last measurement, and all bytes stored since.
+    local_bytes: AtomicU64,
+    evicted_bytes: AtomicU64,
+    /// When a pack last made room, in milliseconds since 1970.
+    moved_at: AtomicU64,
+    suspects: Mutex<BTreeSet<Stamp>>,
+    troubles: Mutex<BTreeMap<&'static str, String>>,
+}
+
+impl Gauge {
+    /// Counts a stored copy.
+    pub fn stored(&self, length: u32) {
+        self.local_bytes.fetch_add(room_for(length), Ordering::Relaxed);
+    }
+
+    /// About the room that the local copies take. Only a member with a bound measures them.
+    #[must_use]
+    pub fn local_bytes(&self) -> u64 {
+        self.local_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The bytes of all evicted copies.
+    #[must_use]
+    pub fn evicted_bytes(&self) -> u64 {
+        self.evicted_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Whether a put should wait a moment: the local room is nearly used up, and packs keep making room.
+    #[must_use]
+    pub fn is_tight(&self, policy: &ColdPolicy, now: Duration) -> bool {
+        let since = now.abs_diff(Duration::from_millis(self.moved_at.load(Ordering::Relaxed)));
+        policy.eighths(6).is_some_and(|bytes| bytes < self.local_bytes()) && since < policy.beat * MOVING_BEATS
+    }
+
+    /// Notes a pack that was found missing or wrong. The next report marks the pack.
+    pub fn suspect(&self, pack: Stamp) {
+        let mut suspects = self.suspects.lock();
+        if suspects.len() < SUSPECTS_MAX {
+            suspects.insert(pack);
+        }
+    }
+
+    /// The failure of a chore that hasn't succeeded since.
+    #[must_use]
+    pub fn trouble(&self) -> Option<String> {
+        self.troubles.lock().first_key_value().map(|(chore, trouble)| format!("{chore}: {trouble}"))
+    }
+
+    /// Replaces the `counted` bytes with their measurement.
+    pub(crate) fn measured(&self, counted: u64, bytes: u64) {
+        self.local_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.local_bytes.fetch_sub(counted, Ordering::Relaxed);
+    }
+
+    pub(crate) fn evicted(&self, length: u32) {
+        self.local_bytes.fetch_sub(room_for(length).min(self.local_bytes()), Ordering::Relaxed);
+        self.evicted_bytes.fetch_add(length.into(), Ordering::Relaxed);
+    }
+
+    pub(crate) fn moved(&self, now: Duration) {
+        self.moved_at.store(now.as_millis() as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn take_suspects(&self) -> BTreeSet<Stamp> {
+        core::mem::take(&mut self.suspects.lock())
+    }
+
+    /// Sets or clears the failure of a chore. Tells whether the chore had one.
+    pub(crate) fn note(&self, chore: &'static str, trouble: Option<String>) -> bool {
+        let mut troubles = self.troubles.lock();
+        match trouble {
+            Some(trouble) => troubles.insert(chore, trouble).is_some(),
+            None => troubles.remove(chore).is_some(),
+        }
+    }
+}
+
+/// The room that a copy takes, with the store's records for its put and its delete.
+pub(crate) fn room_for(length: u32) -> u64 {
+    u64::from(length) + 256
+}
+
+/// For so many beats after the last pack or eviction, more room is expected.
+const MOVING_BEATS: u32 = 50;
+
+/// Later reads, the sweep and the scrub find further packs.
+const SUSPECTS_MAX: usize = 256;

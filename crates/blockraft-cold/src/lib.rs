@@ -1,0 +1,50 @@
+//! What a blockraft member does with a bucket: packing, eviction, cold reads, checkpoints and the removal of packs.
+//!
+//! The catalog decides what exists and where; this crate moves the bytes. `docs/design/bucket.md` has the rules.
+//!
+//! # Where it stands
+//!
+//! Floor 3. The code is asynchronous but needs no runtime: all time, chance and I/O come from a [`Host`].
+//! `blockraft-node` is the host of a real member, and the simulator runs the same code in virtual time.
+//!
+//! ```text
+//!   Chores::lead    on the leader:    queue  checkpoint  tidy (repack, removal)  sweep (rescue)  purge  scrub
+//!   Chores::serve   on every member:  report  eviction  fetch_back
+//!   read            a block that has no local copy
+//!   Uploader        one pack: reserve, upload, read back, locate, seal
+//! ```
+//!
+//! # The owner's duties
+//!
+//! 1. Poll [`Chores::serve`] while the member runs, and [`Chores::lead`] while it leads. Either may be dropped at any
+//!    moment. A deposed leader that goes on does no harm.
+//! 2. Count the bytes of each stored copy in the [`Gauge`].
+
+mod checkpoint;
+mod chores;
+mod error;
+mod eviction;
+mod fetch_back;
+mod folder;
+mod gather;
+mod gauge;
+mod host;
+mod policy;
+mod purge;
+mod queue;
+mod read;
+mod report;
+mod scrub;
+mod sweep;
+mod tidy;
+mod upload;
+mod work;
+
+pub use chores::Chores;
+pub use error::ColdError;
+pub use folder::{Folder, checkpoint_id, pack_key};
+pub use gauge::Gauge;
+pub use host::{CheckpointPart, Host, Member, Rows, checkpoint_parts};
+pub use policy::ColdPolicy;
+pub use read::{Attempt, PackSource, read};
+pub use upload::Uploader;

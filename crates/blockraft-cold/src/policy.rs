@@ -1,0 +1,57 @@
+//! The settings of a member's work on a bucket.
+
+use core::time::Duration;
+
+/// The settings of a member's work on a bucket. Except for `local_bytes`, those of the leader count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ColdPolicy {
+    /// The room for blocks on this member. Without a bound, the default, the member evicts nothing.
+    pub local_bytes: Option<u64>,
+    /// A pack is closed once its blocks have so many bytes; 32 MiB by default, which is the most.
+    pub pack_bytes: u64,
+    /// How long blocks wait for a pack to fill; a minute by default.
+    pub pack_delay: Duration,
+    /// The time between two checkpoints of a cluster that changes; an hour by default.
+    pub checkpoint_interval: Duration,
+    /// The number of checkpoints that stay, from 1 to 100; 2 by default.
+    pub checkpoints_kept: usize,
+    /// How long an unused pack stays in the bucket; a day by default.
+    pub removal_delay: Duration,
+    /// The time between two checks of a pack; 30 days by default. `None` for no checks.
+    pub scrub_interval: Option<Duration>,
+    /// The most bytes per second that the checks read; 4 MiB by default.
+    pub scrub_bytes_per_second: u64,
+    /// The pause of a chore without work; 100 ms by default. All other pauses are multiples.
+    pub beat: Duration,
+}
+
+impl Default for ColdPolicy {
+    fn default() -> Self {
+        Self {
+            local_bytes: None,
+            pack_bytes: PACK_BYTES_MAX,
+            pack_delay: Duration::from_secs(60),
+            checkpoint_interval: Duration::from_secs(60 * 60),
+            checkpoints_kept: 2,
+            removal_delay: Duration::from_secs(24 * 60 * 60),
+            scrub_interval: Some(Duration::from_secs(30 * 24 * 60 * 60)),
+            scrub_bytes_per_second: 4 << 20,
+            beat: Duration::from_millis(100),
+        }
+    }
+}
+
+impl ColdPolicy {
+    /// The bytes at which a pack is closed: the local room holds several packs.
+    pub(crate) fn full_pack_bytes(&self) -> u64 {
+        self.pack_bytes.min(self.local_bytes.unwrap_or(u64::MAX) / 8).clamp(1, PACK_BYTES_MAX)
+    }
+
+    /// So many eighths of the local room.
+    pub(crate) fn eighths(&self, eighths: u64) -> Option<u64> {
+        self.local_bytes.map(|bytes| bytes / 8 * eighths)
+    }
+}
+
+const PACK_BYTES_MAX: u64 = 32 << 20;

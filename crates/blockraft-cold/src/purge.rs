@@ -1,0 +1,49 @@
+//! The leader ends a purge: no object of the bucket holds a block that was deleted before the request.
+//!
+//! The walk through the packs repacks and removes. This chore takes the checkpoints out of its way.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{ColdChange, PackState, Stamp};
+use tracing::info;
+
+use crate::error::ColdError;
+use crate::sweep::sweep;
+use crate::work::{IDLE, Pause, Round};
+
+pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
+    let tier = &round.tier;
+    if tier.purge_wanted <= tier.purged {
+        return Ok(IDLE);
+    }
+    // The last change of a pack that has to go.
+    let (mut after, mut changed) = (Stamp::ZERO, None);
+    while after < tier.purge_wanted {
+        let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+        after = page.last().map_or(tier.purge_wanted, |last| last.id);
+        for pack in page.iter().filter(|pack| pack.id < tier.purge_wanted) {
+            if pack.state == PackState::Open || tier.purges(pack) && 0 < pack.live.blocks {
+                return Ok(IDLE);
+            }
+            changed = changed.max(tier.purges(pack).then_some(pack.changed));
+        }
+    }
+    let Some(changed) = changed else {
+        if !sweep(round).await? {
+            return Ok(DAMAGED_PAUSE);
+        }
+        round.change(ColdChange::EndPurge(tier.purge_wanted)).await?;
+        info!("purged_bucket");
+        return Ok(IDLE);
+    };
+    if tier.published().any(|checkpoint| changed < checkpoint.begun) {
+        for old in tier.published().filter(|checkpoint| checkpoint.begun < changed) {
+            round.change(ColdChange::DropCheckpoint(old.begun)).await?;
+        }
+    } else if tier.checkpoint_wanted < changed {
+        round.change(ColdChange::WantCheckpoint).await?;
+    }
+    Ok(IDLE)
+}
+
+/// The pause while damaged packs keep the sweep from removing objects.
+const DAMAGED_PAUSE: Pause = 600;

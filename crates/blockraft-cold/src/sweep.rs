@@ -1,0 +1,145 @@
+//! The leader compares the bucket with the catalog: it marks missing packs, and removes objects without a record.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{ColdChange, Epoch, Pack, Place, Stamp, Tier};
+use blockraft_packs::index::Index;
+use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId};
+use blockraft_packs::manifest;
+use blockraft_types::LogIndex;
+use tracing::{info, warn};
+
+use crate::error::ColdError;
+use crate::folder::{Folder, checkpoint_id, object_of, origin_of, pack_key};
+use crate::gather::{Batches, spans};
+use crate::upload::Filling;
+use crate::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Sweeper {
+    swept_at: Option<Duration>,
+    /// The adopted epochs at that time.
+    adopted: usize,
+}
+
+impl Sweeper {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let beats = if 0 < round.tier.damaged_packs { DAMAGED_BEATS } else { SWEEP_BEATS };
+        let has_news = round.tier.is_in_doubt || round.tier.adopted.len() != self.adopted;
+        if has_news || round.has_passed(self.swept_at, round.policy.beat * beats) {
+            sweep(round).await?;
+            *self = Self { swept_at: Some(round.host.now()), adopted: round.tier.adopted.len() };
+        }
+        Ok(IDLE)
+    }
+}
+
+/// Tells whether all objects without a record are gone. None is removed while a pack needs healing: after a forced
+/// recovery, such an object may have the only copy of a block.
+pub(crate) async fn sweep(round: &Round<'_>) -> Result<bool, ColdError> {
+    let folder = round.folder().await?;
+    folder.check_marker().await?;
+    let mut packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+    let mut indexes = folder.list(INDEXES, PackId::parse).await?;
+    // The records are read after the listing, and no earlier than the state of the round.
+    let mut after = Stamp::ZERO;
+    loop {
+        let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+        let Some(last) = page.last() else { break };
+        after = last.id;
+        for pack in &page {
+            indexes.remove(&object_of(pack));
+            if packs.remove(&object_of(pack)) != Some(pack.length.into()) && 0 < pack.live.blocks && !pack.is_damaged {
+                confirm_missing(round, &folder, pack).await?;
+            }
+        }
+    }
+    if round.tier.is_in_doubt {
+        round.change(ColdChange::Surveyed(round.tier.epoch)).await?;
+    }
+    if 0 < round.tier_now()?.0.damaged_packs {
+        rescue(round, &folder, &indexes).await?;
+        if 0 < round.tier_now()?.0.damaged_packs {
+            return Ok(false);
+        }
+    }
+    let is_orphan = |object: &PackId| {
+        let (epoch, id) = origin_of(*object);
+        // A later pack may have a record that this member has yet to apply.
+        if epoch == round.tier.epoch { id <= round.seen } else { round.tier.owns(epoch) }
+    };
+    let packs = packs.into_keys().filter(is_orphan).map(PackId::pack_key);
+    let mut orphans: Vec<String> = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
+    for subfolder in [CATALOGS, MANIFESTS] {
+        let names = folder.list(subfolder, |name| is_stale(&round.tier, name).then(|| name.to_owned())).await?;
+        orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
+    }
+    // Manifests go first.
+    for key in orphans.iter().rev() {
+        folder.delete(key).await?;
+    }
+    if !orphans.is_empty() {
+        info!(objects = orphans.len(), "removed_orphans");
+    }
+    Ok(true)
+}
+
+/// A listing may be older than the pack.
+async fn confirm_missing(round: &Round<'_>, folder: &Folder, pack: &Pack) -> Result<(), ColdError> {
+    let end = u64::from(pack.length);
+    if folder.read(&pack_key(pack), end.saturating_sub(1)..end).await?.is_none() {
+        warn!(key = folder.path(&pack_key(pack)), "pack_missing");
+        round.change(ColdChange::MarkDamaged(pack.id)).await?;
+    }
+    Ok(())
+}
+
+/// Whether the name of a manifest or a chunk belongs to a checkpoint that has no record and never will.
+fn is_stale(tier: &Tier, name: &str) -> bool {
+    let Some(id) = name.split('.').next().and_then(manifest::parse_id) else { return false };
+    let Some(epoch) = id.rsplit('-').next().and_then(|digits| u32::from_str_radix(digits, 16).ok()) else {
+        return false;
+    };
+    // Ids sort by time.
+    let is_begun = Epoch(epoch) != tier.epoch || id <= manifest::id(tier.checkpoint_time, epoch);
+    tier.owns(Epoch(epoch)) && is_begun && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)
+}
+
+/// Packs blocks of damaged packs anew, from packs without a record.
+async fn rescue(round: &Round<'_>, folder: &Folder, indexes: &BTreeMap<PackId, u64>) -> Result<(), ColdError> {
+    for (&object, length) in indexes {
+        let index = folder.read(&object.index_key(), 0..*length).await?.unwrap_or_default();
+        let wanted = round.host.scan(move |rows| {
+            let (mut wanted, mut names) = (Vec::new(), BTreeSet::new());
+            for (name, offset, length) in Index::decode(&index).unwrap_or_default().blocks {
+                let is_lost = rows.located(&name)?.is_some_and(|at| at.pack.is_damaged && at.length == length);
+                if is_lost && names.insert(name) {
+                    let place = Place::Packed { pack: origin_of(object).1, offset, needed: LogIndex::ZERO };
+                    wanted.push(place.of(name, length));
+                }
+            }
+            Ok(wanted)
+        });
+        let mut open = Batches::default();
+        let mut batches: Vec<_> = wanted.await?.into_iter().filter_map(|block| open.push(round, block)).collect();
+        batches.push(open.take());
+        for batch in batches {
+            let mut filling = Filling::new(batch.iter().map(|block| block.length));
+            for span in spans(&batch) {
+                filling.extend(round.read_ranges(folder, &object.pack_key(), span).await?.into_iter().flatten());
+            }
+            if let Some(reserved) = round.work.uploader.reserve(round.host, &round.tier, filling, round.seen).await? {
+                reserved.upload(round.host, &round.tier, folder).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Six hours by default.
+const SWEEP_BEATS: u32 = 216_000;
+
+/// Ten minutes by default.
+const DAMAGED_BEATS: u32 = 6_000;

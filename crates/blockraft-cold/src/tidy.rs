@@ -1,0 +1,110 @@
+//! The leader walks through the packs: it seals abandoned ones, repacks wasteful ones, and removes unused ones.
+
+use core::time::Duration;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{Amount, ColdChange, Pack, PackState, Stamp};
+use tracing::debug;
+
+use crate::error::ColdError;
+use crate::folder::object_of;
+use crate::gather::Batches;
+use crate::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Tidier {
+    after: Stamp,
+    /// When the last walk began that tried to heal packs.
+    healed_at: Option<Duration>,
+    /// Whether the present walk tries to heal packs.
+    heals: bool,
+}
+
+impl Tidier {
+    /// Deals with a page of packs.
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let after = self.after;
+        let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+        if after == Stamp::ZERO {
+            self.heals =
+                0 < round.tier.damaged_packs && round.has_passed(self.healed_at, round.policy.beat * HEAL_BEATS);
+            self.healed_at = if self.heals { Some(round.host.now()) } else { self.healed_at };
+        }
+        // A page that fails mustn't keep the walk from the other pages.
+        self.after = packs.last().filter(|_| packs.len() == LIST_LIMIT_MAX).map_or(Stamp::ZERO, |last| last.id);
+        for pack in &packs {
+            advance(round, pack).await?;
+        }
+        let full = round.policy.full_pack_bytes();
+        let is_small = |pack: &Pack| !pack.is_damaged && weight(pack.live) < full / SMALL_PART;
+        let in_use = packs.iter().filter(|pack| pack.state == PackState::Sealed && 0 < pack.live.blocks);
+        let merges = MERGED_MIN <= in_use.clone().filter(|pack| is_small(pack)).count();
+        let is_due = |pack: &&Pack| match pack.is_damaged {
+            true => self.heals,
+            false => {
+                2 * weight(pack.live) < weight(pack.written) || round.tier.purges(pack) || merges && is_small(pack)
+            }
+        };
+        let due: Vec<Stamp> = in_use.filter(is_due).map(|pack| pack.id).collect();
+        repack(round, due).await?;
+        Ok(IDLE)
+    }
+}
+
+/// Takes the next step in the life of a pack, if one is due.
+async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
+    let (tier, now) = (&round.tier, round.host.seconds());
+    let change = match pack.state {
+        PackState::Open if !round.work.uploader.is_uploading(pack) => ColdChange::Seal(pack.id),
+        PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => ColdChange::Condemn(pack.id, now),
+        PackState::Condemned { time }
+            if tier.owns(pack.epoch)
+                && (time.saturating_add(round.policy.removal_delay.as_secs()) <= now || tier.purges(pack)) =>
+        {
+            let (folder, object) = (round.folder().await?, object_of(pack));
+            folder.delete(&object.pack_key()).await?;
+            folder.delete(&object.index_key()).await?;
+            debug!(key = object.pack_key(), "removed_pack");
+            ColdChange::Forget(pack.id)
+        }
+        PackState::Open | PackState::Sealed | PackState::Condemned { .. } => return Ok(()),
+    };
+    match round.change(change).await {
+        // A checkpoint has begun meanwhile.
+        Ok(_) | Err(ColdError::Outdated) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Moves the live blocks of the packs into new packs. A block without a good copy stays where it is.
+async fn repack(round: &Round<'_>, packs: Vec<Stamp>) -> Result<(), ColdError> {
+    let mut open = Batches::default();
+    for id in packs {
+        let mut after = None;
+        loop {
+            let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
+            let Some(last) = page.last() else { break };
+            after = Some(*last);
+            let batches: Vec<_> = page.into_iter().filter_map(|block| open.push(round, block)).collect();
+            for batch in batches {
+                round.pack(&batch).await?;
+            }
+        }
+    }
+    let rest = open.take();
+    if rest.is_empty() { Ok(()) } else { round.pack(&rest).await.map(drop) }
+}
+
+/// About the bytes that the blocks take in a pack and its index.
+const fn weight(amount: Amount) -> u64 {
+    amount.bytes + 80 * amount.blocks
+}
+
+/// A pack is small below this part of a full pack.
+const SMALL_PART: u64 = 16;
+
+/// Small packs are merged once a page has so many.
+const MERGED_MIN: usize = 32;
+
+/// The beats between two attempts to heal a pack.
+const HEAL_BEATS: u32 = 100;

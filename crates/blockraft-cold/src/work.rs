@@ -1,0 +1,76 @@
+//! What the chores of one member share.
+
+use core::any::Any;
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::cold::{ColdChange, Phase, Stamp, Tier};
+use parking_lot::Mutex;
+
+use crate::error::ColdError;
+use crate::folder::Folder;
+use crate::gauge::Gauge;
+use crate::host::{Host, Member};
+use crate::policy::ColdPolicy;
+use crate::upload::Uploader;
+
+pub(crate) struct Work {
+    pub(crate) member: Arc<dyn Member>,
+    pub(crate) gauge: Arc<Gauge>,
+    pub(crate) uploader: Uploader,
+    /// Held while queued blocks are packed, so that no block is uploaded twice.
+    pub(crate) queue_turn: tokio::sync::Mutex<()>,
+    /// The hold of a checkpoint on the log. An eviction ends the hold.
+    pub(crate) log_hold: Mutex<Option<Box<dyn Any + Send>>>,
+    /// The [question](Tier::since) for which this member has fetched all blocks back.
+    pub(crate) fetched_back: Mutex<Option<Stamp>>,
+}
+
+/// One round of a chore, with the state at its beginning.
+pub(crate) struct Round<'a> {
+    pub(crate) work: &'a Work,
+    pub(crate) member: &'a dyn Member,
+    pub(crate) host: &'a dyn Host,
+    pub(crate) tier: Tier,
+    /// The state of `tier`. All later looks at the catalog see this state or a later one.
+    pub(crate) seen: Stamp,
+    pub(crate) policy: ColdPolicy,
+}
+
+/// The beats until the next round of a chore.
+pub(crate) type Pause = u32;
+
+/// The pause of a chore that looks at the catalog now and then.
+pub(crate) const IDLE: Pause = 10;
+
+impl Work {
+    /// `None` unless the bucket is in one of the phases.
+    pub(crate) fn round(&self, phases: &[Phase]) -> Result<Option<Round<'_>>, ColdError> {
+        let (member, found) = (&*self.member, self.member.rows().tier()?);
+        let (seen, policy) = (Stamp::end_of(found.position.index), member.policy());
+        let tier = found.value.filter(|tier| phases.contains(&tier.phase));
+        Ok(tier.map(|tier| Round { work: self, member, host: member, tier, seen, policy }))
+    }
+}
+
+impl Round<'_> {
+    pub(crate) async fn change(&self, change: ColdChange) -> Result<Stamp, ColdError> {
+        self.host.change(&self.tier, change).await
+    }
+
+    pub(crate) async fn folder(&self) -> Result<Folder, ColdError> {
+        self.host.folder(&self.tier).await
+    }
+
+    /// The record of the bucket as it is now, and its state.
+    pub(crate) fn tier_now(&self) -> Result<(Tier, Stamp), ColdError> {
+        let found = self.host.rows().tier()?;
+        let tier = found.value.filter(|tier| tier.id == self.tier.id && tier.phase == self.tier.phase);
+        Ok((tier.ok_or(ColdError::Outdated)?, Stamp::end_of(found.position.index)))
+    }
+
+    /// Whether `time` has passed since `since`, or the clock has gone back.
+    pub(crate) fn has_passed(&self, since: Option<Duration>, time: Duration) -> bool {
+        since.is_none_or(|since| time <= self.host.now().abs_diff(since))
+    }
+}

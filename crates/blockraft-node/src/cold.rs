@@ -1,0 +1,8 @@
+//! The node's use of a bucket. `blockraft-cold` decides; these files connect it with the node's parts.
+
+pub(crate) mod admin;
+pub(crate) mod bucket;
+pub(crate) mod cache;
+mod counted;
+pub(crate) mod host;
+mod status;

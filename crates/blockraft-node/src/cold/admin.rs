@@ -1,0 +1,165 @@
+//! An operator's requests about the bucket.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::Label;
+use blockraft_catalog::cold::{ColdChange, ColdCommand, Phase, Stamp, Tier};
+use blockraft_cold::ColdPolicy;
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_types::NodeId;
+use blockraft_wire::client::{BucketOperation, BucketStatus};
+use thiserror::Error;
+use tokio::time::{Instant, sleep};
+use tracing::info;
+
+use crate::cold::bucket::BucketOpener;
+use crate::cold::host::{commit, random};
+use crate::node::Node;
+
+/// Why a request about the bucket failed. Every request may be repeated.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum BucketError {
+    /// The request needs an attached bucket.
+    #[error("the cluster has no bucket, or is detaching it: run `blockraft bucket attach`")]
+    NotAttached,
+    /// A cluster has one bucket.
+    #[error("the cluster uses {address}: detach that bucket first")]
+    OtherBucket {
+        /// The bucket in use.
+        address: String,
+    },
+    /// The address is longer than 255 bytes.
+    #[error("the address of a bucket has at most 255 bytes: choose a shorter prefix")]
+    LongAddress,
+    /// A member can't use the bucket. The bucket isn't attached.
+    #[error("node {node} can't use the bucket: {trouble}")]
+    Unusable {
+        /// The member.
+        node: NodeId,
+        /// Its failure.
+        trouble: String,
+    },
+    /// A member is down, behind, or of an earlier release. The bucket isn't attached.
+    #[error("node {node} hasn't tried the bucket: every member must be up, connected and of this release")]
+    Silent {
+        /// The member.
+        node: NodeId,
+    },
+    /// A purge has to remove objects from before a forced recovery.
+    #[error("the bucket has objects from before a forced recovery: run `blockraft bucket adopt` first")]
+    AwaitsAdoption,
+    /// Another request has changed the bucket meanwhile.
+    #[error("another request changed the bucket meanwhile: look at `blockraft bucket status`")]
+    Outdated,
+    /// No quorum answered. The request may have taken effect.
+    #[error("{what}")]
+    Unavailable {
+        /// The failure.
+        what: String,
+    },
+}
+
+impl Node {
+    /// Lets the node open the cluster's bucket. Call this method right after each start: until then, reads of evicted
+    /// blocks fail.
+    pub fn set_bucket_opener(&self, opener: Arc<dyn BucketOpener>) {
+        *self.shared.reader.bucket.opener.lock() = Some(opener);
+    }
+
+    /// Sets when blocks are packed and evicted, and how long packs and checkpoints stay.
+    ///
+    /// `local_bytes` only steers evictions. For a hard bound, the block store has to refuse puts.
+    pub fn set_cold_policy(&self, policy: ColdPolicy) {
+        *self.shared.reader.bucket.policy.lock() = policy;
+    }
+
+    /// Carries out a request about the bucket, for administrators only. An attachment takes up to three times as long
+    /// as other requests.
+    ///
+    /// # Errors
+    /// See [`BucketError`].
+    pub async fn bucket(&self, operation: BucketOperation) -> Result<BucketStatus, BucketError> {
+        let found = self.shared.reader.look_up(Consistency::Linearizable, |rows| rows.tier()).await;
+        let tier = found.map_err(unavailable)?.value.filter(|tier| tier.phase != Phase::Detached);
+        let attached = tier.as_ref().filter(|tier| tier.phase == Phase::Attached).ok_or(BucketError::NotAttached);
+        let (id, change) = match (operation, &tier) {
+            (BucketOperation::Status, _) | (BucketOperation::Detach, None) => return Ok(self.bucket_status()),
+            (BucketOperation::Attach(address), _) => {
+                return self.attach(address, tier.filter(Tier::is_in_use)).await.map(|()| self.bucket_status());
+            }
+            (BucketOperation::Detach, Some(tier)) if tier.is_in_use() => (tier.id, ColdChange::BeginDetach),
+            (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
+            (BucketOperation::Checkpoint, _) => (attached?.id, ColdChange::WantCheckpoint),
+            (BucketOperation::Purge, Some(tier)) if !tier.former.is_empty() => return Err(BucketError::AwaitsAdoption),
+            (BucketOperation::Purge, _) => (attached?.id, ColdChange::WantPurge),
+            (BucketOperation::Adopt, _) => (attached?.id, ColdChange::Adopt),
+            (operation, _) => return Err(unavailable(format!("this node doesn't know the request {operation:?}"))),
+        };
+        self.change_bucket(id, change).await?;
+        Ok(self.bucket_status())
+    }
+
+    async fn attach(&self, address: String, in_use: Option<Tier>) -> Result<(), BucketError> {
+        let label = Label::new(address.as_str()).map_err(|_| BucketError::LongAddress)?;
+        if let Some(tier) = in_use.as_ref().filter(|tier| tier.address != label) {
+            return Err(BucketError::OtherBucket { address: tier.address.to_string() });
+        }
+        if in_use.is_none() {
+            self.shared.releases.without_buckets().map_or(Ok(()), |node| Err(BucketError::Silent { node }))?;
+            self.finish_upgrade().await.map_err(|error| match error {
+                WriteError::MemberTooOld { node } => BucketError::Silent { node },
+                error => unavailable(error),
+            })?;
+        }
+        let (id, node) = (in_use.as_ref().map_or_else(random, |tier| tier.id), self.shared.identity.node);
+        let created = self.shared.reader.bucket.create_folder(&address, id).await;
+        let folder = created.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
+        if let Some(tier) = in_use {
+            return self.change_bucket(id, ColdChange::Attach(tier.since)).await.map(drop);
+        }
+        let since = self.change_bucket(id, ColdChange::Propose(label)).await?;
+        if let Err(error) = self.await_reports(since).await {
+            if self.change_bucket(id, ColdChange::Detach(since)).await.is_ok() {
+                folder.abandon().await;
+            }
+            return Err(error);
+        }
+        self.change_bucket(id, ColdChange::Attach(since)).await?;
+        info!(address, "attached_bucket");
+        Ok(())
+    }
+
+    /// Waits until every member has used the bucket that the command `since` proposed.
+    async fn await_reports(&self, since: Stamp) -> Result<(), BucketError> {
+        let deadline = Instant::now() + 2 * self.shared.request_timeout;
+        loop {
+            let tier = self.shared.rows.tier().map_err(unavailable)?.value;
+            let tier = tier.filter(|tier| tier.since == since).ok_or(BucketError::Outdated)?;
+            for report in tier.reports.iter().filter(|report| !report.is_ready) {
+                if let Some(trouble) = &report.trouble {
+                    return Err(BucketError::Unusable { node: report.node, trouble: trouble.to_string() });
+                }
+            }
+            let silent = self.memberships().borrow().membership.members().find(|(node, _)| !tier.is_ready(*node));
+            match silent {
+                None => return Ok(()),
+                Some((node, _)) if deadline <= Instant::now() => return Err(BucketError::Silent { node }),
+                Some(_) => sleep(REPORTS_PAUSE).await,
+            }
+        }
+    }
+
+    async fn change_bucket(&self, tier: u64, change: ColdChange) -> Result<Stamp, BucketError> {
+        let committed = commit(&self.shared.writer, &self.shared.reader, ColdCommand { tier, change }).await;
+        committed.map_err(unavailable)?.ok_or(BucketError::Outdated)
+    }
+}
+
+fn unavailable(error: impl ToString) -> BucketError {
+    BucketError::Unavailable { what: error.to_string() }
+}
+
+const REPORTS_PAUSE: Duration = Duration::from_millis(20);

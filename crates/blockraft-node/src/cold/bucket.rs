@@ -1,0 +1,130 @@
+//! The node's connection to the cluster's bucket, and its settings.
+
+use core::fmt::Debug;
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use async_trait::async_trait;
+use blockraft_catalog::cold::Tier;
+use blockraft_cold::{ColdError, ColdPolicy, Folder, Gauge};
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
+use blockraft_types::ClusterId;
+use blockraft_wire::client::BucketTraffic;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use crate::cold::counted::Counted;
+
+/// Turns the address of a bucket into an object store, with this node's keys.
+#[async_trait]
+pub trait BucketOpener: Debug + Send + Sync + 'static {
+    /// Opens the store. The node calls this method again after each failed request, so renewed keys take effect.
+    ///
+    /// The store's requests run on the node's runtime, and must not block it.
+    async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError>;
+}
+
+#[derive(Debug)]
+pub(crate) struct Bucket {
+    cluster: ClusterId,
+    pub(crate) opener: Mutex<Option<Arc<dyn BucketOpener>>>,
+    pub(crate) policy: Mutex<ColdPolicy>,
+    pub(crate) gauge: Arc<Gauge>,
+    pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
+    opened: Mutex<Option<Opened>>,
+    /// Held while the folder is opened: concurrent callers share the result.
+    opening: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug)]
+struct Opened {
+    tier: u64,
+    folder: Result<Folder, ColdError>,
+    at: Instant,
+    has_failed: Arc<AtomicBool>,
+}
+
+impl Bucket {
+    pub(crate) fn new(cluster: ClusterId) -> Self {
+        Self {
+            cluster,
+            opener: Mutex::default(),
+            policy: Mutex::default(),
+            gauge: Arc::default(),
+            traffic: Arc::default(),
+            opened: Mutex::default(),
+            opening: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// The cluster's folder. After a failure, the bucket is opened anew.
+    pub(crate) async fn folder(&self, tier: &Tier) -> Result<Folder, ColdError> {
+        if let Some(known) = self.known(tier.id) {
+            return known;
+        }
+        let _turn = self.opening.lock().await;
+        if let Some(known) = self.known(tier.id) {
+            return known;
+        }
+        let has_failed = Arc::<AtomicBool>::default();
+        let folder = match self.store(tier.address.as_str(), Arc::clone(&has_failed)).await {
+            Ok(store) => Folder::open(store, self.folder_name(tier.id)).await,
+            Err(error) => Err(error.into()),
+        };
+        *self.opened.lock() = Some(Opened { tier: tier.id, folder: folder.clone(), at: Instant::now(), has_failed });
+        folder
+    }
+
+    /// Marks the folder of an attachment.
+    pub(crate) async fn create_folder(&self, address: &str, id: u64) -> Result<Folder, ColdError> {
+        Folder::create(self.store(address, Arc::default()).await?, self.folder_name(id)).await
+    }
+
+    pub(crate) fn folder_name(&self, id: u64) -> String {
+        Folder::name(self.cluster, id)
+    }
+
+    /// Why the bucket couldn't be opened the last time.
+    pub(crate) fn failure(&self) -> Option<ColdError> {
+        self.opened.lock().as_ref()?.folder.clone().err()
+    }
+
+    /// See [`Gauge::is_tight`].
+    pub(crate) fn is_tight(&self) -> bool {
+        let policy = *self.policy.lock();
+        policy.local_bytes.is_some() && self.gauge.is_tight(&policy, now())
+    }
+
+    /// Slows a put to the pace of the uploads. The wait ends soon if the bucket stands still.
+    pub(crate) async fn wait_for_room(&self, patience: Duration) {
+        let end = Instant::now() + patience;
+        while self.is_tight() && Instant::now() < end {
+            sleep(ROOM_PAUSE).await;
+        }
+    }
+
+    fn known(&self, tier: u64) -> Option<Result<Folder, ColdError>> {
+        let (pause, opened) = (self.policy.lock().beat * REOPEN_BEATS, self.opened.lock());
+        let Opened { folder, at, has_failed, .. } = opened.as_ref().filter(|opened| opened.tier == tier)?;
+        let works = folder.is_ok() && !has_failed.load(Ordering::Relaxed);
+        (works || at.elapsed() < pause).then(|| folder.clone())
+    }
+
+    async fn store(&self, address: &str, has_failed: Arc<AtomicBool>) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        let unable = || ObjectError::new(ErrorKind::Refused, "this node opens no buckets: call `set_bucket_opener`");
+        let opener = self.opener.lock().clone().ok_or_else(unable)?;
+        Ok(Arc::new(Counted { store: opener.open(address).await?, traffic: Arc::clone(&self.traffic), has_failed }))
+    }
+}
+
+/// The time since 1970.
+pub(crate) fn now() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+/// The least beats between two attempts to open the bucket.
+const REOPEN_BEATS: u32 = 5;
+
+const ROOM_PAUSE: Duration = Duration::from_millis(20);

@@ -1,0 +1,58 @@
+//! An object store that counts its requests.
+
+use core::ops::Range;
+use core::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
+use blockraft_wire::client::BucketTraffic;
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
+use parking_lot::Mutex;
+
+#[derive(Clone, Debug)]
+pub(super) struct Counted {
+    pub(super) store: Arc<dyn ObjectStore>,
+    pub(super) traffic: Arc<Mutex<BucketTraffic>>,
+    pub(super) has_failed: Arc<AtomicBool>,
+}
+
+impl Counted {
+    fn note(&self, error: &ObjectError) {
+        if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::OutOfRange) {
+            self.traffic.lock().failures += 1;
+            self.has_failed.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+#[async_trait]
+impl ObjectStore for Counted {
+    async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
+        let length = bytes.len() as u64;
+        self.traffic.lock().puts += 1;
+        self.store.put(key, bytes).await.inspect_err(|error| self.note(error))?;
+        self.traffic.lock().written_bytes += length;
+        Ok(())
+    }
+
+    async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        self.traffic.lock().gets += 1;
+        let bytes = self.store.get(key, range).await.inspect_err(|error| self.note(error))?;
+        self.traffic.lock().read_bytes += bytes.len() as u64;
+        Ok(bytes)
+    }
+
+    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        self.traffic.lock().lists += 1;
+        let counted = self.clone();
+        self.store.list(folder).inspect_err(move |error| counted.note(error)).boxed()
+    }
+
+    async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+        self.traffic.lock().deletes += 1;
+        self.store.delete(key).await.inspect_err(|error| self.note(error))
+    }
+}

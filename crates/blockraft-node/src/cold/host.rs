@@ -1,0 +1,221 @@
+//! The node as the host of the chores for a bucket.
+
+use core::any::Any;
+use core::hash::BuildHasher;
+use core::time::Duration;
+use std::hash::RandomState;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
+use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
+use blockraft_catalog::{GraphCommand, GraphOutcome, RowError};
+use blockraft_cold::{CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, Rows, checkpoint_parts};
+use blockraft_exchange::Exchange;
+use blockraft_exchange::ticket::CheckTicket;
+use blockraft_member::config::Identity;
+use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
+use futures::StreamExt;
+use futures::future::join;
+use futures::stream::{self, BoxStream};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::{spawn_blocking, yield_now};
+use tokio::time::{Instant, sleep};
+
+use crate::cold::bucket::now;
+use crate::plane::group_gate::Inputs;
+use crate::plane::log_holds::LogHolds;
+use crate::read::reader::Reader;
+use crate::work_tracker::WorkToken;
+use crate::write::writer::Writer;
+
+#[derive(Debug)]
+pub(crate) struct ColdHost {
+    pub(crate) identity: Identity,
+    pub(crate) reader: Reader,
+    pub(crate) writer: Writer,
+    pub(crate) log_holds: LogHolds,
+    // Fields are dropped in order, so the token goes last.
+    pub(crate) work_token: WorkToken,
+}
+
+impl ColdHost {
+    /// Runs until the node stops.
+    pub(crate) async fn do_chores(self) {
+        let (mut roles, gauge) = (self.reader.driver.roles(), Arc::clone(&self.reader.bucket.gauge));
+        let (writer, chores) = (self.writer.clone(), Chores::new(Arc::new(self), gauge));
+        let lead = async {
+            while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
+                tokio::select! {
+                    () = chores.lead() => {}
+                    _ = roles.wait_for(|status| status.role != Role::Leader) => {}
+                }
+            }
+        };
+        tokio::select! {
+            _ = join(chores.serve(), lead) => {}
+            () = writer.closed() => {}
+        }
+    }
+
+    /// Calls the data plane in the consensus loop.
+    async fn call<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut Exchange<VouchedBlock>) -> T + Send + 'static,
+    ) -> Result<T, ColdError> {
+        let (answer, answered) = oneshot::channel();
+        let call = Inputs::Call(Box::new(move |exchange| drop(answer.send(call(exchange)))));
+        self.reader.driver.gate(call).map_err(of_cluster)?;
+        answered.await.map_err(of_cluster)
+    }
+}
+
+/// As [`Host::commit`].
+pub(crate) async fn commit(writer: &Writer, reader: &Reader, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
+    // These commands make room for the puts that may be waiting.
+    let done = writer.run_without_room(None, GraphCommand::Cold(command).into()).await.map_err(of_cluster)?;
+    reader.apply_through(done.settled.position.index, reader.deadline()).await.map_err(of_cluster)?;
+    Ok(if let Some(GraphOutcome::ColdDone { stamp }) = done.graph { Some(stamp) } else { None })
+}
+
+/// A number that no other process draws.
+pub(crate) fn random() -> u64 {
+    RandomState::new().hash_one(now())
+}
+
+#[async_trait]
+impl Host for ColdHost {
+    fn rows(&self) -> &Rows {
+        &self.reader.rows
+    }
+
+    fn policy(&self) -> ColdPolicy {
+        *self.reader.bucket.policy.lock()
+    }
+
+    fn now(&self) -> Duration {
+        now()
+    }
+
+    fn random(&self) -> u32 {
+        random() as u32
+    }
+
+    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+        let work_token = self.work_token.clone();
+        // The caller notices work that didn't end.
+        drop(spawn_blocking(move || (work(), work_token).0).await);
+    }
+
+    async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
+        commit(&self.writer, &self.reader, command).await
+    }
+
+    async fn folder(&self, tier: &Tier) -> Result<Folder, ColdError> {
+        self.reader.bucket.folder(tier).await
+    }
+}
+
+#[async_trait]
+impl Member for ColdHost {
+    fn cluster(&self) -> ClusterId {
+        self.identity.cluster
+    }
+
+    fn node(&self) -> NodeId {
+        self.identity.node
+    }
+
+    fn members(&self) -> Vec<NodeId> {
+        self.reader.driver.memberships().borrow().membership.members().map(|(node, _)| node).collect()
+    }
+
+    async fn sleep(&self, time: Duration) {
+        if time.is_zero() { yield_now().await } else { sleep(time).await }
+    }
+
+    async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, ColdError> {
+        // A block leaves the log's memory only once it is in the store.
+        let inlined: Vec<_> = names.iter().map(|name| self.reader.inline.get(name)).collect();
+        let stored = self.reader.blocks.get_many(names).await.map_err(of_store)?;
+        let copy = |(name, (inlined, stored)): (&Multihash, (Option<Block>, Lookup))| match stored {
+            Lookup::Present(block) => Some(block),
+            Lookup::Absent => inlined,
+            Lookup::Damaged => {
+                self.reader.scrub.send_modify(|scrub| scrub.found_if_room(*name));
+                inlined
+            }
+        };
+        Ok(names.iter().zip(inlined.into_iter().zip(stored)).map(copy).collect())
+    }
+
+    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
+        self.reader.blocks.has_many(names).await.map_err(of_store)
+    }
+
+    async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError> {
+        self.reader.blocks.list(after, LIST_LIMIT_MAX).await.map_err(of_store)
+    }
+
+    async fn ask_peers(&self, name: Multihash, length: u32) -> bool {
+        let deadline = Instant::now() + self.policy().beat * PEERS_BEATS;
+        1 < self.members().len() && self.reader.repair(name, length, deadline).await.is_ok()
+    }
+
+    async fn keep(&self, block: Block) -> Result<(), ColdError> {
+        self.reader.keep(block, self.reader.deadline()).await.map_err(|_| ColdError::NoRoom)
+    }
+
+    async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, ColdError> {
+        self.call(move |exchange| exchange.begin_eviction(&names).0).await
+    }
+
+    async fn evict(&self, ticket: u64, packed: Vec<(Multihash, LogIndex)>) -> Result<Vec<Multihash>, ColdError> {
+        let names = self.call(move |exchange| exchange.evict(CheckTicket(ticket), &packed)).await?;
+        loop {
+            let names = names.clone();
+            if !self.call(move |exchange| exchange.is_busy_with(&names)).await? {
+                break;
+            }
+            sleep(DELETION_PAUSE).await;
+        }
+        Ok(names)
+    }
+
+    async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError> {
+        let through = self.log_holds.limit(through);
+        self.call(move |exchange| exchange.want_compaction(through)).await
+    }
+
+    fn hold_log(&self) -> Box<dyn Any + Send> {
+        Box::new(self.log_holds.hold(self.reader.rows.state().position.index))
+    }
+
+    fn view(&self) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+        let ((sender, mut parts), held) = (mpsc::channel(1), (self.reader.rows.clone(), self.work_token.clone()));
+        // The thread ends with the stream.
+        drop(spawn_blocking(move || {
+            let held = held;
+            let sent = match held.0.export() {
+                Ok(export) => checkpoint_parts(&export).try_for_each(|part| sender.blocking_send(part).map_err(drop)),
+                Err(error) => sender.blocking_send(Err(error)).map_err(drop),
+            };
+            sent.is_ok()
+        }));
+        stream::poll_fn(move |context| parts.poll_recv(context)).boxed()
+    }
+}
+
+fn of_cluster(error: impl ToString) -> ColdError {
+    ColdError::Cluster(error.to_string())
+}
+
+fn of_store(error: impl ToString) -> ColdError {
+    ColdError::Local(error.to_string())
+}
+
+/// How long a chore waits for a copy from a peer.
+const PEERS_BEATS: u32 = 20;
+
+const DELETION_PAUSE: Duration = Duration::from_millis(2);

@@ -1,0 +1,104 @@
+//! Reads of blocks without a local copy: from the bucket, and else from a peer.
+
+use core::ops::Range;
+use core::time::Duration;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Multihash};
+use blockraft_catalog::cold::Pack;
+use blockraft_cold::{Attempt, ColdError, PackSource};
+use bytes::Bytes;
+use tokio::time::{Instant, timeout_at};
+
+use crate::cold::cache::Packs;
+use crate::plane::group_gate::Inputs;
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
+
+impl Reader {
+    /// The good copy here, or the block from its pack. `None` if the block has neither.
+    pub(crate) async fn copy_or_cold(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
+        match self.copy(name, deadline).await? {
+            Some(block) => Ok(Some(block)),
+            // Boxed, or the rare case would enlarge the future of every read.
+            None => Box::pin(self.without_copy(name, deadline)).await,
+        }
+    }
+
+    /// Replaces a bad copy with the block from its pack. Tells whether that worked.
+    pub(crate) async fn repair_from_bucket(&self, name: Multihash, deadline: Instant) -> bool {
+        let Ok(Ok(Some(block))) = timeout_at(deadline, self.read_packed(name)).await else { return false };
+        self.keep(block, deadline).await.is_ok()
+    }
+
+    /// Stores the copy of a visible block.
+    pub(crate) async fn keep(&self, block: Block, deadline: Instant) -> Result<(), ReadError> {
+        let name = *block.multihash();
+        self.await_repair(name, Inputs::Call(Box::new(|exchange| exchange.repair_with(block.into()))), deadline).await
+    }
+
+    /// Whether each block is in a pack without known damage. Empty if the catalog can't tell.
+    pub(crate) async fn are_cold(&self, names: Vec<Multihash>) -> Vec<bool> {
+        if names.is_empty() {
+            return Vec::new();
+        }
+        let cold = self.read_aside(move |rows| {
+            names.iter().map(|name| Ok(rows.located(name)?.is_some_and(|at| !at.pack.is_damaged))).collect()
+        });
+        cold.await.unwrap_or_default()
+    }
+
+    async fn without_copy(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
+        let peers_time = PEERS_TIME_MAX.min(self.limits.request_timeout / 4);
+        let failure = match timeout_at(deadline - peers_time, self.read_packed(name)).await {
+            Ok(Ok(Some(block))) => {
+                self.bucket.traffic.lock().cold_reads += 1;
+                return Ok(Some(block));
+            }
+            // The end of a detachment may have brought the copy back.
+            Ok(Ok(None)) => return self.copy(name, deadline).await,
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => self.bucket.failure().map_or_else(|| "no answer in time".to_owned(), |error| error.to_string()),
+        };
+        let Some(row) = self.look(name)?.value else { return Ok(None) };
+        if self.repair(name, row.length, Instant::now() + peers_time / 2).await.is_ok()
+            && let Some(block) = self.copy(name, Instant::now() + peers_time / 2).await?
+        {
+            return Ok(Some(block));
+        }
+        self.bucket.traffic.lock().failed_reads += 1;
+        Err(ReadError::Bucket { multihash: name, what: failure })
+    }
+
+    async fn read_packed(&self, name: Multihash) -> Result<Option<Block>, ColdError> {
+        blockraft_cold::read(self, &self.rows, &self.bucket.gauge, name).await
+    }
+}
+
+#[async_trait]
+impl PackSource for Reader {
+    async fn bytes(&self, pack: &Pack, range: Range<u64>, attempt: Attempt) -> Result<Option<Bytes>, ColdError> {
+        let folder = &self.bucket.folder(&self.rows.tier()?.value.ok_or(ColdError::Outdated)?).await?;
+        if attempt == Attempt::Again {
+            return self.cache.read_anew(folder, pack, range).await;
+        }
+        let next = &|after| self.rows.packs(after, NEXT_PACKS_MAX).ok()?.into_iter().find(|pack| 0 < pack.live.blocks);
+        let (bytes, is_hit) = self.cache.read(&Packs { folder, next }, pack, range).await?;
+        self.bucket.traffic.lock().cache_hits += u64::from(is_hit);
+        Ok(bytes)
+    }
+
+    async fn verify(&self, name: Multihash, bytes: Bytes) -> Option<Block> {
+        self.verifier.verify(vec![(name, bytes)]).await?.pop()?.ok()
+    }
+
+    async fn catch_up(&self) -> Result<(), ColdError> {
+        self.apply_read_index(self.deadline()).await.map_err(|error| ColdError::Cluster(error.to_string()))
+    }
+}
+
+/// The part of a read's time that is left for the peers.
+const PEERS_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The packs among which the next one with blocks is looked for.
+const NEXT_PACKS_MAX: usize = 8;
