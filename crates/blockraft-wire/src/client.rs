@@ -7,6 +7,8 @@
 //! seen. So a client that changes from node to node never reads back in time.
 
 mod bucket;
+mod bucket_answer;
+mod bucket_frame;
 mod cid_bytes;
 mod consistency;
 mod dump;
@@ -30,6 +32,7 @@ mod response;
 mod status;
 
 pub use bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
+pub use bucket_answer::BucketAnswer;
 pub use consistency::Consistency;
 pub use dump::{DUMP_BLOCKS_MAX, DUMP_BYTES_MAX, DumpAnswer, DumpOperation};
 pub use graph::{GraphAnswer, GraphOperation};

@@ -3,7 +3,11 @@
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 
+use crate::bounded;
+
 /// A request about the bucket. Each is answered with the [status](BucketStatus) after it, and may be repeated.
+///
+/// A node of an older release refuses the request as malformed. The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum BucketOperation {
@@ -23,7 +27,7 @@ pub enum BucketOperation {
 }
 
 /// Whether a cluster uses a bucket.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum BucketPhase {
     /// The cluster has no bucket.
@@ -35,10 +39,13 @@ pub enum BucketPhase {
     Attached,
     /// The members fetch all blocks back.
     Detaching,
+    /// A phase of a later release.
+    Unknown,
 }
 
 /// The state of a cluster's bucket, and one node's use of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "WireStatus", into = "WireStatus")]
 #[non_exhaustive]
 pub struct BucketStatus {
     /// Whether the bucket is in use.
@@ -86,7 +93,7 @@ pub struct BucketStatus {
 }
 
 /// A member's view of the bucket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BucketMember {
     /// The member.
@@ -98,7 +105,7 @@ pub struct BucketMember {
 }
 
 /// A node's counters since its start.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BucketTraffic {
     /// Blocks that callers asked for, local or not.
@@ -134,3 +141,137 @@ impl BucketMember {
         Self { node, is_ready, trouble }
     }
 }
+
+/// A status on the wire.
+#[derive(Serialize, Deserialize)]
+struct WireStatus {
+    cluster: Fields,
+    traffic: Fields,
+    #[serde(deserialize_with = "bounded::vec::<_, _, FIELDS_MAX>")]
+    members: Vec<Fields>,
+}
+
+/// The fields of a struct. A later release appends numbers and texts, which this release skips.
+#[derive(Serialize, Deserialize)]
+struct Fields {
+    #[serde(deserialize_with = "bounded::vec::<_, _, FIELDS_MAX>")]
+    numbers: Vec<Option<u64>>,
+    #[serde(deserialize_with = "bounded::vec::<_, _, FIELDS_MAX>")]
+    texts: Vec<Option<String>>,
+}
+
+impl Fields {
+    fn optional(&self, place: usize) -> Option<u64> {
+        self.numbers.get(place).copied().flatten()
+    }
+
+    fn number(&self, place: usize) -> u64 {
+        self.optional(place).unwrap_or(0)
+    }
+
+    fn text(&self, place: usize) -> Option<String> {
+        self.texts.get(place).cloned().flatten()
+    }
+}
+
+impl From<BucketStatus> for WireStatus {
+    fn from(status: BucketStatus) -> Self {
+        let numbers = vec![
+            (0..).zip(PHASES).find(|(_, phase)| *phase == status.phase).map(|(number, _)| number),
+            Some(status.backlog_blocks),
+            Some(status.backlog_bytes),
+            Some(status.cold_blocks),
+            Some(status.cold_bytes),
+            Some(status.packs),
+            Some(status.pack_bytes),
+            Some(status.damaged_packs),
+            Some(status.checkpoints),
+            status.last_checkpoint,
+            Some(status.has_changed.into()),
+            Some(status.checkpoint_wanted),
+            Some(status.checkpoint_done),
+            Some(status.purge_wanted),
+            Some(status.purge_done),
+            Some(status.awaits_adoption.into()),
+            status.local_bytes_max,
+            status.local_bytes,
+        ];
+        let member = |member: BucketMember| Fields {
+            numbers: vec![Some(member.node.0), Some(member.is_ready.into())],
+            texts: vec![member.trouble],
+        };
+        Self {
+            cluster: Fields { numbers, texts: vec![Some(status.folder)] },
+            traffic: status.traffic.fields(),
+            members: status.members.into_iter().map(member).collect(),
+        }
+    }
+}
+
+impl From<WireStatus> for BucketStatus {
+    fn from(WireStatus { cluster, traffic, members }: WireStatus) -> Self {
+        let phase = (0..).zip(PHASES).find(|(number, _)| Some(*number) == cluster.optional(0));
+        let member = |of: &Fields| BucketMember::new(NodeId(of.number(0)), of.number(1) != 0, of.text(0));
+        Self {
+            phase: phase.map_or(BucketPhase::Unknown, |(_, phase)| phase),
+            folder: cluster.text(0).unwrap_or_default(),
+            members: members.iter().map(member).collect(),
+            backlog_blocks: cluster.number(1),
+            backlog_bytes: cluster.number(2),
+            cold_blocks: cluster.number(3),
+            cold_bytes: cluster.number(4),
+            packs: cluster.number(5),
+            pack_bytes: cluster.number(6),
+            damaged_packs: cluster.number(7),
+            checkpoints: cluster.number(8),
+            last_checkpoint: cluster.optional(9),
+            has_changed: cluster.number(10) != 0,
+            checkpoint_wanted: cluster.number(11),
+            checkpoint_done: cluster.number(12),
+            purge_wanted: cluster.number(13),
+            purge_done: cluster.number(14),
+            awaits_adoption: cluster.number(15) != 0,
+            local_bytes_max: cluster.optional(16),
+            local_bytes: cluster.optional(17),
+            traffic: BucketTraffic::of(&traffic),
+        }
+    }
+}
+
+impl BucketTraffic {
+    fn fields(mut self) -> Fields {
+        Fields { numbers: self.counters().map(|counter| Some(*counter)).into(), texts: Vec::new() }
+    }
+
+    fn of(fields: &Fields) -> Self {
+        let mut traffic = Self::default();
+        for (place, counter) in traffic.counters().into_iter().enumerate() {
+            *counter = fields.number(place);
+        }
+        traffic
+    }
+
+    /// The counters in their order on the wire.
+    const fn counters(&mut self) -> [&mut u64; 12] {
+        [
+            &mut self.reads,
+            &mut self.cold_reads,
+            &mut self.cache_hits,
+            &mut self.failed_reads,
+            &mut self.evicted_bytes,
+            &mut self.gets,
+            &mut self.puts,
+            &mut self.lists,
+            &mut self.deletes,
+            &mut self.failures,
+            &mut self.read_bytes,
+            &mut self.written_bytes,
+        ]
+    }
+}
+
+/// The phases by their numbers on the wire.
+const PHASES: [BucketPhase; 4] =
+    [BucketPhase::None, BucketPhase::Probing, BucketPhase::Attached, BucketPhase::Detaching];
+
+const FIELDS_MAX: usize = 128;

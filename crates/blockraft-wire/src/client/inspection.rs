@@ -1,9 +1,10 @@
-//! Requests about one node's own disk: its health, and steps of a scrub.
+//! Requests about one node's own storage: its health, steps of a scrub, and its use of the bucket.
 
 use blockraft_blocks::Multihash;
 use serde::{Deserialize, Serialize};
 
 use crate::bounded;
+use crate::client::bucket::BucketStatus;
 use crate::client::health::NodeHealth;
 use crate::client::limits::BLOCKS_MAX;
 
@@ -17,6 +18,11 @@ pub enum Inspection {
     Health,
     /// Checks and repairs the copies behind a cursor, or the first copies. For the administrator alone.
     Scrub(Option<ScrubCursor>),
+    /// Asks for the status of the bucket by the node's catalog, without a read index.
+    Bucket,
+    /// Asks why the node has just called this block unreadable, or else why it has just refused a request as
+    /// [unreadable](crate::client::RetryElsewhereReason::Unreadable). Those answers have no room for a cause.
+    BucketFailure(Option<Multihash>),
 }
 
 /// The answer to an [`Inspection`].
@@ -31,13 +37,24 @@ pub enum InspectionAnswer {
     Scrubbed(ScrubPage),
     /// The cause of a failure; see [`failed`](Self::failed).
     Failed(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
+    /// The status of the bucket.
+    Bucket(Box<BucketStatus>),
+    /// The failure of the bucket; empty if the read had another cause, or is forgotten. See
+    /// [`bucket_failure`](Self::bucket_failure).
+    BucketFailure(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
 }
 
 impl InspectionAnswer {
     /// A failure, with as much of `cause` as fits.
     #[must_use]
     pub fn failed(cause: &str) -> Self {
-        Self::Failed(cause.chars().take(CAUSE_BYTES_MAX / 4).collect())
+        Self::Failed(shortened(cause))
+    }
+
+    /// A failure of the bucket, with as much of `cause` as fits.
+    #[must_use]
+    pub fn bucket_failure(cause: &str) -> Self {
+        Self::BucketFailure(shortened(cause))
     }
 }
 
@@ -68,4 +85,9 @@ pub struct ScrubCursor {
     pub after: Option<Multihash>,
 }
 
-const CAUSE_BYTES_MAX: usize = 2_048;
+/// As much of a cause as fits into an answer.
+pub(super) fn shortened(cause: &str) -> String {
+    cause.chars().take(CAUSE_BYTES_MAX / 4).collect()
+}
+
+pub(super) const CAUSE_BYTES_MAX: usize = 2_048;

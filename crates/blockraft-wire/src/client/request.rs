@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bounded;
 use crate::change::WireChange;
+use crate::client::bucket::BucketOperation;
 use crate::client::consistency::Consistency;
 use crate::client::dump::DumpOperation;
 use crate::client::graph::GraphOperation;
@@ -226,6 +227,8 @@ pub(super) enum WireOperation {
     Dump(DumpOperation),
     /// A request with a type of its own.
     Inspection(Inspection),
+    /// A request with a type of its own.
+    Bucket(BucketOperation),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -280,7 +283,12 @@ impl WireOperation {
             Self::ChangeMembers(change) => Operation::ChangeMembers(change.change()),
             Self::OpenSession => Operation::OpenSession,
             Self::DeleteInSession { turn, multihashes } => Operation::DeleteInSession { turn, multihashes },
-            Self::PutTimes | Self::Graph(_) | Self::PutProgress { .. } | Self::Dump(_) | Self::Inspection(_) => {
+            Self::PutTimes
+            | Self::Graph(_)
+            | Self::PutProgress { .. }
+            | Self::Dump(_)
+            | Self::Inspection(_)
+            | Self::Bucket(_) => {
                 return None;
             }
         })
@@ -298,6 +306,7 @@ impl WireOperation {
             | Self::Status
             | Self::ChangeMembers(_)
             | Self::Inspection(_)
+            | Self::Bucket(_)
             | Self::OpenSession
             | Self::Dump(_)
             | Self::PutTimes

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::bounded;
+use crate::client::bucket_answer::BucketAnswer;
 use crate::client::dump::WireDumpAnswer;
 use crate::client::graph::GraphAnswer;
 use crate::client::inspection::InspectionAnswer;
@@ -251,6 +252,8 @@ pub(super) enum WireAnswer {
     Dump(WireDumpAnswer),
     /// An answer with a type of its own.
     Inspection(InspectionAnswer),
+    /// An answer with a type of its own.
+    Bucket(BucketAnswer),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -300,7 +303,12 @@ impl WireAnswer {
             Self::Status(status) => Answer::Status(status),
             Self::ChangeMembers { outcome } => Answer::ChangeMembers { outcome },
             Self::SessionOpened { session } => Answer::SessionOpened { session },
-            Self::PutTimes(_) | Self::Graph(_) | Self::PutProgress { .. } | Self::Dump(_) | Self::Inspection(_) => {
+            Self::PutTimes(_)
+            | Self::Graph(_)
+            | Self::PutProgress { .. }
+            | Self::Dump(_)
+            | Self::Inspection(_)
+            | Self::Bucket(_) => {
                 return None;
             }
         })

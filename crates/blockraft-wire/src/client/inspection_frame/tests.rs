@@ -18,7 +18,12 @@ const HEALTH: NodeHealth = NodeHealth {
 #[test]
 fn inspections_and_answers_have_golden_bytes() {
     let next = Some(ScrubCursor { begun: 7, checked: 8, after: None });
-    for (request, golden) in [(Inspection::Health, &[0][..]), (Inspection::Scrub(next), &[1, 1, 7, 8, 0])] {
+    for (request, golden) in [
+        (Inspection::Health, &[0][..]),
+        (Inspection::Scrub(next), &[1, 1, 7, 8, 0]),
+        (Inspection::Bucket, &[14, 2]),
+        (Inspection::BucketFailure(None), &[14, 3, 0]),
+    ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
         assert_eq!(Inspection::decode_parts(head, tail).unwrap(), request);
@@ -29,6 +34,8 @@ fn inspections_and_answers_have_golden_bytes() {
         (InspectionAnswer::Scrubbed(page), &[1, 5, 4, 0, 1, 7, 8, 0]),
         (InspectionAnswer::failed("a"), &[2, 1, b'a']),
         (InspectionAnswer::failed(&"€".repeat(9_999)), &[]),
+        (InspectionAnswer::Bucket(Box::default()), &[]),
+        (InspectionAnswer::bucket_failure("a"), &[12, 4, 1, b'a']),
     ] {
         let (head, tail) = answer.clone().encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");

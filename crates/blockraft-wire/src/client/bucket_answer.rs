@@ -1,0 +1,35 @@
+//! The answer to a request about the bucket.
+
+use serde::{Deserialize, Serialize};
+
+use crate::bounded;
+use crate::client::bucket::BucketStatus;
+use crate::client::inspection::{CAUSE_BYTES_MAX, shortened};
+
+/// The answer to a [`BucketOperation`](crate::client::BucketOperation).
+///
+/// The order of the variants is part of the wire format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum BucketAnswer {
+    /// The request was carried out.
+    Status(Box<BucketStatus>),
+    /// Why the request failed; see [`failed`](Self::failed).
+    Failed(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
+    /// Why the outcome is unknown; see [`unknown`](Self::unknown). Another node may know more.
+    Unknown(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
+}
+
+impl BucketAnswer {
+    /// A failure, with as much of `cause` as fits.
+    #[must_use]
+    pub fn failed(cause: &str) -> Self {
+        Self::Failed(shortened(cause))
+    }
+
+    /// An unknown outcome, with as much of `cause` as fits.
+    #[must_use]
+    pub fn unknown(cause: &str) -> Self {
+        Self::Unknown(shortened(cause))
+    }
+}

@@ -1,0 +1,64 @@
+//! The frames of [`BucketOperation`] and [`BucketAnswer`].
+
+use blockraft_types::Position;
+use bytes::Bytes;
+
+use crate::client::bucket::BucketOperation;
+use crate::client::bucket_answer::BucketAnswer;
+use crate::client::request::{WireOperation, WireRequest};
+use crate::client::response::{WireAnswer, WireResponse};
+use crate::frame::{self, DecodeError, EncodeError, Frame};
+use crate::kind::Kind;
+
+impl BucketOperation {
+    /// Writes a frame.
+    ///
+    /// # Errors
+    /// The address has more than 4,096 bytes.
+    pub fn encode(&self) -> Result<Frame, EncodeError> {
+        if let Self::Attach(address) = self {
+            frame::at_most("bytes of an address", address.len(), ADDRESS_BYTES_MAX)?;
+        }
+        let request = WireRequest { position: Position::ZERO, operation: WireOperation::Bucket(self.clone()) };
+        frame::encode(Kind::ClientRequest, &request, Vec::new())
+    }
+
+    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    ///
+    /// # Errors
+    /// The frame has other content.
+    pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
+        match frame::decode_parts(Kind::ClientRequest, head, tail)? {
+            (WireRequest { operation: WireOperation::Bucket(operation), .. }, tail) if tail.is_empty() => Ok(operation),
+            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+        }
+    }
+}
+
+impl BucketAnswer {
+    /// Writes a frame.
+    ///
+    /// # Errors
+    /// More bytes than a frame may hold.
+    pub fn encode(self) -> Result<Frame, EncodeError> {
+        let response = WireResponse::Answered { position: Position::ZERO, answer: WireAnswer::Bucket(self) };
+        frame::encode(Kind::ClientResponse, &response, Vec::new())
+    }
+
+    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    ///
+    /// # Errors
+    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
+        match frame::decode_parts(Kind::ClientResponse, head, tail)? {
+            (WireResponse::Answered { answer: WireAnswer::Bucket(answer), .. }, tail) if tail.is_empty() => Ok(answer),
+            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+        }
+    }
+}
+
+/// Nodes have a lower limit, and explain it.
+const ADDRESS_BYTES_MAX: usize = 4_096;
+
+#[cfg(test)]
+mod tests;
