@@ -1,4 +1,4 @@
-//! Requests about this node's own disk.
+//! Requests about this node's own storage.
 
 use blockraft_node::Node;
 use blockraft_transport_quic::ClientName;
@@ -6,14 +6,24 @@ use blockraft_wire::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal
 use blockraft_wire::frame::{EncodeError, Frame};
 
 use crate::operations::ADMINISTRATOR;
+use crate::served::Served;
 
 /// The frame of the answer, or of a refusal.
-pub(crate) async fn perform(node: &Node, client: &ClientName, inspection: Inspection) -> Result<Frame, EncodeError> {
+pub(crate) async fn perform(
+    served: &Served,
+    client: &ClientName,
+    inspection: Inspection,
+) -> Result<Frame, EncodeError> {
+    let node = &served.node;
     let refuse = |reason| Response::Refused(Refusal::GiveUp { reason }).encode();
     match inspection {
         Inspection::Health => InspectionAnswer::Health(node.health().await).encode(),
         Inspection::Scrub(_) if client.as_str() != ADMINISTRATOR => refuse(GiveUpReason::Forbidden),
         Inspection::Scrub(cursor) => Box::pin(scrub(node, cursor)).await.encode(),
+        Inspection::Bucket => InspectionAnswer::Bucket(Box::new(node.bucket_status())).encode(),
+        Inspection::BucketFailure(block) => {
+            InspectionAnswer::bucket_failure(&served.read_failures.of_bucket(block).unwrap_or_default()).encode()
+        }
         _ => refuse(GiveUpReason::Malformed),
     }
 }

@@ -20,6 +20,7 @@
 //!    answer are left out.
 
 mod answer_room;
+mod buckets;
 mod dumps;
 mod graphs;
 mod inspections;
@@ -27,6 +28,8 @@ mod names;
 mod operations;
 mod pin_lists;
 mod pinning;
+mod read_failures;
+mod reads;
 mod references;
 pub mod served;
 pub mod service;

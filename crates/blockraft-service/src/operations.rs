@@ -19,6 +19,7 @@ use futures::future::try_join;
 use tracing::warn;
 
 use crate::answer_room::Share;
+use crate::reads;
 use crate::served::Served;
 use crate::status;
 
@@ -152,23 +153,11 @@ async fn get(served: &Served, share: &mut Share, multihashes: Vec<Multihash>, co
     let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
     share.take(room).await.map_err(|_| overloaded)?;
 
-    let mut full = false;
-    let mut read = Vec::with_capacity(lengths.len());
-    // Blocks are read in order, and none that doesn't fit.
-    for (place, length) in lengths.into_iter().enumerate() {
-        full |= room < length;
-        if full {
-            read.push(Found::LeftOut);
-            continue;
-        }
-        room -= length;
-        // The client hashes the bytes.
-        read.push(match batch.read_vouched(place).await {
-            Ok(Some(block)) => Found::Present(block.bytes().clone()),
-            Ok(None) | Err(ReadError::NoCopy { .. }) => Found::Unreadable,
-            Err(error) => return Err(unread(served, &error)),
-        });
-    }
+    // No block is read that doesn't fit.
+    let fits = |length: &&usize| room.checked_sub(**length).map(|rest| room = rest).is_some();
+    let count = lengths.iter().take_while(fits).count();
+    let mut read = reads::first_blocks(served, &batch, count).await.map_err(|error| unread(served, &error))?;
+    read.resize(lengths.len(), Found::LeftOut);
     let NodeAnswer { value: present, position } = batch.finish().await.map_err(|error| unread(served, &error))?;
     let found = |(found, is_present): (Found, bool)| match found {
         Found::LeftOut => Found::LeftOut,
@@ -311,12 +300,15 @@ pub(crate) fn unread(served: &Served, error: &ReadError) -> Refusal {
         ReadError::NotConfirmed { leader: None, .. } => RetryElsewhereReason::NoLeader,
         ReadError::NotConfirmed { .. } => RetryElsewhereReason::NoQuorum,
         ReadError::Stopping => RetryElsewhereReason::Stopping,
-        _ => RetryElsewhereReason::Unreadable,
+        _ => {
+            served.read_failures.note(None, error);
+            RetryElsewhereReason::Unreadable
+        }
     };
     elsewhere(served, reason)
 }
 
-fn elsewhere(served: &Served, reason: RetryElsewhereReason) -> Refusal {
+pub(crate) fn elsewhere(served: &Served, reason: RetryElsewhereReason) -> Refusal {
     let leader = served.node.current_leader();
     let leader = leader.map(|node| LeaderHint { node, address: served.address_of(node) });
     Refusal::RetryElsewhere { reason, leader }

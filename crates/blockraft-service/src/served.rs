@@ -9,6 +9,7 @@ use blockraft_node::Node;
 use blockraft_types::NodeId;
 
 use crate::names::Names;
+use crate::read_failures::ReadFailures;
 
 /// A node, with facts unknown to the node itself.
 #[derive(Clone, Debug)]
@@ -16,6 +17,7 @@ pub(crate) struct Served {
     pub(crate) node: Node,
     pub(crate) about: Arc<About>,
     pub(crate) names: Arc<Names>,
+    pub(crate) read_failures: Arc<ReadFailures>,
 }
 
 /// Facts about a node, for its clients, that the node itself doesn't know.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use blockraft_node::Node;
 use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
 use blockraft_wire::client::{
-    DumpOperation, GiveUpReason, GraphRequest, Inspection, PutProgress, PutProgressRequest, PutTimesRequest, Refusal,
-    Request, Response,
+    BucketOperation, DumpOperation, GiveUpReason, GraphRequest, Inspection, PutProgress, PutProgressRequest,
+    PutTimesRequest, Refusal, Request, Response,
 };
 use blockraft_wire::frame::{DecodeError, EncodeError, Frame};
 use bytes::Bytes;
@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use tracing::{debug, error};
 
 use crate::answer_room::{AnswerRoom, Share};
+use crate::buckets;
 use crate::dumps;
 use crate::graphs;
 use crate::inspections;
@@ -44,7 +45,7 @@ impl Service {
     /// A service over `node`.
     #[must_use]
     pub fn new(node: Node, about: About) -> Self {
-        let served = Served { node, about: Arc::new(about), names: Arc::default() };
+        let served = Served { node, about: Arc::new(about), names: Arc::default(), read_failures: Arc::default() };
         let requests = Arc::new(Semaphore::new(REQUESTS_MAX));
         Self { served, requests, room: Arc::new(AnswerRoom::new()) }
     }
@@ -109,7 +110,10 @@ impl Service {
                         return Answering::of(dumps::answer(&self.served, client, &mut share, operation).await, share);
                     }
                     if let Ok(request) = Inspection::decode_parts(head.clone(), tail.clone()) {
-                        return Answering::of(inspections::perform(&self.served.node, client, request).await, share);
+                        return Answering::of(inspections::perform(&self.served, client, request).await, share);
+                    }
+                    if let Ok(operation) = BucketOperation::decode_parts(head.clone(), tail.clone()) {
+                        return Answering::of(buckets::answer(&self.served, client, operation).await, share);
                     }
                     if let Ok(request) = PutProgressRequest::decode_parts(head, tail) {
                         let delivered_bytes = self.served.node.put_progress(&request.multihashes);

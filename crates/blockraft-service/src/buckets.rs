@@ -1,0 +1,29 @@
+//! Requests about the cluster's bucket.
+
+use blockraft_node::BucketError;
+use blockraft_transport_quic::ClientName;
+use blockraft_wire::client::{BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason};
+use blockraft_wire::frame::{EncodeError, Frame};
+
+use crate::operations::{ADMINISTRATOR, elsewhere};
+use crate::served::Served;
+
+/// The frame of the answer, or of a refusal.
+pub(crate) async fn answer(
+    served: &Served,
+    client: &ClientName,
+    operation: BucketOperation,
+) -> Result<Frame, EncodeError> {
+    let is_change = operation != BucketOperation::Status;
+    if is_change && client.as_str() != ADMINISTRATOR {
+        return Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden }).encode();
+    }
+    match Box::pin(served.node.bucket(operation)).await {
+        Ok(status) => BucketAnswer::Status(Box::new(status)).encode(),
+        Err(BucketError::Unavailable { what }) if is_change => BucketAnswer::unknown(&what).encode(),
+        Err(BucketError::Unavailable { .. }) => {
+            Response::Refused(elsewhere(served, RetryElsewhereReason::NoQuorum)).encode()
+        }
+        Err(error) => BucketAnswer::failed(&error.to_string()).encode(),
+    }
+}

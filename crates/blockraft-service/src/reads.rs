@@ -1,0 +1,35 @@
+//! Reads the blocks of a get.
+
+use blockraft_node::{BucketPhase, ReadBatch, ReadError};
+use blockraft_wire::client::Found;
+use futures::future::join_all;
+
+use crate::served::Served;
+
+/// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the answer comes in time.
+pub(crate) async fn first_blocks(served: &Served, batch: &ReadBatch, count: usize) -> Result<Vec<Found>, ReadError> {
+    // Reads from a bucket overlap. They begin in order, so that neighbours in a pack share requests.
+    let has_bucket = 1 < count && served.node.bucket_status().phase != BucketPhase::None;
+    let at_once = if has_bucket { READS_MAX } else { 1 };
+    let (mut found, mut has_failed) = (Vec::with_capacity(count), false);
+    while found.len() < count && !has_failed {
+        let places = found.len()..count.min(found.len() + at_once);
+        // The client hashes the bytes.
+        for read in join_all(places.map(|place| batch.read_vouched(place))).await {
+            found.push(match read {
+                Ok(Some(block)) => Found::Present(block.bytes().clone()),
+                Ok(None) => Found::Unreadable,
+                Err(error @ (ReadError::NoCopy { multihash } | ReadError::Bucket { multihash, .. })) => {
+                    has_failed |= matches!(error, ReadError::Bucket { .. });
+                    served.read_failures.note(Some(multihash), &error);
+                    Found::Unreadable
+                }
+                Err(error) => return Err(error),
+            });
+        }
+    }
+    Ok(found)
+}
+
+/// The concurrent reads of one get: all blocks of a request of `blockraft-client`.
+const READS_MAX: usize = 64;
