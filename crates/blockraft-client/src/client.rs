@@ -187,6 +187,7 @@ fn is_final(trouble: &Trouble) -> bool {
         | Trouble::Busy
         | Trouble::Refused(_)
         | Trouble::Unreadable
+        | Trouble::Bucket { .. }
         | Trouble::WrongBytes
         | Trouble::Malformed => false,
     }

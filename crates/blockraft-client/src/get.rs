@@ -8,6 +8,7 @@ use thiserror::Error;
 
 use crate::client::Client;
 use crate::pool::{AskError, RequestKind};
+use crate::read_failure;
 use crate::target::Target;
 use crate::unavailable::{Trouble, Unavailable};
 
@@ -90,7 +91,7 @@ impl Client {
                 Found::Absent | Found::Unreadable | Found::LeftOut => None,
             });
             let mut verified = Block::verify_many(said.collect()).into_iter();
-            let mut trouble = Some(Trouble::Malformed);
+            let (mut trouble, mut unreadable) = (Some(Trouble::Malformed), None);
             for ((outcome, multihash), found) in missing.iter_mut().zip(multihashes).zip(blocks) {
                 let found = match found {
                     Found::Present(_) => match verified.next().expect("all that came was verified") {
@@ -101,7 +102,10 @@ impl Client {
                         }
                     },
                     Found::Absent => Ok(None),
-                    Found::Unreadable => Err(Trouble::Unreadable),
+                    Found::Unreadable => {
+                        unreadable = Some(multihash);
+                        Err(Trouble::Unreadable)
+                    }
                     // The answer was full. If it contained at least one block, the same member is asked again, without
                     // a failed attempt.
                     Found::LeftOut => continue,
@@ -113,6 +117,11 @@ impl Client {
                     }
                     Err(found) => trouble = Some(found),
                 }
+            }
+            if matches!(trouble, Some(Trouble::Unreadable))
+                && let Some(slot) = self.pool.roster.slot(answered.node)
+            {
+                trouble = Box::pin(read_failure::of_bucket(&slot, unreadable)).await.or(trouble);
             }
             if let Some(trouble) = trouble {
                 attempts.failed(answered.node, trouble);

@@ -1,10 +1,10 @@
-//! Asking one node about its own disk: health and scrub.
+//! Asking one node about its own storage: health, scrub and bucket.
 
 use std::time::Duration;
 
 use blockraft_types::NodeId;
 use blockraft_wire::client::{
-    GiveUpReason, Inspection, InspectionAnswer, NodeHealth, Refusal, Response, ScrubCursor, ScrubPage,
+    BucketStatus, GiveUpReason, Inspection, InspectionAnswer, NodeHealth, Refusal, Response, ScrubCursor, ScrubPage,
 };
 use thiserror::Error;
 use tokio::time::timeout;
@@ -45,6 +45,18 @@ impl Client {
     pub async fn health_of(&self, node: NodeId) -> Result<NodeHealth, InspectError> {
         match self.inspect(node, Inspection::Health, self.pool.options.connect_time_max).await? {
             InspectionAnswer::Health(health) => Ok(health),
+            _ => Err(Trouble::Malformed.into()),
+        }
+    }
+
+    /// The status of the bucket by one node's catalog, which may be behind. Needs no quorum; no other node is asked.
+    ///
+    /// # Errors
+    ///
+    /// As [`health_of`](Self::health_of).
+    pub async fn bucket_status_of(&self, node: NodeId) -> Result<BucketStatus, InspectError> {
+        match self.inspect(node, Inspection::Bucket, self.pool.options.connect_time_max).await? {
+            InspectionAnswer::Bucket(status) => Ok(*status),
             _ => Err(Trouble::Malformed.into()),
         }
     }

@@ -84,6 +84,7 @@
 pub mod access;
 mod attempts;
 mod batches;
+mod bucket;
 pub mod client;
 pub mod config;
 pub mod cover;
@@ -108,6 +109,7 @@ mod present;
 mod progress;
 pub mod put;
 mod question;
+mod read_failure;
 pub mod references;
 mod roster;
 mod scoped_import;
@@ -122,12 +124,14 @@ mod write;
 
 pub use access::ClientAccess;
 pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
+pub use blockraft_wire::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_wire::client::{
     ChangeMembersOutcome, Consistency, Cursor, Histogram, ListedBlock, ListedReference, NodeStatus, OpenImport,
     PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes, UnpinExtents, UnpinNames,
     UnpinOptions,
 };
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
+pub use bucket::BucketError;
 pub use client::{Client, ConnectError};
 pub use config::{ClientConfig, ClientOptions, Member, Others};
 pub use cover::{CoverPage, CoveringPin};

@@ -8,7 +8,7 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_transport_quic::RequestError;
 use blockraft_types::{NodeId, Position};
 use blockraft_wire::EncodeError;
-use blockraft_wire::client::{Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal};
+use blockraft_wire::client::{Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -22,6 +22,7 @@ use crate::leader_route::LeaderRoute;
 use crate::progress::until_stalled;
 use crate::put::error::PutError;
 use crate::question::{Question, Reply};
+use crate::read_failure;
 use crate::roster::{ASKED_EVERY, Roster};
 use crate::session::CurrentSession;
 use crate::slot::Slot;
@@ -365,6 +366,12 @@ impl Pool {
             Some(Reply::Refused(TOO_OLD)) if operation.is_recent() => {
                 Err(AttemptError::Elsewhere(Trouble::Refused(TOO_OLD)))
             }
+            Some(Reply::Refused(
+                refusal @ Refusal::RetryElsewhere { reason: RetryElsewhereReason::Unreadable, .. },
+            )) => {
+                let trouble = Box::pin(read_failure::of_bucket(slot, None)).await;
+                Err(AttemptError::Elsewhere(trouble.unwrap_or(Trouble::Refused(refusal))))
+            }
             Some(Reply::Refused(refusal)) => Err(refused(refusal)),
             None => {
                 tracing::warn!(node = %slot.member.node, "received_malformed_answer");
@@ -384,7 +391,7 @@ fn refused(refusal: Refusal) -> AttemptError {
 }
 
 /// The refusal of a node whose release doesn't know the request.
-const TOO_OLD: Refusal = Refusal::GiveUp { reason: GiveUpReason::Malformed };
+pub(crate) const TOO_OLD: Refusal = Refusal::GiveUp { reason: GiveUpReason::Malformed };
 
 /// How long a caller waits for a dial before it asks another member; the dial goes on.
 const DIAL_PATIENCE: Duration = Duration::from_millis(250);

@@ -1,5 +1,6 @@
 //! A client against scripted nodes on a paused clock, and against QUIC.
 
+mod bucket;
 mod duplicates;
 mod exports;
 mod failover;

@@ -67,14 +67,27 @@ pub enum Trouble {
     /// The answer doesn't match the request.
     #[error("the node's answer can't be understood")]
     Malformed,
+    /// A block exists, but only in the cluster's bucket, which fails for this member.
+    #[error("the block exists, but can't be read from the bucket: {cause}")]
+    Bucket {
+        /// The failure, in the member's words.
+        cause: Arc<str>,
+    },
 }
 
 impl Trouble {
     /// Whether a caller should hear of this failure although `later` came afterwards: what a member has said of itself
     /// or of a block stays true when the member falls silent.
     pub(crate) const fn outweighs(&self, later: &Self) -> bool {
-        let told =
-            matches!(self, Self::Unreadable | Self::WrongBytes | Self::Malformed | Self::Refused(_) | Self::LostKey);
+        let told = matches!(
+            self,
+            Self::Unreadable
+                | Self::WrongBytes
+                | Self::Malformed
+                | Self::Refused(_)
+                | Self::LostKey
+                | Self::Bucket { .. }
+        );
         told && matches!(later, Self::NoAnswer | Self::Busy | Self::Connecting)
     }
 }
@@ -93,6 +106,7 @@ impl Unavailable {
             | Trouble::Busy
             | Trouble::Refused(_)
             | Trouble::Unreadable
+            | Trouble::Bucket { .. }
             | Trouble::WrongBytes
             | Trouble::Malformed => false,
         })
@@ -112,6 +126,7 @@ impl Unavailable {
             | Trouble::Busy
             | Trouble::Refused(_)
             | Trouble::Unreadable
+            | Trouble::Bucket { .. }
             | Trouble::WrongBytes
             | Trouble::Malformed => false,
         })

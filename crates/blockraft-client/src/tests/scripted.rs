@@ -14,8 +14,8 @@ use blockraft_blocks::{Block, HashCode};
 use blockraft_transport_quic::RequestError;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
 use blockraft_wire::client::{
-    Answer, Connection, Found, GiveUpReason, GroupStatus, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome,
-    PutProgress, PutProgressRequest, Refusal, Request, Response,
+    Answer, BucketAnswer, BucketOperation, Connection, Found, GiveUpReason, GroupStatus, MemberKind, MemberStatus,
+    NodeStatus, Operation, PutOutcome, PutProgress, PutProgressRequest, Refusal, Request, Response,
 };
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
@@ -65,6 +65,9 @@ type Script = Box<dyn FnMut(&Request) -> Reply + Send>;
 /// The bytes that a node reports as delivered to its peers, by the seconds since the start.
 pub(super) type Delivery = fn(u64) -> Option<u64>;
 
+/// The answer of a node to a request about the bucket, and the seconds that it takes.
+pub(super) type BucketScript = fn(NodeId) -> (BucketAnswer, u64);
+
 struct Node {
     life: Life,
     script: Script,
@@ -84,6 +87,8 @@ pub(super) struct Cluster {
     pub(super) delivery: Option<Delivery>,
     /// How often the nodes were asked for progress.
     pub(super) progress_questions: Arc<AtomicU64>,
+    /// `None` for nodes of a release without buckets.
+    pub(super) bucket: Option<BucketScript>,
 }
 
 impl Cluster {
@@ -100,6 +105,7 @@ impl Cluster {
             begun: Instant::now(),
             stall: Range::default(),
             delivery: None,
+            bucket: None,
             progress_questions: Arc::default(),
         }
     }
@@ -208,6 +214,13 @@ impl Link for Scripted {
                 let delivered_bytes = delivery(self.cluster.begun.elapsed().as_secs());
                 return Ok(PutProgress { delivered_bytes }.encode().unwrap().into_parts());
             }
+        }
+        if let Some(script) = self.cluster.bucket
+            && BucketOperation::decode_parts(header.clone(), body.clone()).is_ok()
+        {
+            let (answer, seconds) = script(self.node);
+            sleep(Duration::from_secs(seconds)).await;
+            return Ok(answer.encode().unwrap().into_parts());
         }
         let Ok(request) = Request::decode_parts(header, body) else {
             // A node of the first release knows no other requests.

@@ -1,0 +1,134 @@
+//! Requests about the cluster's bucket.
+
+use blockraft_types::{NodeId, Position};
+use blockraft_wire::EncodeError;
+use blockraft_wire::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
+use blockraft_wire::frame::Frame;
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::attempts::Attempts;
+use crate::client::Client;
+use crate::pool::{Answered, AskError, RequestKind, TOO_OLD};
+use crate::question::{Question, Reply};
+use crate::unavailable::{MemberTrouble, Trouble, Unavailable};
+
+/// Why a request about the bucket failed. Every request may be repeated.
+#[derive(Clone, Debug, Error)]
+#[non_exhaustive]
+pub enum BucketError {
+    /// No member took the request.
+    #[error(transparent)]
+    Unavailable(Unavailable),
+    /// The request may have taken effect.
+    #[error("the outcome is unknown: node {node} took the request, but {cause}")]
+    Unknown {
+        /// The member asked.
+        node: NodeId,
+        /// Why the member told no outcome.
+        cause: String,
+    },
+    /// No member that answers knows buckets.
+    #[error("node {node} runs an older release, which has no buckets; upgrade all members first")]
+    OldRelease {
+        /// One such member.
+        node: NodeId,
+    },
+    /// The cluster refuses the request for good.
+    #[error("node {node} refuses the request: {reason}")]
+    Refused {
+        /// The member asked.
+        node: NodeId,
+        /// The reason.
+        reason: GiveUpReason,
+    },
+    /// The request can't be carried out as things are.
+    #[error("{cause}")]
+    Failed {
+        /// The reason, in the node's words.
+        cause: String,
+    },
+}
+
+impl Client {
+    /// Carries out a request about the bucket. Only the client `admin` may ask for more than the status.
+    ///
+    /// Returns the node that answered, and the status after the request. An attachment may take three times
+    /// [`request_time_max`](crate::ClientOptions::request_time_max).
+    ///
+    /// Cancellation: the outcome is unknown; ask again.
+    ///
+    /// # Errors
+    ///
+    /// [`BucketError`].
+    pub async fn bucket(&self, operation: &BucketOperation) -> Result<(NodeId, BucketStatus), BucketError> {
+        let (kind, times) = match operation {
+            BucketOperation::Status => (RequestKind::Read, 1),
+            BucketOperation::Attach(_) => (RequestKind::Repeatable, 3),
+            _ => (RequestKind::Repeatable, 1),
+        };
+        let mut attempts = Attempts::new(self.pool.options.request_time_max.saturating_mul(times));
+        let mut unknown = None;
+        loop {
+            let Answered { node, answer } = match self.pool.ask(operation, kind, &mut attempts).await {
+                Ok(answered) => answered,
+                Err(error) => return Err(unknown.unwrap_or_else(|| failure(error))),
+            };
+            match answer {
+                BucketAnswer::Status(status) => return Ok((node, *status)),
+                BucketAnswer::Failed(cause) => return Err(BucketError::Failed { cause }),
+                BucketAnswer::Unknown(cause) => {
+                    unknown = Some(BucketError::Unknown { node, cause: format!("failed: {cause}") });
+                    attempts.failed(node, Trouble::Refused(Refusal::OutcomeUnknown));
+                }
+                _ => attempts.failed(node, Trouble::Malformed),
+            }
+        }
+    }
+}
+
+fn failure(error: AskError) -> BucketError {
+    match error {
+        AskError::Unavailable(unavailable) => {
+            let is_old = |member: &MemberTrouble| matches!(member.trouble, Trouble::Refused(TOO_OLD));
+            let (old, members): (Vec<_>, _) = unavailable.members.iter().cloned().partition(is_old);
+            match old.first().filter(|_| Unavailable { members }.is_unreachable()) {
+                Some(old) => BucketError::OldRelease { node: old.node },
+                None => BucketError::Unavailable(unavailable),
+            }
+        }
+        AskError::Unknown { node } => BucketError::Unknown { node, cause: "no answer came back".to_owned() },
+        AskError::Refused { node, reason: GiveUpReason::Malformed } => BucketError::OldRelease { node },
+        AskError::Refused { node, reason } => BucketError::Refused { node, reason },
+        AskError::TooLarge(error) => BucketError::Failed { cause: error.to_string() },
+    }
+}
+
+impl Question for BucketOperation {
+    type Answer = BucketAnswer;
+
+    fn encode(&self, _position: Position) -> Result<Frame, EncodeError> {
+        self.encode()
+    }
+
+    fn answer_bytes(&self) -> u64 {
+        0
+    }
+
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<BucketAnswer>> {
+        if let Ok(answer) = BucketAnswer::decode_parts(head.clone(), tail.clone()) {
+            return Some(Reply::Answered { position: Position::ZERO, answer });
+        }
+        let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
+        Some(Reply::Refused(refusal))
+    }
+
+    /// The answer has no position.
+    fn is_status(&self) -> bool {
+        true
+    }
+
+    fn is_recent(&self) -> bool {
+        true
+    }
+}

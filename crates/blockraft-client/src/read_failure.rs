@@ -1,0 +1,28 @@
+//! Asks a node whether its bucket is the cause of a failed read.
+
+use std::time::Duration;
+
+use blockraft_blocks::Multihash;
+use blockraft_wire::client::{Inspection, InspectionAnswer};
+use tokio::time::timeout;
+
+use crate::slot::Slot;
+use crate::unavailable::Trouble;
+
+/// The failure of the bucket behind an unreadable block, or else behind a refusal. `None` for another cause, and if the
+/// node doesn't tell.
+pub(crate) async fn of_bucket(slot: &Slot, block: Option<Multihash>) -> Option<Trouble> {
+    let (head, tail) = Inspection::BucketFailure(block).encode().ok()?.into_parts();
+    let asking = async { slot.link(PATIENCE).await.ok()?.request(head, tail).await.ok() };
+    let (head, tail) = timeout(PATIENCE, asking).await.ok()??;
+    match InspectionAnswer::decode_parts(head, tail).ok()? {
+        InspectionAnswer::BucketFailure(cause) if !cause.is_empty() => {
+            // The text goes to terminals, and may come from the bucket's server.
+            Some(Trouble::Bucket { cause: cause.replace(char::is_control, " ").into() })
+        }
+        _ => None,
+    }
+}
+
+/// The node answers from its memory, and has answered a moment ago.
+const PATIENCE: Duration = Duration::from_secs(1);
