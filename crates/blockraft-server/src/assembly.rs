@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::table::Table;
-use blockraft_node::{Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
+use blockraft_node::{BucketOpener, ColdPolicy, Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
 use blockraft_table_rocksdb::Health;
 use blockraft_transport::{Peer, Transport};
 use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
@@ -16,12 +16,13 @@ use rand::random;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tracing::{info, warn};
 
+use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::DataDir;
 use crate::error::{ErrorKind, OrKind, Removed, ServerError};
 use crate::members::{KnownMembers, NO_PEERS};
 use crate::parts::custom::{CustomParts, TransportContext};
 use crate::parts::guarded::Guarded;
-use crate::parts::stores::Stores;
+use crate::parts::stores::{Room, Stores};
 use crate::rebuild::held_sweep::HeldSweep;
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
@@ -42,6 +43,8 @@ pub(crate) struct Assembled {
     /// The keys that the data directory listed as lost.
     pub(crate) refused_keys: BTreeSet<KeyFingerprint>,
     pub(crate) scrub_file: ScrubFile,
+    /// Without threads if the program has an opener of its own.
+    pub(crate) default_opener: DefaultOpener,
     pub(crate) catalog_health: Option<Arc<Health>>,
     /// The block store, if the catalog is being rebuilt.
     pub(crate) rebuild: Option<Arc<HeldSweep>>,
@@ -51,13 +54,17 @@ pub(crate) struct Assembled {
 pub(crate) async fn assemble(
     directory: &Arc<DataDir>,
     settings: &Settings,
+    cold: ColdPolicy,
+    default_opener: DefaultOpener,
     custom: CustomParts,
 ) -> Result<(Assembled, ClientListener), ServerError> {
     let file = &directory.identity;
     let config = node_config(directory, settings)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
+    let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes };
+    let opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
     let Stores { log, blocks, table, record, damage, catalog_health, rebuild } =
-        Stores::open(directory, custom.stores, &config, settings.disk_reserve_bytes).await?;
+        Stores::open(directory, custom.stores, &config, room).await?;
     let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
     checkpoint.note_report(damage.as_deref());
     if damage.is_some() {
@@ -105,6 +112,9 @@ pub(crate) async fn assemble(
         let parts =
             Parts { log, transport: Arc::clone(&transport), blocks: Arc::clone(&blocks), table: Arc::clone(&table) };
         let node = start_node(config, parts).await?;
+        // At once, since the chores for a bucket have begun.
+        node.set_cold_policy(cold);
+        node.set_bucket_opener(opener);
         if let Some(Err(error)) = record.map(|record| record.mark_used(directory)) {
             node.shutdown().await;
             return Err(error);
@@ -126,6 +136,7 @@ pub(crate) async fn assemble(
                     addresses,
                     refused_keys,
                     scrub_file,
+                    default_opener,
                     catalog_health,
                     rebuild,
                 },

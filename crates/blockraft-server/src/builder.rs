@@ -9,11 +9,13 @@ use anyhow::{Context, anyhow};
 use blockraft_blocks::{BlockStore, known_answers};
 use blockraft_catalog::table::Table;
 use blockraft_log::LogStore;
+use blockraft_node::BucketOpener;
 use blockraft_transport::Transport;
 use tokio::sync::watch;
 use tracing::info;
 
 use crate::assembly::assemble;
+use crate::bucket::opener::DefaultOpener;
 use crate::certificates::ADMIN_FOLDER;
 use crate::data_dir::{DataDir, DataDirError};
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
@@ -139,6 +141,14 @@ impl ServerBuilder {
         self
     }
 
+    /// Replaces the opener of the cluster's bucket, which knows `s3://bucket/prefix` and absolute folders.
+    ///
+    /// The requests of your stores run on the server's runtime, and must not block it.
+    pub fn bucket_opener(mut self, opener: Arc<dyn BucketOpener>) -> Self {
+        self.custom.bucket_opener = Some(opener);
+        self
+    }
+
     /// Starts the server on the current tokio runtime, and resolves once the server listens.
     ///
     /// Requests wait for a leader by themselves. The start raises the process's soft limit of open files to the hard
@@ -183,7 +193,8 @@ impl ServerBuilder {
         let (plan, opened) = (self.plan, path.clone());
         let (directory, volume) = blocking(move || open(&opened, plan.as_ref())).await?;
         let directory = Arc::new(directory);
-        let assembled = assemble(&directory, &settings, self.custom).await;
+        let default_opener = DefaultOpener::new(&self.dir, &path);
+        let assembled = assemble(&directory, &settings, beside.cold, default_opener, self.custom).await;
         let assembled =
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.0.node.clone(), assembled.0.quic.local_address());

@@ -5,6 +5,7 @@
 //!   node.toml       cluster, node, incarnation, and the members that the cluster was born with
 //!   addresses.toml  where members listen, as long as the cluster doesn't know it; mostly there is no such file
 //!   blockraft.toml  settings (optional)
+//!   bucket.env      the server and the keys of a bucket (optional)
 //!   ca.pem node.pem node.key reset.key        a renewal writes the new certificate into node.key too, and that copy is used
 //!   scrub           the position of the scrub, and the blocks that wait for a repair
 //!   witness         what the node has seen of the others; made by the first process that serves it
@@ -360,7 +361,7 @@ pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
     changed.iter().try_for_each(|folder| File::open(folder)?.sync_all()).map_err(failed)
 }
 
-/// Whether `path` is a folder that holds nothing but `lost+found` and `blockraft.toml`.
+/// Whether `path` is a folder that holds nothing but `lost+found`, `blockraft.toml` and `bucket.env`.
 #[must_use]
 pub fn is_empty_folder(path: &Path) -> bool {
     fs::read_dir(path).is_ok_and(|mut entries| {
@@ -458,8 +459,8 @@ pub(crate) mod hex {
 /// The data directory format of this release.
 pub const FORMAT: u32 = 1;
 
-/// The folder that `mkfs` makes, and settings for the first start.
-const NO_CONTENTS: [&str; 2] = ["lost+found", "blockraft.toml"];
+/// The folder that `mkfs` makes, and settings and keys for the first start.
+const NO_CONTENTS: [&str; 3] = ["lost+found", "blockraft.toml", "bucket.env"];
 
 /// The node's certificate.
 pub(crate) const NODE_CERTIFICATE: &str = "node.pem";

@@ -16,14 +16,14 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::http_server::denylist_file::DenylistFile;
-use crate::http_threads::HttpThreads;
 use crate::settings::Beside;
+use crate::side_threads::SideThreads;
 
 /// The running HTTP server, which has threads if it has an address.
 pub(crate) struct Http {
     pub(crate) api: Option<SocketAddr>,
     pub(crate) gateway: Option<SocketAddr>,
-    pub(crate) threads: Option<HttpThreads>,
+    pub(crate) threads: Option<SideThreads>,
 }
 
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
@@ -47,7 +47,7 @@ pub(crate) async fn start(node: &Node, beside: &Beside, at_kubo_addresses: bool)
         }
         server.run().await;
     };
-    let threads = HttpThreads::run(serving).context("starting the threads for HTTP")?;
+    let threads = SideThreads::run(serving).context("starting the threads for HTTP")?;
     Ok(Http { api, gateway, threads: Some(threads) })
 }
 

@@ -132,7 +132,7 @@ fn kind_of(setting: &str) -> Option<Kind> {
     Some(match setting {
         "listen" | "http_api" | "http_gateway" => Kind::Address,
         "renew_from" | "http_certificate" | "http_key" | "http_denylist" => Kind::Path,
-        "collect" | "http_kubo_version" | "http_gateway_url" => Kind::Text,
+        "collect" | "local_bytes" | "http_kubo_version" | "http_gateway_url" => Kind::Text,
         "http_subdomain_hosts" => Kind::List,
         "http_sites" => Kind::Table,
         "http_cors" | "http_public_reads" | "http_insecure" | "http_tokens_on_loopback" | "inline_under_load" => {
@@ -152,6 +152,12 @@ fn kind_of(setting: &str) -> Option<Kind> {
         | "disk_reserve_bytes"
         | "scrub_period_seconds"
         | "scrub_bytes_per_second"
+        | "bucket_pack_delay_seconds"
+        | "bucket_checkpoint_interval_seconds"
+        | "bucket_checkpoints"
+        | "bucket_removal_delay_seconds"
+        | "bucket_scrub_period_seconds"
+        | "bucket_scrub_bytes_per_second"
         | "collect_after_seconds"
         | "collect_blocks_per_second" => Kind::Number,
         _ => return None,

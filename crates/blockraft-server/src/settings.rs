@@ -3,7 +3,9 @@
 //! Every setting has a default; a file may be empty or missing. [`Settings`] has the settings of the first release, and
 //! [`Beside`] the later ones, since programs may name all fields of [`Settings`].
 
+pub(crate) mod bucket;
 mod hosts;
+mod size;
 
 use core::num::{NonZeroU32, NonZeroU64};
 use core::time::Duration;
@@ -16,13 +18,16 @@ use blockraft_blocks::BlockLimits;
 use blockraft_core::{Config, ConfigError, Options};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_http::{GatewayUrl, Hosts};
-use blockraft_node::{CollectionMode, CollectionPolicy, Identity, NodeConfig, ScrubPolicy};
+use blockraft_node::{ColdPolicy, CollectionMode, CollectionPolicy, Identity, NodeConfig, ScrubPolicy};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use thiserror::Error;
 
 use crate::address;
+use crate::settings::bucket::BUCKET;
+#[doc(hidden)]
+pub use crate::settings::size::parse_size;
 
 /// The settings of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -100,6 +105,8 @@ pub(crate) struct Beside {
     pub(crate) collection: CollectionPolicy,
     /// How often and how fast the node hashes its blocks.
     pub(crate) scrub: ScrubPolicy,
+    /// The room for local blocks, and the work on a bucket.
+    pub(crate) cold: ColdPolicy,
 }
 
 /// The settings for the scrub, as written in the file.
@@ -182,12 +189,13 @@ impl Settings {
     /// Parses the text of a file in `folder`. The values in `overrides` take precedence.
     pub(crate) fn parse(text: &str, folder: &Path, overrides: toml::Table) -> Result<(Self, Beside), toml::de::Error> {
         let mut table: toml::Table = toml::from_str(text)?;
-        if overrides.is_empty() && !BESIDE.iter().chain(&COLLECT).any(|key| table.contains_key(*key)) {
+        let later_keys = || BESIDE.iter().chain(&COLLECT).chain(&BUCKET);
+        if overrides.is_empty() && !later_keys().any(|key| table.contains_key(*key)) {
             // Parses the text again instead of the table, so that an error names the line.
             return Ok((toml::from_str(text)?, Beside::default()));
         }
         table.extend(overrides);
-        let mut later: toml::Table = BESIDE.iter().chain(&COLLECT).filter_map(|key| table.remove_entry(*key)).collect();
+        let mut later: toml::Table = later_keys().filter_map(|key| table.remove_entry(*key)).collect();
         let names_http = later.keys().any(|key| key.starts_with("http_") && key != HTTP_KUBO_VERSION);
         if let Some(key) = OF_THE_GATEWAY.iter().find(|key| later.contains_key(**key))
             && !later.contains_key(HTTP_GATEWAY)
@@ -229,6 +237,7 @@ impl Settings {
             http_gateway_url: take(HTTP_GATEWAY_URL).map(gateway_url).transpose()?,
             http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose()?,
             inline_under_load: flag(take(INLINE_UNDER_LOAD))?,
+            cold: bucket::policy(&later).map_err(toml::de::Error::custom)?,
             scrub: later.clone().try_into().map(Scrub::policy)?,
             collection: later.try_into().map(Collect::policy)?,
         };

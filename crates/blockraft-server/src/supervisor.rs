@@ -20,9 +20,9 @@ use crate::assembly::Assembled;
 use crate::data_dir::DataDir;
 use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
 use crate::formation::{inquiry, newcomer};
-use crate::http_threads::HttpThreads;
 use crate::members::{Disowned, KnownMembers};
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
+use crate::side_threads::SideThreads;
 use crate::whereabouts::Newcomer;
 use crate::{lost_keys, rollback_verdict, shown_certificate, upgrade, whereabouts, witness_file};
 
@@ -31,7 +31,7 @@ pub(crate) struct Supervisor {
     assembled: Assembled,
     service: Service,
     pub(crate) tasks: JoinSet<()>,
-    pub(crate) http: Option<HttpThreads>,
+    pub(crate) http: Option<SideThreads>,
     directory: Arc<DataDir>,
 }
 
@@ -88,7 +88,11 @@ impl Supervisor {
         if let Some(http) = self.http.take() {
             http.stop().await;
         }
-        tokio::join!(self.assembled.transport.close(), self.assembled.quic.close());
+        tokio::join!(
+            self.assembled.transport.close(),
+            self.assembled.quic.close(),
+            self.assembled.default_opener.stop()
+        );
         let checkpoint = self.assembled.node.scrub_checkpoint();
         let _disk_hangs = timeout(CHECKPOINT_TIMEOUT, self.assembled.scrub_file.write(checkpoint)).await;
         has_stopped.send_replace(true);

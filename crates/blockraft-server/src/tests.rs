@@ -1,6 +1,7 @@
 //! Tests of servers through the public API.
 
 mod backups;
+mod buckets;
 mod custom_stores;
 mod custom_transport;
 mod damages;

@@ -4,9 +4,10 @@ use blockraft_blocks::{HashCode, Multihash};
 use blockraft_files::{HashOnly, import};
 use blockraft_graph::car::CarOptions;
 use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_packs::manifest;
 
 use crate::tests::cluster::{Cluster, copy_of, objects, repository};
-use crate::{Backup, BackupError, Retention, manifest};
+use crate::{BackupError, Retention};
 
 #[tokio::test]
 async fn packs_are_car_files() {
@@ -24,9 +25,10 @@ async fn a_newer_format_is_not_taken_for_damage() {
     let backup = repository(&sound).create(&mut Cluster::with([1])).await.unwrap().backup;
     let index = objects(&sound, "indexes").await.pop_first().unwrap().0;
     let newer_index = [&[2], Multihash::of(HashCode::Sha2_256, &[2]).digest()].concat();
-    for (key, bytes) in
-        [(index, newer_index.into()), (manifest::key(&backup.id), Backup { format: 2, ..backup }.encode())]
-    {
+    let line =
+        str::from_utf8(&backup.encode()).unwrap().lines().next().unwrap().replace(r#""format":1"#, r#""format":2"#);
+    let newer_manifest = format!("{line}\n{}\n", manifest::digest(line.as_bytes()));
+    for (key, bytes) in [(index, newer_index.into()), (manifest::key(&backup.id), newer_manifest.into())] {
         let store = copy_of(&sound).await;
         store.put(&key, bytes).await.unwrap();
         let pruned = repository(&store).prune(&Retention::default()).await;

@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::{Overrides, SettingsFile, kind_of};
+use crate::settings::bucket::BUCKET;
 use crate::settings::{BESIDE, Beside, COLLECT, Settings};
 
 fn read(file: &str, variables: &[(&str, &str)]) -> Result<(Settings, Beside), String> {
@@ -19,7 +20,7 @@ fn every_setting_has_a_variable() {
     let fields = format!("{:#?}", Settings::default());
     let fields: Vec<&str> = fields.lines().filter_map(|line| Some(line.trim().split_once(':')?.0)).collect();
     assert!(fields.contains(&"listen") && kind_of("no_such").is_none());
-    for setting in fields.iter().chain(&BESIDE).chain(&COLLECT) {
+    for setting in fields.iter().chain(&BESIDE).chain(&COLLECT).chain(&BUCKET) {
         assert!(kind_of(setting).is_some(), "{setting}");
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::table::Table;
 use blockraft_log::LogStore;
+use blockraft_node::BucketOpener;
 use blockraft_transport::{Peer, Transport};
 use blockraft_transport_quic::Credentials;
 use blockraft_types::ClusterId;
@@ -99,6 +100,7 @@ pub(crate) struct CustomStores {
 pub(crate) struct CustomParts {
     pub(crate) stores: CustomStores,
     pub(crate) transport: Option<Opener<TransportContext, Arc<dyn Transport>>>,
+    pub(crate) bucket_opener: Option<Arc<dyn BucketOpener>>,
 }
 
 /// Boxes a program's function, whose part `erase` turns into a trait object.

@@ -42,12 +42,19 @@ pub(crate) struct Stores {
     pub(crate) rebuild: Option<Arc<HeldSweep>>,
 }
 
+/// The settings that limit the default block store.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    pub(crate) reserve_bytes: Option<u64>,
+    pub(crate) local_bytes: Option<u64>,
+}
+
 impl Stores {
     pub(crate) async fn open(
         directory: &Arc<DataDir>,
         custom: CustomStores,
         config: &NodeConfig,
-        reserve_bytes: Option<u64>,
+        room: Room,
     ) -> Result<Self, ServerError> {
         let CustomStores { log, blocks, table } = custom;
         let replaced = [("log", log.is_some()), ("blocks", blocks.is_some()), ("catalog", table.is_some())];
@@ -81,9 +88,8 @@ impl Stores {
         }
         let damage = Arc::new(OnceLock::new());
         let report = Arc::clone(&damage);
-        let blocks = opening
-            .store("blocks", blocks, move |directory| open_blocks(directory, files, reserve_bytes, &report))
-            .await?;
+        let blocks =
+            opening.store("blocks", blocks, move |directory| open_blocks(directory, files, room, &report)).await?;
         let is_rebuilding = replacement::aside(directory.path()).try_exists().or_kind(ErrorKind::Storage)?;
         let rebuild = is_rebuilding.then(|| Arc::new(HeldSweep::new(Arc::clone(&blocks))));
         let blocks = rebuild.clone().map_or(blocks, |held| held as Arc<dyn BlockStore>);
@@ -201,7 +207,7 @@ fn open_log(
 fn open_blocks(
     directory: &DataDir,
     files: OpenFiles,
-    reserve_bytes: Option<u64>,
+    Room { reserve_bytes, local_bytes }: Room,
     report: &OnceLock<String>,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
     let defaults = SegmentOptions::default();
@@ -217,6 +223,7 @@ fn open_blocks(
         opened => opened,
     };
     let blocks = blocks.context("opening the block store")?;
+    blocks.bound_bytes(local_bytes).context("applying local_bytes")?;
     if warn_of_damage(blocks.recovered()) {
         let Recovered { damaged, gaps, lost_segments, .. } = blocks.recovered();
         report.get_or_init(|| format!("{damaged:?} {gaps:?} {lost_segments:?}"));

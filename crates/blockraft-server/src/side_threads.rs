@@ -1,4 +1,4 @@
-//! Threads for HTTP alone, so that the work of a request never delays a heartbeat.
+//! Threads for HTTP or for a bucket, so that the work of a request never delays a heartbeat.
 //!
 //! A request may hash, decode or walk for a long time, and tokio doesn't interrupt a task.
 
@@ -10,26 +10,38 @@ use tokio::task::spawn_blocking;
 
 /// A runtime beside that of the node. Dropping the value ends its tasks.
 #[derive(Debug)]
-pub(crate) struct HttpThreads(Option<Runtime>);
+pub(crate) struct SideThreads {
+    runtime: Option<Runtime>,
+    handle: Handle,
+}
 
-impl HttpThreads {
-    /// Runs `server` and its tasks on as many further threads as the current runtime has.
+impl SideThreads {
+    pub(crate) fn start(name: &str, workers: usize) -> io::Result<Self> {
+        let runtime = Builder::new_multi_thread().worker_threads(workers).thread_name(name).enable_all().build()?;
+        Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
+    }
+
+    /// Runs an HTTP server and its tasks on as many further threads as the current runtime has.
     pub(crate) fn run(server: impl Future<Output = ()> + Send + 'static) -> io::Result<Self> {
-        let workers = Handle::current().metrics().num_workers();
-        let runtime = Builder::new_multi_thread().worker_threads(workers).thread_name("http").enable_all().build()?;
-        runtime.spawn(server);
-        Ok(Self(Some(runtime)))
+        let threads = Self::start("http", Handle::current().metrics().num_workers())?;
+        threads.handle.spawn(server);
+        Ok(threads)
+    }
+
+    pub(crate) const fn handle(&self) -> &Handle {
+        &self.handle
     }
 
     /// Ends all requests, and waits a moment until they have let go of the node.
     pub(crate) async fn stop(mut self) {
-        let _ended = spawn_blocking(move || self.0.take().map(|runtime| runtime.shutdown_timeout(STOP_TIME_MAX))).await;
+        let stop = move || self.runtime.take().map(|runtime| runtime.shutdown_timeout(STOP_TIME_MAX));
+        let _ended = spawn_blocking(stop).await;
     }
 }
 
-impl Drop for HttpThreads {
+impl Drop for SideThreads {
     fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
+        if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
     }
@@ -44,7 +56,7 @@ mod tests {
 
     use tokio::sync::oneshot;
 
-    use super::HttpThreads;
+    use super::SideThreads;
 
     #[tokio::test]
     async fn the_only_thread_of_a_node_goes_on_while_a_request_holds_its_thread() {
@@ -53,7 +65,7 @@ mod tests {
             begin.send(()).unwrap();
             end.send(beaten.recv_timeout(Duration::from_secs(20))).unwrap();
         };
-        let threads = HttpThreads::run(async { tokio::spawn(request).await.unwrap() }).unwrap();
+        let threads = SideThreads::run(async { tokio::spawn(request).await.unwrap() }).unwrap();
         begun.await.unwrap();
         beat.send("heartbeat").unwrap();
         assert_eq!(ended.await.unwrap(), Ok("heartbeat"));

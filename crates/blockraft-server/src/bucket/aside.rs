@@ -1,0 +1,108 @@
+//! Runs the requests to a bucket on threads of their own: a signature hashes a whole pack on the calling task.
+
+use core::ops::Range;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+
+use crate::side_threads::SideThreads;
+
+/// Threads that begin with the first work.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Aside(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+enum State {
+    #[default]
+    Unused,
+    Running(SideThreads),
+    Stopped,
+}
+
+/// A store whose requests run aside.
+#[derive(Debug)]
+pub(super) struct AsideStore {
+    pub(super) store: Arc<dyn ObjectStore>,
+    pub(super) aside: Aside,
+}
+
+impl Aside {
+    /// The result of `work`. Dropping the future cancels the work.
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = Result<T, ObjectError>> + Send + 'static,
+    ) -> Result<T, ObjectError> {
+        let failed = |message: String| ObjectError::new(ErrorKind::Unavailable, message);
+        let mut task = JoinSet::new();
+        {
+            let mut state = self.0.lock();
+            if matches!(*state, State::Unused) {
+                let threads = SideThreads::start("bucket", WORKERS);
+                *state = State::Running(threads.map_err(|error| failed(format!("starting threads: {error}")))?);
+            }
+            if let State::Running(threads) = &*state {
+                task.spawn_on(work, threads.handle());
+            }
+        }
+        match task.join_next().await {
+            Some(Ok(done)) => done,
+            Some(Err(error)) if error.is_panic() => Err(failed(format!("a request to the bucket failed: {error}"))),
+            Some(Err(_)) | None => Err(failed("the server is stopping".to_owned())),
+        }
+    }
+
+    /// Ends the threads for good.
+    pub(super) async fn stop(&self) {
+        let state = core::mem::replace(&mut *self.0.lock(), State::Stopped);
+        if let State::Running(threads) = state {
+            threads.stop().await;
+        }
+    }
+}
+
+#[async_trait]
+impl ObjectStore for AsideStore {
+    async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
+        let (store, key) = (Arc::clone(&self.store), key.to_owned());
+        self.aside.run(async move { store.put(&key, bytes).await }).await
+    }
+
+    async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        let (store, key) = (Arc::clone(&self.store), key.to_owned());
+        self.aside.run(async move { store.get(&key, range).await }).await
+    }
+
+    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let (store, folder, aside) = (Arc::clone(&self.store), folder.to_owned(), self.aside.clone());
+        let pages = stream::once(async move { store.list(&folder) }).flatten().ready_chunks(PAGE_OBJECTS_MAX).boxed();
+        let pages = stream::try_unfold(pages, move |mut pages| {
+            let aside = aside.clone();
+            async move { aside.run(async move { Ok(pages.next().await.map(|page| (page, pages))) }).await }
+        });
+        pages.map_ok(stream::iter).try_flatten().boxed()
+    }
+
+    async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+        let (store, key) = (Arc::clone(&self.store), key.to_owned());
+        self.aside.run(async move { store.delete(&key).await }).await
+    }
+
+    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
+        let (store, folder) = (Arc::clone(&self.store), folder.to_owned());
+        self.aside.run(async move { store.remove_unfinished(&folder).await }).await
+    }
+}
+
+/// One thread serves reads while the other signs a pack.
+const WORKERS: usize = 2;
+
+const PAGE_OBJECTS_MAX: usize = 1_000;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,91 @@
+//! The file `bucket.env`, with the server and the keys of a bucket. No error quotes the file, which has secrets.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+/// The variables of a file, which may be missing.
+#[derive(Default)]
+pub(crate) struct KeyFile(BTreeMap<&'static str, String>);
+
+impl KeyFile {
+    /// The file of the data directory, or else the file in the folder that was named.
+    pub(crate) fn find(named: &Path, data_dir: &Path) -> PathBuf {
+        let [own, outer] = [data_dir, named].map(|folder| folder.join(KEY_FILE));
+        if own.symlink_metadata().is_err() && outer.symlink_metadata().is_ok() { outer } else { own }
+    }
+
+    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        let mut bytes = Vec::new();
+        let read = match File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !path.is_symlink() => Ok(Self::default()),
+            Err(error) => Err(error.to_string()),
+            Ok(length) if BYTES_MAX < length as u64 => Err("the file is too long for a list of variables".to_owned()),
+            Ok(_) => str::from_utf8(&bytes).map_err(|_| "save the file as UTF-8".to_owned()).and_then(Self::parse),
+        };
+        let mut file = read.map_err(|problem| format!("{}: {problem}", path.display()))?;
+        if let Some((bundle, folder)) = file.0.get_mut(CA_BUNDLE).zip(path.parent()) {
+            *bundle = folder.join(&bundle).to_string_lossy().into_owned();
+        }
+        Ok(file)
+    }
+
+    /// The value of a variable. Variables that belong together come all from the file, or all from the environment.
+    pub(crate) fn over(&self, name: &str, environment: impl Fn(&str) -> Option<String>) -> Option<String> {
+        let group = GROUPS.iter().find(|group| group.contains(&name))?;
+        if group.iter().any(|other| self.0.contains_key(other)) { self.0.get(name).cloned() } else { environment(name) }
+    }
+
+    fn parse(text: &str) -> Result<Self, String> {
+        let mut variables = BTreeMap::new();
+        for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+            if line.is_empty() || line.starts_with('#') {
+                continue;
+            }
+            let (name, value) = assignment(line).map_err(|problem| format!("line {number} {problem}"))?;
+            if !value.is_empty() && variables.insert(name, value.to_owned()).is_some() {
+                return Err(format!("line {number} sets {name} again: remove one of the lines"));
+            }
+        }
+        Ok(Self(variables))
+    }
+}
+
+fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
+    let line = line.strip_prefix("export").filter(|rest| rest.starts_with([' ', '\t'])).unwrap_or(line);
+    let (name, written) = line.split_once('=').ok_or("has no `=`: write NAME=VALUE")?;
+    let name = GROUPS.into_iter().flatten().find(|known| **known == name.trim()).ok_or(
+        "has an unknown name: use AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, \
+         AWS_SESSION_TOKEN or AWS_CA_BUNDLE",
+    )?;
+    let quoted = |quote: char| Some(written.trim_start().strip_prefix(quote)?.split_once(quote));
+    let value = match quoted('"').or_else(|| quoted('\'')) {
+        Some(None) => return Err("lacks the closing quote"),
+        Some(Some((value, rest))) if rest.is_empty() || rest.trim_start().starts_with('#') => value,
+        Some(Some(_)) => return Err("has text behind the closing quote"),
+        // As in a shell, a comment begins with a word.
+        None => [" #", "\t#"].iter().fold(written, |value, mark| value.split(mark).next().unwrap_or(value)),
+    };
+    if value.trim_start().starts_with('$') && !written.trim_start().starts_with('\'') {
+        return Err("refers to another variable: write the value itself, in single quotes if it begins with `$`");
+    }
+    Ok((name, value.trim()))
+}
+
+pub(crate) const KEY_FILE: &str = "bucket.env";
+
+const CA_BUNDLE: &str = "AWS_CA_BUNDLE";
+
+/// The variables that `S3Settings::from_variables` reads.
+const GROUPS: [&[&str]; 4] = [
+    &["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"],
+    &["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"],
+    &["AWS_REGION", "AWS_DEFAULT_REGION"],
+    &[CA_BUNDLE],
+];
+
+const BYTES_MAX: u64 = 64 << 10;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,69 @@
+//! Tests of the file with the keys.
+
+use std::fs;
+
+use blockraft_objects_s3::S3Settings;
+
+use super::{GROUPS, KEY_FILE, KeyFile};
+
+fn read(text: impl AsRef<[u8]>) -> Result<KeyFile, String> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, text).unwrap();
+    KeyFile::read(file.path())
+}
+
+#[test]
+fn a_file_works_as_people_write_it() {
+    let text = "\u{feff}# keys\r\n\r\nexport AWS_ACCESS_KEY_ID = id # mine\r\n  AWS_SECRET_ACCESS_KEY='$a #b=' # c\r\n\
+                AWS_SESSION_TOKEN=t#1==\nAWS_DEFAULT_REGION=\nexport\tAWS_REGION=\"eu-1\"";
+    let expected = [
+        ("AWS_ACCESS_KEY_ID", "id"),
+        ("AWS_SECRET_ACCESS_KEY", "$a #b="),
+        ("AWS_SESSION_TOKEN", "t#1=="),
+        ("AWS_REGION", "eu-1"),
+    ];
+    assert_eq!(read(text).unwrap().0, expected.map(|(name, value)| (name, value.to_owned())).into());
+}
+
+#[test]
+fn a_wrong_line_is_named_and_not_quoted() {
+    for line in [
+        "s3cret",
+        "s3cret=",
+        "AWS_SECRET_KEY=s3cret",
+        "AWS_SECRET_ACCESS_KEY: s3cret",
+        "AWS_SECRET_ACCESS_KEY=\"s3cret",
+        "AWS_SECRET_ACCESS_KEY='s3cret' s3cret",
+        "AWS_SECRET_ACCESS_KEY=$s3cret",
+        "AWS_ACCESS_KEY_ID=s3cret",
+    ] {
+        let error = read(format!("AWS_ACCESS_KEY_ID=s3cret\n\n{line}\n")).err().expect(line);
+        assert!(error.contains("line 3 ") && !error.contains("s3cret"), "{error}");
+    }
+    assert!(read(b"\xff\xfeA\0").err().unwrap().contains("UTF-8"));
+    assert!(read("\n".repeat(100_000)).err().unwrap().contains("too long"));
+}
+
+#[test]
+fn variables_that_belong_together_come_from_one_place() {
+    let file = read("AWS_ENDPOINT_URL=file\nAWS_ACCESS_KEY_ID=file\nAWS_REGION=").unwrap();
+    let value = |name| file.over(name, |_| Some("environment".to_owned()));
+    assert_eq!(["AWS_ENDPOINT_URL_S3", "AWS_SESSION_TOKEN"].map(value), [None, None]);
+    assert_eq!(["AWS_ENDPOINT_URL", "AWS_REGION"].map(|name| value(name).unwrap()), ["file", "environment"]);
+    drop(S3Settings::from_variables(|name| {
+        assert!(GROUPS.iter().any(|group| group.contains(&name)), "{name}");
+        None
+    }));
+}
+
+#[test]
+fn the_file_of_the_data_directory_comes_first_and_is_the_base_of_paths() {
+    let named = tempfile::tempdir().unwrap();
+    let data_dir = named.path().join("node-1");
+    fs::create_dir(&data_dir).unwrap();
+    for folder in [named.path(), &data_dir] {
+        fs::write(folder.join(KEY_FILE), "AWS_CA_BUNDLE=s3.pem").unwrap();
+        let file = KeyFile::read(&KeyFile::find(named.path(), &data_dir)).unwrap();
+        assert_eq!(file.over("AWS_CA_BUNDLE", |_| None).as_deref(), folder.join("s3.pem").to_str());
+    }
+}

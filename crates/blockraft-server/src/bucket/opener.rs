@@ -1,0 +1,67 @@
+//! Opens S3 buckets and folders, with the keys of a node.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_node::BucketOpener;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
+use blockraft_objects_s3::{S3Settings, Target};
+
+use crate::bucket::aside::{Aside, AsideStore};
+use crate::bucket::key_file::KeyFile;
+
+/// The opener of a server, unless a program brings its own.
+#[derive(Clone, Debug)]
+pub(crate) struct DefaultOpener {
+    /// The folder that the user named: the data directory, or the folder around it.
+    named: PathBuf,
+    data_dir: PathBuf,
+    aside: Aside,
+}
+
+impl DefaultOpener {
+    pub(crate) fn new(named: &Path, data_dir: &Path) -> Self {
+        Self { named: named.to_owned(), data_dir: data_dir.to_owned(), aside: Aside::default() }
+    }
+
+    /// Ends all requests and the threads.
+    pub(crate) async fn stop(&self) {
+        self.aside.stop().await;
+    }
+
+    fn open_here(
+        &self,
+        address: &str,
+        environment: impl Fn(&str) -> Option<String>,
+    ) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        let refused = |message: String| ObjectError::new(ErrorKind::Refused, message);
+        let target: Target = address.parse()?;
+        // Each member has another working folder.
+        if !target.is_bucket() && !Path::new(&target.to_string()).is_absolute() {
+            return Err(refused(
+                "write s3://bucket/prefix, or the absolute path of a folder that all members share".into(),
+            ));
+        }
+        let path = KeyFile::find(&self.named, &self.data_dir);
+        let file = KeyFile::read(&path).map_err(refused)?;
+        match target.open(&S3Settings::from_variables(|name| file.over(name, &environment))) {
+            Err(error) if target.is_bucket() => {
+                Err(ObjectError::new(error.kind(), format!("{error}, in the environment or in {}", path.display())))
+            }
+            opened => opened,
+        }
+    }
+}
+
+#[async_trait]
+impl BucketOpener for DefaultOpener {
+    async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        let (opener, address) = (self.clone(), address.to_owned());
+        let store = self.aside.run(async move { opener.open_here(&address, |name| std::env::var(name).ok()) }).await?;
+        Ok(Arc::new(AsideStore { store, aside: self.aside.clone() }))
+    }
+}
+
+#[cfg(test)]
+mod tests;

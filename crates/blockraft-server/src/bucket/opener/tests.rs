@@ -1,0 +1,35 @@
+//! Tests of the default opener. None sends a request.
+
+use std::fs;
+
+use blockraft_node::BucketOpener;
+
+use super::DefaultOpener;
+use crate::bucket::key_file::KEY_FILE;
+
+#[tokio::test]
+async fn only_buckets_and_absolute_folders_are_opened() {
+    let folder = tempfile::tempdir().unwrap();
+    let (opener, path) = (DefaultOpener::new(folder.path(), folder.path()), folder.path().display());
+    for address in [path.to_string(), format!("file://{path}")] {
+        opener.open(&address).await.unwrap().put("key", "bytes".into()).await.unwrap();
+    }
+    assert_eq!(fs::read(folder.path().join("key")).unwrap(), b"bytes");
+    for address in [".", "src", "bucket/prefix", "", "http://127.0.0.1/bucket"] {
+        assert!(opener.open(address).await.unwrap_err().to_string().contains("s3://bucket/prefix"), "{address}");
+    }
+    assert!(opener.open(&format!("{path}/unmounted")).await.is_err());
+}
+
+#[test]
+fn each_opening_reads_the_file_and_missing_variables_name_both_places() {
+    let folder = tempfile::tempdir().unwrap();
+    let (opener, file) = (DefaultOpener::new(folder.path(), folder.path()), folder.path().join(KEY_FILE));
+    let environment = |name: &str| (name == "AWS_ENDPOINT_URL").then(|| "http://127.0.0.1:1".to_owned());
+    let error = opener.open_here("s3://bucket", |_| None).unwrap_err().to_string();
+    assert!(["AWS_ENDPOINT_URL", "environment", file.to_str().unwrap()].iter().all(|part| error.contains(part)));
+    assert!(opener.open_here("s3://bucket", environment).is_err());
+    fs::write(&file, "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret").unwrap();
+    assert!(opener.open_here("s3://bucket", environment).is_ok());
+    assert!(opener.open_here("s3://bucket", |_| None).is_err());
+}
