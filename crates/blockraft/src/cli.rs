@@ -12,6 +12,7 @@ use crate::commands::add::AddArguments;
 use crate::commands::authority::AuthorityCommand;
 use crate::commands::backup::BackupCommand;
 use crate::commands::bench::BenchArguments;
+use crate::commands::bucket::BucketCommand;
 use crate::commands::cat::CatArguments;
 use crate::commands::client::ClientCommand;
 use crate::commands::dag::DagCommand;
@@ -113,6 +114,9 @@ pub(crate) enum Command {
     /// Make, check and restore backups in a folder or an S3 bucket
     #[command(subcommand)]
     Backup(BackupCommand),
+    /// Keep the bulk of the blocks in an S3 bucket, with the local disks as a cache
+    #[command(subcommand)]
+    Bucket(BucketCommand),
     /// Make and renew certificates for clients
     #[command(subcommand)]
     Client(ClientCommand),

@@ -5,6 +5,7 @@ pub(crate) mod admit;
 pub(crate) mod authority;
 pub(crate) mod backup;
 pub(crate) mod bench;
+pub(crate) mod bucket;
 pub(crate) mod can_stop;
 pub(crate) mod cat;
 pub(crate) mod client;

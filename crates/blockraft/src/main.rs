@@ -17,6 +17,7 @@ mod panics;
 mod progress;
 mod reach;
 mod size;
+mod span;
 mod stage_times;
 mod tally;
 mod threads;
@@ -102,6 +103,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
             Command::Recover(arguments) => commands::recover::run(&arguments, output).await,
             Command::Members(command) => commands::members::run(command, output).await,
             Command::Backup(command) => interruptible(commands::backup::run(command, output)).await,
+            Command::Bucket(command) => interruptible(commands::bucket::run(command, output)).await,
             Command::Token(command) => commands::token::run(command, output).await,
             Command::LostKey(command) => commands::lost_key::run(command, output).await,
             Command::Authority(command) => commands::authority::run(command, output).await,

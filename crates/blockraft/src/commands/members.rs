@@ -12,7 +12,7 @@ use blockraft::data_dir::NodeFile;
 use blockraft::token::Token;
 use blockraft::whereabouts::{self, Whereabouts};
 use blockraft_client::status::furthest;
-use blockraft_client::{ChangeMembersError, ChangeMembersOutcome, Client, Member};
+use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, Member};
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
@@ -22,11 +22,12 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::commands::admit::{self, AdmitArguments};
+use crate::commands::bucket::report;
 use crate::commands::can_stop::{self, CanStopArguments};
 use crate::commands::listen_setting;
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
-use crate::commands::status::asked::{healths, of_leader};
+use crate::commands::status::asked::{buckets, healths, newest_bucket, of_leader};
 use crate::commands::status::health::Condition;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
@@ -389,10 +390,10 @@ async fn change_members(
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
-    let outcome = ask(&client, connection, change).await;
+    let outcome = ask(&client, connection, change.clone()).await;
     // With a short time limit, the client gives up before the leader says "not yet".
     if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(Failure { exit: Exit::Unknown, .. })) {
-        warn_of_troubles(&client, output).await;
+        warn_of_troubles(&client, &change, output).await;
     }
     let exit = told(&outcome?, None, output)?;
     // An earlier command may have made the change, and ended before it knew.
@@ -404,7 +405,7 @@ async fn change_members(
 }
 
 /// Names what may hold up a change.
-async fn warn_of_troubles(client: &Client, output: &Output) {
+async fn warn_of_troubles(client: &Client, change: &MembershipChange, output: &Output) {
     let nodes = client.status_all().await;
     let healths = healths(client, &nodes).await;
     for (Member { node, .. }, status) in &nodes {
@@ -414,6 +415,19 @@ async fn warn_of_troubles(client: &Client, output: &Output) {
         for trouble in Condition::of(*node, &nodes, &healths).troubles() {
             output.warn(format_args!("node {node}: {trouble}"));
         }
+    }
+    // An outcome has no room for this obstacle.
+    let buckets = buckets(client, &nodes).await;
+    if let Some(bucket) = newest_bucket(&nodes, &buckets).filter(|bucket| bucket.phase == BucketPhase::Attached)
+        && let MembershipChange::Reconfigure { promote, .. } = change
+    {
+        for member in bucket.members.iter().filter(|member| !member.is_ready && promote.contains(&member.node)) {
+            output.warn(format_args!(
+                "node {} becomes a voter only after it has used the cluster's bucket: it must run, and have the keys",
+                member.node
+            ));
+        }
+        report::troubles(bucket).iter().for_each(|trouble| output.warn(trouble));
     }
 }
 

@@ -12,6 +12,7 @@ use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::json;
 
+use crate::commands::bucket;
 use crate::connection::{ConnectionArguments, parse_path};
 use crate::escaped::escaped;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
@@ -163,6 +164,10 @@ async fn change(mut arguments: PinArguments, change: Change, output: &mut Output
         )?;
     }
     reach.report(arguments.cids.len(), output);
+    // A pin reads the links of its blocks, perhaps from the bucket.
+    if exit == Exit::Unknown && matches!(change, Change::Add(_)) {
+        bucket::warn_of_troubles(&client, output).await;
+    }
     client.close().await;
     Ok(exit)
 }

@@ -52,7 +52,7 @@ pub(super) async fn look(
     cids: &[Cid],
     consistency: Consistency,
     output: &mut Output,
-    print: impl Fn(Looked<'_>, &mut Output) -> Result<(), Failure>,
+    mut print: impl FnMut(Looked<'_>, &mut Output) -> Result<(), Failure>,
 ) -> Result<Exit, Failure> {
     let reach = Reach::default();
     let looking = reach.while_there(cids).map(|cid| async move { (cid, client.stat(cid, consistency).await) });

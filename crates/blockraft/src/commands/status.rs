@@ -15,14 +15,16 @@ use blockraft_wire::client::{Connection, GroupStatus, Reserve};
 use clap::Args;
 use serde_json::{Value, json};
 
+use crate::commands::bucket::report;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::{Format, Output};
 use crate::size;
+use crate::span;
 use crate::stage_times;
 use crate::validity;
 
-use self::asked::{Asked, Healths, Heard, ask, group, leads};
+use self::asked::{Asked, Healths, Heard, ask, group, leads, newest_bucket};
 use self::health::Condition;
 use self::table::Table;
 use self::wait::until_ready;
@@ -39,14 +41,20 @@ pub(crate) struct StatusArguments {
 }
 
 pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let (Heard { nodes, certificate_days, put_times, healths }, lack) = match arguments.wait {
+    let (Heard { nodes, certificate_days, put_times, healths, buckets }, lack) = match arguments.wait {
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds)).await?,
         None => (ask(&arguments.connection).await?, None),
     };
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
     match output.format() {
-        Format::Text => print_table(&nodes, &healths, commit_max, output)?,
+        Format::Text => {
+            print_table(&nodes, &healths, commit_max, output)?;
+            if let Some(bucket) = newest_bucket(&nodes, &buckets) {
+                output.line(report::summary(bucket), || Value::Null)?;
+                report::troubles(bucket).iter().for_each(|trouble| output.remark(trouble));
+            }
+        }
         Format::Json => {
             for (member, status) in &nodes {
                 let mut object = object(member, status, commit_max);
@@ -55,6 +63,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                 }
                 if let Some(times) = put_times.get(&member.node) {
                     object["put_times"] = stages(times);
+                }
+                if let Some(bucket) = buckets.get(&member.node) {
+                    object["bucket"] = report::object(member.node, bucket);
                 }
                 if status.is_ok() {
                     Condition::of(member.node, &nodes, &healths).add_to(&mut object);
@@ -280,13 +291,7 @@ fn reaches(group: &GroupStatus) -> Vec<u64> {
 }
 
 fn uptime(ms: u64) -> String {
-    let seconds = ms / 1_000;
-    match seconds {
-        0..=59 => format!("{seconds}s"),
-        60..=3_599 => format!("{}m{:02}s", seconds / 60, seconds % 60),
-        3_600..=86_399 => format!("{}h{:02}m", seconds / 3_600, seconds % 3_600 / 60),
-        _ => format!("{}d{:02}h", seconds / 86_400, seconds % 86_400 / 3_600),
-    }
+    span::human(ms / 1_000)
 }
 
 const AFTER_HELP: &str = "\
@@ -312,7 +317,7 @@ JSON, an object per node: {\"node\", \"address\", \"reachable\": true, \"cluster
 \"far\", \"certificate_days\": how many days its certificate is valid,
 \"health\": null or {\"store\", \"free_bytes\", \"damaged\", \"repaired\", \"unrepairable\", \"lacks_copies\",
 \"last_scrub\": seconds since 1970, \"scrub_blocks\": the progress of a background pass},
-\"catch_up\": null or {\"blocks\", \"of\"},
+\"catch_up\": null or {\"blocks\", \"of\"}, \"bucket\": only with a bucket, as `blockraft bucket status --help` explains,
 \"put_times\": how long the stages of puts took since the node started, as `blockraft bench --help` explains},
 or {\"node\", \"address\", \"reachable\": false, \"error\"}. Exit code 5: no node was reached;
 1: with --wait, the cluster wasn't ready in time.";

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_client::{Client, InspectError, Member, NodeHealth, NodeStatus, PutTimes, StatusError};
+use blockraft_client::status::furthest;
+use blockraft_client::{
+    BucketPhase, BucketStatus, Client, InspectError, Member, NodeHealth, NodeStatus, PutTimes, StatusError,
+};
 use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::GroupStatus;
 use futures::future::join_all;
@@ -15,6 +18,9 @@ pub(crate) type Asked = (Member, Result<NodeStatus, StatusError>);
 /// The health of the nodes that told their status.
 pub(crate) type Healths = BTreeMap<NodeId, Result<NodeHealth, InspectError>>;
 
+/// The status of the bucket, from the nodes that know of one.
+pub(crate) type Buckets = BTreeMap<NodeId, BucketStatus>;
+
 /// The answers of all nodes to one round of requests.
 #[derive(Debug)]
 pub(crate) struct Heard {
@@ -24,6 +30,7 @@ pub(crate) struct Heard {
     /// The times of the stages of puts, as far as reported.
     pub(crate) put_times: BTreeMap<NodeId, PutTimes>,
     pub(crate) healths: Healths,
+    pub(crate) buckets: Buckets,
 }
 
 pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failure> {
@@ -36,14 +43,25 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let asking = answered.map(|node| async move { (node, asked.put_times_of(node).await) });
     let times = join_all(asking).await.into_iter();
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
-    let healths = healths(&client, &nodes).await;
+    let (healths, buckets) = tokio::join!(healths(&client, &nodes), buckets(&client, &nodes));
     client.close().await;
-    Ok(Heard { nodes, certificate_days, put_times, healths })
+    Ok(Heard { nodes, certificate_days, put_times, healths, buckets })
 }
 
 pub(crate) async fn healths(client: &Client, nodes: &[Asked]) -> Healths {
     let answered = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
     join_all(answered.map(|node| async move { (node, client.health_of(node).await) })).await.into_iter().collect()
+}
+
+pub(crate) async fn buckets(client: &Client, nodes: &[Asked]) -> Buckets {
+    let answered = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
+    let told = join_all(answered.map(|node| async move { Some((node, client.bucket_status_of(node).await.ok()?)) }));
+    told.await.into_iter().flatten().filter(|(_, status)| status.phase != BucketPhase::None).collect()
+}
+
+/// The bucket in the view of the node that is furthest ahead.
+pub(crate) fn newest_bucket<'a>(nodes: &[Asked], buckets: &'a Buckets) -> Option<&'a BucketStatus> {
+    buckets.get(&furthest(nodes)?.node)
 }
 
 /// The status of one node, if the node answered.

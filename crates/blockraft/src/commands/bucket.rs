@@ -1,0 +1,224 @@
+//! `blockraft bucket`.
+
+pub(crate) mod report;
+mod request;
+mod work;
+
+use std::path::{Path, PathBuf};
+
+use blockraft_blocks::Cid;
+use blockraft_client::{BucketOperation, Client, Consistency};
+use blockraft_objects_s3::Target;
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::commands::stat::{self, Looked};
+use crate::commands::status::asked::{buckets, newest_bucket};
+use crate::connection::{ConnectionArguments, parse_cid};
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure, causes};
+use crate::output::Output;
+
+use self::request::ask;
+use self::work::{Work, WorkArguments};
+
+/// Keep the bulk of the blocks in an S3 bucket. Every command is safe to repeat.
+#[derive(Debug, Subcommand)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) enum BucketCommand {
+    /// Begin to use a bucket, once every member has tried it; also cancels a detachment
+    #[command(after_help = ATTACH_HELP)]
+    Attach {
+        /// s3://bucket/prefix, or the absolute path of a folder that all members share
+        #[arg(value_parser = parse_target)]
+        target: String,
+        #[command(flatten)]
+        connection: ConnectionArguments,
+    },
+    /// Show the backlog, the packs, the checkpoints, and how each member fares
+    #[command(after_help = STATUS_HELP)]
+    Status(ConnectionArguments),
+    /// Store the present state in the bucket, for `backup restore` after the loss of all members
+    #[command(after_help = WORK_HELP)]
+    Checkpoint(WorkArguments),
+    /// Remove the bytes of all deleted blocks from the bucket now
+    #[command(after_help = [PURGE_HELP, WORK_HELP].join("\n\n"))]
+    Purge {
+        /// Blocks that must be gone: the purge doesn't start while one of them is present
+        #[arg(value_name = "CID", value_parser = parse_cid)]
+        cids: Vec<Cid>,
+        #[command(flatten)]
+        work: WorkArguments,
+    },
+    /// Bring all blocks back to every member, and forget the bucket
+    #[command(after_help = [DETACH_HELP, WORK_HELP].join("\n\n"))]
+    Detach(WorkArguments),
+    /// After a forced recovery, allow the removal of the objects from before; may lose data of the lost members
+    #[command(after_help = [ADOPT_DANGER, ADOPT_HELP].join("\n\n"))]
+    Adopt(AdoptArguments),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct AdoptArguments {
+    /// Confirm that the lost members never run again, and give up the blocks that only they know
+    #[arg(long)]
+    accept_data_loss: bool,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<Exit, Failure> {
+    let connection = match &command {
+        BucketCommand::Adopt(AdoptArguments { accept_data_loss: false, .. }) => {
+            let refusal = Failure::usage(format!("nothing was changed. {ADOPT_DANGER}"));
+            return Err(refusal.hint("if the lost members are gone for certain, add --accept-data-loss"));
+        }
+        BucketCommand::Attach { connection, .. }
+        | BucketCommand::Status(connection)
+        | BucketCommand::Adopt(AdoptArguments { connection, .. }) => connection,
+        BucketCommand::Checkpoint(work) | BucketCommand::Purge { work, .. } | BucketCommand::Detach(work) => {
+            &work.connection
+        }
+    };
+    let client = connection.connect().await?;
+    let ended = carry_out(&client, command, output).await;
+    client.close().await;
+    ended.map(|()| Exit::Done)
+}
+
+async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output) -> Result<(), Failure> {
+    match command {
+        BucketCommand::Attach { target, .. } => {
+            let (_, status) = ask(client, "attaching the bucket", &BucketOperation::Attach(target)).await?;
+            output.line(escaped(&status.folder), || json!({ "folder": status.folder }))?;
+            output.flush()?;
+            output.remark("the leader now uploads all blocks into this folder; see `blockraft bucket status`");
+            Ok(())
+        }
+        BucketCommand::Status(_) => {
+            let (node, status) = ask(client, "asking about the bucket", &BucketOperation::Status).await?;
+            output.line(report::text(node, &status), || report::object(node, &status))
+        }
+        BucketCommand::Checkpoint(arguments) => Work::Checkpoint.run(client, &arguments, output).await,
+        BucketCommand::Purge { cids, work } => {
+            check_absent(client, &cids, output).await?;
+            Work::Purge.run(client, &work, output).await
+        }
+        BucketCommand::Detach(arguments) => Work::Detach.run(client, &arguments, output).await,
+        BucketCommand::Adopt(_) => {
+            let attempt = "adopting the bucket's objects";
+            let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
+            let (_, status) = ask(client, attempt, &BucketOperation::Adopt).await?;
+            let outcome = if before.awaits_adoption { "adopted" } else { "nothing to adopt" };
+            output.line(outcome, || json!({ "outcome": outcome, "folder": status.folder }))
+        }
+    }
+}
+
+/// Warns of the bucket's troubles, after a failure whose answer has no room for such a cause.
+pub(crate) async fn warn_of_troubles(client: &Client, output: &Output) {
+    let nodes = client.status_all().await;
+    let buckets = buckets(client, &nodes).await;
+    newest_bucket(&nodes, &buckets).into_iter().flat_map(report::troubles).for_each(|trouble| output.warn(trouble));
+}
+
+async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Result<(), Failure> {
+    let mut is_any_present = false;
+    let looked = stat::look(client, cids, Consistency::Linearizable, output, |Looked { cid, length, .. }, output| {
+        if length.is_some() {
+            is_any_present = true;
+            output.complain(format_args!("{cid} is still present"));
+        }
+        Ok(())
+    });
+    let (exit, hint) = match looked.await? {
+        Exit::Done | Exit::Absent if !is_any_present => return Ok(()),
+        Exit::Done | Exit::Absent => (Exit::Failed, "remove the pins of these blocks, then use `blockraft rm CID`"),
+        exit => (exit, "repeat the command"),
+    };
+    Err(Failure { exit, message: "the purge wasn't started".to_owned(), hint: Some(hint.to_owned()) })
+}
+
+/// The address in one spelling, since the nodes compare addresses as texts.
+fn parse_target(text: &str) -> Result<String, String> {
+    let target = text.parse::<Target>().map_err(|error| causes(&error))?;
+    let address = target.to_string();
+    if target.is_bucket() {
+        return Ok(address);
+    }
+    if Path::new(&address).is_relative() {
+        return Err("the nodes open the folder, so write its absolute path; or write s3://bucket/prefix".to_owned());
+    }
+    Ok(Path::new(&address).components().collect::<PathBuf>().display().to_string())
+}
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft bucket attach s3://bucket/prefix
+  blockraft bucket status
+  blockraft rm bafkrei… && blockraft bucket purge bafkrei…     a takedown
+
+The cluster stores each block in the bucket once, in packs. A node evicts its own copies only if its setting \
+`local_bytes` is given. Only the client called `admin` may use other commands than `status`.";
+
+const ATTACH_HELP: &str = "\
+Every node needs AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and perhaps AWS_REGION: in its \
+environment, or in the file bucket.env of its data directory. This command doesn't read them. A folder has to exist.
+
+All members must be up and of this release, and none can go back to an earlier release afterwards. The command may \
+take three times --timeout, and prints the cluster's own folder in the bucket.
+
+JSON: {\"folder\"}";
+
+const STATUS_HELP: &str = "\
+`backlog` counts the blocks that are in no pack yet, and `cold` those in packs. Packs also hold deleted blocks. The \
+last lines are about the node that answered, since its start; choose the node with --node.
+
+JSON: {\"phase\": \"none\" | \"probing\" | \"attached\" | \"detaching\", \"folder\", \"backlog_blocks\", \
+\"backlog_bytes\", \"cold_blocks\", \"cold_bytes\", \"packs\", \"pack_bytes\", \"damaged_packs\", \"checkpoints\", \
+\"last_checkpoint\": seconds since 1970, \"changed_since_checkpoint\", \"checkpoint_under_way\", \
+\"purge_under_way\", \"awaits_adoption\", \"members\": [{\"node\", \"ready\", \"trouble\"}], \"node\": the node that \
+answered, \"local_bytes\" and \"local_bytes_max\": null without a bound, \"traffic\": {\"reads\", \"cold_reads\", \
+\"cache_hits\", \"failed_reads\", \"evicted_bytes\", \"gets\", \"puts\", \"lists\", \"deletes\", \"failures\", \
+\"read_bytes\", \"written_bytes\"}}";
+
+const PURGE_HELP: &str = "\
+When the purge is done, no object of the cluster's folder holds a block that was deleted before it began. A purge \
+doesn't reach backups, the old versions of a versioned bucket, or deleted records in local segments.";
+
+const DETACH_HELP: &str = "\
+First remove `local_bytes` from all nodes, or raise it well above the size of the blocks. The detachment waits while \
+a member lacks room or is down; `blockraft bucket attach` cancels it. The folder stays for you to delete.";
+
+const WORK_HELP: &str = "\
+The command waits for the end, however long that takes; --timeout limits each request. After Ctrl-C, the work goes \
+on.
+
+JSON: {\"outcome\": \"done\" | \"under way\", \"folder\"}
+Exit code 1: another command ended the work. 4: the cluster stopped answering; the work goes on once it is back.";
+
+const ADOPT_DANGER: &str = "\
+After a forced recovery, the cluster removes no object from before, since the lost members may be alive and need \
+them. Adoption lets the cluster remove such objects. Members that still run, or start again, then lose blocks for \
+good.";
+
+const ADOPT_HELP: &str = "JSON: {\"outcome\": \"adopted\" | \"nothing to adopt\", \"folder\"}";
+
+#[cfg(test)]
+mod tests {
+    use super::parse_target;
+
+    #[test]
+    fn a_target_has_one_spelling_and_is_the_same_for_every_node() {
+        for (text, address) in [
+            ("S3://bucket/prefix/\r\n", "s3://bucket/prefix"),
+            ("/mnt//cold/./", "/mnt/cold"),
+            ("file:///mnt/cold/", "/mnt/cold"),
+        ] {
+            assert_eq!(parse_target(text).as_deref(), Ok(address));
+        }
+        for (text, cure) in [("cold", "absolute"), ("./cold", "absolute"), ("https://a/b", "AWS_ENDPOINT_URL")] {
+            assert!(parse_target(text).unwrap_err().contains(cure), "{text}");
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! The status of the bucket in words and in JSON.
+
+use std::time::UNIX_EPOCH;
+
+use blockraft_client::{BucketMember, BucketPhase, BucketStatus, BucketTraffic};
+use blockraft_types::NodeId;
+use serde_json::{Value, json};
+
+use crate::escaped::escaped;
+use crate::size::human;
+use crate::span;
+
+/// The whole status, as `node` told it.
+pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
+    if status.phase == BucketPhase::None {
+        return match status.folder.as_str() {
+            "" => "the cluster has no bucket".to_owned(),
+            folder => format!("the cluster has no bucket; its last folder was {}", escaped(folder)),
+        };
+    }
+    let mut lines = vec![
+        row("bucket", phase(status)),
+        row("folder", &escaped(&status.folder).to_string()),
+        row("backlog", &blocks(status.backlog_blocks, status.backlog_bytes)),
+        row("cold", &blocks(status.cold_blocks, status.cold_bytes)),
+        row("packs", &format!("{} ({}), {} damaged", status.packs, human(status.pack_bytes), status.damaged_packs)),
+        row("checkpoints", &checkpoints(status)),
+    ];
+    lines.extend(is_purging(status).then(|| row("purge", "under way")));
+    lines.extend(status.awaits_adoption.then(|| row("adoption", ADOPTION)));
+    lines.extend(status.members.iter().map(|member| row(&format!("node {}", member.node), &readiness(status, member))));
+    lines.push(format!("\nat node {node}, since its start:"));
+    lines.push(row("local", &local(status)));
+    lines.push(row("reads", &reads(&status.traffic)));
+    lines.push(row("requests", &requests(&status.traffic)));
+    lines.join("\n")
+}
+
+/// The gist in one line.
+pub(crate) fn summary(status: &BucketStatus) -> String {
+    let (cold, backlog) = (human(status.cold_bytes), human(status.backlog_bytes));
+    let checkpoint = status.last_checkpoint.map_or("no checkpoint".to_owned(), |at| format!("checkpoint {}", ago(at)));
+    format!("bucket {}: {}, {cold} cold, {backlog} backlog, {checkpoint}", escaped(&status.folder), phase(status))
+}
+
+/// What an operator should know or do.
+pub(crate) fn troubles(status: &BucketStatus) -> Vec<String> {
+    let members = status.members.iter().filter_map(|member| {
+        Some(format!("node {} has trouble with the bucket: {}", member.node, escaped(member.trouble.as_ref()?)))
+    });
+    let damage = (0 < status.damaged_packs)
+        .then(|| format!("damaged packs in the bucket: {}; see `blockraft scrub`", status.damaged_packs));
+    members.chain(damage).chain(status.awaits_adoption.then(|| ADOPTION.to_owned())).collect()
+}
+
+pub(crate) fn object(node: NodeId, status: &BucketStatus) -> Value {
+    let member = |of: &BucketMember| json!({ "node": of.node.0, "ready": of.is_ready, "trouble": of.trouble });
+    let traffic = &status.traffic;
+    json!({
+        "phase": phase(status),
+        "folder": status.folder,
+        "backlog_blocks": status.backlog_blocks,
+        "backlog_bytes": status.backlog_bytes,
+        "cold_blocks": status.cold_blocks,
+        "cold_bytes": status.cold_bytes,
+        "packs": status.packs,
+        "pack_bytes": status.pack_bytes,
+        "damaged_packs": status.damaged_packs,
+        "checkpoints": status.checkpoints,
+        "last_checkpoint": status.last_checkpoint,
+        "changed_since_checkpoint": status.has_changed,
+        "checkpoint_under_way": is_checkpointing(status),
+        "purge_under_way": is_purging(status),
+        "awaits_adoption": status.awaits_adoption,
+        "members": status.members.iter().map(member).collect::<Vec<_>>(),
+        "node": node.0,
+        "local_bytes": status.local_bytes,
+        "local_bytes_max": status.local_bytes_max,
+        "traffic": {
+            "reads": traffic.reads,
+            "cold_reads": traffic.cold_reads,
+            "cache_hits": traffic.cache_hits,
+            "failed_reads": traffic.failed_reads,
+            "evicted_bytes": traffic.evicted_bytes,
+            "gets": traffic.gets,
+            "puts": traffic.puts,
+            "lists": traffic.lists,
+            "deletes": traffic.deletes,
+            "failures": traffic.failures,
+            "read_bytes": traffic.read_bytes,
+            "written_bytes": traffic.written_bytes,
+        },
+    })
+}
+
+pub(super) fn blocks(count: u64, bytes: u64) -> String {
+    format!("{count} {} ({})", if count == 1 { "block" } else { "blocks" }, human(bytes))
+}
+
+fn row(name: &str, text: &str) -> String {
+    format!("{name:11}  {text}")
+}
+
+const fn phase(status: &BucketStatus) -> &'static str {
+    match status.phase {
+        BucketPhase::None => "none",
+        BucketPhase::Probing => "probing",
+        BucketPhase::Attached => "attached",
+        BucketPhase::Detaching => "detaching",
+        _ => "unknown",
+    }
+}
+
+const fn is_checkpointing(status: &BucketStatus) -> bool {
+    status.checkpoint_done < status.checkpoint_wanted
+}
+
+const fn is_purging(status: &BucketStatus) -> bool {
+    status.purge_done < status.purge_wanted
+}
+
+fn checkpoints(status: &BucketStatus) -> String {
+    let since = if status.has_changed { "with changes since" } else { "up to date" };
+    let newest = status.last_checkpoint.map(|at| format!("{}, the newest {}, {since}", status.checkpoints, ago(at)));
+    let next = if is_checkpointing(status) { "; one is under way" } else { "" };
+    format!("{}{next}", newest.as_deref().unwrap_or("none"))
+}
+
+fn ago(time: u64) -> String {
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    format!("{} ago", span::human(now.saturating_sub(time)))
+}
+
+fn readiness(status: &BucketStatus, member: &BucketMember) -> String {
+    match (&member.trouble, status.phase == BucketPhase::Detaching, member.is_ready) {
+        (Some(trouble), _, _) => format!("trouble: {}", escaped(trouble)),
+        (None, true, true) => "has all blocks".to_owned(),
+        (None, true, false) => "fetches the blocks, or is down".to_owned(),
+        (None, false, true) => "ready".to_owned(),
+        (None, false, false) => "hasn't used the bucket yet".to_owned(),
+    }
+}
+
+fn local(status: &BucketStatus) -> String {
+    let Some(bound) = status.local_bytes_max else { return "keeps all blocks".to_owned() };
+    let used = status.local_bytes.map_or("an unknown part".to_owned(), human);
+    format!("{used} of {}, {} evicted", human(bound), human(status.traffic.evicted_bytes))
+}
+
+fn reads(traffic: &BucketTraffic) -> String {
+    let BucketTraffic { reads, cold_reads, cache_hits, failed_reads, .. } = *traffic;
+    // Reads of the node itself may be cold too.
+    let remote = cold_reads.saturating_add(failed_reads);
+    let all = reads.max(remote);
+    if all == 0 {
+        return "none".to_owned();
+    }
+    let share = 100.0 * (all - remote) as f64 / all as f64;
+    format!("{all}, {share:.1} % local; {cold_reads} cold with {cache_hits} cache hits; {failed_reads} failed")
+}
+
+fn requests(traffic: &BucketTraffic) -> String {
+    let BucketTraffic { gets, puts, lists, deletes, failures, .. } = *traffic;
+    let (read, written) = (human(traffic.read_bytes), human(traffic.written_bytes));
+    format!("{gets} gets ({read}), {puts} puts ({written}), {lists} lists, {deletes} deletes; {failures} failed")
+}
+
+const ADOPTION: &str =
+    "the bucket keeps all objects from before a forced recovery; see `blockraft bucket adopt --help`";

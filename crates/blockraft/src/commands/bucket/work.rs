@@ -1,0 +1,201 @@
+//! Begins a checkpoint, a purge or a detachment, and waits for the end.
+
+use std::time::Duration;
+
+use blockraft_client::{BucketOperation, BucketPhase, BucketStatus, Client};
+use clap::Args;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::commands::bucket::report::{blocks, troubles};
+use crate::commands::bucket::request::ask;
+use crate::connection::ConnectionArguments;
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::size;
+
+#[derive(Debug, Args)]
+pub(crate) struct WorkArguments {
+    /// End once the work has begun; `blockraft bucket status` shows the rest
+    #[arg(long)]
+    no_wait: bool,
+    #[command(flatten)]
+    pub(super) connection: ConnectionArguments,
+}
+
+/// Work that the cluster goes on with by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Work {
+    Checkpoint,
+    Purge,
+    Detach,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    UnderWay,
+    Done,
+    /// Why the work will never be done.
+    Ended(&'static str),
+}
+
+impl Work {
+    pub(super) async fn run(
+        self,
+        client: &Client,
+        arguments: &WorkArguments,
+        output: &mut Output,
+    ) -> Result<(), Failure> {
+        let (_, begun) = ask(client, &format!("beginning the {}", self.name()), &self.operation()).await?;
+        let is_left = arguments.no_wait && self.state(&begun, &begun) == State::UnderWay;
+        if !is_left {
+            let mut farewell = Farewell { work: Some(self), output };
+            let waited = self.wait(client, &begun, output).await;
+            farewell.work = None;
+            waited?;
+        }
+        let outcome = if is_left { "under way" } else { "done" };
+        output.line(
+            format_args!("the {} is {outcome}", self.name()),
+            || json!({ "outcome": outcome, "folder": begun.folder }),
+        )?;
+        output.flush()?;
+        if self == Self::Detach && !is_left && !begun.folder.is_empty() {
+            output.remark(format_args!("the folder {} stays for you to delete", escaped(&begun.folder)));
+        }
+        Ok(())
+    }
+
+    async fn wait(self, client: &Client, begun: &BucketStatus, output: &Output) -> Result<(), Failure> {
+        let attempt = format!("waiting for the {}", self.name());
+        let (mut now, mut warned, mut shown, mut show_at) = (begun.clone(), Vec::new(), String::new(), Instant::now());
+        loop {
+            match self.state(begun, &now) {
+                State::UnderWay => {}
+                State::Done => return Ok(()),
+                State::Ended(why) => {
+                    let hint = Some("see `blockraft bucket status`".to_owned());
+                    return Err(Failure { exit: Exit::Failed, message: format!("{attempt}: {why}"), hint });
+                }
+            }
+            let progress = self.progress(&now);
+            if progress != shown && show_at <= Instant::now() {
+                output.remark(format_args!("{attempt}: {progress}"));
+                (shown, show_at) = (progress, Instant::now() + PROGRESS_PAUSE);
+            }
+            let troubles = troubles(&now);
+            troubles.iter().filter(|trouble| !warned.contains(*trouble)).for_each(|trouble| output.warn(trouble));
+            warned = troubles;
+            sleep(PAUSE).await;
+            let asked = ask(client, &attempt, &BucketOperation::Status).await;
+            (_, now) = asked.map_err(|failure| Failure { exit: Exit::Unknown, ..failure }.hint(self.goes_on()))?;
+        }
+    }
+
+    /// The state of the work, whose request was answered with `begun`.
+    fn state(self, begun: &BucketStatus, now: &BucketStatus) -> State {
+        match self {
+            _ if now.folder != begun.folder => State::Ended("the cluster has another bucket now"),
+            Self::Detach => match now.phase {
+                BucketPhase::None => State::Done,
+                BucketPhase::Detaching => State::UnderWay,
+                _ => State::Ended("`blockraft bucket attach` has cancelled it"),
+            },
+            // A detachment sets all numbers to zero, perhaps before the request is answered.
+            _ if now.phase == BucketPhase::None => State::Ended("the bucket was detached"),
+            Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => State::Done,
+            Self::Purge if begun.purge_wanted <= now.purge_done => State::Done,
+            Self::Purge if now.purge_wanted < begun.purge_wanted => State::Ended("a forced recovery has cancelled it"),
+            _ if now.phase == BucketPhase::Attached => State::UnderWay,
+            _ => State::Ended("the bucket is being detached"),
+        }
+    }
+
+    fn progress(self, status: &BucketStatus) -> String {
+        match self {
+            Self::Checkpoint if status.backlog_blocks == 0 => "all blocks are packed".to_owned(),
+            Self::Checkpoint => format!("the backlog is {}", blocks(status.backlog_blocks, status.backlog_bytes)),
+            Self::Purge => {
+                let (packs, live) = (size::human(status.pack_bytes), size::human(status.cold_bytes));
+                format!("the packs take {packs} for {live} of blocks")
+            }
+            Self::Detach => {
+                let lacking = status.members.iter().filter(|member| !member.is_ready);
+                let lacking: Vec<_> = lacking.map(|member| format!("node {}", member.node)).collect();
+                match lacking.is_empty() {
+                    true => "every member has all blocks".to_owned(),
+                    false => format!("blocks have yet to come back to {}", lacking.join(", ")),
+                }
+            }
+        }
+    }
+
+    const fn operation(self) -> BucketOperation {
+        match self {
+            Self::Checkpoint => BucketOperation::Checkpoint,
+            Self::Purge => BucketOperation::Purge,
+            Self::Detach => BucketOperation::Detach,
+        }
+    }
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Checkpoint => "checkpoint",
+            Self::Purge => "purge",
+            Self::Detach => "detachment",
+        }
+    }
+
+    fn goes_on(self) -> String {
+        format!("the {} goes on in the cluster; see `blockraft bucket status`", self.name())
+    }
+}
+
+/// Says that the work goes on, when a signal drops the wait.
+struct Farewell<'a> {
+    work: Option<Work>,
+    output: &'a Output,
+}
+
+impl Drop for Farewell<'_> {
+    fn drop(&mut self) {
+        if let Some(work) = self.work {
+            self.output.warn(work.goes_on());
+        }
+    }
+}
+
+/// The pause between two requests for the status.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// The shortest time between two lines of progress.
+const PROGRESS_PAUSE: Duration = Duration::from_secs(3);
+
+#[cfg(test)]
+mod tests {
+    use super::{BucketPhase, BucketStatus, State, Work};
+
+    fn status(phase: BucketPhase, wanted: u64, done: u64) -> BucketStatus {
+        let mut status = BucketStatus::default();
+        (status.phase, status.checkpoint_wanted, status.checkpoint_done) = (phase, wanted, done);
+        (status.purge_wanted, status.purge_done) = (wanted, done);
+        status
+    }
+
+    #[test]
+    fn work_is_done_only_by_its_own_number_in_its_own_folder() {
+        let (begun, gone) = (status(BucketPhase::Attached, 5, 2), status(BucketPhase::None, 0, 0));
+        let mut other = status(BucketPhase::Attached, 9, 9);
+        other.folder = "/other".to_owned();
+        for work in [Work::Checkpoint, Work::Purge] {
+            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 4)), State::UnderWay);
+            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 5)), State::Done);
+            for now in [&status(BucketPhase::Detaching, 5, 2), &gone, &other] {
+                assert!(matches!(work.state(&begun, now), State::Ended(_)), "{now:?}");
+            }
+            assert!(matches!(work.state(&gone, &gone), State::Ended(_)));
+        }
+        assert!(matches!(Work::Purge.state(&begun, &status(BucketPhase::Attached, 2, 2)), State::Ended(_)));
+    }
+}

@@ -1,0 +1,214 @@
+//! The commands about the bucket, with a folder as the bucket.
+
+use std::cell::RefCell;
+use std::fs;
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus, Stdio};
+
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+use crate::harness::{LoneNode, PATIENCE, Run, program, wait_until};
+use crate::trio::Trio;
+
+#[test]
+fn a_bucket_is_attached_filled_purged_and_detached() {
+    let node = LoneNode::start();
+    let bucket = new_bucket(node.folder());
+    let secret = b"a block that has to go for good. ".repeat(1_000);
+    let (gone, kept) = (node.put(&secret), node.put(&vec![7; 100_000]));
+    assert_eq!(node.run(&["bucket", "status"]).text(), "the cluster has no bucket\n");
+    assert!(!node.run(&["status"]).text().contains("bucket"));
+    assert_eq!(node.done(&["status"])[0].get("bucket"), None);
+    assert_refused(&node.run(&["bucket", "checkpoint"]), 1, "run `blockraft bucket attach`");
+    assert_refused(&node.run(&["bucket", "attach", "cold"]), 2, "absolute path");
+    assert_refused(&node.run(&["bucket", "attach", &format!("{bucket}/missing")]), 1, "node 1 can't use the bucket");
+
+    let attached = node.run(&["bucket", "attach", &format!("{bucket}/")]);
+    let folder = attached.text().trim();
+    assert!(attached.code == 0 && Path::new(folder).parent() == Some(Path::new(&bucket)), "{}", attached.stderr);
+    assert_eq!(node.done(&["bucket", "attach", &bucket]), [json!({ "folder": folder })]);
+    assert_refused(&node.run(&["bucket", "attach", node.folder().to_str().unwrap()]), 1, "detach that bucket first");
+
+    assert_eq!(node.done(&["bucket", "checkpoint"]), [json!({ "outcome": "done", "folder": folder })]);
+    let [status] = node.done(&["bucket", "status"]).try_into().unwrap();
+    assert_eq!((&status["cold_blocks"], &status["cold_bytes"]), (&json!(2), &json!(100_000 + secret.len())));
+    assert_eq!((&status["backlog_blocks"], &status["checkpoint_under_way"]), (&json!(0), &json!(false)));
+    assert_eq!(status["members"], json!([{ "node": 1, "ready": true, "trouble": null }]));
+    let shown = node.run(&["bucket", "status"]);
+    for part in [folder, "2 blocks (129.9 KiB)", "0 damaged", "s ago", "node 1       ready", "keeps all blocks"] {
+        assert!(shown.text().contains(part), "{part}: {}", shown.text());
+    }
+    assert!(node.run(&["status"]).text().contains(&format!("bucket {folder}: attached, 129.9 KiB cold")));
+    assert_eq!(node.done(&["status"])[0]["bucket"]["folder"], json!(folder));
+
+    assert_refused(&node.run(&["bucket", "purge", &gone]), 1, &format!("{gone} is still present"));
+    assert_eq!(node.done(&["bucket", "status"])[0]["purge_under_way"], json!(false));
+    node.done(&["rm", &gone]);
+    assert!(holds(Path::new(folder), &secret[..99]));
+    assert_eq!(node.done(&["bucket", "purge", &gone])[0]["outcome"], json!("done"));
+    assert!(!holds(Path::new(folder), &secret[..99]));
+
+    let detached = node.run(&["bucket", "detach"]);
+    assert!(detached.code == 0 && detached.stderr.contains(&format!("{folder} stays")), "{}", detached.stderr);
+    assert_eq!(node.done(&["bucket", "status"])[0]["phase"], json!("none"));
+    assert!(!node.run(&["status"]).text().contains("bucket"));
+    assert_eq!(node.done(&["bucket", "detach"])[0]["outcome"], json!("done"));
+    assert_eq!(node.run(&["get", &kept]).stdout, vec![7; 100_000]);
+}
+
+#[test]
+fn every_client_sees_the_status_and_only_the_administrator_changes_the_bucket() {
+    let node = LoneNode::start();
+    let bucket = new_bucket(node.folder());
+    node.done(&["client", "issue", "guest", "--out", "guest"]);
+    for line in [&["attach", &bucket][..], &["checkpoint"], &["purge"], &["adopt", "--accept-data-loss"], &["detach"]] {
+        assert_refused(&node.run(&[&["bucket"], line, &["--client", "guest"]].concat()), 1, "only the client `admin`");
+        node.done(&["bucket", "status", "--client", "guest"]);
+        node.done(&[&["bucket"], line].concat());
+    }
+}
+
+#[test]
+fn a_wait_names_the_trouble_and_outlasts_the_leader() {
+    let mut trio = Trio::start();
+    let bucket = new_bucket(trio.folder());
+    trio.done(&["bucket", "attach", &bucket]);
+    let away = format!("{bucket}-away");
+    fs::rename(&bucket, &away).unwrap();
+    // A file in its place, since a write would make the folder anew.
+    fs::write(&bucket, "").unwrap();
+    trio.put(&vec![1; 50_000]);
+    let leader = trio.done(&["status", "--wait", "60"])[0]["leader"].as_u64().unwrap();
+
+    let waiting = Waiting::begin(trio.folder(), &["bucket", "checkpoint", "--node", &leader.to_string()]);
+    waiting.until("has trouble with the bucket");
+    trio.wait_until("the warning", |trio| trio.run(&["status"]).stderr.contains("has trouble with the bucket"));
+    trio.kill(leader);
+    fs::remove_file(&bucket).unwrap();
+    fs::rename(&away, &bucket).unwrap();
+    let (end, said) = waiting.end();
+    assert_eq!(end.code(), Some(0), "{said}");
+    assert_eq!(status(&trio)["cold_blocks"], json!(1));
+}
+
+#[test]
+fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
+    let mut trio = Trio::start();
+    let bucket = new_bucket(trio.folder());
+    trio.done(&["bucket", "attach", &bucket]);
+    trio.kill(3);
+    assert_eq!(trio.done(&["bucket", "detach", "--no-wait"])[0]["outcome"], json!("under way"));
+
+    let interrupted = Waiting::begin(trio.folder(), &["bucket", "detach"]);
+    interrupted.until("node 3");
+    let id = interrupted.process.borrow().id().to_string();
+    assert!(Command::new("kill").args(["-INT", &id]).status().unwrap().success());
+    let (end, said) = interrupted.end();
+    assert!(end.signal() == Some(2) && said.contains("the detachment goes on"), "{said}");
+    assert_eq!(status(&trio)["phase"], json!("detaching"));
+
+    let cancelled = Waiting::begin(trio.folder(), &["bucket", "detach"]);
+    cancelled.until("node 3");
+    trio.done(&["bucket", "attach", &bucket]);
+    let (end, said) = cancelled.end();
+    assert!(end.code() == Some(1) && said.contains("has cancelled it") && !said.contains("goes on"), "{said}");
+
+    // Without a quorum, a wait ends, and `status` still tells of the bucket.
+    let abandoned = Waiting::begin(trio.folder(), &["bucket", "detach", "--timeout", "5"]);
+    abandoned.until("node 3");
+    trio.kill(2);
+    let (end, said) = abandoned.end();
+    assert!(end.code() == Some(4) && said.contains("the detachment goes on"), "{said}");
+    assert!(trio.run(&["status"]).text().contains(": detaching"));
+}
+
+#[test]
+fn a_promotion_says_that_it_waits_for_the_bucket() {
+    let trio = Trio::start();
+    trio.done(&["bucket", "attach", &new_bucket(trio.folder())]);
+    let (node, _) = trio.invite();
+    let promoted = trio.run(&["members", "promote", &node.to_string(), "--timeout", "2"]);
+    assert!(promoted.code != 0 && promoted.stderr.contains("node 4 becomes a voter only after"), "{}", promoted.stderr);
+    assert!(trio.run(&["bucket", "status"]).text().contains("node 4       hasn't used the bucket yet"));
+}
+
+#[test]
+fn an_adoption_needs_a_confirmation() {
+    let mut trio = Trio::start();
+    trio.done(&["bucket", "attach", &new_bucket(trio.folder())]);
+    trio.done(&["bucket", "status", "--node", "1"]);
+    (1..=3).for_each(|node| trio.kill(node));
+    trio.done(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);
+    trio.serve(1);
+    assert!(trio.run(&["status", "--wait", "60"]).text().contains("bucket"));
+    assert_refused(&trio.run(&["bucket", "purge"]), 1, "run `blockraft bucket adopt` first");
+    assert!(trio.run(&["status"]).stderr.contains("blockraft bucket adopt"));
+
+    assert_refused(&trio.run(&["bucket", "adopt"]), 2, "add --accept-data-loss");
+    assert_eq!(status(&trio)["awaits_adoption"], json!(true));
+    for outcome in ["adopted", "nothing to adopt"] {
+        assert_eq!(trio.done(&["bucket", "adopt", "--accept-data-loss"])[0]["outcome"], json!(outcome));
+    }
+    trio.done(&["bucket", "purge"]);
+}
+
+/// A command that runs beside the test, and is killed when the value is dropped.
+struct Waiting {
+    process: RefCell<Child>,
+    stderr: NamedTempFile,
+}
+
+impl Waiting {
+    fn begin(folder: &Path, arguments: &[&str]) -> Self {
+        let stderr = NamedTempFile::new().unwrap();
+        let process = program(folder).args(arguments).stdout(Stdio::null()).stderr(stderr.reopen().unwrap()).spawn();
+        Self { process: RefCell::new(process.unwrap()), stderr }
+    }
+
+    fn said(&self) -> String {
+        fs::read_to_string(self.stderr.path()).unwrap()
+    }
+
+    fn until(&self, text: &str) {
+        wait_until(text, PATIENCE, || self.said().contains(text));
+    }
+
+    fn end(self) -> (ExitStatus, String) {
+        let ended = || self.process.borrow_mut().try_wait().unwrap();
+        wait_until("the end of the command", PATIENCE, || ended().is_some());
+        (ended().unwrap(), self.said())
+    }
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        let _already_ended = self.process.get_mut().kill();
+        let _already_waited = self.process.get_mut().wait();
+    }
+}
+
+/// Makes a folder in `parent`, and returns its absolute path.
+pub(crate) fn new_bucket(parent: &Path) -> String {
+    let bucket = parent.join("cold");
+    fs::create_dir(&bucket).unwrap();
+    bucket.to_str().unwrap().to_owned()
+}
+
+fn status(trio: &Trio) -> Value {
+    trio.done(&["bucket", "status"]).remove(0)
+}
+
+#[track_caller]
+fn assert_refused(run: &Run, code: i32, said: &str) {
+    assert!(run.code == code && run.stderr.contains(said), "{}: {}", run.code, run.stderr);
+}
+
+/// Whether a file at or below `path` contains `bytes`.
+fn holds(path: &Path, bytes: &[u8]) -> bool {
+    match fs::read_dir(path) {
+        Ok(mut entries) => entries.any(|entry| holds(&entry.unwrap().path(), bytes)),
+        Err(_) => fs::read(path).is_ok_and(|content| content.windows(bytes.len()).any(|window| window == bytes)),
+    }
+}
