@@ -27,6 +27,10 @@ impl Repairs {
         self.deadlines.iter().filter(|(_, deadline)| **deadline <= now).map(|(name, _)| *name).collect()
     }
 
+    pub(crate) fn names(&self) -> Vec<Multihash> {
+        self.deadlines.keys().copied().collect()
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.deadlines.len()
     }

@@ -6,15 +6,19 @@ use blockraft_exchange::status::{SnapshotImportStatus, StoreStatus};
 use blockraft_exchange::{Reserve, reserve};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{NodeHealth, StoreHealth};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::node::Node;
+use crate::plane::group_gate::Inputs;
 
 impl Node {
     /// The health of this node's disk and copies. Waits half a second at most for the disk.
     pub async fn health(&self) -> NodeHealth {
         let mut health = NodeHealth::default();
-        health.free_bytes = timeout(DISK_PATIENCE, self.free_bytes()).await.ok().flatten();
+        let (free_bytes, awaits_copies) =
+            tokio::join!(timeout(DISK_PATIENCE, self.free_bytes()), timeout(DISK_PATIENCE, self.awaits_copies()));
+        health.free_bytes = free_bytes.ok().flatten();
         self.shared.reader.scrub.borrow().report(&mut health);
         let exchange = self.shared.exchange.borrow();
         health.store = match exchange.store {
@@ -23,10 +27,25 @@ impl Node {
             StoreStatus::Stalled => StoreHealth::Stalled,
             StoreStatus::Poisoned => StoreHealth::Failed,
         };
-        health.lacks_copies |= 0 < exchange.repairs;
+        health.lacks_copies |= awaits_copies.unwrap_or(true);
         health.snapshot_blocks =
             (exchange.import == SnapshotImportStatus::Running).then(|| self.shared.gauges.snapshot_blocks());
         health
+    }
+
+    /// Whether a needed copy is under repair. A cold read that asks the peers opens a repair too, but a block in a sound
+    /// pack needs no copy.
+    async fn awaits_copies(&self) -> bool {
+        let (reader, repairs) = (&self.shared.reader, self.shared.exchange.borrow().repairs);
+        if repairs == 0 || !reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
+            return 0 < repairs;
+        }
+        let (answer, answered) = oneshot::channel();
+        // A stopped driver drops the call, which ends the wait.
+        let _ = reader.driver.gate(Inputs::Call(Box::new(move |exchange| drop(answer.send(exchange.under_repair())))));
+        let Ok(names) = answered.await else { return true };
+        let count = names.len();
+        reader.are_cold(names).await.into_iter().filter(|is_cold| *is_cold).count() < count
     }
 
     /// The members with a full store, this node included. Members of release 0.1.0 don't report a full store.

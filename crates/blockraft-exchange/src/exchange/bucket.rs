@@ -40,6 +40,12 @@ impl<P: Payload> Exchange<P> {
         names.iter().any(|name| self.ledger.presence(*name) == Presence::Busy)
     }
 
+    /// The blocks whose repair is under way.
+    #[must_use]
+    pub fn under_repair(&self) -> Vec<Multihash> {
+        self.repairs.names()
+    }
+
     /// Asks for a compaction of the log through an applied entry. Returns the last entry that has left the log.
     pub fn want_compaction(&mut self, through: LogIndex) -> LogIndex {
         self.eviction.want(through.min(self.applied));

@@ -119,7 +119,11 @@ pub enum PinError {
 impl PinError {
     /// The error of a request whose first command is committed. The leader may complete the pin later.
     pub(crate) fn after_first_step(self) -> Self {
+        const BUCKET: &str = "the request was begun, and goes on once the bucket works: run `blockraft bucket status`";
         match self {
+            Self::Read(ReadError::Bucket { .. }) | Self::Write(WriteError::Unknown { reason: BUCKET }) => {
+                WriteError::Unknown { reason: BUCKET }.into()
+            }
             Self::Write(_) | Self::Read(_) => {
                 WriteError::Unknown { reason: "the request was begun, and its next step failed" }.into()
             }
