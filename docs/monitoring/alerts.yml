@@ -96,7 +96,8 @@ groups:
           action: Keep the other members running until the node has its log again. Check why the disk lost what was synced.
 
       - alert: BlockraftRepairsWait
-        expr: min_over_time(blockraft_repairs[30m]) > 0
+        # A cold read that the bucket fails asks the peers, and counts as a repair meanwhile.
+        expr: min_over_time(blockraft_repairs[30m]) > 0 unless increase(blockraft_bucket_failed_reads_total[30m]) > 0
         labels: { severity: warning }
         annotations:
           summary: Damaged or missing blocks of node {{ $labels.instance }} wait for their repair.
@@ -170,3 +171,67 @@ groups:
         annotations:
           summary: The last backup is {{ $value | humanizeDuration }} old.
           action: Read `journalctl -u blockraft-backup`, and run `blockraft backup create`.
+
+      - alert: BlockraftBucketTrouble
+        expr: blockraft_bucket_trouble == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} has trouble with the bucket.
+          action: Run `blockraft bucket status`, which names the failure. Check the bucket's server, and the keys of the node.
+
+      - alert: BlockraftBucketReadsFail
+        expr: rate(blockraft_bucket_failed_reads_total[5m]) > 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} can't read evicted blocks.
+          action: Run `blockraft bucket status`, which names failures and damaged packs.
+
+      - alert: BlockraftBucketBacklogStays
+        # Steady writes always leave a backlog, but it falls with each pack.
+        expr: >-
+          max by (job) (min_over_time(blockraft_bucket_backlog_bytes[15m])
+          >= max_over_time(blockraft_bucket_backlog_bytes[15m] offset 15m)) > 0
+          and on (job) blockraft_bucket_phase{phase="attached"} == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The backlog for the bucket doesn't shrink, and has {{ $value | humanize1024 }}B.
+          action: Look for the leader's failure in `blockraft bucket status`. Without one, write less, or give the leader a faster way to the bucket.
+
+      - alert: BlockraftBucketLocalRoomLow
+        expr: blockraft_bucket_local_bytes / blockraft_bucket_local_limit_bytes > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its room for blocks, and will soon refuse puts.
+          action: Let the uploads catch up; `blockraft bucket status` shows the backlog and failures. Otherwise raise `local_bytes`.
+
+      - alert: BlockraftBucketPacksDamaged
+        expr: max by (job) (blockraft_bucket_damaged_packs) > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: The bucket has {{ $value }} missing or damaged packs.
+          action: Restore the objects, or put their blocks again; `blockraft scrub` names them. Turn off rules of the bucket that expire objects.
+
+      - alert: BlockraftBucketCheckpointOld
+        # For the default of `bucket_checkpoint_interval`, an hour.
+        expr: >-
+          max by (job) (blockraft_bucket_checkpoint_outdated) == 1
+          and on (job) blockraft_bucket_phase{phase="attached"} == 1
+          unless on (job) time() - blockraft_bucket_checkpoint_timestamp_seconds < 2 * 3600
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has changed, and its bucket has no recent checkpoint.
+          action: Run `blockraft bucket checkpoint`, and look for the leader's failure in `blockraft bucket status`.
+
+      - alert: BlockraftBucketAwaitsAdoption
+        expr: max by (job) (blockraft_bucket_awaits_adoption) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The bucket keeps all objects from before a forced recovery.
+          action: Once the lost members are gone for certain, run `blockraft bucket adopt`.

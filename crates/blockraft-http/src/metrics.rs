@@ -1,6 +1,8 @@
 //! Metrics for Prometheus.
 
+mod bucket;
 mod page;
+mod text;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -31,6 +33,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         scrub: node.scrub_status(),
         gets: node.gets(),
         last_backup: last_backup(node).await,
+        bucket: node.bucket_status(),
         health: node.health().await,
         reserve: node.reserve(),
         certificate_ends: node.certificate_ends(),

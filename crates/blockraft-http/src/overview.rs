@@ -1,28 +1,31 @@
-//! The state of the cluster as this node sees it, for the web page: members, lag, space and certificates.
+//! The state of the cluster as this node sees it, for the web page: members, lag, space, certificates and the bucket.
+
+pub(crate) mod bucket;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{Extension, Router};
 use blockraft_node::{Reserve, Status, StoreStatus};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
 
+use crate::caller::Caller;
 use crate::served::{HttpConfig, Served};
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new().route("/overview", get(overview))
 }
 
-async fn overview(State(served): State<Arc<Served>>) -> Response {
+async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extension<Caller>) -> Response {
     let (node, status) = (&served.node, served.node.status());
     let applied = status.last_applied().index;
     let ends = node.certificate_ends();
     let health = node.health().await;
-    let body = json!({
+    let mut body = json!({
         "release": env!("CARGO_PKG_VERSION"),
         "cluster": status.identity.cluster.to_string(),
         "node": status.node().0,
@@ -47,6 +50,9 @@ async fn overview(State(served): State<Arc<Served>>) -> Response {
         "insecure": served.config.insecure,
         "members": members(&status, &node.full_members()),
     });
+    if let Some(bucket) = bucket::describe(&node.bucket_status(), &caller) {
+        body["bucket"] = bucket;
+    }
     ([(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")], body.to_string())
         .into_response()
 }

@@ -132,6 +132,9 @@ async fn answer(served: &Served, id: PinId, code: StatusCode, ignored: Option<St
     }
     replacement::finish(&served.node, &entry.pin).await;
     let mut told = entry.to_json();
+    if let Some(obstacle) = served.filling.obstacle(id).filter(|_| entry.status.goes_on()) {
+        told["info"]["status_details"] = format!("the pin goes on once the bucket works: {obstacle}").into();
+    }
     if let Some(ignored) = ignored {
         told["info"]["ignored"] = ignored.into();
     }

@@ -1,7 +1,10 @@
 //! Servers over a lone node in memory, asked through real sockets.
 
 mod access;
+mod bucket;
 mod client;
+mod cold_reads;
+mod cold_site;
 mod content;
 mod crowd;
 mod denylist;

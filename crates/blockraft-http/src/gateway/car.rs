@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
-use blockraft_files::{AbsentBlock, FetchError, VisitError, visits};
+use blockraft_files::{AbsentBlock, AccessError, FetchError, VisitError, visits};
 use blockraft_graph::car::CarEncoder;
 use blockraft_graph::codec::encode;
 use blockraft_graph::links::{LinksLimits, links};
@@ -38,6 +38,17 @@ enum CarFault {
     Visit(#[from] VisitError),
     #[error("more than {BLOCKS_MAX} blocks in one answer; ask for smaller parts")]
     TooMany,
+}
+
+impl CarFault {
+    fn access(&self) -> Option<&AccessError> {
+        match self {
+            Self::Fetch(FetchError::Access(error))
+            | Self::Entity(EntityError::Fetch(FetchError::Access(error)))
+            | Self::Visit(VisitError::Access(error)) => Some(error),
+            Self::Fetch(_) | Self::Entity(_) | Self::Visit(_) | Self::TooMany => None,
+        }
+    }
 }
 
 type Blocks = BoxStream<'static, Result<(Cid, Block), CarFault>>;
@@ -88,7 +99,13 @@ pub(crate) async fn car(
         Some(entity) => blocks(access.clone(), end.clone(), entity).map_err(CarFault::from).boxed(),
         None => all(access.clone(), vec![end.clone()], repeats),
     };
-    let below = below.chain(all(access.clone(), linked, repeats));
+    // The check of the length has read no bytes, and a status can tell of a failing bucket only in front of the first byte.
+    let mut below = below.fuse();
+    let first = below.next().await;
+    if let Some(refusal) = first.as_ref().and_then(|first| Refusal::of_bucket(first.as_ref().err()?.access()?)) {
+        return Err(refusal);
+    }
+    let below = stream::iter(first).chain(below).chain(all(access.clone(), linked, repeats));
     let root = asked.path.root.clone();
     let on_the_way = stream::iter(trail.blocks.into_iter().map(Ok));
     let body = streamed(file(root, on_the_way.chain(below).boxed(), repeats));

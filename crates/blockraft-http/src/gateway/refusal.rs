@@ -16,18 +16,36 @@ use crate::gateway::public_blocks::DeniedBlock;
 pub(crate) struct Refusal {
     pub(crate) status: StatusCode,
     pub(crate) text: String,
-    /// Whether the cluster lacks a block. The content may exist all the same.
-    lacks_block: bool,
+    cause: Cause,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cause {
+    /// The cluster lacks a block. The content may exist all the same.
+    AbsentBlock,
+    /// A block exists only in the bucket, which failed.
+    Bucket,
+    Other,
 }
 
 impl Refusal {
     pub(crate) fn new(status: StatusCode, text: impl Into<String>) -> Self {
-        Self { status, text: text.into(), lacks_block: false }
+        Self { status, text: text.into(), cause: Cause::Other }
     }
 
     /// Whether the content has no such path.
     pub(crate) fn is_about_a_name(&self) -> bool {
-        self.status == StatusCode::NOT_FOUND && !self.lacks_block
+        self.status == StatusCode::NOT_FOUND && self.cause != Cause::AbsentBlock
+    }
+
+    /// The refusal for a block that exists only in a failing bucket, if that is the error.
+    ///
+    /// The text leaves out the failure, which may name the bucket's address.
+    pub(crate) fn of_bucket(error: &AccessError) -> Option<Self> {
+        let Some(error @ ReadError::Bucket { multihash, .. }) = error.source.downcast_ref() else { return None };
+        tracing::debug!(error = error as &dyn Error, "http_cold_read_failed");
+        let text = format!("block {multihash} exists, but can't be read now; ask again later");
+        Some(Self { cause: Cause::Bucket, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, text) })
     }
 
     /// A refusal of content on the denylist.
@@ -59,11 +77,11 @@ impl IntoResponse for Refusal {
         let is_temporary = matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS);
         let headers =
             [(header::CONTENT_TYPE, "text/plain; charset=utf-8"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
-        let retry = is_temporary.then_some([(header::RETRY_AFTER, "1")]);
-        match retry {
-            Some(retry) => (self.status, headers, retry, self.text + "\n").into_response(),
-            None => (self.status, headers, self.text + "\n").into_response(),
-        }
+        let is_bucket = self.cause == Cause::Bucket;
+        // An outage of a bucket lasts longer than an election.
+        let retry = is_temporary.then_some([(header::RETRY_AFTER, if is_bucket { "10" } else { "1" })]);
+        let caching = is_bucket.then_some([(header::CACHE_CONTROL, "no-store")]);
+        (self.status, headers, retry, caching, self.text + "\n").into_response()
     }
 }
 
@@ -73,7 +91,7 @@ impl From<AccessError> for Refusal {
             return Self::denied(*reason);
         }
         let status = error.source.downcast_ref().map_or(StatusCode::INTERNAL_SERVER_ERROR, status);
-        Self::of(status, &error)
+        Self::of_bucket(&error).unwrap_or_else(|| Self::of(status, &error))
     }
 }
 
@@ -81,7 +99,7 @@ impl From<FetchError> for Refusal {
     fn from(error: FetchError) -> Self {
         match error {
             FetchError::Access(error) => error.into(),
-            error => Self { lacks_block: true, ..Self::of(StatusCode::NOT_FOUND, &error) },
+            error => Self { cause: Cause::AbsentBlock, ..Self::of(StatusCode::NOT_FOUND, &error) },
         }
     }
 }

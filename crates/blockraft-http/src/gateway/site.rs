@@ -34,5 +34,7 @@ pub(crate) fn ignore_dates(request: &mut HeaderMap) {
 /// Makes caches ask before each use. They would keep redirects and refusals too.
 pub(crate) fn revalidate(answer: &mut HeaderMap) {
     answer.remove(header::LAST_MODIFIED);
-    answer.insert(header::CACHE_CONTROL, HeaderValue::from_static("public, no-cache"));
+    if answer.get(header::CACHE_CONTROL).is_none_or(|control| control != "no-store") {
+        answer.insert(header::CACHE_CONTROL, HeaderValue::from_static("public, no-cache"));
+    }
 }

@@ -1,12 +1,12 @@
 //! The state of a node in the text format of Prometheus.
 
-use std::fmt::{Display, Write};
 use std::time::UNIX_EPOCH;
 
-use blockraft_node::{CertificateEnds, NodeHealth, Reserve, ScrubStatus, Status, StoreStatus};
+use blockraft_node::{BucketStatus, CertificateEnds, NodeHealth, Reserve, ScrubStatus, Status, StoreStatus};
 use blockraft_types::Role;
 use blockraft_wire::client::{Histogram, PutTimes};
 
+use crate::metrics::text::{Kind, Page};
 use crate::overview::store_word;
 
 /// What a node measures beside its state.
@@ -22,6 +22,7 @@ pub(crate) struct Measured {
     pub(crate) is_insecure: bool,
     pub(crate) overloads: u64,
     pub(crate) last_backup: Option<u64>,
+    pub(crate) bucket: BucketStatus,
 }
 
 /// Writes all metrics of a node.
@@ -62,21 +63,10 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.certificates(measured.certificate_ends, measured.https_end);
     page.members(status);
     page.put_times(&measured.put_times);
-    let backup = "blockraft_backup_timestamp_seconds";
-    page.family(backup, Kind::Gauge, "The time of the state in the cluster's last backup; absent before the first.");
-    measured.last_backup.into_iter().for_each(|time| page.sample(backup, &[], time));
+    let help = "The time of the state in the cluster's last backup; absent before the first.";
+    page.optional_gauge("blockraft_backup_timestamp_seconds", help, measured.last_backup);
+    page.bucket(&measured.bucket, status.node());
     page.0
-}
-
-/// The text so far.
-struct Page(String);
-
-/// The type of a metric.
-#[derive(Clone, Copy)]
-enum Kind {
-    Gauge,
-    Counter,
-    Histogram,
 }
 
 impl Page {
@@ -193,40 +183,6 @@ impl Page {
             self.sample(&sum, &[("stage", &times.stage)], seconds);
             self.sample(&count, &[("stage", &times.stage)], seen);
         }
-    }
-
-    fn gauge(&mut self, name: &str, help: &str, value: impl Display) {
-        self.family(name, Kind::Gauge, help);
-        self.sample(name, &[], value);
-    }
-
-    fn counter(&mut self, name: &str, help: &str, value: impl Display) {
-        self.family(name, Kind::Counter, help);
-        self.sample(name, &[], value);
-    }
-
-    fn family(&mut self, name: &str, kind: Kind, help: &str) {
-        let kind = match kind {
-            Kind::Gauge => "gauge",
-            Kind::Counter => "counter",
-            Kind::Histogram => "histogram",
-        };
-        self.write(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
-    }
-
-    fn sample(&mut self, name: &str, labels: &[(&str, &dyn Display)], value: impl Display) {
-        self.write(format_args!("{name}"));
-        for (place, (label, text)) in labels.iter().enumerate() {
-            let text = text.to_string().replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
-            let before = if place == 0 { '{' } else { ',' };
-            self.write(format_args!("{before}{label}=\"{text}\""));
-        }
-        self.write(format_args!("{} {value}\n", if labels.is_empty() { "" } else { "}" }));
-    }
-
-    fn write(&mut self, text: std::fmt::Arguments<'_>) {
-        // Writing to a string can't fail.
-        let _written = self.0.write_fmt(text);
     }
 }
 

@@ -1,6 +1,7 @@
 // Members, lag and space, asked for every two seconds, and what an operator should do about trouble.
 
-import { byId, count, element, size } from './elements.js'
+import { bucketParts } from './bucket.js'
+import { byId, count, element, figure, size } from './elements.js'
 import { send } from './server.js'
 
 const PAUSE_MS = 2000
@@ -36,12 +37,12 @@ function show (state) {
     : problems.length ? 'Needs attention' : state.members.length === 1 ? 'The only member answers' : `All ${state.members.length} members answer`)
   tell(problems)
   replace(byId('space'), [
-    ...figure('Blocks', state.blocks.toLocaleString('en')),
-    ...figure('Stored', size(state.bytes)),
-    ...figure('Free on this node', size(state.free_bytes)),
-    ...figure('Damaged here', state.damaged.toLocaleString('en')),
-    ...figure('Repaired here', state.repaired.toLocaleString('en')),
-    ...figure('Last scrub here', state.last_scrub == null
+    figure('Blocks', state.blocks.toLocaleString('en')),
+    figure('Stored', size(state.bytes)),
+    figure('Free on this node', size(state.free_bytes)),
+    figure('Damaged here', state.damaged.toLocaleString('en')),
+    figure('Repaired here', state.repaired.toLocaleString('en')),
+    figure('Last scrub here', state.last_scrub == null
       ? 'none yet'
       : new Date(state.last_scrub * 1000).toLocaleDateString('en', { dateStyle: 'medium' }))
   ])
@@ -50,6 +51,7 @@ function show (state) {
   byId('lag-note').textContent = others && state.leader
     ? `Only the leader, node ${state.leader}, knows how far the others are behind.`
     : ''
+  showBucket(state.bucket)
 }
 
 function lost (error) {
@@ -59,7 +61,12 @@ function lost (error) {
     : [error.message, 'The page keeps trying.']])
 }
 
-const figure = (name, value) => [element('div', {}, element('dt', {}, name), element('dd', {}, value))]
+/** The section exists only while the cluster has a bucket. */
+function showBucket (bucket) {
+  if (!bucket) return byId('bucket')?.remove()
+  if (!byId('bucket')) byId('lag-note').after(element('div', { id: 'bucket', className: 'bucket', role: 'group', 'aria-labelledby': 'bucket-title' }))
+  replace(byId('bucket'), bucketParts(bucket))
+}
 
 function row (member, state) {
   const isHere = member.node === state.node
@@ -96,6 +103,7 @@ function problemsOf (state, away) {
   if (state.unrepairable) {
     problems.push([`This node gets no good copy of ${count(state.unrepairable, 'block')}.`, 'Start members that are away, then run: blockraft scrub'])
   }
+  problems.push(...state.bucket?.problems ?? [])
   if (state.snapshot_blocks != null) {
     problems.push([`This node is catching up: ${count(state.snapshot_blocks, 'block')} so far.`, 'Keep the other members running. For the total, run: blockraft status'])
   }

@@ -24,6 +24,9 @@ export function renew (parent, ...children) {
 export const button = (text, onclick, properties = {}) =>
   element('button', { type: 'button', onclick, ...properties }, text)
 
+/** A name with its value, for a list of the class `figures`. */
+export const figure = (name, value) => element('div', {}, element('dt', {}, name), element('dd', {}, value))
+
 /** The address at which the page shows a path: a CID and names. */
 export const addressOf = (path) => `#/${path.map(encodeURIComponent).join('/')}`
 

@@ -1,11 +1,11 @@
 //! Lets pins take hold of their blocks, behind the answers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_catalog::PinId;
-use blockraft_node::{Node, PinError, PinProgress, WriteError};
+use blockraft_node::{Node, PinError, PinProgress, ReadError, WriteError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -16,6 +16,8 @@ use tokio::time::sleep;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Filling {
     pins: Arc<Mutex<BTreeSet<PinId>>>,
+    /// The pins whose last work here ended with a failure of the bucket, at most [`PINS_MAX`].
+    stalled: Arc<Mutex<BTreeMap<PinId, ReadError>>>,
 }
 
 /// A place among the pins under way.
@@ -36,8 +38,26 @@ impl Filling {
         Some(tokio::spawn(async move {
             // The closure takes the whole place, which stays taken until the end of the work.
             let place = place;
-            fill(&node, place.pin).await
+            let filled = fill(&node, place.pin).await;
+            place.filling.note(place.pin, &filled);
+            filled
         }))
+    }
+
+    /// The failure of the bucket that ended the last work on the pin here.
+    pub(crate) fn obstacle(&self, pin: PinId) -> Option<ReadError> {
+        self.stalled.lock().get(&pin).cloned()
+    }
+
+    fn note(&self, pin: PinId, filled: &Result<(), PinError>) {
+        let mut stalled = self.stalled.lock();
+        stalled.remove(&pin);
+        if let Err(PinError::Read(error @ ReadError::Bucket { .. })) = filled {
+            if PINS_MAX <= stalled.len() {
+                stalled.pop_first();
+            }
+            stalled.insert(pin, error.clone());
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeSet<PinId>> {

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use axum::response::Response;
 use blockraft_files::{Keeping, export as write_car, import as read_car};
 use blockraft_graph::car::CarOptions;
-use blockraft_node::PinExtent;
+use blockraft_node::{BucketPhase, PinExtent};
 use bytes::BytesMut;
 use futures::future::try_join;
 use serde_json::json;
@@ -107,6 +107,10 @@ pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
     let root = block_at(&access, call.query.argument()?).await?;
     // An absent root is reported before the first byte of the file.
     size_of(&access.node, &root).await?;
+    // So is a failing bucket: a broken connection tells no cause.
+    if let Some(&name) = root.multihash().filter(|_| access.node.bucket_status().phase != BucketPhase::None) {
+        access.node.get(name, access.consistency).await?;
+    }
     call.stream(Form::Bytes("application/vnd.ipld.car"), |output| async move {
         let (mut reader, writer) = duplex(BUFFER_BYTES);
         let forward = async {

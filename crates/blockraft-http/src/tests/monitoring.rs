@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::tests::site::Site;
+use crate::tests::cold_site::ColdSite;
 
 #[tokio::test]
 async fn each_metric_of_the_dashboard_and_the_alerts_exists() {
-    let site = Site::new().await;
-    let metrics = site.ask_api("/metrics", &[]).await;
+    let cold = ColdSite::new().await;
+    cold.attach().await;
+    let metrics = cold.site.ask_api("/metrics", &[]).await;
     let known = known(metrics.text());
     assert_eq!(unknown(DASHBOARD, &known), BTreeSet::new());
     assert_eq!(unknown(ALERTS, &known), BTreeSet::new());

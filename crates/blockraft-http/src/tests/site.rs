@@ -122,13 +122,17 @@ impl Site {
 }
 
 async fn node(voters: u8) -> Node {
+    node_with(voters, Arc::default()).await
+}
+
+pub(crate) async fn node_with(voters: u8, blocks: Arc<MemoryStore>) -> Node {
     let member = |id: u8| (NodeId(id.into()), Incarnation::from_bytes([id; 16]));
     let ((node, incarnation), boot) = (member(1), BootNonce(1));
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
     let parts = Parts {
         log: Box::new(MemoryDisk::new().open()),
         transport: Arc::new(Network::new().endpoint(Peer { node, incarnation, boot })),
-        blocks: Arc::new(MemoryStore::new()),
+        blocks,
         table: Arc::new(MemoryTable::new()),
     };
     let mut config = NodeConfig::new(identity, Membership::of_voters((1..=voters).map(member)));

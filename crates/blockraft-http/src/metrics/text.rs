@@ -1,0 +1,58 @@
+//! The text format of Prometheus.
+
+use std::fmt::{Display, Write};
+
+/// The text so far.
+pub(super) struct Page(pub(super) String);
+
+/// The type of a metric.
+#[derive(Clone, Copy)]
+pub(super) enum Kind {
+    Gauge,
+    Counter,
+    Histogram,
+}
+
+impl Page {
+    pub(super) fn gauge(&mut self, name: &str, help: &str, value: impl Display) {
+        self.family(name, Kind::Gauge, help);
+        self.sample(name, &[], value);
+    }
+
+    /// A gauge that has no sample without a value.
+    pub(super) fn optional_gauge(&mut self, name: &str, help: &str, value: Option<u64>) {
+        self.family(name, Kind::Gauge, help);
+        if let Some(value) = value {
+            self.sample(name, &[], value);
+        }
+    }
+
+    pub(super) fn counter(&mut self, name: &str, help: &str, value: impl Display) {
+        self.family(name, Kind::Counter, help);
+        self.sample(name, &[], value);
+    }
+
+    pub(super) fn family(&mut self, name: &str, kind: Kind, help: &str) {
+        let kind = match kind {
+            Kind::Gauge => "gauge",
+            Kind::Counter => "counter",
+            Kind::Histogram => "histogram",
+        };
+        self.write(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
+    }
+
+    pub(super) fn sample(&mut self, name: &str, labels: &[(&str, &dyn Display)], value: impl Display) {
+        self.write(format_args!("{name}"));
+        for (place, (label, text)) in labels.iter().enumerate() {
+            let text = text.to_string().replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
+            let before = if place == 0 { '{' } else { ',' };
+            self.write(format_args!("{before}{label}=\"{text}\""));
+        }
+        self.write(format_args!("{} {value}\n", if labels.is_empty() { "" } else { "}" }));
+    }
+
+    fn write(&mut self, text: std::fmt::Arguments<'_>) {
+        // Writing to a string can't fail.
+        let _written = self.0.write_fmt(text);
+    }
+}

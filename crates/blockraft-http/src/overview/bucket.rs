@@ -1,0 +1,72 @@
+//! The cluster's bucket for the web page: figures, and troubles with their cures.
+
+use blockraft_node::{BucketMember, BucketPhase, BucketStatus};
+use serde_json::{Value, json};
+
+use crate::caller::Caller;
+use crate::token::Scope;
+
+/// `None` without a bucket. Only administrators get the address, and the texts of failures, which may name it.
+pub(crate) fn describe(status: &BucketStatus, caller: &Caller) -> Option<Value> {
+    let (_, phase) = PHASES.into_iter().find(|(phase, _)| *phase == status.phase)?;
+    let traffic = &status.traffic;
+    let members = status.members.iter().filter_map(|member| member_problem(member, caller));
+    let problems: Vec<Problem> = members.chain(problems(status)).collect();
+    Some(json!({
+        "phase": phase,
+        "folder": caller.may(Scope::Admin).then_some(&status.folder),
+        "backlog_bytes": status.backlog_bytes,
+        "cold_bytes": status.cold_bytes,
+        "last_checkpoint": status.last_checkpoint,
+        "local_bytes": status.local_bytes,
+        "local_bytes_max": status.local_bytes_max,
+        "reads": traffic.reads,
+        "cold_reads": traffic.cold_reads,
+        "cache_hits": traffic.cache_hits,
+        "failed_reads": traffic.failed_reads,
+        "requests": traffic.gets + traffic.puts + traffic.lists + traffic.deletes,
+        "failed_requests": traffic.failures,
+        "problems": problems,
+    }))
+}
+
+/// What is wrong, and what to do.
+type Problem = (String, &'static str);
+
+fn member_problem(member: &BucketMember, caller: &Caller) -> Option<Problem> {
+    let (node, trouble) = (member.node.0, member.trouble.as_ref()?);
+    let cause = if caller.may(Scope::Admin) { format!(": {}", trouble.trim_end_matches('.')) } else { String::new() };
+    let cure =
+        "Check the bucket’s server, and the keys and the disk of that node. For details, run: blockraft bucket status";
+    Some((format!("Node {node} has trouble with the bucket{cause}."), cure))
+}
+
+fn problems(status: &BucketStatus) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    if 0 < status.damaged_packs {
+        let what = match status.damaged_packs {
+            1 => "1 pack is missing or damaged in the bucket.".to_owned(),
+            packs => format!("{packs} packs are missing or damaged in the bucket."),
+        };
+        problems.push((what, "Restore the objects, or put their blocks again. To name them, run: blockraft scrub"));
+    }
+    // From here on, puts slow down.
+    if status.local_bytes.zip(status.local_bytes_max).is_some_and(|(bytes, bound)| bound / 4 * 3 < bytes) {
+        let cure = match status.phase {
+            BucketPhase::Detaching => {
+                "Raise or remove local_bytes in blockraft.toml: a detachment needs room for all blocks."
+            }
+            _ => "Let the uploads to the bucket catch up, or raise local_bytes in blockraft.toml.",
+        };
+        problems.push(("The room for blocks on this node is nearly used up.".to_owned(), cure));
+    }
+    if status.awaits_adoption {
+        let what = "The bucket keeps all objects from before a forced recovery.".to_owned();
+        problems.push((what, "Once the lost members are gone for certain, run: blockraft bucket adopt"));
+    }
+    problems
+}
+
+/// The phases of a bucket in use, each with its word.
+pub(crate) const PHASES: [(BucketPhase, &str); 3] =
+    [(BucketPhase::Probing, "probing"), (BucketPhase::Attached, "attached"), (BucketPhase::Detaching, "detaching")];

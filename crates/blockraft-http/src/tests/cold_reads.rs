@@ -1,0 +1,208 @@
+//! Gateway, RPC and pins over evicted blocks, with a bucket that works and one that fails.
+
+use blockraft_blocks::{Block, BlockStore, Cid, Codec, HashCode};
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use futures::future::join_all;
+use serde_json::{Value, json};
+
+use crate::HttpConfig;
+use crate::tests::client::{Answer, Ending};
+use crate::tests::cold_site::{CAUSE, ColdSite, until};
+use crate::tests::pinning::{get, order};
+use crate::tests::site::{SMALL, read_car};
+
+const TEXT: &[u8] = b"a file of so many bytes that its graph has several levels, and a last short block";
+
+/// A file, a folder with that file, and a raw block.
+async fn fill(cold: &ColdSite) -> [Cid; 3] {
+    let file = cold.site.add(TEXT).await.into_entry("file.txt");
+    let folder = cold.site.add_directory(SMALL, vec![file.clone()]).await;
+    [file.cid, folder.cid, cold.site.add_block(Codec::RAW, "a block").await]
+}
+
+#[track_caller]
+fn body(answer: &Answer, status: u16) -> &[u8] {
+    assert_eq!((answer.status, answer.ending), (status, Ending::Whole), "{}", String::from_utf8_lossy(&answer.body));
+    &answer.body
+}
+
+#[tokio::test]
+async fn the_gateway_serves_evicted_blocks() {
+    let cold = ColdSite::new().await;
+    let ([file, folder, block], site) = (fill(&cold).await, &cold.site);
+    let car = format!("/ipfs/{folder}?format=car");
+    let warm = site.get(&car, &[]).await;
+    cold.evict_all().await;
+
+    assert_eq!(body(&site.get(&format!("/ipfs/{file}"), &["Range: bytes=15-44"]).await, 206), &TEXT[15..45]);
+    assert_eq!(body(&site.get(&format!("/ipfs/{folder}/file.txt"), &[]).await, 200), TEXT);
+    assert_eq!(body(&site.get(&format!("/ipfs/{block}?format=raw"), &[]).await, 200), b"a block");
+    assert_eq!(body(&site.get(&car, &[]).await, 200), body(&warm, 200));
+    assert!(read_car(&warm.body).1.len() as u64 <= cold.node().bucket_status().traffic.cold_reads);
+}
+
+#[tokio::test]
+async fn the_rpc_reads_and_pins_evicted_blocks() {
+    let cold = ColdSite::new().await;
+    let [file, folder, block] = fill(&cold).await;
+    let export = format!("dag/export?arg={folder}");
+    let warm = cold.rpc(&export).await;
+    cold.evict_all().await;
+
+    body(&cold.rpc(&format!("pin/add?arg={folder}")).await, 200);
+    assert!(0 < cold.node().bucket_status().traffic.cold_reads, "the links were read from the bucket");
+    assert!(cold.rpc("pin/ls?type=recursive").await.text().contains(&folder.to_string()));
+    assert_eq!(body(&cold.rpc(&format!("cat?arg={file}")).await, 200), TEXT);
+    assert_eq!(body(&cold.rpc(&format!("block/get?arg={block}")).await, 200), b"a block");
+    assert_eq!(body(&cold.rpc(&export).await, 200), body(&warm, 200));
+}
+
+#[tokio::test]
+async fn with_a_failing_bucket_the_gateway_answers_503_and_hides_the_cause() {
+    let mut config = HttpConfig::new("1.2.3");
+    let name = Label::new("www").unwrap();
+    config.hosts.add_site("www.example", "www").unwrap();
+    let cold = ColdSite::with(config).await;
+    let ([file, folder, block], site) = (fill(&cold).await, &cold.site);
+    let target = Some(Target(folder.clone()));
+    cold.node().change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
+    cold.evict_all().await;
+    cold.cut();
+
+    let subdomain = format!("Host: {folder}.ipfs.localhost:8080");
+    let requests: [(String, &[&str]); 12] = [
+        (format!("/ipfs/{file}"), &[]),
+        (format!("/ipfs/{file}"), &["Range: bytes=15-44"]),
+        (format!("/ipfs/{file}"), &["Cache-Control: only-if-cached"]),
+        (format!("/ipfs/{folder}/"), &[]),
+        (format!("/ipfs/{folder}/file.txt"), &[]),
+        (format!("/ipfs/{folder}?format=tar"), &[]),
+        (format!("/ipfs/{folder}?format=car"), &[]),
+        (format!("/ipfs/{folder}?format=car&dag-scope=block"), &[]),
+        (format!("/ipfs/{file}?format=car&entity-bytes=0:5"), &[]),
+        (format!("/ipfs/{block}?format=raw"), &[]),
+        ("/absent.txt".to_owned(), &[&subdomain]),
+        ("/file.txt".to_owned(), &["Host: www.example"]),
+    ];
+    let answers = join_all(requests.iter().map(|(target, headers)| site.get(target, headers))).await;
+    for (request, answer) in requests.iter().zip(answers) {
+        let seen = (answer.status, answer.header("retry-after"), answer.header("cache-control"));
+        assert_eq!(seen, (503, Some("10"), Some("no-store")), "{request:?}");
+        let words: Vec<&str> = answer.text().splitn(3, ' ').collect();
+        assert_eq!([words[0], words[2]], ["block", "exists, but can't be read now; ask again later\n"], "{request:?}");
+    }
+    let absent = Block::hash(HashCode::Sha2_256, "absent").cid(Codec::RAW);
+    assert_eq!(site.get(&format!("/ipfs/{absent}"), &[]).await.status, 404, "absence needs no bucket");
+
+    cold.mend();
+    until(async || site.get(&format!("/ipfs/{file}"), &[]).await.body == TEXT).await;
+}
+
+#[tokio::test]
+async fn a_failure_of_the_bucket_behind_the_first_block_breaks_the_connection() {
+    let cold = ColdSite::new().await;
+    let file = cold.site.add(TEXT).await.into_entry("file.txt");
+    cold.evict_all().await;
+    cold.cut();
+    let folder = cold.site.add_directory(SMALL, vec![file]).await.cid;
+
+    let (target, command) = (format!("/ipfs/{folder}?format=car"), format!("dag/export?arg={folder}"));
+    for answer in <[Answer; 2]>::from(tokio::join!(cold.site.get(&target, &[]), cold.rpc(&command))) {
+        assert_eq!((answer.status, answer.ending), (200, Ending::CutOff));
+    }
+}
+
+#[tokio::test]
+async fn with_a_failing_bucket_the_rpc_names_the_cause() {
+    let cold = ColdSite::new().await;
+    let [file, folder, block] = fill(&cold).await;
+    cold.evict_all().await;
+    cold.cut();
+
+    let commands = [
+        format!("cat?arg={file}"),
+        format!("cat?arg={folder}/file.txt"),
+        format!("block/get?arg={block}"),
+        format!("dag/export?arg={folder}"),
+        format!("dag/get?arg={folder}"),
+        format!("get?arg={folder}"),
+        format!("ls?arg={folder}"),
+        format!("refs?arg={folder}"),
+        format!("files/stat?arg=/ipfs/{file}"),
+    ];
+    for (command, answer) in commands.iter().zip(join_all(commands.iter().map(|command| cold.rpc(command))).await) {
+        let text = String::from_utf8_lossy(&answer.body);
+        assert_eq!(answer.status, 500, "{command}: {text}");
+        assert!(
+            text.contains("exists, but can't be read from the bucket") && text.contains(CAUSE),
+            "{command}: {text}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn pins_wait_for_a_failing_bucket_and_say_so() {
+    let cold = ColdSite::new().await;
+    let [file, folder, _] = fill(&cold).await;
+    cold.evict_all().await;
+    cold.cut();
+
+    let add = format!("pin/add?arg={file}");
+    let refused = cold.rpc(&add).await;
+    assert!(refused.status == 500 && refused.text().contains("once the bucket works"), "{}", refused.text());
+    let ordered = order(&cold.site, json!({ "cid": folder.to_string() })).await;
+    let target = format!("/pins/{}", ordered["requestid"].as_str().unwrap());
+    let ask = async || {
+        let told = get(&cold.site, &target).await;
+        assert_ne!(told["status"], "failed", "{told}");
+        told
+    };
+    until(async || ask().await["info"]["status_details"].as_str().is_some_and(|text| text.contains(CAUSE))).await;
+
+    cold.mend();
+    until(async || ask().await["status"] == "pinned").await;
+    assert!(!ask().await.to_string().contains(CAUSE));
+    body(&cold.rpc(&add).await, 200);
+}
+
+#[tokio::test]
+async fn evicted_blocks_count_as_stored_and_sound() {
+    let cold = ColdSite::new().await;
+    let [_, folder, block] = fill(&cold).await;
+    body(&cold.rpc(&format!("pin/add?arg={folder}")).await, 200);
+    let commands = ["repo/stat", "repo/verify", "pin/verify?verbose=true", &format!("block/stat?arg={block}")];
+    let warm = join_all(commands.map(|command| cold.rpc(command))).await;
+    assert!(warm[1].text().contains("all blocks validated"));
+    cold.evict_all().await;
+    cold.cut();
+
+    for (command, warm) in commands.into_iter().zip(warm) {
+        assert_eq!(body(&cold.rpc(command).await, 200), body(&warm, 200), "{command}");
+    }
+    assert_eq!(cold.node().health().await.damaged, 0);
+}
+
+#[tokio::test]
+async fn a_failing_bucket_leaves_the_node_healthy_unless_a_needed_copy_is_missing() {
+    let cold = ColdSite::new().await;
+    let evicted = cold.site.add_block(Codec::RAW, "a block").await;
+    cold.evict_all().await;
+    cold.cut();
+
+    assert_eq!(cold.site.get(&format!("/ipfs/{evicted}"), &[]).await.status, 503);
+    until(async || cold.node().status().exchange.repairs == 1).await;
+    assert!(!cold.node().health().await.lacks_copies, "the read has asked the peers");
+    for check in ["/health", "/ready"] {
+        assert_eq!(cold.site.ask_api(check, &[]).await.status, 200, "{check}");
+    }
+    let overview: Value = serde_json::from_slice(&cold.site.ask_api("/overview", &[]).await.body).unwrap();
+    assert_eq!((&overview["damaged"], &overview["unrepairable"]), (&json!(0), &json!(0)));
+
+    let unpacked = cold.site.add_block(Codec::RAW, vec![1; 1 << 20]).await;
+    cold.blocks.delete(*unpacked.multihash().unwrap()).await.unwrap();
+    let target = format!("/ipfs/{unpacked}");
+    tokio::select! {
+        answer = cold.site.get(&target, &[]) => panic!("no warning before the answer {}", answer.text()),
+        () = until(async || cold.node().health().await.lacks_copies) => {}
+    }
+}
