@@ -102,7 +102,7 @@ async fn create(round: &Round<'_>) -> Result<(), ColdError> {
 
     round.change(ColdChange::CompleteCheckpoint(begun, through.max(Stamp::end_of(position.index)))).await?;
     // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
-    while let Err(error) = folder.put(&manifest::key(&backup.id), backup.encode()).await {
+    while let Err(error) = folder.put_checked(&manifest::key(&backup.id), backup.encode()).await {
         round.work.gauge.note(CHORE, Some(error.to_string()));
         round.member.sleep(round.policy.beat * IDLE).await;
         folder = round.folder().await.unwrap_or(folder);
@@ -127,7 +127,7 @@ async fn put_chunk(round: &Round<'_>, folder: &Folder, backup: &mut Backup, page
     let (digest, pages) = round.host.aside(move || (manifest::digest(&pages), pages)).await?;
     let key = chunk::key(&backup.id, backup.chunks.len());
     backup.chunks.push((pages.len() as u64, digest));
-    Ok(folder.put(&key, pages.into()).await?)
+    folder.put_checked(&key, pages.into()).await
 }
 
 /// Ends the hold on the log when dropped.

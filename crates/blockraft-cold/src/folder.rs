@@ -84,6 +84,13 @@ impl Folder {
         self.store.put(&self.path(key), bytes).await
     }
 
+    /// Puts an object, and reads it back.
+    pub(crate) async fn put_checked(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
+        self.put(key, bytes.clone()).await?;
+        let is_stored = self.read(key, 0..bytes.len() as u64).await? == Some(bytes);
+        if is_stored { Ok(()) } else { Err(ColdError::NotStored { key: self.path(key) }) }
+    }
+
     pub(crate) async fn delete(&self, key: &str) -> Result<(), ObjectError> {
         match self.store.delete(&self.path(key)).await {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
