@@ -2,11 +2,13 @@
 //!
 //! Production's courses make all decisions; virtual time replaces waiting.
 
+mod cold;
 mod pacing;
 mod reads;
 mod surveys;
 mod writes;
 
+use core::task::Poll;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
@@ -19,15 +21,17 @@ use blockraft_member::forwarding::BatchFate;
 use blockraft_member::freshness::Moment;
 use blockraft_member::read_course::{ReadCourse, Sight, Step, Want};
 use blockraft_member::write_batch::Submission;
-use blockraft_member::write_course::WriteCourse;
+use blockraft_member::write_course::{Done, WriteCourse};
 use blockraft_types::{LogIndex, NodeId, RemoteTicket, Turn};
 use blockraft_wire::node::{ForwardReply, ForwardResult, NodeMessage, ReadIndexResult};
+use tokio::sync::oneshot::Sender;
 
 use crate::desk::pacing::Pacing;
 use crate::happening::{Frame, Poke, What};
 use crate::law::Law;
-use crate::life::{Asker, Found, GROUP, Life, Said, Waiter};
+use crate::life::{Asker, Found, Life, Said, Waiter};
 use crate::marks::Mark;
+use crate::place::GROUP;
 use crate::stage::{End, Heard, Stage};
 use crate::time::Time;
 
@@ -71,6 +75,10 @@ pub(crate) struct Desk {
     pacing: Pacing,
     forwards: BTreeMap<(u64, NodeId), u64>,
     questions: BTreeMap<(u64, NodeId), u64>,
+    /// The node's own tasks that wait for a request, or for a repair.
+    task_requests: BTreeMap<u64, Sender<Option<Done>>>,
+    task_repairs: BTreeMap<Multihash, Vec<Sender<()>>>,
+    newest_task_request: u64,
 }
 
 #[derive(Debug)]
@@ -89,7 +97,12 @@ struct Request {
     unknown: Vec<Multihash>,
     /// The returned page of the listing.
     page: Option<RowPage>,
+    /// The result of a read from the bucket, until the request takes it.
+    cold_read: Option<ColdRead>,
 }
+
+/// The block from its pack, or `None` after a failure.
+type ColdRead = Option<Block>;
 
 /// An entry on its way into the log.
 #[derive(Debug)]
@@ -166,6 +179,7 @@ impl Desk {
             attempts: Vec::new(),
             unknown: Vec::new(),
             page: None,
+            cold_read: None,
         };
         self.requests.insert(id, request);
         stage.after(stage.weather.patience, life.place, Some(life.boot), What::Request { id, poke: Poke::Deadline });
@@ -194,7 +208,9 @@ impl Desk {
             let course = self.courses.get_mut(&id);
             let end = course.map_or(End::NothingHappened, |course| Self::abandon(course, &request.stage));
             judge_write(stage, &request, end);
-            stage.heard.push(Heard { client: request.client, end, page: None });
+            if !self.task_requests.contains_key(&id) {
+                stage.heard.push(Heard { client: request.client, end, page: None });
+            }
         }
     }
 
@@ -206,10 +222,12 @@ impl Desk {
                 Said::ReadIndex(asker, index) => self.read_index(stage, life, asker, index),
                 Said::Spread(op, outcome) => self.spread(stage, life, op, outcome),
                 Said::Repaired(name) => {
+                    self.task_repairs.remove(&name).into_iter().flatten().for_each(|task| task.send(()).unwrap_or(()));
                     self.repaired(stage, life, name, Repair::Done);
                     self.mended(stage, life, name, Repair::Done);
                 }
                 Said::RepairFailed(name) => {
+                    self.task_repairs.remove(&name);
                     self.repaired(stage, life, name, Repair::Failed);
                     self.mended(stage, life, name, Repair::Failed);
                 }
@@ -231,11 +249,7 @@ impl Desk {
             Poke::Copy => {
                 let At::Copying(course) = &request.stage else { return };
                 let mut course = course.clone();
-                let found = life.copy(stage, &course.multihash());
-                let copy = match found {
-                    Found::Whole(block) => Some(block),
-                    Found::Absent | Found::Damaged => life.inline.get(&course.multihash()),
-                };
+                let Poll::Ready(copy) = self.copy_or_cold(stage, life, id, course.multihash()) else { return };
                 let step = course.copied(copy, sight(stage, life));
                 if matches!(step, Ok(Step::ComeUp { .. })) {
                     stage.meet(Mark::Doubted);
@@ -376,7 +390,12 @@ impl Desk {
         let now = stage.now;
         stage.trace.take(&[43, id, position.map_or(0, |position| position.index.0), end.kind()]);
         stage.trace.say(now, format_args!("request {id} {:?} ends {end:?}", request.wanted));
-        stage.heard.push(Heard { client: request.client, end, page: request.page });
+        match (self.task_requests.remove(&id), end) {
+            (None, _) => stage.heard.push(Heard { client: request.client, end, page: request.page }),
+            (Some(task), End::Written(done)) => task.send(Some(done)).unwrap_or(()),
+            (Some(task), End::Answered(_)) => task.send(None).unwrap_or(()),
+            (Some(_), End::NothingHappened | End::Unknown | End::Expired) => {}
+        }
     }
 }
 
@@ -441,11 +460,11 @@ fn sight<'a>(stage: &Stage, life: &'a Life) -> Sight<'a> {
     Sight { rows: &life.rows, freshness: &life.freshness, now: life.moment(stage) }
 }
 
-/// Whether this node's copy of a visible block is whole; if not, a repair begins.
+/// Whether this node's copy of a visible block is whole; if not, a repair begins, unless the copy was evicted.
 fn holds_whole(stage: &mut Stage, life: &mut Life, name: &Multihash, row: Row) -> bool {
     let is_whole =
         life.copy(stage, name) != Found::Absent && (life.blocks.has_whole(name) || life.inline.get(name).is_some());
-    if !is_whole {
+    if !is_whole && (life.blocks.has(name) || !life.is_packed(name)) {
         life.gate(stage, Input::Repair { name: *name, length: row.length });
     }
     is_whole

@@ -11,6 +11,7 @@ use blockraft_types::{LogIndex, Message, RemoteTicket};
 use blockraft_wire::node::{AskerState, NodeMessage, ReadIndex};
 use bytes::Bytes;
 
+use crate::bucket::call::{Flight, Wake};
 use crate::chance::Chance;
 use crate::time::Time;
 
@@ -98,6 +99,12 @@ pub(crate) enum What {
     },
     /// The nemesis strikes.
     Stroke,
+    /// The wait of a node's task ends.
+    Wake(Wake),
+    /// A request reaches the bucket.
+    Land(Box<Flight>),
+    /// The operator looks after the bucket.
+    Visit,
 }
 
 /// The reason why a request continues.
@@ -243,6 +250,9 @@ impl What {
             Self::Stroke => 20,
             Self::Round => 21,
             Self::Notices => 22,
+            Self::Wake(_) => 23,
+            Self::Land(_) => 24,
+            Self::Visit => 25,
         }
     }
 }

@@ -61,6 +61,18 @@ pub enum Law {
     NoAlarm,
     /// An acknowledged pin stays complete until a client's request removes or replaces it.
     AcknowledgedPinStays,
+    /// Every committed block is at its place in a pack, or on the members.
+    RowsHaveBytes,
+    /// No key of the bucket is written with two contents.
+    KeysAreUsedOnce,
+    /// The published checkpoints and the newest manifest have all their chunks and blocks.
+    CheckpointsAreComplete,
+    /// The group deletes no object that a node wrote after its forced recovery.
+    HistoriesKeepApart,
+    /// A purge leaves neither a deleted block nor an object without a record.
+    PurgeErases,
+    /// A cold read calls a pack damaged only if it is.
+    SoundPacksAreRead,
 }
 
 /// A law was broken.

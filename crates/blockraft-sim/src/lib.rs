@@ -26,9 +26,10 @@
 //!   run ─► world ─► nemesis    strikes: partitions, power cuts, pauses, disks
 //!            │        └─► admin  changes the members, and knows how many disks may be lost
 //!            │ ├──► clients    ask one thing after the other; some write in a session, import, or pin step by step
+//!            │ ├──► operator   attaches, purges and detaches a bucket, in one world of five
 //!            │ └──► member     a node with its disks, over all its lives
 //!            │        ├─► desk  the requests at a node: what its writer and reader do
-//!            │        └─► life  replica, gate, catalog, with virtual threads around them
+//!            │        └─► life  replica, gate, catalog, with virtual threads around them, and the bucket's chores
 //!            └────► stage      time, network, and the judges:
 //!                     shadow   the log of each member, in memory and durable
 //!                     testimony  what each node must remember of the others
@@ -37,6 +38,7 @@
 //!                     pins     the steps of gradual pins, and pin_audit their laws in a node's catalog
 //!                     pin_rules  what requests do to pins, and promises which pins were acknowledged
 //!                     ledger   which commands of sessions were carried out, and which sessions expired
+//!                     bucket   its objects, and a catalog of all committed entries to compare them with
 //!                     history  what an answer to a read must say, and listing what all its pages together
 //! ```
 //!
@@ -47,8 +49,8 @@
 //!    expire.
 //! 2. All faults end, but only a minimal quorum of every configuration that can be in force comes back. These nodes
 //!    have to acknowledge a put within bounded time.
-//! 3. The other nodes come back, except for nodes with lost disks. Clients stop, and all members have to reach the same
-//!    state.
+//! 3. The other nodes come back, except for nodes with lost disks. Clients stop, a bucket's backlog and a last purge
+//!    have to end, and all members have to reach the same state.
 //! 4. Every present block is read from every member.
 //!
 //! The [laws](law::Law) are checked after every event. The same seed gives the same [trace hash](run::Report::hash) on
@@ -103,6 +105,10 @@
 //! don't ask it. The node is removed for good when it gives up its own history for that of the others, or when trouble
 //! ends.
 //!
+//! Buckets: rotten and lost packs are restored when trouble ends. A checkpoint's hold on the log stops only the
+//! compactions for evictions. Cold reads have no cache, and puts don't wait for local room. No operator adopts the
+//! objects from before a forced recovery.
+//!
 //! Exploration: no named space replaces a whole group of three, because a full visit would take too long; changes are
 //! reverted in groups of one, and of three that become two. A state takes 16 bytes of memory. The numbers in
 //! [`Bounds`](explore::Bounds) multiply: begin with [`Bounds::SMALL`](explore::Bounds::SMALL) and raise a single number
@@ -131,9 +137,11 @@ pub mod explore;
 
 mod admin;
 mod block_disk;
+mod bucket;
 mod clients;
 mod dag;
 mod desk;
+mod drain;
 mod happening;
 mod history;
 mod importer;
@@ -145,6 +153,7 @@ mod listing;
 mod member;
 mod nemesis;
 mod network;
+mod operator;
 mod oracle;
 mod pin_audit;
 mod pin_rules;

@@ -5,6 +5,7 @@
 
 mod apply;
 mod bounds;
+mod cold;
 mod introductions;
 mod log;
 mod notices;
@@ -38,11 +39,13 @@ use blockraft_member::machine::CatalogMachine;
 use blockraft_member::pacing::notices::Notices;
 use blockraft_member::payload::BlockPayload;
 use blockraft_member::rollback_check::RolledBack;
-use blockraft_types::{GroupId, LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Role, Term};
+use blockraft_types::{LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Role, Term};
 use bytes::Bytes;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::block_disk::BlockDisk;
+use crate::bucket::call::PlaneCall;
+use crate::bucket::tasks::Tasks;
 use crate::chance::Chance;
 use crate::happening::{Frame, What};
 use crate::introductions::Introductions;
@@ -107,6 +110,10 @@ pub(crate) struct Life {
     was_full: bool,
     /// The committed entries that the log lacked when the last rows of a snapshot arrived, if the store was full before.
     lacked: core::ops::Range<u64>,
+    /// In a world with a bucket, once the node takes part.
+    pub(crate) tasks: Option<Tasks>,
+    /// Until when the node does a leader's chores, even if it is deposed.
+    leads_until: Time,
 }
 
 /// Whether the next run of a virtual thread is scheduled.
@@ -122,6 +129,7 @@ enum Item {
     Event(Event<Input<BlockPayload>>),
     Propose { waiter: Waiter, term: Option<Term>, body: Bytes },
     Read(Asker, Option<Following>),
+    Call(PlaneCall),
 }
 
 #[derive(Debug)]
@@ -280,6 +288,8 @@ impl Life {
             exports: BTreeMap::new(),
             was_full: false,
             lacked: 0..0,
+            tasks: None,
+            leads_until: Time::default(),
         }
     }
 
@@ -353,6 +363,7 @@ impl Life {
             match item {
                 Item::Tick => self.tick_once(stage),
                 Item::Event(event) => self.replica.step(event),
+                Item::Call(PlaneCall(call)) => self.replica.gate_mut().call(call),
                 Item::Propose { waiter, term, body } => {
                     let ticket = ProposalTicket(self.next_ticket());
                     self.entering.insert(ticket, waiter);
@@ -530,9 +541,6 @@ pub(crate) enum Found {
     Absent,
     Damaged,
 }
-
-/// The group of every simulated node.
-pub(crate) const GROUP: GroupId = GroupId(0);
 
 /// Ticks between two checks of the bounds.
 const LOOK_TICKS: u64 = 20;

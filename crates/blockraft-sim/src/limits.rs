@@ -15,12 +15,14 @@ pub struct Limits {
     pub trouble: Option<u64>,
     /// Excluded kinds of faults.
     pub without: Faults,
+    /// Whether every world has a bucket, and not only one in five.
+    pub bucket: bool,
 }
 
 impl fmt::Display for Limits {
     /// As command line arguments, with a space before every argument.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { nodes, clients, trouble, without } = self;
+        let Self { nodes, clients, trouble, without, bucket } = self;
         if let Some(nodes) = nodes {
             write!(f, " --nodes {nodes}")?;
         }
@@ -29,6 +31,9 @@ impl fmt::Display for Limits {
         }
         if let Some(trouble) = trouble {
             write!(f, " --trouble-ms {}", trouble / 1_000)?;
+        }
+        if *bucket {
+            write!(f, " --bucket")?;
         }
         without.iter().try_for_each(|fault| write!(f, " --without {fault}"))
     }

@@ -82,6 +82,10 @@ struct Cli {
     #[arg(long, value_name = "FAULT")]
     without: Vec<String>,
 
+    /// Give every world a bucket, instead of one world in five
+    #[arg(long)]
+    bucket: bool,
+
     /// Let a new node catch up on so many MiB of blocks, in virtual time and with production's bandwidth; the node
     /// loses its power at nine tenths
     #[arg(long, value_name = "MIB", conflicts_with = "seed")]
@@ -221,6 +225,7 @@ impl Cli {
             clients: self.clients,
             trouble: self.trouble_ms.map(|milliseconds| milliseconds * 1_000),
             without,
+            bucket: self.bucket,
         })
     }
 

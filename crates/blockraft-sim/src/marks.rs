@@ -217,6 +217,38 @@ marks! {
     Diverted = "the load kept a small block out of the log",
     /// The leader held a commit notice back.
     NoticeHeld = "a commit notice was held back",
+    /// A bucket was attached to a group with blocks.
+    AttachedOverBlocks = "a bucket was attached to a group with blocks",
+    /// Queued blocks got their places in a pack.
+    Packed = "queued blocks got their places in a pack",
+    /// Places in a sealed pack were refused.
+    PlacesRefused = "places in a sealed pack were refused",
+    /// A copy was evicted.
+    Evicted = "a copy was evicted",
+    /// A block was read from its pack.
+    ColdRead = "a block was read from its pack",
+    /// A snapshot was installed without its packed blocks.
+    ThinSnapshot = "a snapshot was installed without its packed blocks",
+    /// Blocks moved to another pack.
+    Repacked = "blocks moved to another pack",
+    /// The blocks of a damaged pack were packed anew.
+    PackHealed = "the blocks of a damaged pack were packed anew",
+    /// A pack was removed.
+    PackRemoved = "a pack was removed",
+    /// A pack without a record was deleted.
+    OrphanSwept = "a pack without a record was deleted",
+    /// A checkpoint was published.
+    CheckpointPublished = "a checkpoint was published",
+    /// A purge ended.
+    Purged = "a purge ended",
+    /// A bucket was detached.
+    Detached = "a bucket was detached",
+    /// A detachment was cancelled.
+    DetachmentCancelled = "a detachment was cancelled",
+    /// A failed write reached the bucket later.
+    WriteLandedLate = "a failed write reached the bucket later",
+    /// A node stored a checkpoint after its forced recovery.
+    ForkWrote = "a node stored a checkpoint after its forced recovery",
 }
 
 impl Mark {

@@ -23,7 +23,7 @@ use blockraft_member::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_member::lost_tail::LostTailError;
 use blockraft_member::replay;
 use blockraft_member::start_error::StartError;
-use blockraft_types::{BootNonce, ClusterId, LogIndex, Membership, MembershipChange, NodeId};
+use blockraft_types::{BootNonce, LogIndex, Membership, MembershipChange, NodeId};
 use blockraft_wire::node::{AskerState, NodeMessage};
 use futures::FutureExt;
 
@@ -34,9 +34,9 @@ use crate::fault::Fault;
 use crate::happening::{Frame, Happening, What};
 use crate::introductions::{Course, Introductions, rollback_check};
 use crate::law::Law;
-use crate::life::{Asker, Death, GROUP, Life, Parts};
+use crate::life::{Asker, Death, Life, Parts};
 use crate::marks::Mark;
-use crate::place::{incarnation, node_at};
+use crate::place::{CLUSTER, GROUP, incarnation, node_at};
 use crate::stage::Stage;
 use crate::time::Time;
 
@@ -277,7 +277,8 @@ impl Member {
             What::Request { id, poke } => desk.poke(stage, life, id, poke),
             What::Round => desk.begin_rounds(stage, life),
             What::Notices => life.send_overdue(stage),
-            What::Start | What::Session { .. } | What::Client { .. } | What::Stroke => {}
+            What::Wake(wake) => wake.send(),
+            What::Start | What::Session { .. } | What::Client { .. } | What::Stroke | What::Land(_) | What::Visit => {}
         }
         Ok(())
     }
@@ -286,6 +287,7 @@ impl Member {
     fn hear(&mut self, stage: &mut Stage) {
         if let Some(Awake { life, desk }) = &mut self.awake {
             desk.hear(stage, life);
+            desk.run_tasks(stage, life);
         }
     }
 
@@ -566,12 +568,7 @@ pub(crate) enum Connection {
 }
 
 fn identity(place: usize, boot: u64) -> Identity {
-    Identity {
-        cluster: ClusterId::from_bytes([7; 16]),
-        node: node_at(place),
-        incarnation: incarnation(place),
-        boot: BootNonce(boot),
-    }
+    Identity { cluster: CLUSTER, node: node_at(place), incarnation: incarnation(place), boot: BootNonce(boot) }
 }
 
 /// Ticks between two writes of the high-water marks.

@@ -245,7 +245,9 @@ impl Nemesis {
         let is_left = |place: usize| place != node && !bad.contains(&place);
         let is_whole = members[node].is_living() && !stage.shadows.is_recovering(node);
         let may_strike = is_whole && stage.testimony.trial().is_none() && stage.forked().is_none();
-        if may_strike && self.chance.permille(300) && self.admin.is_quorum(stage, members, is_left) {
+        // A world has only one recovery, which should meet packs if the world has a bucket.
+        let is_due = stage.bucket.as_ref().is_none_or(|it| it.truth.tier.as_ref().is_some_and(|tier| 0 < tier.packs));
+        if may_strike && is_due && self.chance.permille(300) && self.admin.is_quorum(stage, members, is_left) {
             members[node].go_on_alone(stage);
         }
     }

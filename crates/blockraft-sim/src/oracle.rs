@@ -245,6 +245,8 @@ impl Oracle {
                 GraphOutcome::Renewed
             }
             GraphCommand::CollectOlder { names, before } => self.collect(position, names, *before)?,
+            // The bucket has its own judge, and changes no row.
+            GraphCommand::Cold(_) => return Ok(()),
             _ => return Err((Law::StateMachineSafety, format!("{position} has a command that no client sent"))),
         };
         self.marks.extend(Mark::of_pin(command, outcome));

@@ -1,6 +1,6 @@
 //! Nodes by place: ids, data directories, and the first members of a group.
 
-use blockraft_types::{Incarnation, Membership, NodeId};
+use blockraft_types::{ClusterId, GroupId, Incarnation, Membership, NodeId};
 
 /// The id of the node at a place.
 pub(crate) const fn node_at(place: usize) -> NodeId {
@@ -21,3 +21,9 @@ pub(crate) fn incarnation(place: usize) -> Incarnation {
 pub(crate) fn genesis(nodes: usize) -> Membership {
     Membership::of_voters((0..nodes).map(|place| (node_at(place), incarnation(place))))
 }
+
+/// The cluster of every simulated node.
+pub(crate) const CLUSTER: ClusterId = ClusterId::from_bytes([7; 16]);
+
+/// The group of every simulated node.
+pub(crate) const GROUP: GroupId = GroupId(0);

@@ -5,14 +5,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use blockraft_blocks::Multihash;
 use blockraft_member::consistency::Consistency;
 
+use crate::bucket::climate::Climate;
 use crate::chance::Chance;
 use crate::clients::Load;
 use crate::desk::Wanted;
+use crate::drain::{drain, judge_records};
 use crate::fault::Fault;
 use crate::law::{Breach, Law};
 use crate::limits::Limits;
 use crate::marks::{Mark, Marks};
 use crate::mistake::Planted;
+use crate::operator;
 use crate::place::place_of;
 use crate::stage::End;
 use crate::time::Time;
@@ -51,9 +54,13 @@ pub struct Report {
 #[must_use]
 pub fn run(seed: u64, limits: &Limits, planted: Planted, lines: Lines) -> Report {
     planted.choose();
-    let weather = Weather::draw(seed, limits);
+    let mut weather = Weather::draw(seed, limits);
     let nodes = weather.nodes;
+    let climate = Climate::draw(seed, limits, &mut weather);
     let mut world = World::new(seed, weather, lines);
+    if let Some(climate) = climate {
+        world.stage.add_bucket(climate, Chance::new(seed, 17));
+    }
     // A panic in a node is a breach like any other. Afterwards the world is only inspected, never run.
     let result = catch_unwind(AssertUnwindSafe(|| phases(&mut world, seed)));
     let breach = match result {
@@ -124,6 +131,7 @@ fn quorum_alone(world: &mut World, chance: &mut Chance) -> Result<(), Breach> {
         member.cut_power(stage);
     }
     nemesis.end(stage, members);
+    operator::calm(stage);
     for place in places {
         members[place].start_after(stage, 1_000);
     }
@@ -212,6 +220,7 @@ fn all_together(world: &mut World) -> Result<(), Breach> {
     }
     put_probe(world, "the healed cluster")?;
     world.clients.load = Load::Off;
+    drain(world, 5 * patience(world))?;
     let deadline = world.stage.now + patience(world);
     let settled = world.run(deadline, |world| world.clients.is_idle() && is_settled(world))?;
     if !settled {
@@ -219,6 +228,7 @@ fn all_together(world: &mut World) -> Result<(), Breach> {
     }
     let expected = world.stage.oracle.catalog();
     for place in taking_part(world) {
+        judge_records(world, place)?;
         let found = world.members[place].catalog();
         if found != expected {
             let (found, expected) = (found.without_rows(), expected.without_rows());

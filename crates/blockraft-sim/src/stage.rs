@@ -1,5 +1,6 @@
 //! State shared by all nodes of a world: time, network, scheduled events and judges.
 
+mod bucket;
 mod fork;
 
 use blockraft_catalog::{Outcome, RowPage, StepLimits};
@@ -8,6 +9,9 @@ use blockraft_log::Anchor;
 use blockraft_member::write_course::Done;
 use blockraft_types::{EntryHead, LogIndex, Membership, Message, NodeId, Position, Term};
 
+use crate::bucket::climate::Climate;
+use crate::bucket::objects::Objects;
+use crate::bucket::truth::Truth;
 use crate::chance::Chance;
 use crate::fault::Fault;
 use crate::happening::{Frame, Happening, Queue, What};
@@ -46,6 +50,20 @@ pub(crate) struct Stage {
     /// The separate judges of a node after a forced recovery.
     fork: Option<Fork>,
     breach: Option<Breach>,
+    pub(crate) bucket: Option<Bucket>,
+}
+
+/// The bucket of a world, with its judge.
+#[derive(Debug)]
+pub(crate) struct Bucket {
+    pub(crate) climate: Climate,
+    pub(crate) chance: Chance,
+    pub(crate) objects: Objects,
+    pub(crate) truth: Truth,
+    /// The end of the last outage.
+    pub(crate) down_until: Time,
+    /// Whether the nodes' chores have stopped for the end of the world.
+    pub(crate) is_resting: bool,
 }
 
 /// The separate judges of a node after a forced recovery.
@@ -144,6 +162,7 @@ impl Stage {
             heard: Vec::new(),
             fork: None,
             breach: None,
+            bucket: None,
             weather,
         }
     }

@@ -22,6 +22,7 @@ use crate::history::{ReadAnswer, Survey, SurveyAnswer};
 use crate::law::Law;
 use crate::limits::Limits;
 use crate::listing::Listing;
+use crate::marks::Mark;
 use crate::member::Member;
 use crate::mistake::Planted;
 use crate::oracle::{Oracle, Presence};
@@ -43,9 +44,19 @@ fn no_law_is_broken_in_the_first_worlds_and_they_meet_most_situations() {
     let sum = campaign(0, 60, Times::Once).run(|_| {});
     assert_eq!(sum.failures, []);
     assert_eq!(sum.seeds, 60);
-    let missing: Vec<&str> = sum.missing().map(crate::marks::Mark::name).collect();
+    let missing: Vec<&str> = sum.missing().map(Mark::name).collect();
     assert!(missing.len() < 12, "{missing:?}");
     assert!(sum.committed > 1_000, "{sum:?}");
+}
+
+#[test]
+fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() {
+    let limits = Limits { bucket: true, ..Limits::default() };
+    let sum = Campaign { limits, ..campaign(0, 12, Times::Twice) }.run(|_| {});
+    assert_eq!(sum.failures, []);
+    for mark in [Mark::Packed, Mark::Evicted, Mark::ColdRead, Mark::Repacked, Mark::PackRemoved, Mark::Purged] {
+        assert!(0 < sum.marks.count(mark), "{mark:?}");
+    }
 }
 
 #[test]

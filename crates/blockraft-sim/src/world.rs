@@ -10,6 +10,7 @@ use crate::law::Breach;
 use crate::marks::Mark;
 use crate::member::{Connection, Member};
 use crate::nemesis::Nemesis;
+use crate::operator;
 use crate::place::genesis;
 use crate::stage::{End, Stage};
 use crate::time::Time;
@@ -88,12 +89,15 @@ impl World {
     fn happen(&mut self, happening: Happening) {
         let Happening { node, boot, ref what } = happening;
         self.stage.trace.take(&[self.stage.now.0, node as u64, boot.unwrap_or(0), what.kind()]);
-        match *what {
+        match happening.what {
+            What::Visit => operator::visit(&mut self.stage, &self.members),
+            What::Land(flight) => self.stage.land(node, boot, *flight),
             What::Stroke => self.nemesis.strike(&mut self.stage, &mut self.members),
             What::Client { client } => self.clients.act(&mut self.stage, &mut self.members, client),
             What::Session { other } => self.review_session(node, other),
             _ => {
-                let comes = matches!(what, What::Start) && self.awaited.take_if(|founder| *founder == node).is_some();
+                let comes =
+                    matches!(happening.what, What::Start) && self.awaited.take_if(|founder| *founder == node).is_some();
                 if comes && 0 < self.stage.oracle.len() {
                     self.stage.meet(Mark::BornWithout);
                 }

@@ -13,9 +13,10 @@ use crate::desk::{At, Desk, Next, READ_INDEX_PAUSE_MICROS, Repair, Request, Want
 use crate::happening::{Frame, Poke, What};
 use crate::history::ReadAnswer;
 use crate::law::Law;
-use crate::life::{Asker, GROUP, Life};
+use crate::life::{Asker, Life};
 use crate::marks::Mark;
 use crate::oracle::Presence;
+use crate::place::GROUP;
 use crate::stage::{End, Stage};
 use crate::time::Time;
 

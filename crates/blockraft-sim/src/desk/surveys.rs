@@ -1,5 +1,7 @@
 //! The steps of answers about many blocks: pages of a listing, counts and batches.
 
+use core::task::Poll;
+
 use blockraft_blocks::Multihash;
 use blockraft_catalog::AsOf;
 use blockraft_exchange::Input;
@@ -12,7 +14,7 @@ use crate::desk::{At, Desk, Next, ReadBatch, Repair, Wanted, sight};
 use crate::happening::{Poke, What};
 use crate::history::{Survey, SurveyAnswer};
 use crate::law::Law;
-use crate::life::{Found, Life};
+use crate::life::Life;
 use crate::marks::Mark;
 use crate::oracle::Presence;
 use crate::stage::{End, Stage};
@@ -96,24 +98,27 @@ impl Desk {
 
     /// Reads this node's copy of the next block.
     pub(super) fn read_of_batch(&mut self, stage: &mut Stage, life: &mut Life, id: u64) {
-        let Some(request) = self.requests.get_mut(&id) else { return };
+        let Some(request) = self.requests.get(&id) else { return };
         let (At::ReadingBatch(batch), Wanted::Batch(names, _)) = (&request.stage, &request.wanted) else { return };
         let mut batch = batch.clone();
         let (name, row) = (names[batch.read], batch.course.rows()[batch.read]);
+        let count = names.len();
         if let Some(row) = row {
-            match life.copy(stage, &name) {
-                Found::Whole(block) => {
+            match self.copy_or_cold(stage, life, id, name) {
+                Poll::Pending => return,
+                Poll::Ready(Some(block)) => {
                     if Multihash::of(name.hash_code(), block.bytes()) != name {
                         let what = format!("node {} served other bytes than {name} names", life.place + 1);
                         stage.breach(Law::RightBytes, what);
                     }
                 }
-                Found::Absent | Found::Damaged => match life.rows.visible(&name) {
+                Poll::Ready(None) => match life.rows.visible(&name) {
                     Ok(AsOf { value: None, .. }) => {
                         stage.meet(Mark::BatchLacked);
                         batch.course.lack();
                     }
                     _ => {
+                        let Some(request) = self.requests.get_mut(&id) else { return };
                         request.stage = At::MendingBatch(batch);
                         return life.gate(stage, Input::Repair { name, length: row.length });
                     }
@@ -121,8 +126,8 @@ impl Desk {
             }
         }
         batch.read += 1;
-        let step = if batch.read < names.len() { Step::Stand } else { batch.course.finish(sight(stage, life)) };
-        if step != Step::Stand && names.len() <= batch.read {
+        let step = if batch.read < count { Step::Stand } else { batch.course.finish(sight(stage, life)) };
+        if step != Step::Stand && count <= batch.read {
             stage.meet(Mark::BatchLookedAgain);
         }
         self.follow_batch(stage, life, id, batch, step);

@@ -26,9 +26,10 @@ use bytes::Bytes;
 use crate::desk::{At, Desk, Entry, Next, Wanted, holds_whole, reply_forward};
 use crate::happening::{Frame, Poke, What};
 use crate::law::Law;
-use crate::life::{GROUP, Life, Waiter};
+use crate::life::{Life, Waiter};
 use crate::marks::Mark;
 use crate::oracle::Presence;
+use crate::place::GROUP;
 use crate::stage::{End, Stage};
 
 impl Desk {
@@ -78,7 +79,7 @@ impl Desk {
                     let is_whole = row.is_some_and(|row| holds_whole(stage, life, &name, row));
                     let copy = match is_whole {
                         true if life.inline.holds(&name) => Copy::Pending,
-                        true => Copy::Whole,
+                        true => Copy::whole_at(life.rows.place(&name).ok().and_then(|place| place.value)),
                         false => Copy::Doubtful,
                     };
                     let step = course.checked(copy);

@@ -8,10 +8,11 @@ use blockraft_types::{Entry, EntryKind, Position};
 
 use crate::happening::What;
 use crate::law::Law;
-use crate::life::{Clockwork, Death, GROUP, Job, Life, Said};
+use crate::life::{Clockwork, Death, Job, Life, Said};
 use crate::marks::Mark;
 use crate::oracle::News;
 use crate::pin_audit::PinAudit;
+use crate::place::GROUP;
 use crate::stage::Stage;
 
 impl Life {
@@ -48,6 +49,7 @@ impl Life {
                         self.audit_pins(stage, Some(Mark::InstalledAmidPin));
                         stage.shadows.installed(self.place, anchor.position.index);
                         (self.applied, self.installed) = (anchor.position.index, anchor.position.index);
+                        self.judge_copies(stage, "after a snapshot");
                         for (waiter, error) in self.proposals.skip(anchor.position.index) {
                             self.said.push_back(Said::Proposed((waiter, Err(error))));
                         }
@@ -100,6 +102,7 @@ impl Life {
 
     pub(super) fn apply_entries(&mut self, stage: &mut Stage, entries: &[Entry]) -> Result<(), Death> {
         let Some(last) = entries.last().map(|entry| entry.head.position.index) else { return Ok(()) };
+        let detachment = self.detachment(stage);
         let outputs = match self.machine.apply(entries) {
             Ok(outputs) => outputs,
             Err(error) => {
@@ -136,11 +139,15 @@ impl Life {
             }
             let verdict = stage.oracle.judge_graph_outcomes(self.place, position, output);
             stage.judge(verdict);
+            stage.judge_cold_entry(self.place, entry, output);
             for mark in stage.oracle.take_marks() {
                 stage.meet(mark);
             }
         }
         self.applied = last;
+        if self.detachment(stage).is_some_and(|since| Some(since) != detachment) {
+            self.judge_copies(stage, "after a detachment");
+        }
         let positions = entries.iter().map(|entry| entry.head.position);
         let applied: Vec<(Position, Vec<AnyOutcome>)> = positions.zip(outputs).collect();
         for settled in self.proposals.resolve(applied, self.role.leader) {

@@ -12,8 +12,8 @@ use blockraft_wire::node::{NodeMessage, Recall, RecallReply};
 
 use crate::happening::Frame;
 use crate::introductions::{Course, Introductions};
-use crate::life::{Death, GROUP, Life};
-use crate::place::{incarnation, place_of};
+use crate::life::{Death, Life};
+use crate::place::{GROUP, incarnation, place_of};
 use crate::stage::Stage;
 
 impl Life {

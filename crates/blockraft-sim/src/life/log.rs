@@ -6,8 +6,9 @@ use blockraft_types::{LogIndex, PersistReceipt};
 
 use crate::happening::What;
 use crate::law::Law;
-use crate::life::{Death, GROUP, Life, Write};
+use crate::life::{Death, Life, Write};
 use crate::marks::Mark;
+use crate::place::GROUP;
 use crate::shadow::Truncation;
 use crate::stage::Stage;
 

@@ -4,8 +4,9 @@ use blockraft_member::pacing::notices::{HOLD, Notice, Passage};
 use blockraft_types::{Message, NodeId};
 
 use crate::happening::{Frame, What};
-use crate::life::{Clockwork, GROUP, Life};
+use crate::life::{Clockwork, Life};
 use crate::marks::Mark;
+use crate::place::GROUP;
 use crate::stage::Stage;
 
 impl Life {

@@ -104,6 +104,9 @@ impl Life {
                     stage.strike(Fault::StoreFull);
                     StoreFailure::Full
                 });
+                if let (Ok(()), Some(tasks)) = (result, &self.tasks) {
+                    tasks.gauge.stored(block.bytes().len() as u32);
+                }
                 self.was_full |= result.is_err();
                 self.gate(stage, Input::Stored { name, result });
             }
@@ -139,15 +142,17 @@ impl Life {
             let what = format!("node {} removes {name}, which entry {position} of its log names", self.place + 1);
             object(stage, what);
         }
+        let is_packed = self.is_packed(&name);
         // A block may be put again, inlined in the log, during its removal: it is then stored again from the log.
         if stage.oracle.presence_at(&name, self.applied) == Presence::Present
             && stage.shadows.carries(self.place, &name).is_none()
+            && !is_packed
         {
             let what = format!("node {} removes {name}, which has a row at {}", self.place + 1, self.applied);
             object(stage, what);
         }
         if self.blocks.remove(&name) {
-            stage.meet(Mark::Reclaimed);
+            stage.meet(if is_packed { Mark::Evicted } else { Mark::Reclaimed });
         }
     }
 

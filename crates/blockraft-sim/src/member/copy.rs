@@ -10,9 +10,9 @@ use futures::FutureExt;
 
 use crate::introductions::rollback_check;
 use crate::law::Law;
-use crate::life::GROUP;
 use crate::marks::Mark;
 use crate::member::{BackUp, Member, identity};
+use crate::place::GROUP;
 use crate::stage::Stage;
 
 impl Member {

@@ -11,8 +11,8 @@ use futures::FutureExt;
 
 use crate::fault::Fault;
 use crate::law::Law;
-use crate::life::GROUP;
 use crate::member::{Disks, Member, identity};
+use crate::place::GROUP;
 use crate::stage::Stage;
 
 impl Member {

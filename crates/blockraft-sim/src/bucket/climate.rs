@@ -1,0 +1,96 @@
+//! The parameters of a world with a bucket.
+
+use core::time::Duration;
+
+use blockraft_cold::ColdPolicy;
+
+use crate::chance::Chance;
+use crate::fault::Fault;
+use crate::limits::Limits;
+use crate::weather::{Span, Weather};
+
+/// The members' settings for the bucket, and the bucket's faults. Frequencies are in thousandths.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Climate {
+    pub(crate) policy: ColdPolicy,
+    /// When the operator first attaches the bucket.
+    pub(crate) attach_at: u64,
+    /// Microseconds between two visits of the operator.
+    pub(crate) visits: Span,
+    /// How often a visit begins a detachment.
+    pub(crate) detaches: u64,
+    /// How long a request or an answer travels.
+    pub(crate) latency: Span,
+    /// The most seconds by which the members' clocks differ.
+    pub(crate) skew: u64,
+    pub(crate) faults: BucketFaults,
+}
+
+/// The faults, which end with the trouble.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct BucketFaults {
+    /// Visits at which the bucket goes down for a while.
+    pub(crate) outages: u64,
+    /// Visits at which a pack rots or vanishes.
+    pub(crate) damages: u64,
+    /// Requests that take effect, and fail for the caller.
+    pub(crate) lost_answers: u64,
+    /// Writes that fail for the caller, and take effect much later.
+    pub(crate) late_writes: u64,
+    /// Requests, answers and steps of a chore that take long.
+    pub(crate) delays: u64,
+    /// Acknowledged puts that store other bytes.
+    pub(crate) wrong_puts: u64,
+    /// Reads that return other bytes, once for each object.
+    pub(crate) wrong_reads: u64,
+    /// For how many microseconds a deposed leader goes on with its chores.
+    pub(crate) lingering: u64,
+}
+
+impl Climate {
+    /// `None` for a world without a bucket. A world with a bucket gets more time, and more often a forced recovery.
+    pub(crate) fn draw(seed: u64, limits: &Limits, weather: &mut Weather) -> Option<Self> {
+        let chance = &mut Chance::new(seed, 26);
+        if !chance.permille(WORLDS_PERMILLE) && !limits.bucket {
+            return None;
+        }
+        weather.trouble = limits.trouble.unwrap_or(2 * weather.trouble);
+        if chance.permille(150) {
+            weather.faults = weather.faults.with(Fault::ForcedRecovery).minus(limits.without);
+        }
+        // Chores mustn't ask for entries faster than a slow group commits them.
+        let commit = 2 * (weather.latency.min + weather.log_sync.min);
+        let mut policy = ColdPolicy::default();
+        policy.local_bytes = Some(chance.between(1_000, 8_000));
+        policy.pack_bytes = chance.between(200, 1_000);
+        policy.pack_delay = Duration::from_micros(chance.between(0, 400_000));
+        policy.checkpoint_interval = Duration::from_secs(chance.between(1, 4) + commit / 20_000);
+        policy.checkpoints_kept = chance.between(1, 2) as usize;
+        policy.removal_delay = Duration::from_secs(chance.pick(&[0, 0, 1]).unwrap_or(0));
+        policy.scrub_interval = Some(Duration::from_secs(chance.between(2, 20) + commit / 5_000));
+        policy.beat = Duration::from_micros(chance.between(8_000, 30_000) + commit / 20);
+        let mut strength = |most: u64| chance.between(1, most) * u64::from(chance.permille(400));
+        let faults = BucketFaults {
+            outages: strength(200),
+            damages: strength(400),
+            lost_answers: strength(60),
+            late_writes: strength(150),
+            delays: strength(100),
+            wrong_puts: strength(100),
+            wrong_reads: strength(150),
+            lingering: strength(3_000_000),
+        };
+        Some(Self {
+            policy,
+            attach_at: chance.between(0, 1_000_000),
+            visits: Span { min: 50_000, max: chance.between(200_000, 900_000) },
+            detaches: chance.pick(&[0, 0, 60, 200]).unwrap_or(0),
+            latency: Span { min: 100, max: chance.between(500, 10_000) },
+            skew: chance.pick(&[0, 0, 2, 100]).unwrap_or(0),
+            faults,
+        })
+    }
+}
+
+/// The share of the worlds that have a bucket.
+const WORLDS_PERMILLE: u64 = 200;

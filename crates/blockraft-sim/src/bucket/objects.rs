@@ -1,0 +1,151 @@
+//! The objects in a world's bucket.
+//!
+//! Damage hides an object's bytes from the nodes, but not from the judges: it is the world's fault, and ends with the
+//! trouble, when an operator restores the object.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Bound, Range};
+
+use blockraft_blocks::Multihash;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo};
+use blockraft_packs::pack::scan;
+use bytes::Bytes;
+
+use crate::bucket::call::Author;
+use crate::chance::Chance;
+use crate::law::{Law, Verdict, demand};
+
+#[derive(Debug, Default)]
+pub(crate) struct Objects {
+    stored: BTreeMap<String, Object>,
+    /// The bytes first sent for each key, even if the object is gone.
+    sent: BTreeMap<String, Bytes>,
+    /// The keys that ever had damage.
+    damaged: BTreeSet<String>,
+    /// The keys that were read wrongly.
+    misread: BTreeSet<String>,
+    /// How many objects have landed.
+    pub(crate) landings: u64,
+}
+
+#[derive(Debug)]
+pub(crate) struct Object {
+    pub(crate) bytes: Bytes,
+    /// The sound blocks of a pack, with their offsets.
+    pub(crate) blocks: BTreeMap<Multihash, u32>,
+    pub(crate) author: Author,
+    /// The number of the landing.
+    pub(crate) landing: u64,
+    damage: Option<Damage>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Damage {
+    /// The byte at this offset has changed.
+    Rot(usize),
+    Loss,
+}
+
+impl Objects {
+    pub(crate) fn get(&self, key: &str) -> Option<&Object> {
+        self.stored.get(key)
+    }
+
+    /// The objects below a folder, with their keys in that folder.
+    pub(crate) fn below<'a>(&'a self, folder: &str) -> impl Iterator<Item = (&'a str, &'a Object)> + use<'a> {
+        let prefix = format!("{folder}/");
+        let behind = self.stored.range::<str, _>((Bound::Included(prefix.as_str()), Bound::Unbounded));
+        behind.map_while(move |(key, object)| Some((key.strip_prefix(prefix.as_str())?, object)))
+    }
+
+    /// Stores `stored` for a put of `sent`. Only a probe may change its contents.
+    pub(crate) fn put(&mut self, key: &str, (sent, stored): (&Bytes, Bytes), author: Author) -> Verdict {
+        let blocks = if is_pack(key) { scan(&stored).blocks } else { Vec::new() };
+        let blocks = blocks.into_iter().map(|(name, offset, _)| (name, offset)).collect();
+        self.landings += 1;
+        let object = Object { bytes: stored, blocks, author, landing: self.landings, damage: None };
+        self.stored.insert(key.to_owned(), object);
+        let first = self.sent.entry(key.to_owned()).or_insert_with(|| sent.clone());
+        demand(first == sent || is_probe(key), Law::KeysAreUsedOnce, || format!("{key} is written with two contents"))
+    }
+
+    pub(crate) fn was_put(&self, key: &str) -> bool {
+        self.sent.contains_key(key)
+    }
+
+    pub(crate) fn delete(&mut self, key: &str) -> Option<Object> {
+        self.stored.remove(key)
+    }
+
+    pub(crate) fn read(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        let object = self.get(key).filter(|object| !object.is_lost());
+        let object = object.ok_or_else(|| ObjectError::new(ErrorKind::NotFound, "no such object"))?;
+        if (object.bytes.len() as u64) < range.end {
+            return Err(ObjectError::new(ErrorKind::OutOfRange, "the object is shorter"));
+        }
+        let bytes = match object.damage {
+            Some(Damage::Rot(at)) => flipped(&object.bytes, at, ROT_BIT),
+            Some(Damage::Loss) | None => object.bytes.clone(),
+        };
+        Ok(bytes.slice(range.start as usize..range.end as usize))
+    }
+
+    pub(crate) fn list(&self, folder: &str) -> Vec<ObjectInfo> {
+        let visible = self.below(folder).filter(|(_, object)| !object.is_lost());
+        visible.map(|(name, object)| ObjectInfo::new(format!("{folder}/{name}"), object.bytes.len() as u64)).collect()
+    }
+
+    /// Whether this is the first wrong read of the key.
+    pub(crate) fn misread(&mut self, key: &str) -> bool {
+        self.misread.insert(key.to_owned())
+    }
+
+    /// Lets a pack rot or vanish.
+    pub(crate) fn damage(&mut self, chance: &mut Chance) {
+        let packs = self.stored.keys().filter(|key| is_pack(key)).count() as u64;
+        let drawn = self.stored.iter_mut().filter(|(key, _)| is_pack(key)).nth(chance.below(packs) as usize);
+        let Some((key, object)) = drawn else { return };
+        let rot = Damage::Rot(chance.below(object.bytes.len() as u64) as usize);
+        object.damage = chance.pick(&[rot, Damage::Loss]);
+        self.damaged.insert(key.clone());
+    }
+
+    /// Whether the world ever damaged a pack with this key in its folder.
+    pub(crate) fn was_damaged(&self, key: &str) -> bool {
+        self.damaged.iter().any(|damaged| damaged.ends_with(key))
+    }
+
+    /// Restores the damaged objects that no node has deleted.
+    pub(crate) fn restore(&mut self) {
+        for object in self.stored.values_mut().filter(|object| object.damage.is_some()) {
+            self.landings += 1;
+            (object.damage, object.landing) = (None, self.landings);
+        }
+    }
+}
+
+impl Object {
+    /// Whether the nodes can't find the object.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.damage == Some(Damage::Loss)
+    }
+}
+
+pub(crate) fn is_pack(key: &str) -> bool {
+    key.contains("/packs/")
+}
+
+pub(crate) fn is_probe(key: &str) -> bool {
+    key.contains("/probes/")
+}
+
+/// The bytes with a flipped bit. Each fault has its own bit, so that no fault undoes another.
+pub(crate) fn flipped(bytes: &Bytes, at: usize, bit: u8) -> Bytes {
+    let mut bytes = bytes.to_vec();
+    bytes.get_mut(at).into_iter().for_each(|byte| *byte ^= bit);
+    bytes.into()
+}
+
+const ROT_BIT: u8 = 1;
+pub(crate) const WRONG_PUT_BIT: u8 = 2;
+pub(crate) const WRONG_READ_BIT: u8 = 4;

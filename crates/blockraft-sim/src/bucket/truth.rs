@@ -1,0 +1,129 @@
+//! The committed records of the bucket, from a catalog that applies every entry and suffers no fault.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::cold::{ColdChange, Pack, Phase, Place, Tier};
+use blockraft_catalog::{
+    AnyCommand, AnyOutcome, Catalog, GraphCommand, GraphOutcome, MemoryTable, SessionLimits, StepLimits, Table, batch,
+};
+use blockraft_cold::{Folder, Rows};
+use blockraft_types::{ChainDigest, Entry, LogIndex, Membership};
+
+use crate::bucket::audit::{Audit, packs};
+use crate::bucket::objects::Objects;
+use crate::law::{Law, Verdict, demand};
+use crate::marks::{Mark, Marks};
+use crate::oracle::Oracle;
+use crate::place::{CLUSTER, GROUP};
+
+#[derive(Debug)]
+pub(crate) struct Truth {
+    catalog: Catalog<Arc<dyn Table>>,
+    pub(crate) rows: Rows,
+    pub(crate) tier: Option<Tier>,
+    /// The outcomes of the entries with commands for the bucket.
+    outcomes: BTreeMap<LogIndex, Vec<AnyOutcome>>,
+    /// The orphans and the number of landings at the last request for a purge.
+    before_purge: (Vec<(String, u64)>, u64),
+}
+
+/// All records of a bucket in a catalog.
+pub(crate) type Records = (Option<Tier>, Vec<Pack>, Vec<Option<Place>>);
+
+impl Truth {
+    pub(crate) fn new(genesis: &Membership, sessions: SessionLimits, steps: StepLimits) -> Self {
+        let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
+        let chain = ChainDigest::genesis(CLUSTER, GROUP, genesis);
+        let mut catalog = Catalog::open(table, GROUP, chain).expect("an empty table in memory opens");
+        catalog.limit_sessions(sessions);
+        catalog.limit_steps(steps);
+        Self { rows: catalog.reader(), catalog, tier: None, outcomes: BTreeMap::new(), before_purge: (Vec::new(), 0) }
+    }
+
+    /// `None` unless a bucket is in use.
+    pub(crate) fn audit<'a>(&'a self, objects: &'a Objects) -> Option<Audit<'a>> {
+        let tier = self.tier.as_ref().filter(|tier| tier.is_in_use())?;
+        Some(Audit { rows: &self.rows, tier, folder: Folder::name(CLUSTER, tier.id), objects })
+    }
+
+    /// Applies and judges the next committed entry, which the oracle has already.
+    pub(crate) fn apply(
+        &mut self,
+        entry: &Entry,
+        (oracle, objects): (&Oracle, &Objects),
+        marks: &mut Marks,
+    ) -> Verdict {
+        let applied = self.catalog.apply_any(core::slice::from_ref(entry), |_| None);
+        let applied = applied.map_err(|error| (Law::StateMachineSafety, error.to_string()))?;
+        let before = core::mem::replace(&mut self.tier, self.rows.tier().ok().and_then(|tier| tier.value));
+        let (before, outcomes) = (before.unwrap_or_default(), applied.into_iter().flat_map(|entry| entry.outcomes));
+        let outcomes: Vec<AnyOutcome> = outcomes.collect();
+        let is_cold = |outcome: &AnyOutcome| {
+            matches!(outcome, AnyOutcome::Graph(GraphOutcome::ColdDone { .. } | GraphOutcome::ColdRefused))
+        };
+        if !outcomes.iter().any(is_cold) {
+            return Ok(());
+        }
+        self.outcomes.insert(entry.head.position.index, outcomes.clone());
+        for (request, outcome) in batch::decode_any(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
+            let AnyCommand::Graph(GraphCommand::Cold(command)) = request.command else { continue };
+            if outcome != AnyOutcome::Graph(GraphOutcome::ColdRefused) {
+                self.mark_of(&command.change, &before).into_iter().for_each(|mark| marks.meet(mark));
+                self.judge(&command.change, &before, (oracle, objects))?;
+            } else if matches!(command.change, ColdChange::Locate(..)) {
+                marks.meet(Mark::PlacesRefused);
+            }
+        }
+        Ok(())
+    }
+
+    /// Judges a member's outcomes of an entry.
+    pub(crate) fn judge_outcomes(&self, node: usize, index: LogIndex, said: &[AnyOutcome]) -> Verdict {
+        let Some(known) = self.outcomes.get(&index) else { return Ok(()) };
+        demand(known == said, Law::StateMachineSafety, || {
+            format!("node {} finds {said:?} at {index}, not {known:?}", node + 1)
+        })
+    }
+
+    fn judge(&mut self, change: &ColdChange, before: &Tier, (oracle, objects): (&Oracle, &Objects)) -> Verdict {
+        let Some(audit) = self.audit(objects) else { return Ok(()) };
+        match change {
+            ColdChange::Locate(..) => audit.judge_places(),
+            ColdChange::PublishCheckpoint(_) => audit.judge_checkpoints(),
+            ColdChange::EndPurge(_) if before.purged < audit.tier.purged => {
+                // With a new request in the same entry, the notes about the old request may be gone.
+                let is_last = audit.tier.purged == audit.tier.purge_wanted;
+                if is_last { audit.judge_purge(oracle, &self.before_purge.0, self.before_purge.1) } else { Ok(()) }
+            }
+            ColdChange::WantPurge => {
+                self.before_purge = (audit.orphans(), objects.landings);
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn mark_of(&self, change: &ColdChange, before: &Tier) -> Option<Mark> {
+        let after = self.tier.as_ref()?;
+        Some(match (change, before.phase) {
+            (ColdChange::Attach(_), Phase::Probing) if 0 < self.rows.state().blocks => Mark::AttachedOverBlocks,
+            (ColdChange::Attach(_), Phase::Detaching) => Mark::DetachmentCancelled,
+            (ColdChange::Detach(_), Phase::Detaching) => Mark::Detached,
+            (ColdChange::Locate(..), _) if after.damaged_packs < before.damaged_packs => Mark::PackHealed,
+            (ColdChange::Locate(..), _) if after.queued.blocks < before.queued.blocks => Mark::Packed,
+            (ColdChange::Locate(pack, _), _) if 0 < self.rows.pack(*pack).ok()?.value?.live.blocks => Mark::Repacked,
+            (ColdChange::Forget(_), _) => Mark::PackRemoved,
+            (ColdChange::PublishCheckpoint(_), _) => Mark::CheckpointPublished,
+            (ColdChange::EndPurge(_), _) => Mark::Purged,
+            _ => return None,
+        })
+    }
+}
+
+/// The records of the bucket, with the places of these blocks.
+pub(crate) fn records(rows: &Rows, names: &[Multihash]) -> Records {
+    let places = names.iter().map(|name| rows.place(name).ok()?.value).collect();
+    (rows.tier().ok().and_then(|tier| tier.value), packs(rows), places)
+}

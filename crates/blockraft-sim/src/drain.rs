@@ -1,0 +1,71 @@
+//! The end of a healed world with a bucket: the chores have to finish their work.
+
+use blockraft_catalog::cold::{Backfill, Phase, Stamp, Tier};
+use blockraft_types::LogIndex;
+
+use crate::bucket::operation::Operation;
+use crate::bucket::truth::records;
+use crate::law::{Breach, Law};
+use crate::operator;
+use crate::place::place_of;
+use crate::world::World;
+
+/// Demands that a detachment ends, or that the queue drains and a last purge ends. Then the chores stop, since their
+/// entries never would.
+pub(crate) fn drain(world: &mut World, patience: u64) -> Result<(), Breach> {
+    let begun = Stamp::end_of(LogIndex(world.stage.oracle.len() as u64));
+    let (deadline, mut asked_at) = (world.stage.now + patience, None);
+    while let Some(tier) = world.stage.bucket.as_ref().and_then(|bucket| bucket.truth.tier.clone()) {
+        let mut members = world.stage.oracle.membership().members();
+        let operation = match tier.phase {
+            Phase::Probing | Phase::Detached => break,
+            // A detachment waits for every member.
+            Phase::Detaching => {
+                members.any(|(node, _)| !world.members[place_of(node)].is_living()).then_some(Operation::Attach)
+            }
+            Phase::Attached if tier.purge_wanted < begun => Some(Operation::Purge),
+            Phase::Attached if is_drained(&tier) => break,
+            Phase::Attached => None,
+        };
+        drop(members);
+        let now = world.stage.now;
+        if deadline < now {
+            return Err(Breach {
+                law: Law::Progress,
+                at: now,
+                what: format!("the work on the bucket stands at {tier:?}"),
+            });
+        }
+        if let Some(operation) = operation.filter(|_| asked_at.is_none_or(|at| at + ASKING_MICROS < now)) {
+            asked_at = Some(now);
+            operator::ask(&mut world.stage, &world.members, operation);
+        }
+        world.run(now + LOOK_MICROS, |_| false)?;
+    }
+    world.stage.bucket.iter_mut().for_each(|bucket| bucket.is_resting = true);
+    Ok(())
+}
+
+/// Demands that a settled member has the committed records of the bucket.
+pub(crate) fn judge_records(world: &World, place: usize) -> Result<(), Breach> {
+    let Some((bucket, awake)) = world.stage.bucket.as_ref().zip(world.members[place].awake.as_ref()) else {
+        return Ok(());
+    };
+    let names = world.stage.oracle.present();
+    let (found, expected) = (records(&awake.life.rows, &names), records(&bucket.truth.rows, &names));
+    if found == expected {
+        return Ok(());
+    }
+    let what = format!("node {} has {found:?}, and entries make {expected:?}", place + 1);
+    Err(Breach { law: Law::Convergence, at: world.stage.now, what })
+}
+
+fn is_drained(tier: &Tier) -> bool {
+    let is_packed = tier.backfill == Backfill::Done && tier.queued.blocks == 0 && tier.damaged_packs == 0;
+    is_packed && tier.purged == tier.purge_wanted && tier.published().next().is_some()
+}
+
+/// The time until the operator repeats a request.
+const ASKING_MICROS: u64 = 1_000_000;
+
+const LOOK_MICROS: u64 = 50_000;

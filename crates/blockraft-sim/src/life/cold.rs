@@ -1,0 +1,100 @@
+//! Takes the place of the tasks for a bucket, and judges the node's copies.
+
+use core::time::Duration;
+use std::sync::{Arc, Weak};
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::cold::Phase;
+use blockraft_types::{LogIndex, Role};
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use crate::bucket::call::{Call, PlaneCall};
+use crate::bucket::climate::Climate;
+use crate::bucket::host::{HostState, Line, SimHost};
+use crate::bucket::tasks::{Duty, Tasks};
+use crate::chance::Chance;
+use crate::law::Law;
+use crate::life::{Item, Life};
+use crate::marks::Mark;
+use crate::oracle::Presence;
+use crate::stage::Stage;
+
+impl Life {
+    /// Polls the tasks, and returns their calls; `None` if no task was due.
+    pub(crate) fn poll_tasks(&mut self, stage: &Stage) -> Option<Vec<Call>> {
+        let bucket = stage.bucket.as_ref().filter(|_| !self.is_starting())?;
+        if self.tasks.is_none() {
+            self.tasks = Some(Tasks::new(self.host(stage, &bucket.climate)));
+        }
+        if self.role.role == Role::Leader {
+            self.leads_until = stage.now + bucket.climate.faults.lingering;
+        }
+        let leads = self.role.role == Role::Leader || stage.now < self.leads_until;
+        let skew = Duration::from_secs(Chance::new(self.boot, self.place as u64).between(0, bucket.climate.skew));
+        let (now, tasks) = (FIRST_DAY + skew + self.moment(stage).0, self.tasks.as_mut()?);
+        tasks.take_on(match (bucket.is_resting, leads) {
+            (true, _) => Duty::None,
+            (false, true) => Duty::Leader,
+            (false, false) => Duty::Member,
+        });
+        if !tasks.is_woken() {
+            return None;
+        }
+        let mut state = tasks.host.state.lock();
+        (state.now, state.members) = (now, self.introductions.members.members().map(|(node, _)| node).collect());
+        drop(state);
+        Some(tasks.poll())
+    }
+
+    pub(crate) fn call(&mut self, stage: &mut Stage, call: PlaneCall) {
+        self.take_in(stage, Item::Call(call));
+    }
+
+    /// Whether the node's catalog has the block in a pack.
+    pub(crate) fn is_packed(&self, name: &Multihash) -> bool {
+        self.rows.located(name).is_ok_and(|located| located.is_some())
+    }
+
+    /// The command that ended the last attachment, unless the node's catalog has another one since.
+    pub(super) fn detachment(&self, stage: &Stage) -> Option<u64> {
+        stage.bucket.as_ref()?;
+        self.rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Detached).map(|tier| tier.since.0)
+    }
+
+    /// Demands that a member has a copy of every block outside of packs, unless the block was deleted since.
+    pub(super) fn judge_copies(&self, stage: &mut Stage, occasion: &str) {
+        if stage.bucket.is_none() || stage.oracle.membership().incarnation(self.identity.node).is_none() {
+            return;
+        }
+        let unchanged = stage.oracle.unchanged(self.applied, LogIndex(u64::MAX));
+        let present = unchanged.filter(|(_, presence)| *presence == Presence::Present).map(|(name, _)| name);
+        let lacking: Vec<Multihash> =
+            present.filter(|name| !self.blocks.has(name) && !self.inline.holds(name)).collect();
+        match lacking.iter().find(|name| !self.is_packed(name)) {
+            Some(name) => {
+                let what = format!("node {} has neither a copy nor a place of {name} {occasion}", self.place + 1);
+                stage.breach(Law::RowsHaveBytes, what);
+            }
+            None if lacking.is_empty() => {}
+            None => stage.meet(Mark::ThinSnapshot),
+        }
+    }
+
+    fn host(&mut self, stage: &Stage, climate: &Climate) -> SimHost {
+        let (chance, log_hold) = (Chance::new(self.chance.draw(), 0), Weak::new());
+        SimHost {
+            identity: self.identity,
+            policy: climate.policy,
+            rows: self.rows.clone(),
+            blocks: self.blocks.clone(),
+            inline: Arc::clone(&self.inline),
+            line: Line::default(),
+            repairs: Semaphore::new(stage.weather.exchange.repairs_max),
+            state: Mutex::new(HostState { now: FIRST_DAY, members: Vec::new(), chance, opened: None, log_hold }),
+        }
+    }
+}
+
+/// The beginning of a world, since 1970.
+const FIRST_DAY: Duration = Duration::from_secs(1_800_000_000);

@@ -1,0 +1,54 @@
+//! The operator of a world's bucket, and the faults that strike the bucket at a moment.
+
+use blockraft_catalog::cold::Phase;
+
+use crate::bucket::climate::BucketFaults;
+use crate::bucket::operation::Operation;
+use crate::happening::What;
+use crate::member::Member;
+use crate::stage::{Bucket, Stage};
+
+/// Draws a request for the bucket's state, and a fault. The visits end with the trouble.
+pub(crate) fn visit(stage: &mut Stage, members: &[Member]) {
+    let (now, is_over) = (stage.now, stage.weather.trouble < stage.now.0);
+    let Some(bucket) = stage.bucket.as_mut().filter(|_| !is_over) else { return };
+    let Bucket { climate, chance, objects, truth, down_until, .. } = bucket;
+    if chance.permille(climate.faults.outages) {
+        *down_until = now + chance.between(0, OUTAGE_MICROS_MAX);
+    }
+    if chance.permille(climate.faults.damages) {
+        objects.damage(chance);
+    }
+    let (often, operations): (u64, &[Operation]) = match truth.tier.as_ref().map(|tier| tier.phase) {
+        None | Some(Phase::Detached) => (1_000, &[Operation::Attach, Operation::AttachAtOnce, Operation::AttachAtOnce]),
+        Some(Phase::Probing) => (700, &[Operation::AttachAtOnce]),
+        Some(Phase::Attached) if chance.permille(climate.detaches) => (1_000, &[Operation::Detach]),
+        Some(Phase::Attached) => (300, &[Operation::Purge, Operation::Checkpoint]),
+        Some(Phase::Detaching) => (150, &[Operation::Attach]),
+    };
+    let operation = chance.pick(operations).filter(|_| chance.permille(often));
+    let pause = climate.visits.draw(chance);
+    operation.into_iter().for_each(|operation| ask(stage, members, operation));
+    stage.after(pause, 0, None, What::Visit);
+}
+
+/// Sends a request to a node of the group that runs.
+pub(crate) fn ask(stage: &mut Stage, members: &[Member], operation: Operation) {
+    let Some(bucket) = &mut stage.bucket else { return };
+    let lives = members.iter().filter(|member| member.is_living()).filter_map(|member| member.awake.as_ref());
+    let nodes: Vec<_> = lives.filter_map(|awake| Some((awake.life.place, awake.life.tasks.as_ref()?))).collect();
+    if let Some((place, tasks)) = bucket.chance.pick(&nodes) {
+        stage.trace.say(stage.now, format_args!("the operator asks node {}: {operation:?}", place + 1));
+        tasks.operate(operation);
+    }
+}
+
+/// Ends the bucket's faults, and restores its damaged objects. Late writes may still land.
+pub(crate) fn calm(stage: &mut Stage) {
+    if let Some(bucket) = &mut stage.bucket {
+        (bucket.climate.faults, bucket.down_until) = (BucketFaults::default(), stage.now);
+        bucket.objects.restore();
+    }
+}
+
+const OUTAGE_MICROS_MAX: u64 = 1_500_000;

@@ -1,0 +1,135 @@
+//! The bucket's server: requests travel, fail and land, and every landed write is judged.
+
+use blockraft_catalog::AnyOutcome;
+use blockraft_objects::{ErrorKind, ObjectError};
+use blockraft_types::Entry;
+use bytes::Bytes;
+use tokio::sync::oneshot::Sender;
+
+use crate::bucket::call::{Author, Flight, ObjectRequest, Reply, Verb, Wake};
+use crate::bucket::climate::Climate;
+use crate::bucket::objects::{Objects, WRONG_PUT_BIT, WRONG_READ_BIT, flipped, is_pack, is_probe};
+use crate::bucket::truth::Truth;
+use crate::chance::Chance;
+use crate::happening::What;
+use crate::law::{Law, Verdict, demand};
+use crate::marks::{Mark, Marks};
+use crate::place::genesis;
+use crate::stage::{Bucket, Stage};
+use crate::time::Time;
+
+impl Stage {
+    /// Gives the world a bucket and its operator, before any node starts.
+    pub(crate) fn add_bucket(&mut self, climate: Climate, chance: Chance) {
+        let truth = Truth::new(&genesis(self.weather.nodes), self.weather.sessions, self.steps);
+        let (objects, down_until) = (Objects::default(), Time::default());
+        self.bucket = Some(Bucket { climate, chance, objects, truth, down_until, is_resting: false });
+        self.after(climate.attach_at, 0, None, What::Visit);
+    }
+
+    /// Sends a request of the life `boot` of a node.
+    pub(crate) fn request(&mut self, (node, boot): (usize, u64), request: ObjectRequest, answer: Sender<Reply>) {
+        let author = if self.forked() == Some(node) { Author::Fork } else { Author::Group };
+        let Some(bucket) = &mut self.bucket else { return };
+        let delay = bucket.travel();
+        let is_late = request.verb.writes() && bucket.chance.permille(bucket.climate.faults.late_writes);
+        if !is_late && bucket.down_until <= self.now {
+            let flight = Flight { request, author, answer: Some(answer) };
+            return self.after(delay, node, Some(boot), What::Land(Box::new(flight)));
+        }
+        if is_late {
+            let late = delay + bucket.chance.between(0, LATE_MICROS_MAX);
+            self.after(late, node, Some(boot), What::Land(Box::new(Flight { request, author, answer: None })));
+        }
+        self.after(delay, node, Some(boot), What::Wake(Wake::Reply(answer, Err(unavailable()))));
+    }
+
+    /// Carries a request out, and sends the answer.
+    pub(crate) fn land(&mut self, node: usize, boot: Option<u64>, Flight { request, author, answer }: Flight) {
+        let Self { bucket: Some(bucket), marks, trace, now, .. } = self else { return };
+        let late = if answer.is_none() { ", late" } else { "" };
+        trace.say(*now, format_args!("node {} {} {}{late}", node + 1, request.verb.name(), request.key));
+        let (reply, verdict) = match &request.verb {
+            Verb::Get(range) => {
+                let read = bucket.objects.read(&request.key, range.clone());
+                (read.map(|bytes| (bucket.garble(&request.key, bytes), Vec::new())), Ok(()))
+            }
+            Verb::List => (Ok((Bytes::new(), bucket.objects.list(&request.key))), Ok(())),
+            Verb::Put(bytes) => (Ok(Default::default()), bucket.put(&request.key, bytes, author, marks)),
+            Verb::Delete => (Ok(Default::default()), bucket.delete(&request.key, author, marks)),
+        };
+        let is_lost = bucket.chance.permille(bucket.climate.faults.lost_answers);
+        let (delay, reply) = (bucket.travel(), if is_lost { Err(unavailable()) } else { reply });
+        match answer {
+            Some(answer) => self.after(delay, node, boot, What::Wake(Wake::Reply(answer, reply))),
+            None => self.meet(Mark::WriteLandedLate),
+        }
+        self.judge(verdict);
+    }
+
+    /// Judges an entry that a member has applied, after the oracle has.
+    pub(crate) fn judge_cold_entry(&mut self, node: usize, entry: &Entry, outcomes: &[AnyOutcome]) {
+        let (index, is_alone) = (entry.head.position.index, self.is_alone());
+        let Some(Bucket { truth, objects, .. }) = self.bucket.as_mut().filter(|_| !is_alone) else { return };
+        let is_new = truth.rows.state().position.index < index;
+        let verdict = if is_new { truth.apply(entry, (&self.oracle, objects), &mut self.marks) } else { Ok(()) };
+        let verdict = verdict.and_then(|()| truth.judge_outcomes(node, index, outcomes));
+        self.judge(verdict);
+    }
+}
+
+impl Bucket {
+    /// An extra wait, which is mostly zero.
+    pub(crate) fn hitch(&mut self) -> u64 {
+        if self.chance.permille(self.climate.faults.delays) { self.chance.between(0, HITCH_MICROS_MAX) } else { 0 }
+    }
+
+    fn travel(&mut self) -> u64 {
+        self.climate.latency.draw(&mut self.chance) + self.hitch()
+    }
+
+    fn garble(&mut self, key: &str, bytes: Bytes) -> Bytes {
+        if self.chance.permille(self.climate.faults.wrong_reads) && self.objects.misread(key) {
+            return flipped(&bytes, self.chance.below(bytes.len() as u64) as usize, WRONG_READ_BIT);
+        }
+        bytes
+    }
+
+    fn put(&mut self, key: &str, bytes: &Bytes, author: Author, marks: &mut Marks) -> Verdict {
+        // No writer could notice a wrong put over an object that it has read back.
+        let is_wrong = self.chance.permille(self.climate.faults.wrong_puts) && !self.objects.was_put(key);
+        let at = if is_wrong { self.chance.below(bytes.len() as u64) as usize } else { usize::MAX };
+        if author == Author::Fork && key.contains("/manifests/") {
+            marks.meet(Mark::ForkWrote);
+        }
+        self.objects.put(key, (bytes, flipped(bytes, at, WRONG_PUT_BIT)), author)?;
+        self.truth
+            .audit(&self.objects)
+            .filter(|_| key.contains("/manifests/"))
+            .map_or(Ok(()), |it| it.judge_checkpoints())
+    }
+
+    fn delete(&mut self, key: &str, author: Author, marks: &mut Marks) -> Verdict {
+        let Some(object) = self.objects.delete(key).filter(|_| !is_probe(key)) else { return Ok(()) };
+        demand(object.author == Author::Group || author == Author::Fork, Law::HistoriesKeepApart, || {
+            format!("the group deletes {key}, which a node wrote after its forced recovery")
+        })?;
+        let Some(audit) = self.truth.audit(&self.objects).filter(|_| !key.contains("/indexes/")) else { return Ok(()) };
+        if is_pack(key) {
+            if !audit.has_record(key) {
+                marks.meet(Mark::OrphanSwept);
+            }
+            audit.judge_places()?;
+        }
+        audit.judge_checkpoints()
+    }
+}
+
+fn unavailable() -> ObjectError {
+    ObjectError::new(ErrorKind::Unavailable, "no answer")
+}
+
+/// The longest time between a failed write and its landing.
+const LATE_MICROS_MAX: u64 = 3_000_000;
+
+const HITCH_MICROS_MAX: u64 = 600_000;
