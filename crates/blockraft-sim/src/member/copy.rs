@@ -26,7 +26,7 @@ impl Member {
     /// All members in `remembered` remember more than the copy holds, so the answer of any single member must stop the
     /// process.
     pub(crate) fn start_copy(&self, stage: &mut Stage, remembered: &[(NodeId, HighWaterMark)]) {
-        let Some(BackUp { blocks, log, table, .. }) = &self.back_up else { return };
+        let Some(BackUp { own, blocks, log, table }) = &self.back_up else { return };
         // The process works on clones, because the copy may be restored later.
         let (blocks, mut log, table) = (blocks.copy(), log.copy().open(), table.copy());
         let identity = identity(self.place, self.boots + 1);
@@ -50,6 +50,10 @@ impl Member {
             }
             None => return stage.breach(Law::Starts, "a copy waits for something at its start".to_owned()),
         };
+        // The start has completed an installation, so the copy holds more than `remembered` was compared with.
+        if own.index < assembly.log.anchor.position.index {
+            return;
+        }
         for (by, past) in remembered {
             let (mut check, _) = rollback_check(identity.node, &assembly.log, &assembly.membership.1);
             match check.answer(*by, *past) {
