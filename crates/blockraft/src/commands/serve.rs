@@ -51,6 +51,9 @@ pub(crate) struct ServeArguments {
     /// The longest block accepted from clients, such as 4MiB; at most 64MiB
     #[arg(long = "block-max", value_name = "SIZE", value_parser = size::parse)]
     block_bytes_max: Option<u64>,
+    /// The room for blocks on this node, such as 500GiB; at least 256MiB. With a bucket, older copies are evicted
+    #[arg(long, value_name = "SIZE", value_parser = size::parse)]
+    local_bytes: Option<u64>,
     /// The threads for requests and the network; log and stores have their own. With 1, consensus shares the thread.
     /// `auto` is 1 on up to two cores, otherwise one for each core
     #[arg(long, value_name = "N", env = "BLOCKRAFT_THREADS", default_value = "auto", value_parser = Threads::parse)]
@@ -82,7 +85,7 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
     };
     let panicked = panics::first();
     let served = tokio::select! {
-        served = serve_through_rebuilds(options, plan, output) => served,
+        served = serve_through_rebuilds(options, arguments.local_bytes, plan, output) => served,
         Ok(panicked) = panicked => Err(anyhow!("{panicked}, which is a bug; the node can't go on")),
     };
     let failed = |error: anyhow::Error| {
@@ -115,12 +118,16 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
 /// Runs the node, and starts it again after it has stopped for a rebuild of its catalog.
 async fn serve_through_rebuilds(
     mut options: ServeOptions,
+    local_bytes: Option<u64>,
     plan: Option<ClusterPlan>,
     output: &mut Output,
 ) -> Result<(), anyhow::Error> {
     let (mut rebuilds, mut signals) = (0, Vec::new());
     loop {
         let mut builder = options.clone().builder().settings_from_env();
+        if let Some(bytes) = local_bytes {
+            builder = builder.set("local_bytes", bytes);
+        }
         if let Some(plan) = plan.clone() {
             builder = builder.member_of(plan);
         }
