@@ -71,6 +71,15 @@ pub enum BackupError {
     /// The store holds the packs and checkpoints of a cluster.
     #[error("this is the bucket of a cluster, which only that cluster may change: keep backups in another place")]
     BucketOfCluster,
+    /// The store holds no backups, but the checkpoints of several clusters or attachments.
+    #[error("several folders of clusters have checkpoints, so one folder has to be named")]
+    SeveralFolders {
+        /// The name of each folder and the id of its newest checkpoint, oldest first.
+        folders: Vec<(String, String)>,
+    },
+    /// All backups were removed while they were checked.
+    #[error("the backups were replaced while they were checked; repeat the command")]
+    Replaced,
     /// Pruning excludes all other writers.
     #[error("another run was at work {seconds} s ago, and holds {key}")]
     Locked {

@@ -26,6 +26,7 @@
 //! Lists of blocks are sorted in temporary files, so memory grows by less than a byte per block. Calls block their thread
 //! while they sort: don't share a runtime with a node.
 
+mod bucket;
 mod catalog_chunks;
 mod clock;
 mod create;

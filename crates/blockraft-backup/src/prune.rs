@@ -52,6 +52,7 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     pub async fn preview_prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
+        self.refuse_bucket().await?;
         let (kept, removed) = retention.split(self.list().await?, now())?;
         self.needed(&*Inventory::load(&self.store, Access::Read).await?, &kept).await?;
         Ok(Pruned { removed, kept: kept.len(), freed_bytes: 0 })
@@ -63,8 +64,8 @@ impl Repository {
     /// See [`BackupError`]. No object is removed while a retained backup is unreadable or incomplete.
     pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
         // A wrong store gets no lock.
-        retention.split(self.list().await?, now())?;
         self.refuse_bucket().await?;
+        retention.split(self.list().await?, now())?;
         let lock = Lock::store(&*self.store, Purpose::Prune).await?;
         lock.around(self.lock_lifetime, self.prune_locked(retention, &lock)).await
     }

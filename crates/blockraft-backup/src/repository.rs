@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use blockraft_catalog::dump::DumpPage;
 use blockraft_objects::ObjectStore;
-use blockraft_packs::layout::{CLUSTER_MARKER, MANIFESTS, Unreadable, list, read};
+use blockraft_packs::layout::{MANIFESTS, Unreadable, list, read};
 use blockraft_packs::manifest::{self, Backup};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -72,6 +72,11 @@ impl Repository {
                 }
             }
         }
+        if !listing.unreadable.is_empty() {
+            // A prune or a cluster may have removed a manifest after the listing.
+            let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
+            listing.unreadable.retain(|(id, _)| ids.contains_key(id));
+        }
         listing.backups.sort_by_key(|backup| (backup.time, backup.position));
         Ok(listing)
     }
@@ -92,11 +97,6 @@ impl Repository {
         let none = || id.map_or(BackupError::Empty, |id| BackupError::Unknown { id: id.to_owned() });
         let [by_time, by_position] = ORDERS.map(|order| backups.iter().max_by(|one, other| order(one, other)));
         if by_time == by_position { by_time.cloned().ok_or_else(none) } else { Err(BackupError::Ambiguous) }
-    }
-
-    /// Keeps backups and prunes out of a cluster's bucket, whose packs hold live blocks.
-    pub(crate) async fn refuse_bucket(&self) -> Result<(), BackupError> {
-        read(&*self.store, CLUSTER_MARKER, 0..1).await?.map_or(Ok(()), |_| Err(BackupError::BucketOfCluster))
     }
 
     /// The catalog of a backup, page by page.

@@ -1,5 +1,6 @@
 //! Tests of repositories in memory, with a catalog as their source.
 
+mod buckets;
 mod cluster;
 mod damage;
 mod format;

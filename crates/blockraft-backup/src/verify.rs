@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_packs::index::Index;
-use blockraft_packs::layout::read;
-use blockraft_packs::manifest::Backup;
+use blockraft_packs::layout::{MANIFESTS, PACKS, list, read};
+use blockraft_packs::manifest::{self, Backup};
 use blockraft_packs::pack::scan;
 use futures::TryStreamExt;
 
@@ -38,11 +38,16 @@ pub struct Verified {
 }
 
 impl Repository {
-    /// Checks all backups. Only [`Depth::Repair`] writes.
+    /// Checks all backups. Only [`Depth::Repair`] writes, and not into the folder of a cluster.
+    ///
+    /// Backups and unneeded packs that are removed meanwhile are no damage.
     ///
     /// # Errors
     /// There is no backup, or the check couldn't be finished. Damage is a result, not an error.
     pub async fn verify(&self, depth: Depth) -> Result<Verified, BackupError> {
+        if depth == Depth::Repair {
+            self.refuse_bucket().await?;
+        }
         // Manifests first: the packs of a backup are older than its manifest.
         let Listing { backups, unreadable } = self.list().await?;
         if backups.is_empty() && unreadable.is_empty() {
@@ -65,9 +70,19 @@ impl Repository {
                 result => results.push((backup.id, result)),
             }
         }
+        if results.iter().any(|(_, result)| result.is_err()) {
+            let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
+            results.retain(|(id, result)| result.is_ok() || ids.contains_key(id));
+        }
+        if results.is_empty() {
+            return Err(BackupError::Replaced);
+        }
         // An interrupted prune also leaves indexes without a pack, but no incomplete backup.
         if results.iter().any(|(_, result)| matches!(result, Err(BackupError::Incomplete { .. }))) {
             damaged.extend(inventory.orphans.iter().map(|id| id.pack_key()));
+        } else if !damaged.is_empty() {
+            let packs = list(&*self.store, PACKS, |name| Some(format!("{PACKS}/{name}"))).await?;
+            damaged.retain(|key| !key.starts_with(PACKS) || packs.contains_key(key));
         }
         Ok(Verified { backups: results, damaged })
     }

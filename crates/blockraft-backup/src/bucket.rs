@@ -1,0 +1,64 @@
+//! The folders of clusters in a bucket. Each is a repository whose backups are checkpoints, and only its cluster writes there.
+
+use std::collections::BTreeMap;
+
+use blockraft_objects::ErrorKind;
+use blockraft_packs::layout::{CLUSTER_MARKER, MANIFESTS, list, read};
+use blockraft_packs::manifest;
+use futures::StreamExt;
+
+use crate::error::BackupError;
+use crate::repository::Repository;
+
+impl Repository {
+    /// Whether the store is the folder of a cluster.
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn is_cluster_folder(&self) -> Result<bool, BackupError> {
+        Ok(read(&*self.store, CLUSTER_MARKER, 0..1).await?.is_some())
+    }
+
+    /// In a store without backups: the name of the only cluster's folder that has a checkpoint. Lists the whole store then.
+    ///
+    /// # Errors
+    /// [`BackupError::SeveralFolders`], or [`BackupError::Store`].
+    pub async fn find_cluster_folder(&self) -> Result<Option<String>, BackupError> {
+        if !list(&*self.store, MANIFESTS, manifest::parse_id).await?.is_empty() {
+            return Ok(None);
+        }
+        let (mut objects, mut newest) = (self.store.list(""), BTreeMap::<String, String>::new());
+        while let Some(object) = objects.next().await {
+            let key = match object {
+                // Such as `lost+found`.
+                Err(error) if error.kind() == ErrorKind::Refused => continue,
+                object => object?.key,
+            };
+            if let Some((folder, id)) = checkpoint_of(&key) {
+                // Ids sort by time.
+                let known = newest.entry(folder.to_owned()).or_default();
+                *known = id.max(std::mem::take(known));
+            }
+        }
+        if 1 < newest.len() {
+            let mut folders = Vec::from_iter(newest);
+            folders.sort_by(|(_, one), (_, other)| one.cmp(other));
+            return Err(BackupError::SeveralFolders { folders });
+        }
+        Ok(newest.into_keys().next())
+    }
+
+    /// Keeps writers out of a cluster's folder, whose packs hold live blocks.
+    pub(crate) async fn refuse_bucket(&self) -> Result<(), BackupError> {
+        if self.is_cluster_folder().await? { Err(BackupError::BucketOfCluster) } else { Ok(()) }
+    }
+}
+
+/// The folder and the id in the key of a checkpoint's manifest.
+fn checkpoint_of(key: &str) -> Option<(&str, String)> {
+    let (folder, rest) = key.split_once('/')?;
+    let id = manifest::parse_id(rest.strip_prefix(MANIFESTS)?.strip_prefix('/')?)?;
+    let (cluster, attachment) = folder.rsplit_once('-')?;
+    let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    (attachment.len() == 16 && !cluster.is_empty() && is_hex(folder)).then_some((folder, id))
+}
