@@ -1,7 +1,10 @@
 //! Backups of a running cluster, and restores into a new data directory. The crate `blockraft-backup` keeps the backups.
 
+mod new_bucket;
+mod offline_host;
+mod packer;
 mod restore;
 mod source;
 
-pub use restore::{RestoreOptions, restore};
+pub use restore::{RestoreOptions, Restored, restore};
 pub use source::ClusterSource;

@@ -2,6 +2,7 @@
 
 mod backups;
 mod buckets;
+mod checkpoints;
 mod custom_stores;
 mod custom_transport;
 mod damages;

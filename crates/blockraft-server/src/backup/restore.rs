@@ -11,18 +11,22 @@ use anyhow::{Context, ensure};
 use blockraft_backup::{Backup, Lack, OnLack, Repository};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
+use blockraft_catalog::CatalogState;
 use blockraft_catalog::dump::DumpImporter;
-use blockraft_catalog::{Catalog, CatalogState};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_files::StoreAccess;
 use blockraft_http::token::{TOKENS, USAGES};
 use blockraft_log::{Anchor, Batch, LogStore};
 use blockraft_log_rocksdb::RocksLog;
+use blockraft_node::BucketOpener;
 use blockraft_transport::PeerAddress;
 use blockraft_types::{ChainDigest, GroupId, HardState, PersistNumber, PersistTicket};
 use futures::TryStreamExt;
 
 use crate::address::{ip_of, listening_for};
+use crate::backup::new_bucket::{NewBucket, UNFINISHED_BUCKET, remove_abandoned};
+use crate::backup::offline_host::RestoredCatalog;
+use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDirError, NodeFile, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
 use crate::durable_file;
 use crate::error::{ErrorKind, OrKind, ServerError};
@@ -42,12 +46,27 @@ pub struct RestoreOptions {
     pub with_tokens: bool,
     /// What to do about blocks without a good copy. The node lists such blocks as damaged.
     pub on_lack: OnLack,
+    /// The address of a bucket that the new cluster starts with. All blocks then go there, and none to the disk.
+    pub bucket: Option<String>,
+    /// Opens that bucket, as for [a server](crate::ServerBuilder::bucket_opener). By default, the keys come from
+    /// `bucket.env` in the new folder, or from the environment.
+    pub bucket_opener: Option<Arc<dyn BucketOpener>>,
+}
+
+/// The result of [`restore`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Restored {
+    /// The blocks without a good copy.
+    pub lack: Lack,
+    /// The address of the new cluster's folder in its bucket.
+    pub bucket_folder: Option<String>,
 }
 
 /// Forms a cluster of one node in `folder`, with new keys and the state of `backup`.
 ///
-/// The folder must be empty or missing, or hold an unfinished restore, whose blocks are then kept. The call blocks its
-/// thread at times.
+/// The folder must be empty or missing, or hold an unfinished restore, whose blocks on the disk are then kept, and whose
+/// objects in a bucket are removed. The call blocks its thread at times.
 ///
 /// # Errors
 /// The folder can't be used, or the backup can't be read. [`find_cause`](ServerError::find_cause) finds a
@@ -57,28 +76,70 @@ pub async fn restore(
     backup: &Backup,
     folder: &Path,
     options: &RestoreOptions,
-) -> Result<Lack, ServerError> {
+) -> Result<Restored, ServerError> {
+    let default_opener = DefaultOpener::new(folder, &lone_data_dir(folder));
+    let opener = options.bucket_opener.as_deref().unwrap_or(&default_opener);
     let restoring = async {
-        let dir = lone_data_dir(folder);
-        let (identity, _lock) = begin(folder, options.address.clone())?;
-        let state = write_catalog(repository, backup, &dir.join("catalog"), &identity, options).await?;
-        write_log(&dir.join("log"), state).context("beginning the log")?;
-
-        // The node's own settings decide about the reserve of the disk.
-        let segments = SegmentOptions { reserve_bytes: 0, ..SegmentOptions::default() };
-        let blocks = SegmentStore::open_existing_bounded(dir.join("blocks"), segments, OpenFiles::claim().store());
-        let blocks: Arc<dyn BlockStore> = Arc::new(blocks.context("opening the block store")?);
-        let restored = repository.restore_blocks(backup, &StoreAccess(Arc::clone(&blocks)), options.on_lack).await;
-        let closed = blocks.close().await;
-        let lack = restored?;
-        closed.context("closing the block store")?;
-        if 0 < lack.blocks {
-            ScrubFile::note_damage(&dir).context("asking for a scrub")?;
-        }
-        rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
-        Ok::<_, anyhow::Error>(lack)
+        let bucket = match &options.bucket {
+            Some(address) => {
+                let opened = NewBucket::open(opener, address).await;
+                Some(opened.context("opening the new cluster's bucket").or_kind(ErrorKind::Configuration)?)
+            }
+            None => None,
+        };
+        write_node((repository, backup), folder, options, opener, bucket).await.or_kind(ErrorKind::Storage)
     };
-    restoring.await.or_kind(ErrorKind::Storage)
+    let restored = restoring.await;
+    default_opener.stop().await;
+    restored
+}
+
+async fn write_node(
+    (repository, backup): (&Repository, &Backup),
+    folder: &Path,
+    options: &RestoreOptions,
+    opener: &dyn BucketOpener,
+    bucket: Option<NewBucket>,
+) -> Result<Restored, anyhow::Error> {
+    let dir = lone_data_dir(folder);
+    let (identity, _lock) = begin(folder, options.address.clone())?;
+    remove_abandoned(opener, &dir, identity.cluster).await?;
+    let catalog = write_catalog(repository, backup, &dir.join("catalog"), &identity, options).await?;
+    let (rows, flusher) = (catalog.reader(), catalog.flusher());
+    let bucket_folder = bucket.as_ref().map(|bucket| bucket.folder_of(identity.cluster));
+    let lack = match bucket.zip(bucket_folder.as_ref()) {
+        Some((bucket, address)) => {
+            let filled = bucket.fill((&dir, identity.cluster), catalog, (repository, backup), options.on_lack).await;
+            filled.with_context(|| format!("filling {address}, whose objects the next attempt removes"))?
+        }
+        None => write_blocks(repository, backup, &dir.join("blocks"), options.on_lack).await?,
+    };
+    flusher.flush().context("writing the catalog")?;
+    write_log(&dir.join("log"), rows.state()).context("beginning the log")?;
+    if 0 < lack.blocks {
+        ScrubFile::note_damage(&dir).context("asking for a scrub")?;
+    }
+    // From here on, no attempt may take the folder in the bucket for abandoned.
+    durable_file::remove(&dir.join(UNFINISHED_BUCKET))?;
+    rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
+    Ok(Restored { lack, bucket_folder })
+}
+
+async fn write_blocks(
+    repository: &Repository,
+    backup: &Backup,
+    path: &Path,
+    on_lack: OnLack,
+) -> Result<Lack, anyhow::Error> {
+    // The node's own settings decide about the reserve of the disk.
+    let segments = SegmentOptions { reserve_bytes: 0, ..SegmentOptions::default() };
+    let blocks = SegmentStore::open_existing_bounded(path, segments, OpenFiles::claim().store());
+    let blocks: Arc<dyn BlockStore> = Arc::new(blocks.context("opening the block store")?);
+    let restored = repository.restore_blocks(backup, &StoreAccess(Arc::clone(&blocks)), on_lack).await;
+    let closed = blocks.close().await;
+    let lack = restored?;
+    closed.context("closing the block store")?;
+    Ok(lack)
 }
 
 /// Forms the node, or finds the node of an unfinished restore. Returns the lock of a directory without log and catalog.
@@ -125,10 +186,10 @@ async fn write_catalog(
     path: &Path,
     identity: &NodeFile,
     options: &RestoreOptions,
-) -> Result<CatalogState, anyhow::Error> {
+) -> Result<RestoredCatalog, anyhow::Error> {
     let genesis = ChainDigest::genesis(identity.cluster, GROUP, &identity.genesis());
     let table = RocksTable::create(path, &RocksTableOptions::default()).context("making the catalog")?;
-    let mut catalog = Catalog::open(table, GROUP, genesis)?;
+    let mut catalog = RestoredCatalog::open(Arc::new(table), GROUP, genesis)?;
     let (mut importer, mut pages) = (DumpImporter::new(catalog.importer()), repository.catalog(backup));
     while let Some(page) = pages.try_next().await? {
         importer.put(&page)?;
@@ -137,7 +198,7 @@ async fn write_catalog(
     let state =
         importer.seal(genesis, if options.with_tokens { &[LOST_KEYS] } else { &[LOST_KEYS, TOKENS, USAGES] })?;
     catalog.install(state.position, state.chain)?;
-    Ok(state)
+    Ok(catalog)
 }
 
 /// Makes a log that is compacted up to `state`.

@@ -47,6 +47,7 @@ Examples:
   blockraft backup prune /mnt/backups --keep-last 7
   blockraft backup restore /mnt/backups --data restored     then: blockraft serve --data restored
   blockraft backup restore /mnt/backups --root bafybei…     after a wrong delete
+  blockraft backup restore s3://bucket/prefix --data restored --bucket s3://bucket/prefix
 
 A bucket needs AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and perhaps AWS_REGION.
 Every command can be interrupted and repeated. Temporary files go to TMPDIR.";

@@ -11,6 +11,7 @@ mod blocks;
 mod bucket;
 mod cars;
 mod certificates;
+mod checkpoints;
 mod cold_reads;
 mod containers;
 mod cut_imports;

@@ -30,6 +30,7 @@ pub(crate) struct Arguments {
 }
 
 pub(super) async fn run(Arguments { target, id }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let target = target.for_reading(output).await?;
     let (repository, _) = target.open(output)?;
     let failed = |error| target.failure(&error);
     if let Some(id) = id {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use blockraft::address;
 use blockraft_backup::{BackupError, OnLack};
 use blockraft_blocks::Cid;
-use blockraft_server::backup::{RestoreOptions, restore};
+use blockraft_server::backup::{RestoreOptions, Restored, restore};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;
 use blockraft_transport::PeerAddress;
@@ -39,6 +39,9 @@ pub(crate) struct Arguments {
     /// Go on without the blocks of damaged packs; the node lists those blocks as damaged
     #[arg(long, conflicts_with = "root")]
     accept_data_loss: bool,
+    /// Start the new cluster with this bucket, and put all blocks there instead of on the disk
+    #[arg(long, value_name = "TARGET", conflicts_with = "root")]
+    bucket: Option<String>,
     /// Put the graph below this CID into the running cluster, with its pins
     #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]
     root: Option<Cid>,
@@ -51,8 +54,9 @@ pub(crate) struct Arguments {
 
 pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
     let Arguments { target, id, data, root, connection, .. } = &arguments;
+    let target = &target.clone().for_reading(output).await?;
     match (data, root) {
-        (Some(folder), _) => new_node(&arguments, folder, output).await,
+        (Some(folder), _) => new_node(&arguments, target, folder, output).await,
         (_, Some(root)) => {
             restore_root::run(target, id.as_deref(), root, arguments.recursive, connection, output).await
         }
@@ -60,17 +64,22 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
     }
 }
 
-async fn new_node(arguments: &Arguments, folder: &Path, output: &mut Output) -> Result<Exit, Failure> {
-    let target = &arguments.target;
+async fn new_node(
+    arguments: &Arguments,
+    target: &TargetArgument,
+    folder: &Path,
+    output: &mut Output,
+) -> Result<Exit, Failure> {
     let (repository, progress) = target.open(output)?;
     let backup = repository.find(arguments.id.as_deref()).await.map_err(|error| target.failure(&error))?;
     let mut options = RestoreOptions::default();
     options.address.clone_from(&arguments.address);
+    options.bucket.clone_from(&arguments.bucket);
     options.with_tokens = arguments.with_tokens;
     options.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
     let restored = restore(&repository, &backup, folder, &options).await;
     progress.finish();
-    let lack = restored.map_err(|error| {
+    let Restored { lack, bucket_folder, .. } = restored.map_err(|error| {
         let failure = Failure::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
         match (error.find_cause(), error.find_cause()) {
             (Some(BackupError::Incomplete { .. }), _) => failure.hint(
@@ -87,15 +96,23 @@ async fn new_node(arguments: &Arguments, folder: &Path, output: &mut Output) -> 
         output.warn(format_args!("lost blocks: {}; once the node runs, `blockraft scrub` lists them. Put or delete them before the next backup", lack.blocks));
     }
     let (data_dir, client_dir) = (folder.display().to_string(), folder.join("client").display().to_string());
+    let bucket = bucket_folder.as_ref().map(|folder| format!("\n  blocks: {folder}")).unwrap_or_default();
     let text = format!(
-        "restored {}: {} in {} blocks\n  node 1: blockraft serve --data {data_dir}\n  clients: export BLOCKRAFT_CLIENT={client_dir}",
+        "restored {}: {} in {} blocks\n  node 1: blockraft serve --data {data_dir}\n  clients: export BLOCKRAFT_CLIENT={client_dir}{bucket}",
         backup.id,
         size::human(backup.bytes),
         backup.blocks
     );
     output.line(text, || {
-        json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks })
+        json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder })
     })?;
+    if bucket_folder.is_some() {
+        let file = folder.join("bucket.env");
+        output.remark(format_args!(
+            "The node needs the bucket to read blocks. Give it the keys of an S3 server in its environment or in {}.",
+            file.display()
+        ));
+    }
     if !arguments.with_tokens {
         output.remark("The new cluster has no tokens; `blockraft token add` makes new ones.");
     }
@@ -105,7 +122,10 @@ async fn new_node(arguments: &Arguments, folder: &Path, output: &mut Output) -> 
 const AFTER_HELP: &str = "\
 --data needs no cluster. The new cluster has a new id and new keys, and grows with `blockraft members
 invite --ca DIR`. After a failure, repeat the command: the restored blocks are kept.
-JSON: {\"backup\": as from `backup ls`, \"data_dir\", \"client_dir\", \"lost_blocks\"}
+JSON: {\"backup\": as from `backup ls`, \"data_dir\", \"client_dir\", \"lost_blocks\", \"bucket_folder\"}
+
+--bucket takes s3://bucket/prefix or an absolute folder, and makes a folder of the new cluster's own there.
+Its keys come from DIR/bucket.env, or else from the environment. A repeated restore uploads all blocks anew.
 
 --root takes any CID in a backup; `blockraft backup ls TARGET --id ID` lists the pinned ones. References
 stay as they are. Exit code 3: the backups lack a block of the graph.

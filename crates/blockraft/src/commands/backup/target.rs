@@ -11,9 +11,9 @@ use crate::exit::Failure;
 use crate::output::Output;
 use crate::progress::Progress;
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct TargetArgument {
-    /// Where the backups are: a folder, or s3://bucket/prefix
+    /// Where the backups are: a folder, or s3://bucket/prefix. A cluster's bucket can be read too
     target: Target,
 }
 
@@ -25,6 +25,19 @@ pub(super) struct LockArgument {
 }
 
 impl TargetArgument {
+    /// The place to read from: the target, or the only folder of a cluster in a target without backups.
+    pub(super) async fn for_reading(self, output: &Output) -> Result<Self, Failure> {
+        let store = self.target.open(&settings()).map_err(|error| self.failure(&error.into()))?;
+        let found = Repository::new(store).find_cluster_folder().await.map_err(|error| self.failure(&error))?;
+        let Some(folder) = found.map(|name| self.below(&name)) else { return Ok(self) };
+        output.remark(format_args!("Reading the checkpoints in {folder}."));
+        folder.parse().map(|target| Self { target }).map_err(|error| self.failure(&BackupError::Store(error)))
+    }
+
+    fn below(&self, name: &str) -> String {
+        format!("{}/{name}", self.target.to_string().trim_end_matches('/'))
+    }
+
     /// Opens the repository, with a bar that shows its progress.
     pub(super) fn open(&self, output: &Output) -> Result<(Repository, Progress), Failure> {
         let store = self.target.open(&settings()).map_err(|error| self.failure(&error.into()))?;
@@ -56,6 +69,13 @@ impl TargetArgument {
             }
             BackupError::Incomplete { .. } | BackupError::KeptIncomplete { .. } => {
                 failure.hint("`blockraft backup verify` names the packs, and the cure")
+            }
+            BackupError::SeveralFolders { folders } => {
+                let line = |(name, id): &(String, String)| format!("\n  {}  {id}", self.below(name));
+                let lines: String = folders.iter().map(line).collect();
+                failure.hint(format!(
+                    "the folders, each with its newest checkpoint, whose id begins with the time in UTC:{lines}"
+                ))
             }
             BackupError::Locked { .. } => {
                 failure.hint("wait for that run; if it was killed, wait ten minutes or add --break-locks")

@@ -22,6 +22,7 @@ pub(crate) struct Arguments {
 }
 
 pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let target = target.for_reading(output).await?;
     let (repository, progress) = target.open(output)?;
     let depth = match (quick, repair) {
         (true, _) => Depth::Names,
@@ -51,8 +52,14 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
             ),
         ),
     };
+    let is_of_cluster = repository.is_cluster_folder().await.map_err(|error| target.failure(&error))?;
+    let hint = if is_of_cluster { OF_A_CLUSTER.to_owned() } else { hint };
     Err(Failure { exit: Exit::Failed, message, hint: Some(hint) })
 }
+
+const OF_A_CLUSTER: &str = "\
+only the cluster may change this folder: look at `blockraft bucket status`, and run `blockraft bucket checkpoint` once \
+no pack is damaged. Without the cluster, `backup restore --accept-data-loss` restores the other blocks";
 
 const AFTER_HELP: &str = "\
 Reads and hashes all blocks, and needs no cluster. Exit code 1: something is damaged.

@@ -1,0 +1,78 @@
+//! The catalog of a restore as the host of uploads. A command is applied at once, as the next entry of a log that is never written.
+
+use core::time::Duration;
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use async_trait::async_trait;
+use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
+use blockraft_catalog::table::Table;
+use blockraft_catalog::{
+    AnyCommand, AnyOutcome, AnyRequest, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome,
+};
+use blockraft_cold::{ColdError, ColdPolicy, Folder, Host, Rows};
+use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
+use parking_lot::Mutex;
+use tokio::task::spawn_blocking;
+
+pub(super) type RestoredCatalog = Catalog<Arc<dyn Table>>;
+
+pub(super) struct OfflineHost {
+    catalog: Mutex<RestoredCatalog>,
+    rows: Rows,
+    folder: Folder,
+}
+
+impl OfflineHost {
+    pub(super) fn new(catalog: RestoredCatalog, folder: Folder) -> Self {
+        Self { rows: catalog.reader(), catalog: Mutex::new(catalog), folder }
+    }
+
+    pub(super) fn apply(&self, command: AnyCommand) -> Result<Option<AnyOutcome>, anyhow::Error> {
+        let mut batch = BatchBuilder::new(BatchLimits::default());
+        batch.push_any(AnyRequest { turn: None, command })?;
+        let (body, mut catalog) = (batch.finish(), self.catalog.lock());
+        let state = catalog.state();
+        let position = Position { index: state.position.index.next(), ..state.position };
+        let length = u32::try_from(body.len())?;
+        let head = EntryHead::chained(state.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
+        let applied = catalog.apply_any(&[Entry { head, body }], |_| None)?;
+        Ok(applied.into_iter().flat_map(|applied| applied.outcomes).next())
+    }
+}
+
+#[async_trait]
+impl Host for OfflineHost {
+    fn rows(&self) -> &Rows {
+        &self.rows
+    }
+
+    fn policy(&self) -> ColdPolicy {
+        ColdPolicy::default()
+    }
+
+    fn now(&self) -> Duration {
+        SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+    }
+
+    fn random(&self) -> u32 {
+        rand::random()
+    }
+
+    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+        // The caller notices work that didn't end.
+        drop(spawn_blocking(work).await);
+    }
+
+    async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
+        match self.apply(GraphCommand::Cold(command).into()) {
+            Ok(Some(AnyOutcome::Graph(GraphOutcome::ColdDone { stamp }))) => Ok(Some(stamp)),
+            Ok(_) => Ok(None),
+            Err(error) => Err(ColdError::Local(format!("writing the catalog: {error:#}"))),
+        }
+    }
+
+    async fn folder(&self, _: &Tier) -> Result<Folder, ColdError> {
+        Ok(self.folder.clone())
+    }
+}

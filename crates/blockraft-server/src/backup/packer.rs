@@ -1,0 +1,94 @@
+//! Puts the blocks of a restore into packs. Full packs are uploaded while the next one fills.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Multihash, PutOutcome};
+use blockraft_catalog::cold::{Amount, Tier};
+use blockraft_cold::{ColdError, Host, Uploader};
+use blockraft_files::{AccessError, BlockAccess};
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
+
+/// A destination that starts without blocks. Blocks are durable only after [`finish`](Self::finish).
+pub(super) struct Packer {
+    host: Arc<dyn Host>,
+    tier: Tier,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    blocks: Vec<Block>,
+    amount: Amount,
+    uploads: JoinSet<Result<(), ColdError>>,
+}
+
+impl Packer {
+    pub(super) fn new(host: Arc<dyn Host>, tier: Tier) -> Self {
+        Self { host, tier, state: Mutex::default() }
+    }
+
+    /// Uploads the last pack, and waits for all uploads.
+    pub(super) async fn finish(&self) -> Result<(), AccessError> {
+        let mut state = self.state.lock().await;
+        self.close_pack(&mut state).await?;
+        state.await_uploads(0).await
+    }
+
+    /// Ends the uploads, which hold the catalog.
+    pub(super) async fn close(self) {
+        self.state.into_inner().uploads.shutdown().await;
+    }
+
+    async fn close_pack(&self, state: &mut State) -> Result<(), AccessError> {
+        state.await_uploads(UPLOADS_MAX - 1).await?;
+        let (host, tier, blocks) = (Arc::clone(&self.host), self.tier.clone(), std::mem::take(&mut state.blocks));
+        state.amount = Amount::default();
+        state.uploads.spawn(async move { Uploader::default().store(&*host, &tier, blocks).await });
+        Ok(())
+    }
+}
+
+impl State {
+    async fn await_uploads(&mut self, left: usize) -> Result<(), AccessError> {
+        while left < self.uploads.len()
+            && let Some(ended) = self.uploads.join_next().await
+        {
+            ended
+                .map_err(|error| AccessError::new(ATTEMPT, error))?
+                .map_err(|error| AccessError::new(ATTEMPT, error))?;
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl BlockAccess for Packer {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        let (mut state, outcomes) = (self.state.lock().await, vec![PutOutcome::Created; blocks.len()]);
+        for block in blocks {
+            let length = block.bytes().len() as u32;
+            if Uploader::is_full(&self.host.policy(), state.amount, length) {
+                self.close_pack(&mut state).await?;
+            }
+            state.amount.add(length);
+            // A small block mustn't keep the whole range in memory that it was read with.
+            state.blocks.push(block.with_copy(block.bytes().to_vec().into()).unwrap_or(block));
+        }
+        Ok(outcomes)
+    }
+
+    async fn get_blocks(&self, _: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        Err(AccessError::new("reading from a restore", std::io::Error::from(std::io::ErrorKind::Unsupported)))
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        Ok(vec![false; names.len()])
+    }
+}
+
+const ATTEMPT: &str = "storing a pack in the bucket";
+
+/// Packs in memory, beside the one that fills.
+const UPLOADS_MAX: usize = 2;

@@ -1,0 +1,230 @@
+//! Restores from the checkpoints in a cluster's folder, and into a bucket.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_backup::{Depth, OnLack, Repository};
+use blockraft_blocks::{Block, Cid, HashCode};
+use blockraft_blocks_segment::{Options, SegmentStore};
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::{BucketOpener, BucketOperation, BucketPhase, Consistency};
+use blockraft_objects::{FaultyObjects, MemoryObjects, ObjectError, ObjectStore};
+use blockraft_objects_s3::S3Settings;
+use futures::TryStreamExt;
+use tempfile::TempDir;
+
+use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
+use super::scrub::{stop, until};
+use super::stored_cluster::files;
+use crate::backup::{RestoreOptions, Restored, restore};
+use crate::blocks::BlockStore;
+use crate::location::lasting_address;
+use crate::{Server, ServerError};
+
+/// A cluster with evicted blocks, a pinned file, a reference and a checkpoint.
+struct Original {
+    home: TempDir,
+    /// The cluster's folder in the bucket.
+    folder: PathBuf,
+    root: Cid,
+    state: String,
+}
+
+impl Original {
+    async fn start(more: Vec<Block>) -> (Self, Server) {
+        let home = tempfile::tempdir().unwrap();
+        let server = builder(&home.path().join("old")).create_if_missing().start().await.unwrap();
+        fs::create_dir(home.path().join("bucket")).unwrap();
+        fs::write(home.path().join("file"), content()).unwrap();
+        let root = server.add(home.path().join("file")).await.unwrap();
+        let change = ReferenceChange { name: www(), expected: None, target: Some(Target(root.clone())) };
+        server.node().change_reference(change).await.unwrap();
+        put(&server, blocks(0..40)).await;
+        put(&server, more).await;
+        hurry(&server);
+        attach(&server, &home.path().join("bucket")).await;
+        until(|| 1 << 20 < server.node().bucket_status().traffic.evicted_bytes).await;
+        checkpoint(&server).await;
+        let (folder, state) = (server.node().bucket_status().folder.into(), state(&server, &root).await);
+        (Self { home, folder, root, state }, server)
+    }
+
+    async fn destroyed(more: Vec<Block>) -> Self {
+        let (original, server) = Self::start(more).await;
+        stop([server]).await;
+        fs::remove_dir_all(original.path("old")).unwrap();
+        original
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.home.path().join(name)
+    }
+
+    fn repository(&self) -> Repository {
+        let target: blockraft_objects_s3::Target = self.folder.to_str().unwrap().parse().unwrap();
+        Repository::new(target.open(&S3Settings::new()).unwrap())
+    }
+
+    fn with_bucket(&self) -> RestoreOptions {
+        RestoreOptions { bucket: Some(self.path("bucket").display().to_string()), ..RestoreOptions::default() }
+    }
+
+    async fn restore(&self, name: &str, options: RestoreOptions) -> Result<Restored, ServerError> {
+        let (repository, is_repeated) = (self.repository(), self.path(name).exists());
+        let options = RestoreOptions { address: (!is_repeated).then(|| lasting_address().into()), ..options };
+        restore(&repository, &repository.find(None).await.unwrap(), &self.path(name), &options).await
+    }
+
+    async fn assert_is_in(&self, server: &Server) {
+        assert_eq!(state(server, &self.root).await, self.state);
+        assert_has(server, blocks(0..40)).await;
+        let copy = self.path(&server.cluster().to_string());
+        server.restore(&self.root, &copy).await.unwrap();
+        assert!(fs::read(copy).unwrap() == content().as_bytes());
+    }
+}
+
+fn content() -> String {
+    (0..100_000).map(|number| number.to_string()).collect()
+}
+
+fn www() -> Label {
+    Label::new("www").unwrap()
+}
+
+async fn state(server: &Server, root: &Cid) -> String {
+    let node = server.node();
+    let rows = node.list(None, 1_000, Consistency::Linearizable).await.unwrap().value.entries;
+    let reference = node.reference(www(), Consistency::Linearizable).await.unwrap().value.unwrap();
+    let pins = node.pin_set().of(root).await.unwrap();
+    assert_eq!(pins.len(), 1);
+    format!("{rows:?} {reference:?} {pins:?}")
+}
+
+fn objects(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    files(folder).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_destroyed_cluster_returns_from_its_checkpoint_to_a_disk_or_a_bucket() {
+    // More than a page of rows, and more than a pack.
+    let large = (0..17).map(|byte| Block::hash(HashCode::Blake3, vec![byte; 2 << 20]));
+    let small = (0..1_100_u32).map(|number| Block::hash(HashCode::Sha2_256, number.to_string()));
+    let more: Vec<Block> = large.chain(small).collect();
+    let original = Original::destroyed(more.clone()).await;
+    let before = objects(&original.folder);
+
+    assert_eq!(original.restore("disk", RestoreOptions::default()).await.unwrap().bucket_folder, None);
+    let server = builder(&original.path("disk")).start().await.unwrap();
+    original.assert_is_in(&server).await;
+    assert_has(&server, more.clone()).await;
+    assert_eq!(server.node().bucket_status().phase, BucketPhase::None);
+    stop([server]).await;
+
+    let restored = original.restore("cold", original.with_bucket()).await.unwrap();
+    let local = SegmentStore::open_existing(original.path("cold/node-1/blocks"), Options::default()).unwrap();
+    assert_eq!(local.count().await.unwrap(), 0);
+    local.close().await.unwrap();
+    drop(local);
+    let server = builder(&original.path("cold")).start().await.unwrap();
+    let status = server.node().bucket(BucketOperation::Status).await.unwrap();
+    assert_eq!((status.phase, status.backlog_blocks, status.packs), (BucketPhase::Attached, 0, 2));
+    assert_eq!(restored.bucket_folder, Some(status.folder));
+    original.assert_is_in(&server).await;
+    assert_has(&server, more).await;
+    stop([server]).await;
+    assert!(objects(&original.folder) == before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_cluster_changes_no_object_of_its_living_original() {
+    let (original, living) = Original::start(Vec::new()).await;
+    // At rest, the original has one checkpoint, and changes no object itself.
+    let count = |name: &str| fs::read_dir(original.folder.join(name)).unwrap().count();
+    until(|| !living.node().bucket_status().has_changed && (count("manifests"), count("catalogs")) == (1, 1)).await;
+    let before = objects(&original.folder);
+
+    let folder = PathBuf::from(original.restore("new", original.with_bucket()).await.unwrap().bucket_folder.unwrap());
+    let (server, first_packs) = (builder(&original.path("new")).start().await.unwrap(), objects(&folder.join("packs")));
+    hurry(&server);
+    for block in blocks(0..40) {
+        server.node().delete_once(*block.multihash()).await.unwrap();
+    }
+    put(&server, blocks(40..60)).await;
+    let wanted = server.node().bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
+    until(|| wanted <= server.node().bucket_status().purge_done).await;
+    assert!(!first_packs.is_empty() && first_packs.keys().all(|pack| !pack.exists()));
+    assert_has(&server, blocks(40..60)).await;
+
+    assert!(objects(&original.folder) == before);
+    let verified = original.repository().verify(Depth::Blocks).await.unwrap();
+    assert!(verified.damaged.is_empty() && matches!(verified.backups[..], [(_, Ok(()))]));
+    original.assert_is_in(&living).await;
+    stop([server, living]).await;
+}
+
+#[derive(Debug)]
+struct Opened(Arc<dyn ObjectStore>);
+
+#[async_trait]
+impl BucketOpener for Opened {
+    async fn open(&self, _: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        Ok(Arc::clone(&self.0))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_restore_removes_the_folder_of_the_interrupted_one() {
+    let (original, memory) = (Original::destroyed(Vec::new()).await, MemoryObjects::new());
+    let keys = async || memory.list("").map_ok(|object| object.key).try_collect::<Vec<_>>().await.unwrap();
+    let through = |store: Arc<dyn ObjectStore>| RestoreOptions {
+        bucket: Some("memory:".to_owned()),
+        bucket_opener: Some(Arc::new(Opened(store))),
+        ..RestoreOptions::default()
+    };
+    let faulty = FaultyObjects::new(Arc::new(memory.clone()));
+    faulty.cut_at(3, false);
+    original.restore("new", through(Arc::new(faulty.clone()))).await.unwrap_err();
+    let abandoned = keys().await;
+    let pack = abandoned.iter().find(|key| key.ends_with(".car")).unwrap();
+    let to_disk = RestoreOptions { bucket: None, ..through(Arc::new(faulty)) };
+    let error = original.restore("new", to_disk).await.unwrap_err();
+    assert!(error.to_string().contains(pack.split('/').next().unwrap()), "{error}");
+
+    let options = through(Arc::new(memory.clone()));
+    original.restore("new", options.clone()).await.unwrap();
+    assert!(keys().await.iter().all(|key| !abandoned.contains(key)));
+    let server = builder(&original.path("new")).bucket_opener(options.bucket_opener.unwrap()).start().await.unwrap();
+    original.assert_is_in(&server).await;
+    stop([server]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_bucket_forms_no_node_and_a_lost_block_stays_queued() {
+    let original = Original::destroyed(Vec::new()).await;
+    for wrong in [Path::new("bucket"), &original.folder, &original.path("unmounted")] {
+        let options = RestoreOptions { bucket: Some(wrong.display().to_string()), ..RestoreOptions::default() };
+        original.restore("new", options).await.unwrap_err();
+        assert!(!original.path("new").exists());
+    }
+    for (path, mut pack) in objects(&original.folder.join("packs")) {
+        if let Some(at) = pack.windows(64).position(|bytes| bytes == [39; 64]) {
+            pack[at + 100] ^= 1;
+            fs::write(path, pack).unwrap();
+        }
+    }
+    original.restore("new", original.with_bucket()).await.unwrap_err();
+    let options = RestoreOptions { on_lack: OnLack::GoOn, ..original.with_bucket() };
+    assert_eq!(original.restore("new", options).await.unwrap().lack.blocks, 1);
+    let server = builder(&original.path("new")).start().await.unwrap();
+    assert_eq!(server.node().bucket(BucketOperation::Status).await.unwrap().backlog_blocks, 1);
+    assert_has(&server, blocks(0..39)).await;
+    hurry(&server);
+    put(&server, blocks(39..40)).await;
+    until(|| server.node().bucket_status().backlog_blocks == 0).await;
+    original.assert_is_in(&server).await;
+    stop([server]).await;
+}

@@ -1,0 +1,59 @@
+//! The backup commands with the folder of a cluster in a bucket.
+
+use std::fs;
+use std::process::Stdio;
+
+use crate::harness::{LoneNode, PATIENCE, run_in, wait_until};
+
+#[test]
+fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed() {
+    let mut node = LoneNode::start();
+    let bucket = node.folder().join("bucket").display().to_string();
+    fs::create_dir(&bucket).unwrap();
+    let cid = node.put(&[7; 100_000]);
+    node.done(&["backup", "create", "safe"]);
+    let restore = |node: &LoneNode, source: &str, dir: &str| {
+        let arguments = ["backup", "restore", source, "--data", dir, "--address", "127.0.0.1:0", "--bucket", &bucket];
+        let run = node.run(&arguments);
+        assert!(run.code == 0 && run.stderr.contains("bucket.env"), "{}", run.stderr);
+        run.text().lines().find_map(|line| line.strip_prefix("  blocks: ")).unwrap().to_owned()
+    };
+    let serve = |node: &mut LoneNode, dir: &str, folder: &str| {
+        node.kill();
+        node.start_again_in(dir);
+        assert_eq!(node.run(&["cat", "--client", &format!("{dir}/client"), &cid]).stdout, [7; 100_000]);
+        wait_until("the first checkpoint", PATIENCE, || !node.done(&["backup", "ls", folder]).is_empty());
+    };
+    let first = restore(&node, "safe", "first");
+    serve(&mut node, "first", &first);
+
+    let listed = node.run(&["backup", "ls", &bucket]);
+    assert!(listed.stderr.contains(&first) && listed.text().contains(" 1 blocks"), "{}", listed.stderr);
+    assert_eq!(node.done(&["backup", "verify", &bucket])[0]["restorable"], true);
+    let writers: [&[&str]; 4] = [
+        &["create", "--client", "first/client"],
+        &["prune", "--keep-last", "1"],
+        &["prune", "--keep-last", "1", "--dry-run"],
+        &["verify", "--repair"],
+    ];
+    for writer in writers {
+        let refused = node.run(&[&["backup"], writer, &[&first]].concat());
+        assert!(refused.code == 1 && refused.stderr.contains("only that cluster"), "{writer:?}: {}", refused.stderr);
+    }
+
+    let second = restore(&node, &bucket, "second");
+    serve(&mut node, "second", &second);
+    let several = node.run(&["backup", "restore", &bucket, "--data", "third"]);
+    assert!(several.code == 1 && several.stderr.contains(&first) && several.stderr.contains(&second));
+}
+
+#[test]
+fn the_flag_for_local_bytes_is_checked_and_beats_the_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let refused = run_in(folder.path(), &["serve", "--listen", "127.0.0.1:0", "--local-bytes", "255MiB"], b"");
+    assert!(refused.code == 1 && refused.stderr.contains("at least 256 MiB"), "{}", refused.stderr);
+    let file = folder.path().join("small.toml");
+    fs::write(&file, "local_bytes = 1").unwrap();
+    let node = LoneNode::start_with(Stdio::null(), &["--config", file.to_str().unwrap(), "--local-bytes", "1TiB"]);
+    node.put(b"fits");
+}
