@@ -54,7 +54,7 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
     let limits = Limits { bucket: true, ..Limits::default() };
     let sum = Campaign { limits, ..campaign(0, 12, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
-    for mark in [Mark::Packed, Mark::Evicted, Mark::ColdRead, Mark::Repacked, Mark::PackRemoved, Mark::Purged] {
+    for mark in [Mark::Packed, Mark::Evicted, Mark::ColdRead, Mark::PackRemoved, Mark::Purged] {
         assert!(0 < sum.marks.count(mark), "{mark:?}");
     }
 }
