@@ -52,7 +52,8 @@ fn is_due(round: &Round<'_>) -> bool {
 
 async fn remove(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
     round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
-    if round.tier.owns(checkpoint.epoch) {
+    // The round may have begun before the entry of a forced recovery was applied.
+    if round.tier_now()?.0.owns(checkpoint.epoch) {
         let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
         folder.delete(&manifest::key(&id)).await?;
         let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
