@@ -47,7 +47,9 @@ fn is_due(round: &Round<'_>) -> bool {
     // An old checkpoint holds deleted blocks, so a cluster at rest goes on until all checkpoints are alike.
     let is_outdated = oldest.begun < tier.changed;
     let interval = round.policy.checkpoint_interval.as_secs();
-    newest.begun < tier.checkpoint_wanted || is_outdated && interval <= round.host.seconds().abs_diff(newest.time)
+    // Times only grow, so a clock that is behind the newest checkpoint has to catch up.
+    let age = round.host.seconds().saturating_sub(newest.time);
+    newest.begun < tier.checkpoint_wanted || is_outdated && interval <= age
 }
 
 async fn remove(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
