@@ -5,6 +5,7 @@
 //! its own clusters, and a failed part doesn't cost the rows of the others. Unless parts are named, the command
 //! compares puts with those of other systems.
 
+mod bucket;
 mod catch_up;
 mod collection;
 mod compare;
@@ -18,7 +19,7 @@ mod kind;
 mod leader_kills;
 mod memory;
 mod pairs;
-mod process_table;
+pub(crate) mod process_table;
 mod puts;
 mod rafts;
 mod restarts;
@@ -37,6 +38,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
 
+use crate::bench::bucket::BucketBench;
 use crate::bench::compare::Compare;
 use crate::bench::imports::Imports;
 use crate::bench::jobs::Jobs;
@@ -124,6 +126,9 @@ pub(crate) struct Bench {
 
     #[command(flatten)]
     jobs: Jobs,
+
+    #[command(flatten)]
+    bucket: BucketBench,
 }
 
 /// A part of the benchmark.
@@ -151,6 +156,8 @@ enum Part {
     Http,
     /// A change in a mutable folder of 100,000 files, beside one of 1,000 (only if named)
     Folders,
+    /// Requests, cold reads, hot reads and memory with an S3 bucket (only if named; needs micromamba and curl)
+    Bucket,
     /// Adds, imports, pins and gets over Kubo's RPC; with --peers beside Kubo (only if named, or with --hosts)
     Jobs,
     /// The speed of puts while a node fills (only if named, or with --hosts)
@@ -235,7 +242,8 @@ impl Bench {
             return part.compares();
         }
         if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
-            return !part.compares() && !matches!(part, Part::Imports | Part::Collection | Part::Http | Part::Folders);
+            return !part.compares()
+                && !matches!(part, Part::Imports | Part::Collection | Part::Http | Part::Folders | Part::Bucket);
         }
         let lacks_part = self.compare.is_wanted() && !self.only.iter().any(|part| part.compares());
         let is_implied = part == Part::Compare && (self.only.is_empty() || lacks_part || self.compare.is_special());
@@ -255,9 +263,14 @@ impl Bench {
             Part::Restarts => restarts::measure(stage, self.restarts),
             Part::Memory => memory::measure(stage, self.memory_mib),
             Part::CatchUp => catch_up::measure(stage, self.catch_up_mib),
-            Part::Imports => {
+            Part::Imports | Part::Bucket => {
                 let mut rows = Vec::new();
-                if let Err(error) = self.imports.measure(stage, self.repeats, &mut rows) {
+                let measured = if part == Part::Imports {
+                    self.imports.measure(stage, self.repeats, &mut rows)
+                } else {
+                    self.bucket.measure(stage, self.seconds, self.repeats, &mut rows)
+                };
+                if let Err(error) = measured {
                     failed.push(format!("{part:?}: {error:#}"));
                 }
                 Ok(rows)

@@ -13,9 +13,12 @@
 //!
 //! With `--files`, the clients work with files, pins and references instead of blocks, beside continuous collection.
 //!
+//! With `--bucket`, the nodes take more than fits on their disks, in stages of their own.
+//!
 //! A check that can't fail proves nothing, so there is a control: the same run on nodes with ineffective syncs must
 //! fail because of lost blocks, not because of any other failure.
 
+mod bucket;
 mod chronicle;
 mod course;
 pub(crate) mod dice;
@@ -36,6 +39,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
 
+use crate::cluster::bucket::BucketRun;
 use crate::cluster::course::Course;
 use crate::cluster::files::Files;
 use crate::cluster::nemesis::Nemesis;
@@ -113,6 +117,9 @@ pub(crate) struct Cluster {
 
     #[command(flatten)]
     choice: Choice,
+
+    #[command(flatten)]
+    with_bucket: BucketRun,
 }
 
 /// A fault that the check must detect.
@@ -125,6 +132,7 @@ enum Control {
 
 impl Cluster {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
+        self.with_bucket.check()?;
         let cuts_power = self.power_cut || self.control.is_some();
         if let Some(lacking) = cuts_power.then(disk::lacking).flatten() {
             bail!("can't cut power here: {lacking}");
@@ -142,6 +150,9 @@ impl Cluster {
             programs = programs.with_load_for("files", workspace, profile)?;
         }
         let scratch = Scratch::claim(self.dir.as_deref(), &format!("cluster-{}", self.seed))?;
+        if self.with_bucket.bucket {
+            return self.run_with_bucket(programs, scratch);
+        }
         let folder = scratch.path().join("cluster");
         println!(
             "{} nodes, {} clients, seed {}, {} s; {}",
@@ -177,6 +188,16 @@ impl Cluster {
             println!("Kept: {} (history.jsonl, logs, data)\nAgain: {}", scratch.keep()?.display(), self.replay());
         }
         kept
+    }
+
+    fn run_with_bucket(&self, programs: Programs, scratch: Scratch) -> Result<()> {
+        let (folder, program) = (scratch.path().join("cluster"), programs.blockraft.clone());
+        println!("3 nodes with a bucket, seed {}; {}", self.seed, folder.display());
+        let judged = self.with_bucket.run(&mut self.form(programs, &folder)?, &program, self.seed);
+        if judged.is_err() {
+            println!("Kept: {} (logs, data, the server's objects)", scratch.keep()?.display());
+        }
+        judged
     }
 
     fn form(&self, programs: Programs, folder: &Path) -> Result<Members> {

@@ -1,8 +1,11 @@
 //! `cargo xtask s3`: the adapter for buckets, and a backup, against a real S3 server on loopback.
 
 mod backup;
-mod daemon;
-mod server;
+pub(crate) mod daemon;
+pub(crate) mod objects;
+pub(crate) mod proxy;
+pub(crate) mod server;
+pub(crate) mod tenant;
 
 use std::io;
 use std::path::PathBuf;

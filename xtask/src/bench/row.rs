@@ -29,6 +29,9 @@ pub(crate) struct Row {
     /// The limit for the value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limit: Option<f64>,
+    /// The least value that meets the goal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) goal: Option<f64>,
     /// The work and the system, if the plot has a bar for the row.
     #[serde(skip)]
     pub(crate) bar: Option<[String; 2]>,
@@ -70,6 +73,11 @@ impl Row {
         Self { limit: Some(limit), ..self }
     }
 
+    /// Adds the goal.
+    pub(crate) fn at_least(self, goal: f64) -> Self {
+        Self { goal: Some(goal), ..self }
+    }
+
     /// Prints the row at once, in columns of a fixed width.
     pub(crate) fn print(self) {
         print!("{}", table(&[Self { name: format!("  {:<60}", self.name), ..self }]));
@@ -80,7 +88,7 @@ impl Row {
 pub(crate) fn table(rows: &[Row]) -> String {
     let width = rows.iter().map(|row| row.name.len()).max().unwrap_or(0);
     let mut text = String::new();
-    for Row { name, value, unit, min, max, floor, floor_min, floor_max, ratio, limit, bar: _ } in rows {
+    for Row { name, value, unit, min, max, floor, floor_min, floor_max, ratio, limit, goal, bar: _ } in rows {
         let mut beside = String::new();
         if let (Some(min), Some(max)) = (min, max) {
             beside.push_str(&format!("  {min:.2} to {max:.2}"));
@@ -91,6 +99,10 @@ pub(crate) fn table(rows: &[Row]) -> String {
         if let Some(limit) = limit {
             let verdict = if value <= limit { "within" } else { "OVER" };
             beside.push_str(&format!("  {verdict} {limit}"));
+        }
+        if let Some(goal) = goal {
+            let verdict = if goal <= value { "reaches" } else { "UNDER" };
+            beside.push_str(&format!("  {verdict} {goal}"));
         }
         writeln!(text, "{name:<width$}  {value:>10.2} {unit:<9}{beside}").expect("a string takes any text");
     }
@@ -115,6 +127,8 @@ mod tests {
     fn a_row_over_its_limit_says_so() {
         assert!(table(&[Row::new("a", 3.0, "ms").within(2.0)]).contains("OVER 2"));
         assert!(table(&[Row::new("a", 2.0, "ms").within(2.0)]).contains("within 2"));
+        assert!(table(&[Row::new("a", 1.0, "times").at_least(2.0)]).contains("UNDER 2"));
+        assert!(table(&[Row::new("a", 2.0, "times").at_least(2.0)]).contains("reaches 2"));
     }
 
     #[test]

@@ -37,7 +37,7 @@ pub(crate) const STEPS: &[Step] = &[
         about: "from a git URL, the program installs, the README's example runs, core and client build alone",
         run: dependents::check,
     },
-    Step { name: "s3", about: "the adapter for buckets, backup and restore work with a real S3 server", run: s3 },
+    Step { name: "s3", about: "the adapter, backups and a cluster with a bucket work with a real S3 server", run: s3 },
     Step { name: "sim", about: "2,000 simulated clusters break no law and meet every situation", run: sim },
     Step {
         name: "cluster",
@@ -116,7 +116,11 @@ fn package(workspace: &Workspace) -> Result<()> {
 
 fn s3(workspace: &Workspace) -> Result<()> {
     let programs = built::programs(workspace)?;
-    process::run_quoted(workspace.cargo().args(["xtask", "s3", "--programs"]).arg(programs), minutes(15))
+    let bucket = "cluster --bucket --local-mib 256 --data-mib 1024 --part-mib 128 --outage-seconds 15";
+    ["s3", bucket].into_iter().try_for_each(|line| {
+        let mut xtask = workspace.cargo();
+        process::run_quoted(xtask.arg("xtask").args(line.split(' ')).arg("--programs").arg(&programs), minutes(15))
+    })
 }
 
 /// The same number of seeds everywhere, however fast the machine: the same seeds lead to the same situations.

@@ -44,13 +44,22 @@ impl Server {
 
     /// The settings for clients.
     pub(crate) fn variables(&self) -> [(&'static str, String); 4] {
-        [
-            ("AWS_ENDPOINT_URL", format!("http://{}", self.address)),
-            ("AWS_ACCESS_KEY_ID", KEY.to_owned()),
-            ("AWS_SECRET_ACCESS_KEY", SECRET.to_owned()),
-            ("AWS_REGION", REGION.to_owned()),
-        ]
+        variables(self.address)
     }
+
+    pub(crate) const fn address(&self) -> SocketAddr {
+        self.address
+    }
+}
+
+/// The settings for clients that reach the server at `endpoint`.
+pub(crate) fn variables(endpoint: SocketAddr) -> [(&'static str, String); 4] {
+    [
+        ("AWS_ENDPOINT_URL", format!("http://{endpoint}")),
+        ("AWS_ACCESS_KEY_ID", KEY.to_owned()),
+        ("AWS_SECRET_ACCESS_KEY", SECRET.to_owned()),
+        ("AWS_REGION", REGION.to_owned()),
+    ]
 }
 
 fn install(package: &str, version: &str, program: &str) -> Result<PathBuf> {
@@ -100,7 +109,7 @@ fn seaweedfs(program: &Path, folder: &Path) -> Result<Server> {
     fs::write(folder.join("s3.json"), json!({ "identities": [identity] }).to_string())?;
     let mut weed = isolated(program, folder);
     weed.args(["-logtostderr", "server", "-dir=.", "-ip=127.0.0.1", "-master.telemetry=false", "-master.peers=none"]);
-    weed.args(["-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-volume.max=32"]);
+    weed.args(["-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-volume.max=128"]);
     weed.args(["-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"]);
     let addresses = free_addresses(8)?;
     for (part, pair) in ["s3", "master", "volume", "filer"].into_iter().zip(addresses.chunks(2)) {
@@ -139,8 +148,8 @@ fn demands_keys(address: SocketAddr) -> Option<()> {
 pub(crate) const BUCKET: &str = "backups";
 
 /// Key and secret have the form that Garage demands.
-const KEY: &str = "GK0123456789abcdef01234567";
-const SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
-const REGION: &str = "loopback";
+pub(crate) const KEY: &str = "GK0123456789abcdef01234567";
+pub(crate) const SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
+pub(crate) const REGION: &str = "loopback";
 const LOG: &str = "server.log";
 const PATIENCE: Duration = Duration::from_secs(60);

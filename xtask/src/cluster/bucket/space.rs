@@ -1,0 +1,45 @@
+//! The stage that replaces the data, and expects the bucket's space back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context, Result, anyhow};
+
+use crate::cluster::bucket::check::Check;
+use crate::cluster::bucket::data::BLOCK_BYTES;
+use crate::cluster::bucket::scene::{Scene, mib};
+
+/// Replaces a random half of the blocks in every round, and makes a checkpoint. In the end, all objects of the cluster's
+/// folder count against the blocks that are live or in a checkpoint with a manifest. A block counts once.
+pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
+    let manifests = format!("{}/manifests", scene.data.tenant.folder()?);
+    let mut checkpoints = BTreeMap::<String, Vec<u64>>::new();
+    for round in 1..=ROUNDS {
+        scene.data.replace_half(&mut scene.dice, &mut scene.fresh)?;
+        scene.data.tenant.work("bucket checkpoint")?;
+        // Keys sort by time.
+        let (newest, _) = scene.objects.list(&manifests)?.pop_last().context("the checkpoint has no manifest")?;
+        checkpoints.insert(newest, scene.data.live.keys().copied().collect());
+        scene.passed(&format!("round {round}: replaced half of {}, made a checkpoint", mib(scene.data.bytes())))?;
+    }
+    let listing = scene.rest()?;
+    let retained: Vec<_> = checkpoints.iter().filter(|(key, _)| listing.contains_key(*key)).collect();
+    let needed: BTreeSet<_> = retained.iter().flat_map(|(_, blocks)| *blocks).chain(scene.data.live.keys()).collect();
+    let (held, needed) = (listing.values().map(|object| object.bytes).sum(), needed.len() as u64 * BLOCK_BYTES);
+    let ratio = held as f64 / needed as f64;
+    scene.passed(&format!(
+        "the folder lists {} in {} objects: {ratio:.2} times the {} of blocks that are live ({}) or in the {} retained \
+         checkpoints, each block counted once",
+        mib(held),
+        listing.len(),
+        mib(needed),
+        mib(scene.data.bytes()),
+        retained.len(),
+    ))?;
+    if RATIO_MAX < ratio {
+        return Err(anyhow!("{ratio:.2} times the needed bytes, and the limit is {RATIO_MAX}").context(Check::Space));
+    }
+    scene.data.read_through(1, usize::MAX).context(Check::Reads).map(drop)
+}
+
+const ROUNDS: u32 = 5;
+const RATIO_MAX: f64 = 2.2;
