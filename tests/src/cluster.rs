@@ -7,11 +7,13 @@ use blockraft_blocks::memory::MemoryStore;
 use blockraft_catalog::memory::{Fault, MemoryTable};
 use blockraft_log::memory::MemoryDisk;
 use blockraft_log::{FaultyLog, LogFaults};
+use blockraft_node::forced_recovery::Stopped;
 use blockraft_node::{Identity, NewMember, Node, NodeConfig, Origin, Parts, StartError};
 use blockraft_transport::{Network, Peer, Transport};
-use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId, Term};
+use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId, Term};
 
 use crate::aged_transport::{AgedTransport, Versions};
+use crate::bucket::TestBucket;
 use crate::distant_transport::DistantTransport;
 use crate::settle::eventually;
 use crate::troubled_store::{Trouble, TroubledStore};
@@ -28,6 +30,8 @@ pub struct Cluster {
     members: Vec<Member>,
     /// The releases that nodes find at each other, for tests of upgrades.
     pub versions: Versions,
+    /// The bucket that all nodes open, once one is attached.
+    pub bucket: TestBucket,
 }
 
 /// A member, with the parts that outlive its crashes.
@@ -75,13 +79,13 @@ impl Cluster {
         let genesis = Membership::of_voters((1..=size).map(|id| (NodeId(id), incarnation(NodeId(id)))));
         let members = (1..=size).map(|id| Member::formatted(NodeId(id), Origin::Founder)).collect();
         let (network, versions) = (Network::new(), Versions::default());
-        let mut cluster = Self { network, genesis, tune, one_way, members, versions };
+        let mut cluster = Self { network, genesis, tune, one_way, members, versions, bucket: TestBucket::default() };
         // All at once, since each node asks the others about its own past.
         let prepared: Vec<_> = (1..=size).map(|id| (NodeId(id), cluster.prepare(NodeId(id)))).collect();
         let starting = prepared.into_iter().map(|(id, (config, parts))| (id, tokio::spawn(start(config, parts))));
         for (id, started) in starting.collect::<Vec<_>>() {
             let node = started.await.expect("a start doesn't panic");
-            cluster.member_mut(id).node = Some(node.expect("a member starts"));
+            cluster.run(id, node.expect("a member starts"));
         }
         cluster.leader().await;
         cluster
@@ -227,8 +231,25 @@ impl Cluster {
     /// If the member runs already.
     pub async fn try_restart(&mut self, id: NodeId) -> Result<(), StartError> {
         let (config, parts) = self.prepare(id);
-        self.member_mut(id).node = Some(start(config, parts).await?);
+        self.run(id, start(config, parts).await?);
         Ok(())
+    }
+
+    fn run(&mut self, id: NodeId, node: Node) {
+        self.bucket.equip(&node);
+        self.member_mut(id).node = Some(node);
+    }
+
+    /// Lets a crashed member go on alone at its next start. The other members keep their own history.
+    ///
+    /// # Panics
+    /// If the recovery is refused.
+    pub async fn recover_alone(&self, id: NodeId) {
+        let Member { incarnation, disk, blocks, table, .. } = self.member(id);
+        let (cluster, incarnation, table) = (cluster_id(), *incarnation, Arc::clone(table) as _);
+        let stopped = Stopped { cluster, node: id, incarnation, group: GroupId(0), genesis: &self.genesis, table };
+        let lost = self.ids().filter(|other| *other != id).collect();
+        stopped.recover(&mut disk.open(), blocks.as_ref(), &lost).await.expect("the member has run");
     }
 
     /// The configuration and parts to start a member with, connected to the others.

@@ -9,6 +9,7 @@
 //! Floor 5: the harness uses all other crates, and only tests use the harness. A second harness doesn't exist.
 
 pub mod aged_transport;
+pub mod bucket;
 pub mod cluster;
 mod distant_transport;
 pub mod settle;

@@ -2,6 +2,8 @@
 
 mod apply;
 mod batch;
+mod cold;
+mod cold_random;
 mod collection;
 mod collection_random;
 mod dag;

@@ -15,27 +15,23 @@ use crate::host::CheckpointPart;
 use crate::work::{IDLE, Pause, Round, Work};
 
 pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
-    if let Some(old) = dispensable(round) {
+    for old in round.tier.checkpoints.iter().filter(|checkpoint| is_dispensable(round, checkpoint)) {
         remove(round, old).await?;
-    } else if is_due(round) {
-        create(round).await?;
-    } else {
+    }
+    if !is_due(round) {
         return Ok(IDLE);
     }
-    Ok(0)
+    create(round).await.map(|()| 0)
 }
 
-/// A checkpoint that was given up, or has enough successors.
-fn dispensable<'a>(round: &'a Round<'_>) -> Option<&'a Checkpoint> {
-    let tier = &round.tier;
-    tier.checkpoints.iter().find(|checkpoint| {
-        let successors = tier.published().filter(|other| checkpoint.begun < other.begun).count();
-        match checkpoint.state {
-            CheckpointState::Open | CheckpointState::Dropped => true,
-            CheckpointState::Complete => 0 < successors,
-            CheckpointState::Published => round.policy.checkpoints_kept.clamp(1, KEPT_MAX) <= successors,
-        }
-    })
+/// Whether the checkpoint was given up, or has enough successors.
+fn is_dispensable(round: &Round<'_>, checkpoint: &Checkpoint) -> bool {
+    let successors = round.tier.published().filter(|other| checkpoint.begun < other.begun).count();
+    match checkpoint.state {
+        CheckpointState::Open | CheckpointState::Dropped => true,
+        CheckpointState::Complete => 0 < successors,
+        CheckpointState::Published => round.policy.checkpoints_kept.clamp(1, KEPT_MAX) <= successors,
+    }
 }
 
 fn is_due(round: &Round<'_>) -> bool {

@@ -16,7 +16,7 @@ use crate::work::{IDLE, Pause, Round};
 
 #[derive(Debug, Default)]
 pub(crate) struct Evictor {
-    /// The end of the last round that walked through the store, and the time until the next such round.
+    /// The end of the last walks, and the rest after them. The rest is longer if nothing could be evicted.
     rest: Option<(Duration, Duration)>,
     /// The blocks in packs at the last look.
     packed: u64,
@@ -37,7 +37,7 @@ impl Evictor {
             gauge.moved(begun);
         }
         if let Some((since, rest)) = self.rest
-            && (gauge.local_bytes() <= high || !round.has_passed(Some(since), rest))
+            && !round.has_passed(Some(since), if high < gauge.local_bytes() { rest } else { recount(round, rest) })
         {
             return Ok(1);
         }
@@ -45,16 +45,20 @@ impl Evictor {
         let (bytes, ages) = measure(round).await?;
         gauge.measured(counted, bytes);
         let walk = round.host.now().saturating_sub(begun);
-        let mut evicted = 0;
         if high < bytes
             && let Some(through) = ages.covering(bytes - low)
         {
-            evicted = evict(round, compact(round, through).await?).await?;
+            evict(round, compact(round, through).await?).await?;
         }
-        // A store without evictable copies is looked at a fifth of the time at most.
-        self.rest = Some((round.host.now(), if 0 < evicted { Duration::ZERO } else { 4 * walk }));
+        let is_stuck = high < bytes && bytes <= gauge.local_bytes();
+        self.rest = Some((round.host.now(), if is_stuck { 4 * walk } else { walk }));
         Ok(1)
     }
+}
+
+/// The time until the store is measured without cause. A store may have hidden its blocks, as during a catalog's rebuild.
+fn recount(round: &Round<'_>, rest: Duration) -> Duration {
+    (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
 }
 
 /// The bytes of all copies, and the ages of the evictable ones.
@@ -87,9 +91,9 @@ async fn compact(round: &Round<'_>, through: LogIndex) -> Result<LogIndex, ColdE
     Ok(compacted.min(through))
 }
 
-/// Evicts the copies that no entry after `through` needs. Returns their number.
-async fn evict(round: &Round<'_>, through: LogIndex) -> Result<usize, ColdError> {
-    let (mut count, mut after) = (0, None);
+/// Evicts the copies that no entry after `through` needs.
+async fn evict(round: &Round<'_>, through: LogIndex) -> Result<(), ColdError> {
+    let mut after = None;
     loop {
         let page = round.member.list_copies(after).await?;
         let mut copies = page.entries;
@@ -103,7 +107,6 @@ async fn evict(round: &Round<'_>, through: LogIndex) -> Result<usize, ColdError>
             if gone.is_empty() {
                 break;
             }
-            count += gone.len();
             gone.iter()
                 .filter_map(|name| left.remove(name))
                 .for_each(|(copy, _)| round.work.gauge.evicted(copy.length));
@@ -112,7 +115,7 @@ async fn evict(round: &Round<'_>, through: LogIndex) -> Result<usize, ColdError>
         }
         after = page.next;
         if after.is_none() {
-            return Ok(count);
+            return Ok(());
         }
     }
 }
@@ -143,6 +146,8 @@ impl Ages {
         enough.or(self.bytes.last_key_value()).map(|(age, _)| LogIndex(((age + 1) << self.shift) - 1))
     }
 }
+
+const RECOUNT_BEATS: u32 = 600;
 
 const AGES_MAX: usize = 4_096;
 

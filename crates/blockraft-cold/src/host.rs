@@ -1,4 +1,4 @@
-//! What the work on a bucket needs from the process around it.
+//! What the work on a bucket needs from the surrounding process.
 
 use core::any::Any;
 use core::time::Duration;
@@ -20,7 +20,7 @@ use crate::policy::ColdPolicy;
 /// The catalog of the member.
 pub type Rows = CatalogReader<Arc<dyn Table>>;
 
-/// A catalog with its log, a bucket, time and chance: enough to store packs.
+/// A catalog with a log, a bucket, time and chance: enough to store packs.
 #[async_trait]
 pub trait Host: Send + Sync {
     /// The catalog.
@@ -35,17 +35,17 @@ pub trait Host: Send + Sync {
     /// A random number.
     fn random(&self) -> u32;
 
-    /// Runs work that blocks its thread.
+    /// Runs blocking work.
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
 
-    /// Commits a command, and waits until it is applied here. Returns its stamp, or `None` if it was refused.
+    /// Commits a command, and waits for the local catalog. Returns the stamp; `None` for a refused command.
     async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError>;
 
     /// The [opened](Folder::open) folder of the cluster.
     async fn folder(&self, tier: &Tier) -> Result<Folder, ColdError>;
 }
 
-/// A running member, with its block store and its peers.
+/// A running member, with a block store and peers.
 #[async_trait]
 pub trait Member: Host {
     /// The cluster.
@@ -84,8 +84,7 @@ pub trait Member: Host {
     /// As `Exchange::want_compaction`.
     async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError>;
 
-    /// Keeps the entries after the applied one in the log, and so the copies of blocks that they delete, until the
-    /// result is dropped.
+    /// Keeps later entries in the log, and so the copies of deleted blocks, until the result is dropped.
     fn hold_log(&self) -> Box<dyn Any + Send>;
 
     /// The [parts](checkpoint_parts) of one state, no older than the call.
@@ -110,7 +109,7 @@ pub fn checkpoint_parts<'a>(export: &'a Export<'_>) -> impl Iterator<Item = Resu
 }
 
 impl dyn Host + '_ {
-    /// The result of work that blocks its thread.
+    /// The result of blocking work.
     pub(crate) async fn aside<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

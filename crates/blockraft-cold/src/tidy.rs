@@ -54,13 +54,13 @@ impl Tidier {
 /// Takes the next step in the life of a pack, if one is due.
 async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
     let (tier, now) = (&round.tier, round.host.seconds());
+    // Failing uploads must not fill the bucket.
+    let is_urgent = !pack.is_verified || tier.purges(pack);
+    let waits = |since: u64| !is_urgent && now < since.saturating_add(round.policy.removal_delay.as_secs());
     let change = match pack.state {
         PackState::Open if !round.work.uploader.is_uploading(pack) => ColdChange::Seal(pack.id),
         PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => ColdChange::Condemn(pack.id, now),
-        PackState::Condemned { time }
-            if tier.owns(pack.epoch)
-                && (time.saturating_add(round.policy.removal_delay.as_secs()) <= now || tier.purges(pack)) =>
-        {
+        PackState::Condemned { time } if tier.owns(pack.epoch) && !waits(time) => {
             let (folder, object) = (round.folder().await?, object_of(pack));
             folder.delete(&object.pack_key()).await?;
             folder.delete(&object.index_key()).await?;

@@ -2,6 +2,7 @@
 
 mod announcing;
 mod desk;
+mod evicting;
 mod fetch_windows;
 mod fetching;
 mod pushing;

@@ -26,6 +26,8 @@ pub struct Pack {
     pub changed: Stamp,
     /// Since when the object may hold bytes of deleted blocks.
     pub dead_since: Option<Stamp>,
+    /// Whether the object was read back. Otherwise the upload is under way, or was abandoned.
+    pub is_verified: bool,
     /// Whether the object was found missing or wrong.
     pub is_damaged: bool,
     /// When the object was last read whole, in seconds since 1970.

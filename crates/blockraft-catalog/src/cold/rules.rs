@@ -84,6 +84,7 @@ impl ColdRun {
                     state: PackState::Open,
                     changed: now,
                     dead_since: None,
+                    is_verified: false,
                     is_damaged: false,
                     checked: time,
                 };
@@ -128,7 +129,7 @@ impl ColdRun {
     fn locate(&mut self, dag: &DagRun<'_>, id: Stamp, Offsets(blocks): Offsets) -> Result<bool, RowError> {
         let view = dag.view();
         let Some(before) = self.pack(view, id)?.filter(|pack| pack.state == PackState::Open) else { return Ok(false) };
-        let mut after = before;
+        let mut after = Pack { is_verified: true, ..before };
         for (name, offset) in blocks {
             let Some(row) = dag.row(&name)? else { continue };
             let needed = match self.place(view, &name)? {

@@ -66,7 +66,7 @@ impl Node {
     /// Lets the node open the cluster's bucket. Call this method right after each start: until then, reads of evicted
     /// blocks fail.
     pub fn set_bucket_opener(&self, opener: Arc<dyn BucketOpener>) {
-        *self.shared.reader.bucket.opener.lock() = Some(opener);
+        self.shared.reader.bucket.set_opener(opener);
     }
 
     /// Sets when blocks are packed and evicted, and how long packs and checkpoints stay.

@@ -13,7 +13,8 @@ use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_types::ClusterId;
 use blockraft_wire::client::BucketTraffic;
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::cold::counted::Counted;
 
@@ -29,7 +30,7 @@ pub trait BucketOpener: Debug + Send + Sync + 'static {
 #[derive(Debug)]
 pub(crate) struct Bucket {
     cluster: ClusterId,
-    pub(crate) opener: Mutex<Option<Arc<dyn BucketOpener>>>,
+    opener: watch::Sender<Option<Arc<dyn BucketOpener>>>,
     pub(crate) policy: Mutex<ColdPolicy>,
     pub(crate) gauge: Arc<Gauge>,
     pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
@@ -50,13 +51,23 @@ impl Bucket {
     pub(crate) fn new(cluster: ClusterId) -> Self {
         Self {
             cluster,
-            opener: Mutex::default(),
+            opener: watch::Sender::new(None),
             policy: Mutex::default(),
             gauge: Arc::default(),
             traffic: Arc::default(),
             opened: Mutex::default(),
             opening: tokio::sync::Mutex::default(),
         }
+    }
+
+    pub(crate) fn set_opener(&self, opener: Arc<dyn BucketOpener>) {
+        self.opener.send_replace(Some(opener));
+        *self.opened.lock() = None;
+    }
+
+    /// Gives the node's owner a moment after the start to set the opener.
+    pub(crate) async fn await_opener(&self) {
+        drop(timeout(OPENER_PATIENCE, self.opener.subscribe().wait_for(Option::is_some)).await);
     }
 
     /// The cluster's folder. After a failure, the bucket is opened anew.
@@ -114,7 +125,7 @@ impl Bucket {
 
     async fn store(&self, address: &str, has_failed: Arc<AtomicBool>) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let unable = || ObjectError::new(ErrorKind::Refused, "this node opens no buckets: call `set_bucket_opener`");
-        let opener = self.opener.lock().clone().ok_or_else(unable)?;
+        let opener = self.opener.borrow().clone().ok_or_else(unable)?;
         Ok(Arc::new(Counted { store: opener.open(address).await?, traffic: Arc::clone(&self.traffic), has_failed }))
     }
 }
@@ -126,5 +137,7 @@ pub(crate) fn now() -> Duration {
 
 /// The least beats between two attempts to open the bucket.
 const REOPEN_BEATS: u32 = 5;
+
+const OPENER_PATIENCE: Duration = Duration::from_secs(5);
 
 const ROOM_PAUSE: Duration = Duration::from_millis(20);

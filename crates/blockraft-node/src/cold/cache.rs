@@ -245,3 +245,6 @@ const UNDER_WAY_KIB_MAX: u64 = 48 << 10;
 
 /// So at most 96 requests are under way.
 const REQUEST_KIB_MIN: u64 = 512;
+
+#[cfg(test)]
+mod tests;

@@ -16,9 +16,9 @@ use blockraft_exchange::Exchange;
 use blockraft_exchange::ticket::CheckTicket;
 use blockraft_member::config::Identity;
 use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
-use futures::StreamExt;
 use futures::future::join;
 use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{Instant, sleep};
@@ -43,8 +43,8 @@ pub(crate) struct ColdHost {
 impl ColdHost {
     /// Runs until the node stops.
     pub(crate) async fn do_chores(self) {
-        let (mut roles, gauge) = (self.reader.driver.roles(), Arc::clone(&self.reader.bucket.gauge));
-        let (writer, chores) = (self.writer.clone(), Chores::new(Arc::new(self), gauge));
+        let (mut roles, bucket) = (self.reader.driver.roles(), Arc::clone(&self.reader.bucket));
+        let (writer, chores) = (self.writer.clone(), Chores::new(Arc::new(self), Arc::clone(&bucket.gauge)));
         let lead = async {
             while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
                 tokio::select! {
@@ -54,7 +54,7 @@ impl ColdHost {
             }
         };
         tokio::select! {
-            _ = join(chores.serve(), lead) => {}
+            _ = bucket.await_opener().then(|()| join(chores.serve(), lead)) => {}
             () = writer.closed() => {}
         }
     }
@@ -184,7 +184,7 @@ impl Member for ColdHost {
     }
 
     async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError> {
-        let through = self.log_holds.limit(through);
+        self.log_holds.give_way(through);
         self.call(move |exchange| exchange.want_compaction(through)).await
     }
 

@@ -1,5 +1,6 @@
 //! Holds on the compaction of the log. The payload of a deleted block stays while the log has the delete.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use blockraft_types::LogIndex;
@@ -7,19 +8,29 @@ use parking_lot::Mutex;
 
 /// The holds of one node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LogHolds(Arc<Mutex<Vec<Weak<LogIndex>>>>);
+pub(crate) struct LogHolds {
+    holds: Arc<Mutex<Vec<Weak<LogIndex>>>>,
+    /// No hold keeps the entries up to this index.
+    given: Arc<AtomicU64>,
+}
 
 impl LogHolds {
     /// Keeps the entries after `index` until the returned value is dropped.
     pub(crate) fn hold(&self, index: LogIndex) -> Arc<LogIndex> {
-        let (hold, mut all) = (Arc::new(index), self.0.lock());
+        let (hold, mut all) = (Arc::new(index), self.holds.lock());
         all.retain(|hold| 0 < hold.strong_count());
         all.push(Arc::downgrade(&hold));
         hold
     }
 
+    /// Lets the entries up to `through` go in spite of holds, since evictions wait. No hold is a promise.
+    pub(crate) fn give_way(&self, through: LogIndex) {
+        self.given.fetch_max(through.0, Ordering::Relaxed);
+    }
+
     /// Lowers the index of a compaction to what the holds allow.
     pub(crate) fn limit(&self, through: LogIndex) -> LogIndex {
-        self.0.lock().iter().filter_map(Weak::upgrade).fold(through, |through, hold| through.min(*hold))
+        let given = LogIndex(self.given.load(Ordering::Relaxed));
+        self.holds.lock().iter().filter_map(Weak::upgrade).fold(through, |through, hold| through.min(given.max(*hold)))
     }
 }

@@ -1,0 +1,100 @@
+//! Random commands for a bucket: the totals stay right, however the entries are applied.
+
+use blockraft_table::memory::MemoryTable;
+use blockraft_types::Entry;
+use proptest::prelude::*;
+
+use super::cold::{cold, offsets, reserve};
+use super::golden::lines;
+use super::history::{Log, delete, name, open, put};
+use super::snapshot::take_over;
+use crate::catalog::Catalog;
+use crate::cold::ColdChange::*;
+use crate::cold::{Amount, Backfill, Pack, PackState, Placed, Stamp, Tier};
+use crate::graph_command::AnyRequest;
+use crate::label::Label;
+use crate::names::Names;
+
+/// The entries for the choices, which refer to the state that `catalog` reaches.
+fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Entry> {
+    let mut log = Log::new();
+    let entry = |&(kind, choice): &(u8, u64)| {
+        let (tier, packs, _) = image(catalog);
+        let (since, block) = (tier.map_or(Stamp::ZERO, |tier| tier.since), choice % 6);
+        let pack = packs.iter().rev().nth(choice as usize % 2).map_or(Stamp::ZERO, |pack| pack.id);
+        let request: AnyRequest = match kind {
+            0..6 => put(block).into(),
+            6..9 => delete(block).into(),
+            9 => cold(Propose(Label::default())).into(),
+            10..13 => cold(Attach(since)).into(),
+            13 => cold(BeginDetach).into(),
+            14 | 15 => cold(Detach(since)).into(),
+            16 => cold(Enqueue(Names::new((0..6).map(name).collect()).unwrap(), Backfill::Done)).into(),
+            17..20 => cold(reserve(&[block], Stamp::ZERO)).into(),
+            20..26 => cold(Locate(pack, offsets(&[block, block + 1, block]))).into(),
+            26 | 27 => cold(Seal(pack)).into(),
+            28 => cold(MarkDamaged(pack)).into(),
+            29 | 30 => cold(Condemn(pack, 0)).into(),
+            _ => cold(Forget(pack)).into(),
+        };
+        let entry = log.any([request]);
+        catalog.apply(&entry).unwrap();
+        check_totals(catalog);
+        entry
+    };
+    choices.iter().map(entry).collect()
+}
+
+/// The bucket, its packs, and the blocks of the queue and of each pack.
+fn image(catalog: &Catalog<MemoryTable>) -> (Option<Tier>, Vec<Pack>, Vec<Vec<Placed>>) {
+    let reader = catalog.reader();
+    let packs = reader.packs(Stamp::ZERO, 1_000).unwrap();
+    let places = [None].into_iter().chain(packs.iter().map(|pack| Some(pack.id)));
+    let contents = places.map(|pack| reader.contents(pack, None).unwrap().value).collect();
+    (reader.tier().unwrap().value, packs, contents)
+}
+
+fn check_totals(catalog: &Catalog<MemoryTable>) {
+    let (tier, packs, contents) = image(catalog);
+    let (tier, reader) = (tier.unwrap_or_default(), catalog.reader());
+    let amount = |blocks: &[Placed]| Amount {
+        blocks: blocks.len() as u64,
+        bytes: blocks.iter().map(|block| u64::from(block.length)).sum(),
+    };
+    assert_eq!((tier.queued, tier.packed), (amount(&contents[0]), amount(&contents[1..].concat())));
+    assert_eq!((tier.packs, tier.pack_bytes), (packs.len() as u64, 5_000 * packs.len() as u64));
+    assert_eq!(tier.damaged_packs, packs.iter().filter(|pack| pack.needs_healing()).count() as u64);
+    for (pack, blocks) in packs.iter().zip(&contents[1..]) {
+        assert_eq!(pack.live, amount(blocks));
+        assert!(blocks.is_empty() || !matches!(pack.state, PackState::Condemned { .. }));
+    }
+    for block in contents.concat() {
+        let (row, place) = (reader.visible(&block.name).unwrap().value, reader.place(&block.name).unwrap().value);
+        assert_eq!(place.unwrap().of(block.name, row.unwrap().length), block);
+    }
+    if tier.backfill == Backfill::Done {
+        assert_eq!(contents.concat().len() as u64, catalog.state().blocks);
+    }
+}
+
+proptest! {
+    #[test]
+    fn totals_hold_and_neither_groups_of_entries_nor_a_snapshot_change_the_state(
+        choices in proptest::collection::vec((0..32_u8, 0..60_u64), 1..150),
+        group in 1..40_usize,
+    ) {
+        let (singly, together) = (MemoryTable::new(), MemoryTable::new());
+        let mut catalog = open(&singly);
+        let entries = history(&mut catalog, &choices);
+        let (mut grouped, mut copy) = (open(&together), open(&MemoryTable::new()));
+        let (first, rest) = entries.split_at(group.min(entries.len()));
+        grouped.apply_many(first).unwrap();
+        take_over(&mut copy, &grouped);
+        for entries in rest.chunks(group) {
+            grouped.apply_many(entries).unwrap();
+            copy.apply_many(entries).unwrap();
+        }
+        prop_assert_eq!(lines(&together), lines(&singly));
+        prop_assert_eq!(image(&copy), image(&catalog));
+    }
+}

@@ -1,0 +1,147 @@
+//! What leaves a bucket, and what never does: repacking, purges, orphans, damaged packs and forced recoveries.
+
+use core::time::Duration;
+
+use blockraft_node::{BucketError, BucketOperation, Consistency, Node, ReadError};
+use blockraft_objects::ObjectStore;
+use blockraft_tests::bucket::{BLOCK_BYTES, block, put_all, read_all, until, until_evicted};
+use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_types::NodeId;
+
+use crate::bucket::cold;
+
+async fn delete_all(node: &Node, numbers: impl IntoIterator<Item = u32>) {
+    let deletes = node.delete_many(numbers.into_iter().map(|number| *block(number).multihash()).collect()).await;
+    assert!(deletes.iter().all(Result::is_ok));
+}
+
+async fn checkpoint(node: &Node) {
+    let wanted = node.bucket(BucketOperation::Checkpoint).await.unwrap().checkpoint_wanted;
+    until(node, "the checkpoint is stored", |status| wanted <= status.checkpoint_done).await;
+}
+
+async fn purge(node: &Node) {
+    let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
+    until(node, "the purge is done", |status| wanted <= status.purge_done).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_blocks_leave_the_bucket_after_their_checkpoints_and_the_delay() {
+    let cluster = cold(Cluster::start(3).await, 160).await;
+    let node = cluster.node(cluster.leader().await);
+    cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = Duration::MAX);
+    checkpoint(node).await;
+    delete_all(node, (0..160).filter(|number| number % 4 != 0)).await;
+    until(node, "the rest is repacked", |status| 190 * BLOCK_BYTES < status.pack_bytes).await;
+    cluster.bucket.tune(cluster.running(), |policy| policy.checkpoint_interval = Duration::ZERO);
+    checkpoint(node).await;
+    checkpoint(node).await;
+    assert!(cluster.bucket.holds(&block(1)), "the delay hasn't passed");
+    cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = Duration::ZERO);
+    until(node, "the old packs are gone", |status| status.pack_bytes < 2 * 41 * BLOCK_BYTES).await;
+    let stored: usize = cluster.bucket.objects_in("/packs/").values().map(|pack| pack.len()).sum();
+    assert!(stored < 2 * 41 * BLOCK_BYTES as usize, "{stored}");
+    eventually("two manifests stay", PATIENCE, || (cluster.bucket.objects_in("/manifests/").len() == 2).then_some(()))
+        .await;
+    for node in cluster.running() {
+        read_all(node, (0..160).step_by(4)).await;
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_checkpoint_keeps_deleted_blocks_until_a_purge_erases_them() {
+    let cluster = cold(Cluster::start(3).await, 100).await;
+    let node = cluster.node(cluster.follower().await);
+    cluster.bucket.tune(cluster.running(), |policy| policy.pack_delay = Duration::MAX);
+    put_all(node, [100]).await;
+    checkpoint(node).await;
+    let gone = || (0..16).chain([50, 100]);
+    delete_all(node, gone()).await;
+    checkpoint(node).await;
+    assert!(gone().all(|number| cluster.bucket.holds(&block(number))));
+    cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = Duration::MAX);
+    purge(node).await;
+    assert!(gone().all(|number| !cluster.bucket.holds(&block(number))));
+    assert!(0 < node.bucket_status().checkpoints);
+    read_all(node, (16..100).filter(|number| *number != 50)).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_sweep_removes_only_packs_whose_reservation_is_over() {
+    let cluster = cold(Cluster::start(1).await, 8).await;
+    let (node, objects) = (cluster.node(NodeId(1)), &cluster.bucket.objects);
+    let packs = cluster.bucket.objects_in("/packs/");
+    let folder = packs.keys().next().unwrap().split("/packs/").next().unwrap();
+    let key = |epoch: u32, id: u64| format!("{folder}/packs/{epoch:08x}{id:016x}00000000.car");
+    let (orphan, kept) = (key(0, 1), [key(0, 1 << 40), key(7, 1), format!("{folder}/packs/notes.txt")]);
+    for key in kept.iter().chain([&orphan]) {
+        objects.put(key, "bytes".into()).await.unwrap();
+    }
+    purge(node).await;
+    let left = cluster.bucket.objects_in("/packs/");
+    assert!(!left.contains_key(&orphan) && kept.iter().chain(packs.keys()).all(|key| left.contains_key(key)));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_pack_is_an_error_until_the_object_or_the_block_comes_back() {
+    let cluster = cold(Cluster::start(3).await, 200).await;
+    let (node, objects) = (cluster.node(cluster.follower().await), &cluster.bucket.objects);
+    let mut packs = cluster.bucket.objects_in("/packs/");
+    let lost = [packs.pop_first().unwrap(), packs.pop_first().unwrap()];
+    for (key, _) in &lost {
+        objects.delete(key).await.unwrap();
+    }
+    let error = node.get(*block(0).multihash(), Consistency::default()).await.unwrap_err();
+    assert!(matches!(&error, ReadError::Bucket { what, .. } if what.contains("missing or damaged")), "{error}");
+    until(node, "the read marks the pack", |status| status.damaged_packs == 1).await;
+    cluster.bucket.tune(cluster.running(), |policy| policy.scrub_interval = Some(Duration::from_secs(1)));
+    until(node, "the scrub marks the other pack", |status| status.damaged_packs == 2).await;
+    put_all(node, 0..8).await;
+    until(node, "the puts heal a pack", |status| status.damaged_packs == 1).await;
+    objects.put(&lost[1].0, lost[1].1.clone()).await.unwrap();
+    until(node, "the object heals the other", |status| status.damaged_packs == 0).await;
+    for node in cluster.running() {
+        read_all(node, 0..200).await;
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_before_the_adoption() {
+    let mut cluster = cold(Cluster::start(3).await, 200).await;
+    let survivor = cluster.follower().await;
+    cluster.crash(survivor).await;
+    let leader = cluster.node(cluster.leader().await).clone();
+    // The others repack every pack, and delete the packs that the survivor knows.
+    let deleted = || (0..200).step_by(2);
+    delete_all(&leader, deleted()).await;
+    purge(&leader).await;
+    for id in cluster.ids() {
+        cluster.crash(id).await;
+    }
+    let theirs = cluster.bucket.objects_in("");
+    cluster.recover_alone(survivor).await;
+    cluster.restart(survivor).await;
+    let node = cluster.node(survivor);
+    until(node, "the missing packs are marked", |status| status.awaits_adoption && 0 < status.damaged_packs).await;
+    // The survivor still lists these blocks, and has lost them with the history that deleted them.
+    delete_all(node, deleted()).await;
+    until(node, "the moved blocks are found", |status| status.damaged_packs == 0).await;
+    put_all(node, 200..300).await;
+    until_evicted(cluster.member(survivor).blocks.as_ref(), 200).await;
+    for _ in 0..3 {
+        checkpoint(node).await;
+    }
+    assert_eq!(node.bucket(BucketOperation::Purge).await, Err(BucketError::AwaitsAdoption));
+    let now = cluster.bucket.objects_in("");
+    assert!(theirs.iter().all(|(key, bytes)| key.contains("/probes/") || now.get(key) == Some(bytes)));
+    node.bucket(BucketOperation::Adopt).await.unwrap();
+    purge(node).await;
+    let now = cluster.bucket.objects_in("/packs/");
+    assert!(theirs.keys().all(|key| !now.contains_key(key)));
+    read_all(node, (1..200).step_by(2).chain(200..300)).await;
+    cluster.stop().await;
+}
