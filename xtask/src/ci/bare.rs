@@ -55,6 +55,7 @@ const BARE: &[&str] = &[
     "blockraft-exchange",
     "blockraft-driver",
     "blockraft-member",
+    "blockraft-cold",
     "blockraft-sim",
 ];
 
