@@ -1,9 +1,10 @@
 //! A bucket takes the bulk of the blocks: attaching, eviction, cold reads, outages, new members and detaching.
 
-use blockraft_blocks::BlockStore;
+use blockraft_blocks::{BlockStore, Lookup};
 use blockraft_node::{
     BucketError, BucketOperation, BucketPhase, Consistency, MembersError, MembersObstacle, Outcome, ReadError,
 };
+use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, attach, block, brisk, put_all, read_all, until, until_evicted};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
@@ -74,6 +75,21 @@ async fn no_bucket_is_attached_unless_every_member_can_use_the_same_one() {
         assert_eq!(attach_to("s3://a").await.unwrap().phase, BucketPhase::Attached);
     }
     assert_eq!(attach_to("s3://b").await, Err(BucketError::OtherBucket { address: "s3://a".into() }));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_attachment_marks_the_folder_again_but_never_another_server() {
+    let cluster = cold(Cluster::start(1).await, 8).await;
+    let node = cluster.node(NodeId(1));
+    cluster.bucket.set(cluster.ids(), Some(Fault::OtherServer));
+    let refused = node.bucket(BucketOperation::Attach("s3://bucket/prefix".into())).await;
+    assert!(matches!(refused, Err(BucketError::Unusable { .. })), "{refused:?}");
+    cluster.bucket.set(cluster.ids(), None);
+    let marker = cluster.bucket.objects_in("/cluster").pop_first().unwrap().0;
+    cluster.bucket.objects.delete(&marker).await.unwrap();
+    attach(node).await;
+    assert!(cluster.bucket.objects_in("").contains_key(&marker));
     cluster.stop().await;
 }
 
@@ -184,10 +200,7 @@ async fn the_bucket_repairs_a_copy_that_is_damaged_on_every_member() {
         let node = cluster.node(id);
         read_all(node, [3]).await;
         eventually("the copy is whole", PATIENCE, || (node.scrub_status().repaired == 1).then_some(())).await;
-        assert!(
-            cluster.member(id).blocks.get(*block(3).multihash()).await.unwrap()
-                == blockraft_blocks::Lookup::Present(block(3))
-        );
+        assert!(cluster.member(id).blocks.get(*block(3).multihash()).await.unwrap() == Lookup::Present(block(3)));
     }
     cluster.stop().await;
 }
@@ -196,6 +209,9 @@ async fn the_bucket_repairs_a_copy_that_is_damaged_on_every_member() {
 async fn a_detachment_waits_for_room_and_leaves_every_block_on_every_member() {
     let cluster = cold(Cluster::start_tuned(3, hasty).await, 200).await;
     let (node, full) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    assert!(matches!(node.bucket(BucketOperation::Detach).await, Err(BucketError::NoRoom { .. })));
+    cluster.bucket.tune(cluster.running(), |policy| policy.local_bytes = None);
+    assert!(cluster.member(full).blocks.damage(block(199).multihash()));
     cluster.member(full).store.set(Trouble::Full);
     node.bucket(BucketOperation::Detach).await.unwrap();
     let lacks_room = |member: &blockraft_node::BucketMember| {
@@ -208,9 +224,11 @@ async fn a_detachment_waits_for_room_and_leaves_every_block_on_every_member() {
     cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
     for id in cluster.ids() {
         assert_eq!(cluster.member(id).blocks.count().await.unwrap(), 200);
+        assert!(cluster.member(id).blocks.get(*block(199).multihash()).await.unwrap() == Lookup::Present(block(199)));
         read_all(cluster.node(id), 0..200).await;
     }
     cluster.bucket.set(cluster.ids(), None);
+    cluster.bucket.tune(cluster.running(), brisk);
     attach(node).await;
     until_evicted(cluster.member(full).blocks.as_ref(), 0).await;
     read_all(cluster.node(full), 0..200).await;

@@ -47,9 +47,10 @@ impl TestBucket {
     /// Sets or ends the fault of some nodes.
     pub fn set(&self, nodes: impl IntoIterator<Item = NodeId>, fault: Option<Fault>) {
         let mut faults = self.faults.lock();
-        nodes.into_iter().for_each(|node| {
-            drop(fault.map(|fault| faults.insert(node, fault)).unwrap_or_else(|| faults.remove(&node)))
-        });
+        for node in nodes {
+            faults.remove(&node);
+            faults.extend(fault.map(|fault| (node, fault)));
+        }
     }
 
     /// Changes the settings of the nodes, also for later starts.

@@ -12,7 +12,7 @@ pub(crate) mod run;
 pub(crate) mod stamp;
 pub(crate) mod tier;
 
-pub use carried::{is_left_in_bucket, without_place};
+pub use carried::{is_left_in_bucket, is_safe_in_bucket, without_place};
 pub use command::{ColdChange, ColdCommand, Offsets};
 pub use pack::{Amount, Epoch, Pack, PackState};
 pub use place::{Place, Placed};

@@ -78,10 +78,13 @@ impl Run<'_> {
             }
             (EntryKind::Blank | EntryKind::Membership(_), _) => Vec::new(),
         };
-        // A leader's first entry is blank. Only a forced recovery begins a term with a configuration.
-        if matches!(entry.head.kind, EntryKind::Membership(_)) && applied.term < position.term {
+        if matches!(entry.head.kind, EntryKind::Membership(_)) {
             self.cold.begin(Stamp::of(position.index, 0));
-            self.cold.begin_epoch(entry.head.chain);
+            self.cold.members_changed();
+            // A leader's first entry is blank. Only a forced recovery begins a term with a configuration.
+            if applied.term < position.term {
+                self.cold.begin_epoch(entry.head.chain);
+            }
         }
         let put = |request: &AnyRequest| match request.command {
             AnyCommand::Basic(Command::Put { multihash, .. }) => Some(multihash),

@@ -106,11 +106,7 @@ impl<'a> Export<'a> {
     pub fn rows(&self, after: Option<Multihash>, limit: usize) -> Result<ExportPage, RowError> {
         let mut page = self.rows_without_places(after, limit)?;
         let Some(tier) = self.tier.as_ref().filter(|tier| tier.is_in_use()) else { return Ok(page) };
-        for row in &mut page.rows {
-            if let Some(place) = cold_record_in(self.view.as_ref(), &self.keys.place(&row.multihash))? {
-                row.bond = carried::join(place, tier.phase, &row.bond);
-            }
-        }
+        page.rows.iter_mut().try_for_each(|row| self.add_place(tier, row))?;
         Ok(page)
     }
 

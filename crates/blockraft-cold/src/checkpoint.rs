@@ -39,7 +39,11 @@ fn is_due(round: &Round<'_>) -> bool {
     if tier.backfill != Backfill::Done || tier.is_in_doubt {
         return false;
     }
-    let Some((oldest, newest)) = tier.published().next().zip(tier.published().next_back()) else { return true };
+    let Some((oldest, newest)) = tier.published().next().zip(tier.published().next_back()) else {
+        // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
+        return Stamp::ZERO < tier.checkpoint_wanted
+            || tier.queued.bytes <= FIRST_PACKS_MAX * round.policy.full_pack_bytes();
+    };
     // An old checkpoint holds deleted blocks, so a cluster at rest goes on until all checkpoints are alike.
     let is_outdated = oldest.begun < tier.changed;
     let interval = round.policy.checkpoint_interval.as_secs();
@@ -148,5 +152,7 @@ impl Drop for LogHold<'_> {
 pub(crate) const CHORE: &str = "storing a checkpoint";
 
 const CHUNK_BYTES_MAX: usize = 8 << 20;
+
+const FIRST_PACKS_MAX: u64 = 32;
 
 const KEPT_MAX: usize = 100;

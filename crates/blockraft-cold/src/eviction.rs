@@ -11,7 +11,7 @@ use blockraft_blocks::store::Listed;
 use blockraft_types::LogIndex;
 
 use crate::error::ColdError;
-use crate::gauge::room_for;
+use crate::policy::room_for;
 use crate::work::{IDLE, Pause, Round};
 
 #[derive(Debug, Default)]

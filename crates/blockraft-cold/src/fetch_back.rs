@@ -15,6 +15,9 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
     if *round.work.fetched_back.lock() == Some(since) {
         return Ok(IDLE);
     }
+    if !round.policy.has_room_for(&round.host.rows().state()) {
+        return Err(ColdError::NoRoom);
+    }
     // Otherwise a power cut could take the catalog back to a state that allows evictions.
     if round.member.want_compaction(since.index()).await? < since.index() {
         return Ok(1);
@@ -43,15 +46,18 @@ async fn fetch_pack(round: &Round<'_>, folder: &mut Option<Folder>, id: Stamp) -
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
         let Some(last) = page.last() else { return Ok(lacking) };
         after = Some(*last);
-        let names: Vec<Multihash> = page.iter().map(|block| block.name).collect();
-        let stored = page.into_iter().zip(round.member.has_copies(&names).await?);
-        let missing: Vec<Placed> = stored.filter(|(_, is_stored)| !is_stored).map(|(block, _)| block).collect();
+        let mut missing: Vec<Placed> = Vec::new();
+        for span in spans(&page) {
+            // Hashed, since the pack won't be there to repair a copy.
+            let copies = round.member.copies(&span.iter().map(|block| block.name).collect::<Vec<_>>()).await?;
+            missing.extend(span.iter().zip(copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| block));
+        }
         for span in spans(&missing) {
             let folder = match folder {
                 Some(folder) => folder,
                 None => folder.insert(round.folder().await?),
             };
-            let copies = round.collect(folder, span, lacking.is_none()).await?;
+            let copies = round.collect(folder, span, lacking.is_some()).await?;
             for (block, _) in span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()) {
                 lacking = lacking.or(round.host.rows().located(&block.name)?.map(|_| block.name));
             }

@@ -26,7 +26,7 @@ impl Folder {
         format!("{cluster}-{id:016x}")
     }
 
-    /// Marks a new folder, or one whose marker was deleted.
+    /// Marks a new folder.
     ///
     /// # Errors
     /// The request failed.
@@ -44,6 +44,23 @@ impl Folder {
         let folder = Self { store, name };
         folder.check_marker().await?;
         Ok(folder)
+    }
+
+    /// As [`open`](Self::open), but replaces a deleted marker if one of the `live` packs is there, or if there are none.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open).
+    pub async fn reopen(store: Arc<dyn ObjectStore>, name: String, live: &[Pack]) -> Result<Self, ColdError> {
+        let folder = Self { store, name };
+        let unmarked = match folder.check_marker().await {
+            Err(error @ ColdError::Unmarked { .. }) => error,
+            checked => return checked.map(|()| folder),
+        };
+        let mut is_found = live.is_empty();
+        for pack in live {
+            is_found = is_found || folder.read(&pack_key(pack), 0..1).await?.is_some();
+        }
+        if is_found { Self::create(folder.store, folder.name).await } else { Err(unmarked) }
     }
 
     /// Removes the marker of a folder that was never used. A marker that stays does no harm.

@@ -54,8 +54,7 @@ impl Round<'_> {
     pub(crate) async fn gather(&self, folder: &Folder, blocks: &[Placed]) -> Result<Gathered, ColdError> {
         let (mut filling, mut lacking) = (Filling::new(blocks.iter().map(|block| block.length)), None);
         for span in spans(blocks) {
-            // Lost blocks must not hold up the pack. The scrub goes on asking the peers.
-            let copies = self.collect(folder, span, lacking.is_none()).await?;
+            let copies = self.collect(folder, span, lacking.is_some()).await?;
             lacking = lacking.or(span.iter().zip(&copies).find(|(_, copy)| copy.is_none()).map(|(lost, _)| lost.name));
             filling.extend(copies.into_iter().flatten());
         }
@@ -63,12 +62,12 @@ impl Round<'_> {
         Ok(Gathered { reserved, lacking })
     }
 
-    /// A good copy of each block of a [span](spans); `None` without a copy.
+    /// A good copy of each block of a [span](spans); `None` without a copy. `has_lost` tells of a miss in an earlier span.
     pub(crate) async fn collect(
         &self,
         folder: &Folder,
         span: &[Placed],
-        asks_peers: bool,
+        has_lost: bool,
     ) -> Result<Vec<Option<Block>>, ColdError> {
         let names: Vec<Multihash> = span.iter().map(|block| block.name).collect();
         let mut copies = self.member.copies(&names).await?;
@@ -78,7 +77,11 @@ impl Round<'_> {
         let (places, blocks): (Vec<usize>, Vec<Placed>) = missing(&copies).into_iter().unzip();
         let packed = self.read_packed(folder, &blocks).await?;
         fill(&mut copies, places, packed);
-        for group in missing(&copies).chunks(ASKED_MAX).filter(|_| asks_peers) {
+        // Peers deny a lost block slowly. So the questions end after a miss, and the next attempt begins elsewhere.
+        let (mut asked, chance) = (missing(&copies), self.host.random() as usize);
+        let first = chance.checked_rem(asked.len()).unwrap_or(0);
+        asked.rotate_left(first);
+        for group in asked.chunks(ASKED_MAX).filter(|_| !has_lost || (chance >> 16).is_multiple_of(4)) {
             let mut visible = Vec::new();
             for (place, block) in group {
                 visible.extend(self.host.rows().visible(&block.name)?.value.map(|_| (*place, *block)));

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_catalog::cold::Stamp;
 use parking_lot::Mutex;
 
-use crate::policy::ColdPolicy;
+use crate::policy::{ColdPolicy, room_for};
 
 /// A member's local bytes and present failures.
 #[derive(Debug, Default)]
@@ -87,11 +87,6 @@ impl Gauge {
             None => troubles.remove(chore).is_some(),
         }
     }
-}
-
-/// The room that a copy takes, with the store's records for its put and its delete.
-pub(crate) fn room_for(length: u32) -> u64 {
-    u64::from(length) + 256
 }
 
 /// For so many beats after the last pack or eviction, more room is expected.

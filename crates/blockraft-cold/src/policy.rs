@@ -2,6 +2,8 @@
 
 use core::time::Duration;
 
+use blockraft_catalog::CatalogState;
+
 /// The settings of a member's work on a bucket. Except for `local_bytes`, those of the leader count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -43,6 +45,12 @@ impl Default for ColdPolicy {
 }
 
 impl ColdPolicy {
+    /// Whether all blocks of a cluster fit into the local room, and leave room for puts.
+    #[must_use]
+    pub fn has_room_for(&self, state: &CatalogState) -> bool {
+        self.eighths(7).is_none_or(|room| state.bytes.saturating_add(state.blocks.saturating_mul(room_for(0))) <= room)
+    }
+
     /// The bytes at which a pack is closed: the local room holds several packs.
     pub(crate) fn full_pack_bytes(&self) -> u64 {
         self.pack_bytes.min(self.local_bytes.unwrap_or(u64::MAX) / 8).clamp(1, PACK_BYTES_MAX)
@@ -52,6 +60,11 @@ impl ColdPolicy {
     pub(crate) fn eighths(&self, eighths: u64) -> Option<u64> {
         self.local_bytes.map(|bytes| bytes / 8 * eighths)
     }
+}
+
+/// The room that a copy takes, with the store's records for its put and its delete.
+pub(crate) fn room_for(length: u32) -> u64 {
+    u64::from(length) + 256
 }
 
 const PACK_BYTES_MAX: u64 = 32 << 20;

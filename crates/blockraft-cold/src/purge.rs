@@ -7,7 +7,8 @@ use blockraft_catalog::cold::{ColdChange, PackState, Stamp};
 use tracing::info;
 
 use crate::error::ColdError;
-use crate::sweep::sweep;
+use crate::folder::pack_key;
+use crate::sweep::{Cause, has_checkpoint, sweep};
 use crate::work::{IDLE, Pause, Round};
 
 pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
@@ -21,6 +22,9 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
         let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         after = page.last().map_or(tier.purge_wanted, |last| last.id);
         for pack in page.iter().filter(|pack| pack.id < tier.purge_wanted) {
+            if tier.purges(pack) && pack.needs_healing() {
+                return Err(ColdError::Damaged { key: pack_key(pack) });
+            }
             if pack.state == PackState::Open || tier.purges(pack) && 0 < pack.live.blocks {
                 return Ok(IDLE);
             }
@@ -28,9 +32,10 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
         }
     }
     let Some(changed) = changed else {
-        if !sweep(round).await? {
-            return Ok(DAMAGED_PAUSE);
+        if !tier.adopted.is_empty() && !has_checkpoint(tier) {
+            return Ok(IDLE);
         }
+        sweep(round, Cause::Purge).await?;
         round.change(ColdChange::EndPurge(tier.purge_wanted)).await?;
         info!("purged_bucket");
         return Ok(IDLE);
@@ -44,6 +49,3 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
     }
     Ok(IDLE)
 }
-
-/// The pause while damaged packs keep the sweep from removing objects.
-const DAMAGED_PAUSE: Pause = 600;

@@ -46,6 +46,7 @@ impl Packer {
         }
         if is_overdue && is_end {
             *self = Self::default();
+            return Ok(1);
         }
         Ok(last.map_or(1, |_| 0))
     }

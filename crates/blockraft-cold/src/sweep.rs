@@ -20,25 +20,37 @@ use crate::work::{IDLE, Pause, Round};
 #[derive(Debug, Default)]
 pub(crate) struct Sweeper {
     swept_at: Option<Duration>,
-    /// The adopted epochs at that time.
-    adopted: usize,
+    /// The adopted epochs at that time, and whether the present epoch had a checkpoint.
+    saw: (usize, bool),
+}
+
+/// Why the bucket is swept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// No object is removed while a pack needs healing: an operator may find the last copy of a block there.
+    Time,
+    Purge,
 }
 
 impl Sweeper {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         let beats = if 0 < round.tier.damaged_packs { DAMAGED_BEATS } else { SWEEP_BEATS };
-        let has_news = round.tier.is_in_doubt || round.tier.adopted.len() != self.adopted;
-        if has_news || round.has_passed(self.swept_at, round.policy.beat * beats) {
-            sweep(round).await?;
-            *self = Self { swept_at: Some(round.host.now()), adopted: round.tier.adopted.len() };
+        let adopted = round.tier.adopted.len();
+        let saw = (adopted, 0 < adopted && has_checkpoint(&round.tier));
+        if round.tier.is_in_doubt || saw != self.saw || round.has_passed(self.swept_at, round.policy.beat * beats) {
+            sweep(round, Cause::Time).await?;
+            *self = Self { swept_at: Some(round.host.now()), saw };
         }
         Ok(IDLE)
     }
 }
 
-/// Tells whether all objects without a record are gone. None is removed while a pack needs healing: after a forced
-/// recovery, such an object may have the only copy of a block.
-pub(crate) async fn sweep(round: &Round<'_>) -> Result<bool, ColdError> {
+/// Whether a checkpoint of the present epoch proves that the cluster needs no unrecorded object of an earlier epoch.
+pub(crate) fn has_checkpoint(tier: &Tier) -> bool {
+    tier.published().any(|checkpoint| checkpoint.epoch == tier.epoch)
+}
+
+pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdError> {
     let folder = round.folder().await?;
     folder.check_marker().await?;
     let mut packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
@@ -56,14 +68,15 @@ pub(crate) async fn sweep(round: &Round<'_>) -> Result<bool, ColdError> {
             }
         }
     }
+    let is_recovering = !has_checkpoint(&round.tier) && 0 < round.tier.former.len() + round.tier.adopted.len();
+    if is_recovering || 0 < round.tier_now()?.0.damaged_packs {
+        rescue(round, &folder, &indexes).await?;
+    }
     if round.tier.is_in_doubt {
         round.change(ColdChange::Surveyed(round.tier.epoch)).await?;
     }
-    if 0 < round.tier_now()?.0.damaged_packs {
-        rescue(round, &folder, &indexes).await?;
-        if 0 < round.tier_now()?.0.damaged_packs {
-            return Ok(false);
-        }
+    if is_recovering || cause == Cause::Time && 0 < round.tier_now()?.0.damaged_packs {
+        return Ok(());
     }
     // The round may have begun before the entry of a forced recovery was applied.
     if round.tier_now()?.0.epoch != round.tier.epoch {
@@ -87,7 +100,7 @@ pub(crate) async fn sweep(round: &Round<'_>) -> Result<bool, ColdError> {
     if !orphans.is_empty() {
         info!(objects = orphans.len(), "removed_orphans");
     }
-    Ok(true)
+    Ok(())
 }
 
 /// A listing may be older than the pack.
@@ -111,15 +124,16 @@ fn is_stale(tier: &Tier, name: &str) -> bool {
     tier.owns(Epoch(epoch)) && is_begun && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)
 }
 
-/// Packs blocks of damaged packs anew, from packs without a record.
+/// Packs blocks anew from packs without a record: the blocks of damaged packs, and queued blocks, whose copies a full
+/// follower may have dropped before its forced recovery.
 async fn rescue(round: &Round<'_>, folder: &Folder, indexes: &BTreeMap<PackId, u64>) -> Result<(), ColdError> {
     for (&object, length) in indexes {
         let index = folder.read(&object.index_key(), 0..*length).await?.unwrap_or_default();
         let wanted = round.host.scan(move |rows| {
             let (mut wanted, mut names) = (Vec::new(), BTreeSet::new());
             for (name, offset, length) in Index::decode(&index).unwrap_or_default().blocks {
-                let is_lost = rows.located(&name)?.is_some_and(|at| at.pack.is_damaged && at.length == length);
-                if is_lost && names.insert(name) {
+                let is_visible = rows.visible(&name)?.value.is_some_and(|row| row.length == length);
+                if is_visible && rows.located(&name)?.is_none_or(|at| at.pack.is_damaged) && names.insert(name) {
                     let place = Place::Packed { pack: origin_of(object).1, offset, needed: LogIndex::ZERO };
                     wanted.push(place.of(name, length));
                 }

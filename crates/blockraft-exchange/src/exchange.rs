@@ -59,6 +59,7 @@ pub struct Exchange<P> {
     eviction: Eviction,
     /// Tells by the bond of a row whether a snapshot does without its payload.
     is_left_out: fn(&[u8]) -> bool,
+    is_dispensable: fn(&[u8]) -> bool,
     exports: SnapshotExports,
     import: SnapshotImport,
     /// The last entry applied on this node.
@@ -101,6 +102,7 @@ impl<P: Payload> Exchange<P> {
             reclamation: Reclamation::new(),
             eviction: Eviction::default(),
             is_left_out: |_| false,
+            is_dispensable: |_| false,
             exports: SnapshotExports::default(),
             import: SnapshotImport::new(),
             applied: LogIndex::ZERO,

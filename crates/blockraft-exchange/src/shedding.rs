@@ -58,12 +58,12 @@ impl Shedding {
     pub(crate) fn compare<P: Payload>(
         &mut self,
         chunk: &Chunk,
-        (config, is_left_out): (&Config, fn(&[u8]) -> bool),
+        (config, is_dispensable): (&Config, fn(&[u8]) -> bool),
         (ledger, reclamation, out): (&mut Ledger<P>, &mut Reclamation, &mut Vec<Effect<P>>),
     ) -> Need {
         while let Some(&Named { name, .. }) = self.page.front() {
             match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
-                Ok(place) if chunk.rows.get(place).is_some_and(|row| !is_left_out(&row.bond)) => {}
+                Ok(place) if chunk.rows.get(place).is_some_and(|row| !is_dispensable(&row.bond)) => {}
                 // A store that lists out of order must not lose the blocks of earlier chunks.
                 Err(_) if Some(name) <= chunk.after => {}
                 Err(place) if place == chunk.rows.len() && chunk.rest == Rest::More => return Need::NextChunk,

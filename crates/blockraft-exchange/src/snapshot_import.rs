@@ -168,6 +168,7 @@ pub(crate) struct Round<'a, P> {
     pub(crate) applied: LogIndex,
     pub(crate) lacks_room: bool,
     pub(crate) is_left_out: fn(&[u8]) -> bool,
+    pub(crate) is_dispensable: fn(&[u8]) -> bool,
     pub(crate) reclamation: &'a mut Reclamation,
     pub(crate) ledger: &'a mut Ledger<P>,
     pub(crate) fetches: &'a mut Fetches,
@@ -513,7 +514,7 @@ impl SnapshotImport {
         while let (Some(shedding), Some(filling)) = (&mut pull.shedding, pull.chunks.front()) {
             match shedding.compare(
                 &filling.chunk,
-                (round.config, round.is_left_out),
+                (round.config, round.is_dispensable),
                 (round.ledger, round.reclamation, round.out),
             ) {
                 Need::Store => break,

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::BlockStore;
-use blockraft_catalog::cold::is_left_in_bucket;
+use blockraft_catalog::cold::{is_left_in_bucket, is_safe_in_bucket};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter};
 use blockraft_driver::{Reconciled, reconcile};
@@ -142,7 +142,7 @@ impl<P: MemberPayload> Assembly<P> {
         }
         let in_force = state.memberships.last().map_or(&membership.1, |(_, newest)| newest);
         exchange.step(Input::Membership { membership: in_force.clone() });
-        exchange.leave_out_payloads(is_left_in_bucket);
+        exchange.leave_out_payloads(is_left_in_bucket, is_safe_in_bucket);
         exchange.step(Input::Compacted { through: state.anchor.position.index });
         let replay =
             Replay { exchange: &mut exchange, inline: &inline, log: Unstored { reader: log.reader(), group, blocks } };

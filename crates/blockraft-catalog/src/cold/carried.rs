@@ -1,7 +1,7 @@
 //! The place of a block as a snapshot carries it, in front of the block's bond.
 //!
 //! ```text
-//!  3 or 4 u8 | place, in postcard | the bond, if any
+//!  3 to 5 u8 | place, in postcard | the bond, if any
 //! ```
 //!
 //! Bonds begin with 1 or 2, so earlier releases refuse such a row.
@@ -9,12 +9,17 @@
 use bytes::Bytes;
 
 use crate::cold::place::Place;
-use crate::cold::tier::Phase;
 use crate::record::{DecodeRecordError, encode_as};
 
 /// Whether the receiver of a row with this [bond](crate::ExportRow::bond) may do without the block's bytes.
 #[must_use]
 pub fn is_left_in_bucket(bond: &[u8]) -> bool {
+    matches!(bond.first(), Some(&(LEFT_VERSION | KEPT_VERSION)))
+}
+
+/// Whether the receiver may even drop a copy that it has.
+#[must_use]
+pub fn is_safe_in_bucket(bond: &[u8]) -> bool {
     bond.first() == Some(&LEFT_VERSION)
 }
 
@@ -26,13 +31,18 @@ pub fn without_place(bond: &[u8]) -> Result<&[u8], DecodeRecordError> {
     split(bond).map(|(_, bond)| bond)
 }
 
-pub(crate) fn join(place: Place, phase: Phase, bond: &[u8]) -> Bytes {
-    let is_left = phase == Phase::Attached && matches!(place, Place::Packed { .. });
-    [&encode_as(if is_left { LEFT_VERSION } else { FETCHED_VERSION }, &place)[..], bond].concat().into()
+/// `is_trusted` tells whether the pack of the place [replaces](crate::cold::Tier::trusts) local copies.
+pub(crate) fn join(place: Place, is_trusted: bool, bond: &[u8]) -> Bytes {
+    let version = match place {
+        Place::Queued { .. } => FETCHED_VERSION,
+        Place::Packed { .. } if is_trusted => LEFT_VERSION,
+        Place::Packed { .. } => KEPT_VERSION,
+    };
+    [&encode_as(version, &place)[..], bond].concat().into()
 }
 
 pub(crate) fn split(bond: &[u8]) -> Result<(Option<Place>, &[u8]), DecodeRecordError> {
-    let [LEFT_VERSION | FETCHED_VERSION, rest @ ..] = bond else { return Ok((None, bond)) };
+    let [FETCHED_VERSION..=KEPT_VERSION, rest @ ..] = bond else { return Ok((None, bond)) };
     let (place, bond) = postcard::take_from_bytes(rest).map_err(|source| DecodeRecordError::Malformed { source })?;
     Ok((Some(place), bond))
 }
@@ -42,3 +52,6 @@ const FETCHED_VERSION: u8 = 3;
 
 /// The bucket has the block's bytes.
 const LEFT_VERSION: u8 = 4;
+
+/// The bucket should have the block's bytes, but a copy may be the last good one, or is about to be needed.
+const KEPT_VERSION: u8 = 5;

@@ -6,16 +6,17 @@ use blockraft_table::table::{Table, View};
 use blockraft_types::LogIndex;
 use serde::de::DeserializeOwned;
 
+use crate::cold::carried;
 use crate::cold::pack::Pack;
 use crate::cold::place::{Place, Placed};
 use crate::cold::stamp::Stamp;
-use crate::cold::tier::{Phase, Tier};
+use crate::cold::tier::Tier;
 use crate::keys::{Keys, Kind};
 use crate::moment::{RowError, cold_record_in, row_in, scan};
 use crate::overlay::{after_prefix, behind};
 use crate::reader::{AsOf, CatalogReader};
 use crate::record::decode;
-use crate::snapshot::Export;
+use crate::snapshot::{Export, ExportRow};
 
 /// A block in a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,21 +74,18 @@ impl<T: Table> CatalogReader<T> {
 
     /// For each block that may be evicted, the entry that must leave the log first.
     ///
-    /// Such a block is in a pack without known damage, and a snapshot in the other slot doesn't need its bytes.
+    /// Such a block is in a [trusted](Tier::trusts) pack, and a snapshot in the other slot doesn't need its bytes.
     pub fn evictable(&self, names: &[Multihash]) -> Result<Vec<Option<LogIndex>>, RowError> {
         let view = self.view();
         let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
         let tier: Option<Tier> = cold_record_in(view, &keys.first(Kind::Tier))?;
-        let Some(tier) = tier.filter(|tier| tier.phase == Phase::Attached && !tier.is_in_doubt) else {
-            return Ok(vec![None; names.len()]);
-        };
+        let Some(tier) = tier else { return Ok(vec![None; names.len()]) };
         let needed = |name| {
             let Some(Place::Packed { pack, needed, .. }) = cold_record_in(view, &keys.place(name))? else {
                 return Ok(None);
             };
-            let is_damaged = 0 < tier.damaged_packs
-                && cold_record_in(view, &keys.pack(pack))?.is_none_or(|pack: Pack| pack.is_damaged);
-            Ok((!is_damaged && !snapshot_needs(view, keys.in_other_slot(), name)?).then_some(needed))
+            let is_trusted = is_trusted(view, keys, &tier, pack)?;
+            Ok((is_trusted && !snapshot_needs(view, keys.in_other_slot(), name)?).then_some(needed))
         };
         names.iter().map(needed).collect()
     }
@@ -100,6 +98,16 @@ impl<T: Table> CatalogReader<T> {
 }
 
 impl Export<'_> {
+    /// Puts the place of a block, if it has one, in front of its bond.
+    pub(crate) fn add_place(&self, tier: &Tier, row: &mut ExportRow) -> Result<(), RowError> {
+        let (view, keys) = (self.view.as_ref(), self.keys);
+        let Some(place) = cold_record_in(view, &keys.place(&row.multihash))? else { return Ok(()) };
+        let is_trusted =
+            if let Place::Packed { pack, .. } = place { is_trusted(view, keys, tier, pack)? } else { false };
+        row.bond = carried::join(place, is_trusted, &row.bond);
+        Ok(())
+    }
+
     /// The next blocks that wait for a pack: at most [`LIST_LIMIT_MAX`], and none at the end.
     ///
     /// # Errors
@@ -107,6 +115,10 @@ impl Export<'_> {
     pub fn queued(&self, after: Option<&Placed>) -> Result<Vec<Placed>, RowError> {
         contents_in(self.view.as_ref(), self.keys, None, after)
     }
+}
+
+fn is_trusted(view: &dyn View, keys: Keys, tier: &Tier, pack: Stamp) -> Result<bool, RowError> {
+    Ok(cold_record_in(view, &keys.pack(pack))?.is_some_and(|pack| tier.trusts(&pack)))
 }
 
 /// Whether the slot has a row of the block, and a member that installs the slot must have the bytes.

@@ -7,7 +7,7 @@ use crate::cold::pack::{Amount, Epoch, Pack, PackState};
 use crate::cold::place::Place;
 use crate::cold::run::ColdRun;
 use crate::cold::stamp::Stamp;
-use crate::cold::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, EPOCHS_MAX, Phase, REPORTS_MAX, Tier};
+use crate::cold::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, Phase, REPORTS_MAX, Tier};
 use crate::dag::DagRun;
 use crate::graph_outcome::GraphOutcome;
 use crate::moment::RowError;
@@ -19,13 +19,19 @@ impl ColdRun {
         Ok(if self.carry_out(dag, command)? { GraphOutcome::ColdDone { stamp } } else { GraphOutcome::ColdRefused })
     }
 
+    /// A new member may have none of the blocks, so a detachment asks all members again.
+    pub(crate) fn members_changed(&mut self) {
+        if let Some(tier) = self.tier.as_mut().filter(|tier| tier.phase == Phase::Detaching) {
+            tier.ask_anew(Phase::Detaching, self.now);
+        }
+    }
+
     /// Begins an epoch at the entry of a forced recovery, whose digest is `chain`.
     pub(crate) fn begin_epoch(&mut self, chain: ChainDigest) {
         let Some(tier) = self.tier.as_mut().filter(|tier| tier.is_in_use()) else { return };
         let [a, b, c, d, ..] = *chain.as_bytes();
         tier.former.append(&mut tier.adopted);
         tier.former.push(core::mem::replace(&mut tier.epoch, Epoch(u32::from_le_bytes([a, b, c, d]))));
-        tier.former.drain(..tier.former.len().saturating_sub(EPOCHS_MAX));
         (tier.is_in_doubt, tier.purge_wanted, tier.checkpoint_wanted) = (true, tier.purged, self.now);
     }
 

@@ -26,7 +26,7 @@ pub struct Tier {
     pub backfill: Backfill,
     /// The present epoch.
     pub epoch: Epoch,
-    /// Earlier epochs, whose objects another history may still use.
+    /// Earlier epochs, whose objects another history may still use. Each took an operator's forced recovery.
     pub former: Vec<Epoch>,
     /// Earlier epochs that an operator declared ended.
     pub adopted: Vec<Epoch>,
@@ -135,6 +135,12 @@ impl Tier {
         epoch == self.epoch || self.adopted.contains(&epoch)
     }
 
+    /// Whether the pack may replace local copies: it has no known damage, and no other history may remove it.
+    #[must_use]
+    pub fn trusts(&self, pack: &Pack) -> bool {
+        self.phase == Phase::Attached && !self.is_in_doubt && !pack.is_damaged && self.owns(pack.epoch)
+    }
+
     /// The report of a member.
     #[must_use]
     pub fn report_of(&self, node: NodeId) -> Option<&Report> {
@@ -170,6 +176,3 @@ pub(crate) const REPORTS_MAX: usize = 64;
 
 /// The most checkpoints in any state.
 pub(crate) const CHECKPOINTS_MAX: usize = 128;
-
-/// The most earlier epochs. The objects of a forgotten epoch stay in the bucket.
-pub(crate) const EPOCHS_MAX: usize = 32;

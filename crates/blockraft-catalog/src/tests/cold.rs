@@ -10,7 +10,9 @@ use super::snapshot::{exported, import};
 use crate::batch::{self, BatchBuilder, BatchLimits};
 use crate::catalog::Catalog;
 use crate::cold::ColdChange::{self, *};
-use crate::cold::{Amount, Backfill, ColdCommand, Epoch, Offsets, Place, Report, Stamp, Tier, is_left_in_bucket};
+use crate::cold::{
+    Amount, Backfill, ColdCommand, Epoch, Offsets, Place, Report, Stamp, Tier, is_left_in_bucket, is_safe_in_bucket,
+};
 use crate::command::Command;
 use crate::dump::DumpPage;
 use crate::graph_command::{AnyRequest, GraphCommand};
@@ -135,6 +137,8 @@ fn a_put_raises_the_needed_entry_a_repack_keeps_it_and_damage_forbids_eviction()
     assert_eq!([bench.needed(1), bench.needed(2)], needed);
     bench.done(MarkDamaged(second));
     assert_eq!((bench.needed(1), bench.tier().damaged_packs), (None, 1));
+    let rows = exported(&bench.catalog).1.concat();
+    assert!(rows.iter().all(|row| is_left_in_bucket(&row.bond) && !is_safe_in_bucket(&row.bond)));
     bench.pack(&[1, 2]);
     assert_eq!((bench.needed(1), bench.tier().damaged_packs), (needed[0], 0));
 }
@@ -200,6 +204,7 @@ fn a_forced_recovery_begins_an_epoch_and_stops_evictions_until_a_survey() {
     bench.refused(Surveyed(Epoch(0)));
     bench.refused(WantPurge);
     bench.done(Surveyed(bench.tier().epoch));
+    assert_eq!(bench.needed(1), None, "the other history may remove the pack");
     bench.done(Adopt);
     assert!(bench.tier().owns(Epoch(0)) && bench.needed(1).is_some());
 }
@@ -213,13 +218,15 @@ fn a_detachment_ends_evictions_and_only_its_own_answers_end_it() {
     bench.refused(Propose(Label::default()));
     let first = bench.done(BeginDetach);
     assert_eq!(bench.needed(1), None);
-    assert!(exported(&bench.catalog).1.concat().iter().all(|row| !is_left_in_bucket(&row.bond)));
+    assert!(exported(&bench.catalog).1.concat().iter().all(|row| !is_safe_in_bucket(&row.bond)));
     bench.refused(Locate(open, offsets(&[2])));
     bench.done(Attach(first));
     let second = bench.done(BeginDetach);
-    bench.refused(ColdChange::Report(first, Report { node: NodeId(1), is_ready: true, trouble: None }));
+    bench.refused(Report(first, Report { node: NodeId(1), is_ready: true, trouble: None }));
     bench.refused(Detach(first));
-    bench.done(Detach(second));
+    bench.catalog.apply(&bench.log.entry(EntryKind::Membership(Box::default()), Bytes::new())).unwrap();
+    bench.refused(Detach(second));
+    bench.done(Detach(bench.tier().since));
     let reader = bench.catalog.reader();
     assert_eq!((reader.located(&name(1)).unwrap(), reader.packs(Stamp::ZERO, 9).unwrap()), (None, Vec::new()));
     assert_eq!(reader.contents(None, None).unwrap().value, []);
@@ -260,7 +267,7 @@ fn commands_and_records_are_read_and_written_as_ever() {
     let (stamp, report) = (Stamp(300), Report { node: NodeId(2), is_ready: true, trouble: Label::new("t").ok() });
     let commands = [
         Propose(Label::new("s3://b").unwrap()),
-        ColdChange::Report(stamp, report.clone()),
+        Report(stamp, report.clone()),
         Attach(stamp),
         BeginDetach,
         Detach(stamp),
@@ -289,7 +296,7 @@ fn commands_and_records_are_read_and_written_as_ever() {
     let mut bench = Bench::new();
     bench.pack(&[1]);
     bench.checkpoint();
-    bench.done(ColdChange::Report(bench.tier().since, report));
+    bench.done(Report(bench.tier().since, report));
     let bonds = exported(&bench.catalog).1.concat().into_iter().map(|row| hex(&row.bond));
     let found: Vec<String> = [hex(&builder.finish())].into_iter().chain(bonds).chain(lines(&bench.table)).collect();
     let golden: Vec<&str> = include_str!("golden/bucket.v6.hex").lines().collect();

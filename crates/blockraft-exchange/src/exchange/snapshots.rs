@@ -102,6 +102,7 @@ impl<P: Payload> Exchange<P> {
             applied: self.applied,
             lacks_room: self.room_watch.has_shortage(),
             is_left_out: self.is_left_out,
+            is_dispensable: self.is_dispensable,
             reclamation: &mut self.reclamation,
             ledger: &mut self.ledger,
             fetches: &mut self.fetches,

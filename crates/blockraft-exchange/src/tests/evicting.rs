@@ -69,7 +69,7 @@ fn an_entry_that_comes_and_is_applied_during_the_look_keeps_the_copy() {
         desk.appended(3, &[block(1)]);
         desk.applied(3, &[block(1)], &[]);
     }));
-    assert!(!evicts(&mut desk, |desk| drop(desk.exchange.begin_eviction(&[block(1).name]))), "the ticket is old");
+    assert!(!evicts(&mut desk, |desk| _ = desk.exchange.begin_eviction(&[block(1).name])), "the ticket is old");
 }
 
 #[test]

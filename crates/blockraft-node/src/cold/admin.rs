@@ -3,9 +3,9 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::Label;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, Phase, Stamp, Tier};
-use blockraft_cold::ColdPolicy;
+use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier};
+use blockraft_catalog::{Label, RowError};
+use blockraft_cold::{ColdPolicy, Rows};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::NodeId;
@@ -47,6 +47,14 @@ pub enum BucketError {
     Silent {
         /// The member.
         node: NodeId,
+    },
+    /// A detachment would fill the local room of a member.
+    #[error("node {node} has no room for all {bytes} bytes of blocks: remove or raise `local_bytes` on every node")]
+    NoRoom {
+        /// The member.
+        node: NodeId,
+        /// The bytes of all blocks.
+        bytes: u64,
     },
     /// A purge has to remove objects from before a forced recovery.
     #[error("the bucket has objects from before a forced recovery: run `blockraft bucket adopt` first")]
@@ -90,7 +98,13 @@ impl Node {
             (BucketOperation::Attach(address), _) => {
                 return self.attach(address, tier.filter(Tier::is_in_use)).await.map(|()| self.bucket_status());
             }
-            (BucketOperation::Detach, Some(tier)) if tier.is_in_use() => (tier.id, ColdChange::BeginDetach),
+            (BucketOperation::Detach, Some(tier)) if tier.is_in_use() => {
+                let state = self.shared.rows.state();
+                if !self.shared.reader.bucket.policy.lock().has_room_for(&state) {
+                    return Err(BucketError::NoRoom { node: self.shared.identity.node, bytes: state.bytes });
+                }
+                (tier.id, ColdChange::BeginDetach)
+            }
             (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
             (BucketOperation::Checkpoint, _) => (attached?.id, ColdChange::WantCheckpoint),
             (BucketOperation::Purge, Some(tier)) if !tier.former.is_empty() => return Err(BucketError::AwaitsAdoption),
@@ -115,7 +129,8 @@ impl Node {
             })?;
         }
         let (id, node) = (in_use.as_ref().map_or_else(random, |tier| tier.id), self.shared.identity.node);
-        let created = self.shared.reader.bucket.create_folder(&address, id).await;
+        let live = self.shared.reader.read_aside(some_live_packs).await.map_err(unavailable)?;
+        let created = self.shared.reader.bucket.mark_folder(&address, id, &live).await;
         let folder = created.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
         if let Some(tier) = in_use {
             return self.change_bucket(id, ColdChange::Attach(tier.since)).await.map(drop);
@@ -155,6 +170,19 @@ impl Node {
     async fn change_bucket(&self, tier: u64, change: ColdChange) -> Result<Stamp, BucketError> {
         let committed = commit(&self.shared.writer, &self.shared.reader, ColdCommand { tier, change }).await;
         committed.map_err(unavailable)?.ok_or(BucketError::Outdated)
+    }
+}
+
+/// A few packs with live blocks; none only if there are none.
+fn some_live_packs(rows: &Rows) -> Result<Vec<Pack>, RowError> {
+    let mut after = Stamp::ZERO;
+    loop {
+        let page = rows.packs(after, usize::MAX)?;
+        let live: Vec<Pack> = page.iter().rev().filter(|pack| 0 < pack.live.blocks).take(8).copied().collect();
+        match page.last() {
+            Some(last) if live.is_empty() => after = last.id,
+            _ => return Ok(live),
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
-use blockraft_catalog::cold::Tier;
+use blockraft_catalog::cold::{Pack, Tier};
 use blockraft_cold::{ColdError, ColdPolicy, Folder, Gauge};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_types::ClusterId;
@@ -88,9 +88,9 @@ impl Bucket {
         folder
     }
 
-    /// Marks the folder of an attachment.
-    pub(crate) async fn create_folder(&self, address: &str, id: u64) -> Result<Folder, ColdError> {
-        Folder::create(self.store(address, Arc::default()).await?, self.folder_name(id)).await
+    /// Marks the folder of an attachment, whose `live` packs tell the right server from a wrong one.
+    pub(crate) async fn mark_folder(&self, address: &str, id: u64, live: &[Pack]) -> Result<Folder, ColdError> {
+        Folder::reopen(self.store(address, Arc::default()).await?, self.folder_name(id), live).await
     }
 
     pub(crate) fn folder_name(&self, id: u64) -> String {

@@ -67,6 +67,7 @@ impl Cache {
     ) -> Result<(Option<Bytes>, bool), ColdError> {
         // A copy, so that a block doesn't keep its span in memory.
         let (mut bytes, mut is_hit) = (Vec::with_capacity((range.end - range.start) as usize), true);
+        let mut has_failed = false;
         while range.start + (bytes.len() as u64) < range.end {
             let at = range.start + bytes.len() as u64;
             let (start, fetch, is_new) = self.span_at(packs, pack, at..range.end);
@@ -75,8 +76,13 @@ impl Cache {
             let part = span.as_ref().ok().and_then(|span| span.as_ref()?.get((at - start) as usize..));
             let Some(part) = part.filter(|part| !part.is_empty()) else {
                 self.spans.lock().remove((pack.id, start));
-                return span.map(|_| (None, false));
+                // The failure of an earlier request may be over.
+                if is_new || core::mem::replace(&mut has_failed, true) {
+                    return span.map(|_| (None, false));
+                }
+                continue;
             };
+            has_failed = false;
             bytes.extend_from_slice(part.get(..(range.end - at) as usize).unwrap_or(part));
         }
         Ok((Some(bytes.into()), is_hit))

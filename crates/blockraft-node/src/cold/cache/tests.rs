@@ -93,4 +93,26 @@ async fn a_failure_is_not_kept() {
     assert!(!bench.read(0, 0, 9).await && bench.read(0, 0, 9).await);
 }
 
+#[tokio::test]
+async fn a_failure_of_reading_ahead_fails_no_later_read() {
+    let (bench, block) = (Bench::new().await, 1 << 20);
+    for number in 0..4 {
+        bench.read(0, number * block, block).await;
+    }
+    bench.store.cut_at(0, false);
+    // The first use of a span begins the next ones.
+    drop(
+        bench
+            .cache
+            .read(&Packs { folder: &bench.folder, next: &|_| None }, &bench.packs[0], 4 * block..5 * block)
+            .await,
+    );
+    let spans: Vec<_> = bench.cache.spans.lock().all.values().map(|span| span.bytes.clone()).collect();
+    assert!(futures::future::join_all(spans).await.iter().any(Result::is_err), "a failed span is in the cache");
+    bench.store.cut_at(u64::MAX, false);
+    for number in 0..31 {
+        bench.read(0, number * block, block).await;
+    }
+}
+
 const PACK_BYTES: u64 = 32 << 20;
