@@ -1,6 +1,6 @@
 //! What a member's reads, writes and chores tell each other.
 
-use core::sync::atomic::{AtomicU64, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +17,7 @@ pub struct Gauge {
     evicted_bytes: AtomicU64,
     /// When a pack last made room, in milliseconds since 1970.
     moved_at: AtomicU64,
+    has_failed: AtomicBool,
     suspects: Mutex<BTreeSet<Stamp>>,
     troubles: Mutex<BTreeMap<&'static str, String>>,
 }
@@ -52,6 +53,17 @@ impl Gauge {
         if suspects.len() < SUSPECTS_MAX {
             suspects.insert(pack);
         }
+    }
+
+    /// Notes that a read or a try of the bucket failed.
+    pub fn failed(&self) {
+        self.has_failed.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the bucket has [failed](Self::failed) since the last call.
+    #[must_use]
+    pub fn take_failure(&self) -> bool {
+        self.has_failed.swap(false, Ordering::Relaxed)
     }
 
     /// The failure of a chore that hasn't succeeded since.

@@ -1,4 +1,4 @@
-//! What the work on a bucket needs from the surrounding process.
+//! The seam between the work on a bucket and the surrounding process.
 
 use core::any::Any;
 use core::time::Duration;

@@ -61,7 +61,10 @@ impl Reporter {
             }
         };
         let failure = tried.await.err().map(|error| error.to_string());
-        self.proved = if failure.is_none() { Some(round.tier.since) } else { self.proved };
+        match failure {
+            Some(_) => round.work.gauge.failed(),
+            None => self.proved = Some(round.tier.since),
+        }
         self.tried = Some((round.host.now(), failure.clone()));
         failure
     }

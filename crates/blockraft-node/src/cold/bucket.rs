@@ -13,7 +13,7 @@ use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_types::ClusterId;
 use blockraft_wire::client::BucketTraffic;
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cold::counted::Counted;
@@ -34,6 +34,8 @@ pub(crate) struct Bucket {
     pub(crate) policy: Mutex<ColdPolicy>,
     pub(crate) gauge: Arc<Gauge>,
     pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
+    /// Places for the repairs that failed cold reads begin.
+    pub(crate) repairs: Arc<Semaphore>,
     opened: Mutex<Option<Opened>>,
     /// Held while the folder is opened: concurrent callers share the result.
     opening: tokio::sync::Mutex<()>,
@@ -55,6 +57,7 @@ impl Bucket {
             policy: Mutex::default(),
             gauge: Arc::default(),
             traffic: Arc::default(),
+            repairs: Arc::new(Semaphore::new(REPAIRS_MAX)),
             opened: Mutex::default(),
             opening: tokio::sync::Mutex::default(),
         }
@@ -137,6 +140,9 @@ pub(crate) fn now() -> Duration {
 
 /// The least beats between two attempts to open the bucket.
 const REOPEN_BEATS: u32 = 5;
+
+/// A quarter of the data plane's places, by default.
+const REPAIRS_MAX: usize = 64;
 
 const OPENER_PATIENCE: Duration = Duration::from_secs(5);
 

@@ -3,6 +3,7 @@
 use blockraft_blocks::Multihash;
 use blockraft_wire::client::{DumpAnswer, DumpOperation};
 use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::oneshot;
 
 use crate::dump::open::Call;
@@ -31,11 +32,12 @@ impl Node {
             }
             DumpOperation::Blocks { dump, blocks } => {
                 dumps.call(dump, Call::KeepOpen);
-                let mut copies = Vec::with_capacity(blocks.len());
-                for (name, length) in blocks {
-                    copies.push(self.stored_copy(name).await?.filter(|bytes| bytes.len() == length as usize));
-                }
-                Ok(DumpAnswer::Blocks(copies))
+                let copy = |(name, length): (Multihash, u32)| async move {
+                    Ok(self.stored_copy(name).await?.filter(|bytes| bytes.len() == length as usize))
+                };
+                let has_bucket = reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use()));
+                let reads = if has_bucket { COLD_READS_MAX } else { 1 };
+                stream::iter(blocks).map(copy).buffered(reads).try_collect().await.map(DumpAnswer::Blocks)
             }
             DumpOperation::Close { dump } => {
                 dumps.close(dump);
@@ -55,3 +57,6 @@ impl Node {
         Ok(reader.copy_or_cold(name, deadline).await?.map(|block| block.into_bytes()))
     }
 }
+
+/// Concurrent reads of one request: each cold block may cost a request to the bucket.
+const COLD_READS_MAX: usize = 32;

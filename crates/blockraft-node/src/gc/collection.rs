@@ -251,8 +251,14 @@ impl Collector {
 
     /// Whether a pin takes hold of its blocks, as far as is known.
     async fn is_pinning(&self) -> bool {
-        let collection = Arc::clone(&self.collection);
-        self.reader.read_aside(move |rows| collection.is_pinning(rows)).await.unwrap_or_else(|error| {
+        let (collection, bucket) = (Arc::clone(&self.collection), Arc::clone(&self.reader.bucket));
+        let is_pinning = self.reader.read_aside(move |rows| {
+            if bucket.gauge.take_failure() {
+                collection.note_bucket_failure();
+            }
+            collection.is_pinning(rows)
+        });
+        is_pinning.await.unwrap_or_else(|error| {
             if let ReadError::Storage { .. } = error {
                 warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
             }

@@ -103,6 +103,11 @@ impl Collection {
         self.pins.lock().is_any_moving(rows, Instant::now())
     }
 
+    /// See [`FillingPins::note_bucket_failure`].
+    pub(crate) fn note_bucket_failure(&self) {
+        self.pins.lock().note_bucket_failure(Instant::now());
+    }
+
     /// Incomplete pins behind `after` that haven't got on for a while, as far as is known.
     pub(crate) fn idle_pins(&self, after: Option<PinId>, limit: usize) -> Vec<PinId> {
         self.pins.lock().idle(after, Instant::now(), limit)

@@ -25,6 +25,8 @@ pub(crate) struct FillingPins {
     seen: Option<u64>,
     /// When changes were missed. The pins are read in turn meanwhile.
     missed: Option<Instant>,
+    /// When the bucket last failed. A pin that stands still may have been waiting for cold links.
+    hindered: Option<Instant>,
     room: Room,
 }
 
@@ -80,7 +82,7 @@ impl FillingPins {
         }
         let is_recent = |moment: Instant| now.saturating_duration_since(moment) < PATIENCE;
         // Missed changes, as after a snapshot, can hide only the progress of a known pin.
-        if !is_list_read || (!self.known.is_empty() && self.missed.is_some_and(is_recent)) {
+        if !is_list_read || (!self.known.is_empty() && self.missed.max(self.hindered).is_some_and(is_recent)) {
             return Ok(true);
         }
         let mut roots = Vec::new();
@@ -92,6 +94,11 @@ impl FillingPins {
         }
         // The put of a root changes no pin, so each call looks anew.
         Ok(!roots.is_empty() && rows.visible_many(&roots)?.value.iter().any(Option::is_some))
+    }
+
+    /// Counts all incomplete pins as moving, for [`PATIENCE`].
+    pub(crate) fn note_bucket_failure(&mut self, now: Instant) {
+        self.hindered = Some(now);
     }
 
     /// Pins behind `after` that haven't moved for [`IDLE_TIME`], at most `limit`.

@@ -2,13 +2,15 @@
 
 use core::ops::Range;
 use core::time::Duration;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::cold::Pack;
 use blockraft_cold::{Attempt, ColdError, PackSource};
 use bytes::Bytes;
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::cold::cache::Packs;
 use crate::plane::group_gate::Inputs;
@@ -61,13 +63,38 @@ impl Reader {
             Err(_) => self.bucket.failure().map_or_else(|| "no answer in time".to_owned(), |error| error.to_string()),
         };
         let Some(row) = self.look(name)?.value else { return Ok(None) };
-        if self.repair(name, row.length, Instant::now() + peers_time / 2).await.is_ok()
+        self.bucket.gauge.failed();
+        if self.ask_peers(name, row.length, Instant::now() + peers_time / 2).await
             && let Some(block) = self.copy(name, Instant::now() + peers_time / 2).await?
         {
             return Ok(Some(block));
         }
         self.bucket.traffic.lock().failed_reads += 1;
         Err(ReadError::Bucket { multihash: name, what: failure })
+    }
+
+    /// Repairs the copy of a cold block. Tells whether a peer had a copy in time.
+    ///
+    /// A repair in vain keeps its place in the data plane for a while, so cold blocks get only a share of those places.
+    async fn ask_peers(&self, name: Multihash, length: u32, deadline: Instant) -> bool {
+        if self.driver.memberships().borrow().membership.members().count() <= 1 {
+            return false;
+        }
+        let Ok(Ok(place)) = timeout_at(deadline, Arc::clone(&self.bucket.repairs).acquire_owned()).await else {
+            return false;
+        };
+        let (repaired, on_repair) = oneshot::channel();
+        tokio::spawn(async move {
+            let (_place, end) = (place, Instant::now() + REPAIR_TIME_MAX);
+            if !matches!(timeout_at(end, on_repair).await, Ok(Ok(()))) {
+                sleep_until(end).await;
+            }
+        });
+        let is_repaired = self.repair(name, length, deadline).await.is_ok();
+        if is_repaired {
+            let _ = repaired.send(());
+        }
+        is_repaired
     }
 
     async fn read_packed(&self, name: Multihash) -> Result<Option<Block>, ColdError> {
@@ -99,6 +126,9 @@ impl PackSource for Reader {
 
 /// The part of a read's time that is left for the peers.
 const PEERS_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// How long the data plane attempts a repair, by default.
+const REPAIR_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The packs among which the next one with blocks is looked for.
 const NEXT_PACKS_MAX: usize = 8;

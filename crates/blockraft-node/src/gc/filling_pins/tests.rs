@@ -2,13 +2,20 @@
 
 #![expect(deprecated, reason = "these tests also cover the released ways to pin")]
 
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
 use blockraft_catalog::{GraphCommand, GraphOutcome, Label, Links, Notes, PinMode};
+use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
 use futures::future::join_all;
-use tokio::time::Instant;
+use tokio::time::{self, Instant};
 
 use super::{FillingPins, PATIENCE};
 use crate::pins::graph::PinError;
-use crate::pins::graph::tests::{HOUR, block, leaf, lone_node, root};
+use crate::pins::graph::tests::{HOUR, block, leaf, lone_node, root, until};
+use crate::{BucketOpener, BucketOperation, ColdPolicy};
 
 #[tokio::test]
 async fn a_pin_counts_until_it_is_complete_or_has_not_moved_for_a_while() {
@@ -77,5 +84,45 @@ async fn a_pin_that_moves_again_counts_at_once_however_many_others_wait() {
     assert_eq!(advanced.0, GraphOutcome::PinGoesOn { wanted: 1 });
     assert!(is_any_moving(later));
     assert!(!is_any_moving(later + PATIENCE));
+    node.shutdown().await;
+}
+
+#[derive(Debug, Default)]
+struct Server {
+    objects: MemoryObjects,
+    is_down: AtomicBool,
+}
+
+#[async_trait]
+impl BucketOpener for Server {
+    async fn open(&self, _: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        match self.is_down.load(Ordering::Relaxed) {
+            true => Err(ObjectError::new(ErrorKind::Refused, "down")),
+            false => Ok(Arc::new(self.objects.clone())),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_pin_that_stands_still_counts_while_the_bucket_fails() {
+    let (node, server, mut policy) = (lone_node(HOUR).await, Arc::<Server>::default(), ColdPolicy::default());
+    policy.beat = Duration::from_millis(1);
+    node.set_cold_policy(policy);
+    node.set_bucket_opener(server.clone());
+    node.bucket(BucketOperation::Attach("s3://bucket/prefix".into())).await.expect("attached");
+    node.put(block(0)).await.expect("put");
+    node.link(root(), Links::new([leaf(2)]).expect("few")).await.expect("linked");
+    let pin = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
+    assert!(matches!(node.advance_pin(pin.pin, HOUR).await, Err(PinError::Incomplete { .. })));
+    let is_pinning = || node.shared.collection.is_pinning(&node.shared.rows).expect("readable");
+    assert!(is_pinning());
+    time::pause();
+    time::advance(PATIENCE).await;
+    time::resume();
+    assert!(!is_pinning());
+
+    server.is_down.store(true, Ordering::Relaxed);
+    node.set_bucket_opener(server);
+    until(is_pinning).await;
     node.shutdown().await;
 }
