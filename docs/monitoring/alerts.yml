@@ -217,7 +217,7 @@ groups:
           action: Restore the objects, or put their blocks again; `blockraft scrub` names them. Turn off rules of the bucket that expire objects.
 
       - alert: BlockraftBucketCheckpointOld
-        # For the default of `bucket_checkpoint_interval`, an hour.
+        # For the default of `bucket_checkpoint_interval_seconds`, an hour.
         expr: >-
           max by (job) (blockraft_bucket_checkpoint_outdated) == 1
           and on (job) blockraft_bucket_phase{phase="attached"} == 1

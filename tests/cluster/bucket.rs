@@ -116,6 +116,17 @@ async fn an_outage_fails_only_cold_reads_and_evicts_no_unpacked_block() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn failed_cold_reads_leave_most_places_for_repairs_free() {
+    let cluster = cold(Cluster::start_tuned(3, hasty).await, 364).await;
+    let node = cluster.node(cluster.follower().await);
+    cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
+    let reads = (0..300).map(|number| node.get(*block(number).multihash(), Consistency::default()));
+    assert!(futures::future::join_all(reads).await.iter().all(Result::is_err));
+    assert!(node.status().exchange.repairs <= 64);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_pack_that_is_read_back_with_other_bytes_takes_no_block() {
     let cluster = cold(Cluster::start(1).await, 8).await;
     let node = cluster.node(NodeId(1));

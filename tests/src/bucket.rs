@@ -14,6 +14,7 @@ use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use crate::settle::eventually;
 
@@ -22,7 +23,7 @@ use crate::settle::eventually;
 pub struct TestBucket {
     /// The objects, for access behind the back of the nodes.
     pub objects: MemoryObjects,
-    faults: Arc<Mutex<BTreeMap<NodeId, Fault>>>,
+    faults: watch::Sender<BTreeMap<NodeId, Fault>>,
     policy: Arc<Mutex<ColdPolicy>>,
 }
 
@@ -46,11 +47,12 @@ struct Access(TestBucket, NodeId);
 impl TestBucket {
     /// Sets or ends the fault of some nodes.
     pub fn set(&self, nodes: impl IntoIterator<Item = NodeId>, fault: Option<Fault>) {
-        let mut faults = self.faults.lock();
-        for node in nodes {
-            faults.remove(&node);
-            faults.extend(fault.map(|fault| (node, fault)));
-        }
+        self.faults.send_modify(|faults| {
+            for node in nodes {
+                faults.remove(&node);
+                faults.extend(fault.map(|fault| (node, fault)));
+            }
+        });
     }
 
     /// Changes the settings of the nodes, also for later starts.
@@ -146,14 +148,12 @@ pub async fn until_evicted(store: &dyn BlockStore, number: u32) {
 
 impl Access {
     async fn store(&self) -> Result<MemoryObjects, ObjectError> {
-        loop {
-            let fault = self.0.faults.lock().get(&self.1).copied();
-            match fault {
-                Some(Fault::ExpiredKey) => return Err(ObjectError::new(ErrorKind::Refused, "the key has expired")),
-                Some(Fault::Silence) => tokio::time::sleep(Duration::from_millis(20)).await,
-                Some(Fault::OtherServer) => return Ok(MemoryObjects::new()),
-                Some(Fault::Garbling) | None => return Ok(self.0.objects.clone()),
-            }
+        let mut faults = self.0.faults.subscribe();
+        let answering = faults.wait_for(|faults| faults.get(&self.1) != Some(&Fault::Silence)).await;
+        match answering.expect("the sender lives").get(&self.1) {
+            Some(Fault::ExpiredKey) => Err(ObjectError::new(ErrorKind::Refused, "the key has expired")),
+            Some(Fault::OtherServer) => Ok(MemoryObjects::new()),
+            _ => Ok(self.0.objects.clone()),
         }
     }
 }
@@ -169,7 +169,7 @@ impl BucketOpener for Access {
 impl ObjectStore for Access {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         let mut bytes = bytes.to_vec();
-        if key.ends_with(".car") && self.0.faults.lock().get(&self.1) == Some(&Fault::Garbling) {
+        if key.ends_with(".car") && self.0.faults.borrow().get(&self.1) == Some(&Fault::Garbling) {
             bytes.last_mut().into_iter().for_each(|last| *last ^= 1);
         }
         self.store().await?.put(key, bytes.into()).await
