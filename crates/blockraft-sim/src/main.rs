@@ -304,7 +304,7 @@ impl Cli {
                 to: u64::MAX,
                 within: Some(within),
                 threads: self.threads(),
-                limits,
+                limits: Limits { bucket: limits.bucket || source.starts_with("bucket "), ..limits },
                 planted: Planted::default(),
                 times: Times::Once,
             };

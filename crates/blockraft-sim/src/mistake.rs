@@ -49,9 +49,10 @@ pub(crate) fn verify(_origin: Origin, name: Multihash, bytes: Bytes) -> Result<B
 
 /// The node crates with listed mistakes: a function that chooses a mistake, and all names.
 #[cfg(seeded_bugs)]
-pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 7] = [
+pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 8] = [
     (blockraft_blocks::planted::choose, blockraft_blocks::planted::ALL),
     (blockraft_catalog::planted::choose, blockraft_catalog::planted::ALL),
+    (blockraft_cold::planted::choose, blockraft_cold::planted::ALL),
     (blockraft_core::planted::choose, blockraft_core::planted::ALL),
     (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
     (blockraft_exchange::planted::choose, blockraft_exchange::planted::ALL),
