@@ -12,16 +12,29 @@ use crate::error::ColdError;
 use crate::folder::{Folder, checkpoint_id};
 use crate::gather::Batches;
 use crate::host::CheckpointPart;
-use crate::work::{IDLE, Pause, Round, Work};
+use crate::work::{IDLE, Pause, Round};
 
-pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
-    for old in round.tier.checkpoints.iter().filter(|checkpoint| is_dispensable(round, checkpoint)) {
-        remove(round, old).await?;
+#[derive(Debug, Default)]
+pub(crate) struct Checkpointer {
+    /// The newest checkpoint, and its time, or the earlier time at which this leader saw it: clocks may differ.
+    newest: Option<(Stamp, u64)>,
+}
+
+impl Checkpointer {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        for old in round.tier.checkpoints.iter().filter(|checkpoint| is_dispensable(round, checkpoint)) {
+            remove(round, old).await?;
+        }
+        let now = round.host.seconds();
+        self.newest = round.tier.published().next_back().map(|newest| {
+            let known = self.newest.filter(|(begun, _)| *begun == newest.begun);
+            (newest.begun, known.map_or(newest.time, |(_, time)| time).min(now))
+        });
+        if !is_due(round, self.newest.map_or(0, |(_, time)| now - time)) {
+            return Ok(IDLE);
+        }
+        create(round).await.map(|()| 0)
     }
-    if !is_due(round) {
-        return Ok(IDLE);
-    }
-    create(round).await.map(|()| 0)
 }
 
 /// Whether the checkpoint was given up, or has enough successors.
@@ -34,7 +47,8 @@ fn is_dispensable(round: &Round<'_>, checkpoint: &Checkpoint) -> bool {
     }
 }
 
-fn is_due(round: &Round<'_>) -> bool {
+/// `age` has the seconds since the newest checkpoint.
+fn is_due(round: &Round<'_>, age: u64) -> bool {
     let tier = &round.tier;
     if tier.backfill != Backfill::Done || tier.is_in_doubt {
         return false;
@@ -47,15 +61,12 @@ fn is_due(round: &Round<'_>) -> bool {
     // An old checkpoint holds deleted blocks, so a cluster at rest goes on until all checkpoints are alike.
     let is_outdated = oldest.begun < tier.changed;
     let interval = round.policy.checkpoint_interval.as_secs();
-    // Times only grow, so a clock that is behind the newest checkpoint has to catch up.
-    let age = round.host.seconds().saturating_sub(newest.time);
     newest.begun < tier.checkpoint_wanted || is_outdated && interval <= age
 }
 
 async fn remove(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
     round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
-    // The round may have begun before the entry of a forced recovery was applied.
-    if round.tier_now()?.0.owns(checkpoint.epoch) {
+    if round.tier.owns(checkpoint.epoch) {
         let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
         folder.delete(&manifest::key(&id)).await?;
         let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
@@ -72,7 +83,7 @@ async fn create(round: &Round<'_>) -> Result<(), ColdError> {
     let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
     let (tier, _) = round.tier_now()?;
     let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(ColdError::Outdated)?;
-    let hold = LogHold::take(round.work);
+    let hold = round.member.hold_log();
     let mut parts = round.member.view();
 
     let (mut open, mut through) = (Batches::default(), Stamp::ZERO);
@@ -131,22 +142,6 @@ async fn put_chunk(round: &Round<'_>, folder: &Folder, backup: &mut Backup, page
     let key = chunk::key(&backup.id, backup.chunks.len());
     backup.chunks.push((pages.len() as u64, digest));
     folder.put_checked(&key, pages.into()).await
-}
-
-/// Ends the hold on the log when dropped.
-struct LogHold<'a>(&'a Work);
-
-impl<'a> LogHold<'a> {
-    fn take(work: &'a Work) -> Self {
-        *work.log_hold.lock() = Some(work.member.hold_log());
-        Self(work)
-    }
-}
-
-impl Drop for LogHold<'_> {
-    fn drop(&mut self) {
-        *self.0.log_hold.lock() = None;
-    }
 }
 
 pub(crate) const CHORE: &str = "storing a checkpoint";

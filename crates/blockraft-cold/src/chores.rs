@@ -8,6 +8,7 @@ use futures::future::{BoxFuture, FutureExt, join, join_all};
 use parking_lot::Mutex;
 use tracing::{info, warn};
 
+use crate::checkpoint::Checkpointer;
 use crate::error::ColdError;
 use crate::eviction::Evictor;
 use crate::gauge::Gauge;
@@ -32,7 +33,7 @@ impl Chores {
     #[must_use]
     pub fn new(member: Arc<dyn Member>, gauge: Arc<Gauge>) -> Self {
         let (uploader, queue_turn) = (Uploader::default(), tokio::sync::Mutex::new(()));
-        Self(Work { member, gauge, uploader, queue_turn, log_hold: Mutex::default(), fetched_back: Mutex::default() })
+        Self(Work { member, gauge, uploader, queue_turn, fetched_back: Mutex::default() })
     }
 
     /// The chores of every member. Never ends.
@@ -53,10 +54,16 @@ impl Chores {
 
     /// The chores of the leader. Never ends.
     pub async fn lead(&self) {
-        let attached = &[Phase::Attached];
+        let (member, attached) = (&self.0.member, &[Phase::Attached]);
+        // A catalog from before a forced recovery would take the objects of the lost members for its own.
+        while !matches!(self.0.round(&[Phase::Attached, Phase::Detaching]), Ok(Some(_)))
+            || member.catch_up().await.is_err()
+        {
+            member.sleep(member.policy().beat * IDLE).await;
+        }
         join_all([
             self.repeat("packing", attached, |state: &mut Packer, round| state.round(round).boxed()),
-            self.repeat(checkpoint::CHORE, attached, |(): &mut (), round| checkpoint::round(round).boxed()),
+            self.repeat(checkpoint::CHORE, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),
             self.repeat("tidying packs", attached, |state: &mut Tidier, round| state.round(round).boxed()),
             self.repeat("sweeping", attached, |state: &mut Sweeper, round| state.round(round).boxed()),
             self.repeat("purging", attached, |(): &mut (), round| purge::round(round).boxed()),

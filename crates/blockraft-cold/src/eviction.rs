@@ -84,7 +84,6 @@ async fn compact(round: &Round<'_>, through: LogIndex) -> Result<LogIndex, ColdE
         if through <= compacted {
             break;
         }
-        *round.work.log_hold.lock() = None;
         round.member.sleep(round.policy.beat).await;
         compacted = round.member.want_compaction(through).await?;
     }

@@ -57,14 +57,14 @@ pub trait Member: Host {
     /// The members in force, learners included.
     fn members(&self) -> Vec<NodeId>;
 
+    /// Waits until the local catalog has every committed entry.
+    async fn catch_up(&self) -> Result<(), ColdError>;
+
     /// Waits.
     async fn sleep(&self, time: Duration);
 
     /// The local copies, hashed; `None` for a missing or damaged copy.
     async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, ColdError>;
-
-    /// Whether the store has a copy of each block.
-    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError>;
 
     /// A page of the block store.
     async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError>;
@@ -84,7 +84,7 @@ pub trait Member: Host {
     /// As `Exchange::want_compaction`.
     async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError>;
 
-    /// Keeps later entries in the log, and so the copies of deleted blocks, until the result is dropped.
+    /// Keeps later entries in the log, and so the copies of deleted blocks, until the result is dropped or an eviction needs a compaction.
     fn hold_log(&self) -> Box<dyn Any + Send>;
 
     /// The [parts](checkpoint_parts) of one state, no older than the call.

@@ -78,10 +78,6 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
     if is_recovering || cause == Cause::Time && 0 < round.tier_now()?.0.damaged_packs {
         return Ok(());
     }
-    // The round may have begun before the entry of a forced recovery was applied.
-    if round.tier_now()?.0.epoch != round.tier.epoch {
-        return Err(ColdError::Outdated);
-    }
     let is_orphan = |object: &PackId| {
         let (epoch, id) = origin_of(*object);
         // A later pack may have a record that this member has yet to apply.

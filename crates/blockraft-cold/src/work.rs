@@ -1,6 +1,5 @@
 //! What the chores of one member share.
 
-use core::any::Any;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -20,8 +19,6 @@ pub(crate) struct Work {
     pub(crate) uploader: Uploader,
     /// Held while queued blocks are packed, so that no block is uploaded twice.
     pub(crate) queue_turn: tokio::sync::Mutex<()>,
-    /// The hold of a checkpoint on the log. An eviction ends the hold.
-    pub(crate) log_hold: Mutex<Option<Box<dyn Any + Send>>>,
     /// The [question](Tier::since) for which this member has fetched all blocks back.
     pub(crate) fetched_back: Mutex<Option<Stamp>>,
 }

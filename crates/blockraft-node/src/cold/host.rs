@@ -11,7 +11,9 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
 use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
 use blockraft_catalog::{GraphCommand, GraphOutcome, RowError};
-use blockraft_cold::{CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, Rows, checkpoint_parts};
+use blockraft_cold::{
+    CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts,
+};
 use blockraft_exchange::Exchange;
 use blockraft_exchange::ticket::CheckTicket;
 use blockraft_member::config::Identity;
@@ -131,6 +133,10 @@ impl Member for ColdHost {
         self.reader.driver.memberships().borrow().membership.members().map(|(node, _)| node).collect()
     }
 
+    async fn catch_up(&self) -> Result<(), ColdError> {
+        self.reader.catch_up().await
+    }
+
     async fn sleep(&self, time: Duration) {
         if time.is_zero() { yield_now().await } else { sleep(time).await }
     }
@@ -148,10 +154,6 @@ impl Member for ColdHost {
             }
         };
         Ok(names.iter().zip(inlined.into_iter().zip(stored)).map(copy).collect())
-    }
-
-    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
-        self.reader.blocks.has_many(names).await.map_err(of_store)
     }
 
     async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError> {

@@ -3,7 +3,7 @@
 use core::any::Any;
 use core::ops::Range;
 use core::time::Duration;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash, Page};
@@ -49,7 +49,6 @@ pub(crate) struct HostState {
     pub(crate) members: Vec<NodeId>,
     pub(crate) chance: Chance,
     pub(crate) opened: Option<(u64, Folder)>,
-    pub(crate) log_hold: Weak<LogIndex>,
 }
 
 /// The calls that the world has yet to take.
@@ -178,6 +177,10 @@ impl Member for SimHost {
         self.state.lock().members.clone()
     }
 
+    async fn catch_up(&self) -> Result<(), ColdError> {
+        PackSource::catch_up(self).await
+    }
+
     async fn sleep(&self, time: Duration) {
         drop(self.line.ask(|answer| Call::Sleep(time, answer)).await);
     }
@@ -190,12 +193,6 @@ impl Member for SimHost {
             Lookup::Absent | Lookup::Damaged => inlined,
         };
         Ok(names.iter().zip(inlined).map(copy).collect())
-    }
-
-    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
-        let stored = names.iter().map(|name| self.blocks.length(name).is_some()).collect();
-        self.line.pause().await;
-        Ok(stored)
     }
 
     async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError> {
@@ -230,14 +227,12 @@ impl Member for SimHost {
     }
 
     async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError> {
-        let through = self.state.lock().log_hold.upgrade().map_or(through, |hold| through.min(*hold));
         self.line.plane(move |exchange| exchange.want_compaction(through)).await
     }
 
+    /// Worlds compact their logs regardless: no hold is a promise.
     fn hold_log(&self) -> Box<dyn Any + Send> {
-        let hold = Arc::new(self.rows.state().position.index);
-        self.state.lock().log_hold = Arc::downgrade(&hold);
-        Box::new(hold)
+        Box::new(())
     }
 
     fn view(&self) -> BoxStream<'static, Result<CheckpointPart, RowError>> {

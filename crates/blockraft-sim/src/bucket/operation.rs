@@ -21,7 +21,7 @@ pub(crate) enum Operation {
 
 impl Operation {
     pub(crate) async fn perform(self, node: &SimHost) -> Result<(), ColdError> {
-        node.catch_up().await?;
+        PackSource::catch_up(node).await?;
         let tier = node.rows.tier()?.value.filter(|tier| tier.phase != Phase::Detached);
         let (tier, change) = match (self, tier) {
             (Self::AttachAtOnce, Some(tier @ Tier { since, phase: Phase::Probing, .. })) => {

@@ -25,6 +25,8 @@ pub(crate) struct Truth {
     pub(crate) tier: Option<Tier>,
     /// The outcomes of the entries with commands for the bucket.
     outcomes: BTreeMap<LogIndex, Vec<AnyOutcome>>,
+    /// The entry that first gave each block a place.
+    first_packed: BTreeMap<Multihash, LogIndex>,
     /// The orphans and the number of landings at the last request for a purge.
     before_purge: (Vec<(String, u64)>, u64),
 }
@@ -39,7 +41,8 @@ impl Truth {
         let mut catalog = Catalog::open(table, GROUP, chain).expect("an empty table in memory opens");
         catalog.limit_sessions(sessions);
         catalog.limit_steps(steps);
-        Self { rows: catalog.reader(), catalog, tier: None, outcomes: BTreeMap::new(), before_purge: (Vec::new(), 0) }
+        let (outcomes, first_packed) = (BTreeMap::new(), BTreeMap::new());
+        Self { rows: catalog.reader(), catalog, tier: None, outcomes, first_packed, before_purge: (Vec::new(), 0) }
     }
 
     /// `None` unless a bucket is in use.
@@ -70,6 +73,11 @@ impl Truth {
         for (request, outcome) in batch::decode_any(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
             let AnyCommand::Graph(GraphCommand::Cold(command)) = request.command else { continue };
             if outcome != AnyOutcome::Graph(GraphOutcome::ColdRefused) {
+                if let ColdChange::Locate(pack, _) = command.change {
+                    for block in self.rows.contents(Some(pack), None).map(|page| page.value).unwrap_or_default() {
+                        self.first_packed.entry(block.name).or_insert(entry.head.position.index);
+                    }
+                }
                 self.mark_of(&command.change, &before).into_iter().for_each(|mark| marks.meet(mark));
                 self.judge(&command.change, &before, (oracle, objects))?;
             } else if matches!(command.change, ColdChange::Locate(..)) {
@@ -77,6 +85,11 @@ impl Truth {
             }
         }
         Ok(())
+    }
+
+    /// Whether the block got a place in a pack at `index` or before.
+    pub(crate) fn was_packed_by(&self, name: &Multihash, index: LogIndex) -> bool {
+        self.first_packed.get(name).is_some_and(|first| *first <= index)
     }
 
     /// Judges a member's outcomes of an entry.

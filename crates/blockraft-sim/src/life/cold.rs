@@ -1,7 +1,7 @@
 //! Takes the place of the tasks for a bucket, and judges the node's copies.
 
 use core::time::Duration;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::cold::Phase;
@@ -82,7 +82,7 @@ impl Life {
     }
 
     fn host(&mut self, stage: &Stage, climate: &Climate) -> SimHost {
-        let (chance, log_hold) = (Chance::new(self.chance.draw(), 0), Weak::new());
+        let chance = Chance::new(self.chance.draw(), 0);
         SimHost {
             identity: self.identity,
             policy: climate.policy,
@@ -91,7 +91,7 @@ impl Life {
             inline: Arc::clone(&self.inline),
             line: Line::default(),
             repairs: Semaphore::new(stage.weather.exchange.repairs_max),
-            state: Mutex::new(HostState { now: FIRST_DAY, members: Vec::new(), chance, opened: None, log_hold }),
+            state: Mutex::new(HostState { now: FIRST_DAY, members: Vec::new(), chance, opened: None }),
         }
     }
 }

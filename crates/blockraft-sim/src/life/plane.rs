@@ -29,7 +29,10 @@ impl Life {
                 let held = committed.partition_point(|(at, chain)| stage.shadows.holds(self.place, *at, *chain));
                 let reached = self.applied.max(LogIndex(held as u64));
                 let mut lacked = self.lacked.clone().map(LogIndex).filter(|index| reached < *index);
-                let is_superseded = lacked.any(|index| stage.oracle.presence_at(&name, index) == Presence::Absent);
+                let is_superseded = lacked.any(|index| {
+                    stage.oracle.presence_at(&name, index) == Presence::Absent
+                        || stage.bucket.as_ref().is_some_and(|bucket| bucket.truth.was_packed_by(&name, index))
+                });
                 self.operate(stage, Operation::Remove { name, is_superseded });
             }
             Wish::Stat { name } => stage.after(read, self.place, Some(self.boot), What::Stat { name }),
@@ -130,7 +133,8 @@ impl Life {
         }
     }
 
-    /// Removes a block. Entries and rows may name the block only if a committed state beyond the log lacks the block.
+    /// Removes a block. Entries and rows may name the block only if a committed state beyond the log lacks the block,
+    /// or has the block in a pack.
     fn remove(&self, stage: &mut Stage, name: Multihash, is_superseded: bool) {
         let object = |stage: &mut Stage, what| {
             if is_superseded { stage.meet(Mark::Shed) } else { stage.breach(Law::ReclaimOnlyDead, what) }
