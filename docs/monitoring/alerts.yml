@@ -234,4 +234,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The bucket keeps all objects from before a forced recovery.
-          action: Once the lost members are gone for certain, run `blockraft bucket adopt`.
+          action: Once the lost members are gone for certain, run `blockraft bucket adopt --accept-data-loss`.

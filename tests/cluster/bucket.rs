@@ -107,6 +107,8 @@ async fn an_outage_fails_only_cold_reads_and_evicts_no_unpacked_block() {
         assert_eq!(node.get(*block(999).multihash(), Consistency::default()).await.unwrap().value, None);
         until(node, "the trouble shows", |it| it.members.iter().any(|member| member.trouble.is_some())).await;
     }
+    let again = tokio::time::timeout(core::time::Duration::from_secs(2), node.get(name, Consistency::default()));
+    assert!(again.await.expect("a silent bucket gets less than its share of three seconds").is_err());
     read_all(node, 100..300).await;
     cluster.bucket.set(cluster.ids(), None);
     until_evicted(cluster.member(id).blocks.as_ref(), 200).await;
@@ -122,7 +124,8 @@ async fn failed_cold_reads_leave_most_places_for_repairs_free() {
     cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
     let reads = (0..300).map(|number| node.get(*block(number).multihash(), Consistency::default()));
     assert!(futures::future::join_all(reads).await.iter().all(Result::is_err));
-    assert!(node.status().exchange.repairs <= 64);
+    assert!((1..=64).contains(&node.status().exchange.repairs));
+    assert!(!node.health().await.lacks_copies, "a block in a sound pack needs no copy");
     cluster.stop().await;
 }
 

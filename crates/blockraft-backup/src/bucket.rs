@@ -16,7 +16,9 @@ impl Repository {
     /// # Errors
     /// [`BackupError::Store`].
     pub async fn is_cluster_folder(&self) -> Result<bool, BackupError> {
-        Ok(read(&*self.store, CLUSTER_MARKER, 0..1).await?.is_some())
+        // The marker may have been lost.
+        Ok(read(&*self.store, CLUSTER_MARKER, 0..1).await?.is_some()
+            || self.list().await?.backups.iter().any(|backup| backup.is_checkpoint))
     }
 
     /// In a store without backups: the name of the only cluster's folder that has a checkpoint. Lists the whole store then.
@@ -27,6 +29,18 @@ impl Repository {
         if !list(&*self.store, MANIFESTS, manifest::parse_id).await?.is_empty() {
             return Ok(None);
         }
+        let mut folders = self.cluster_folders().await?;
+        if 1 < folders.len() {
+            return Err(BackupError::SeveralFolders { folders });
+        }
+        Ok(folders.pop().map(|(name, _)| name))
+    }
+
+    /// The clusters' folders with a checkpoint, each with the id of the newest, in the order of those ids. Lists the whole store.
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn cluster_folders(&self) -> Result<Vec<(String, String)>, BackupError> {
         let (mut objects, mut newest) = (self.store.list(""), BTreeMap::<String, String>::new());
         while let Some(object) = objects.next().await {
             let key = match object {
@@ -40,12 +54,9 @@ impl Repository {
                 *known = id.max(std::mem::take(known));
             }
         }
-        if 1 < newest.len() {
-            let mut folders = Vec::from_iter(newest);
-            folders.sort_by(|(_, one), (_, other)| one.cmp(other));
-            return Err(BackupError::SeveralFolders { folders });
-        }
-        Ok(newest.into_keys().next())
+        let mut folders = Vec::from_iter(newest);
+        folders.sort_by(|(_, one), (_, other)| one.cmp(other));
+        Ok(folders)
     }
 
     /// Keeps writers out of a cluster's folder, whose packs hold live blocks.

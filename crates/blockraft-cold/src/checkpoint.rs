@@ -104,6 +104,7 @@ async fn create(round: &Round<'_>) -> Result<(), ColdError> {
     let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(ColdError::Outdated)?;
     let cluster = round.member.cluster().to_string();
     let mut backup = Backup::new(checkpoint_id(checkpoint), cluster, checkpoint.time, position, (blocks, bytes));
+    backup.is_checkpoint = true;
     let mut pages = chunk::frame(&first_page.encode());
     while let Some(CheckpointPart::Page(page)) = parts.try_next().await? {
         let page = chunk::frame(&page.encode());

@@ -10,7 +10,7 @@ use blockraft_catalog::CatalogState;
 pub struct ColdPolicy {
     /// The room for blocks on this member. Without a bound, the default, the member evicts nothing.
     pub local_bytes: Option<u64>,
-    /// A pack is closed once its blocks have so many bytes; 32 MiB by default, which is the most.
+    /// A pack is closed once its blocks have so many bytes; 40 MiB by default, which is the most.
     pub pack_bytes: u64,
     /// How long blocks wait for a pack to fill; a minute by default.
     pub pack_delay: Duration,
@@ -67,4 +67,5 @@ pub(crate) fn room_for(length: u32) -> u64 {
     u64::from(length) + 256
 }
 
-const PACK_BYTES_MAX: u64 = 32 << 20;
+/// A pack takes three requests, so a GiB takes about 80.
+const PACK_BYTES_MAX: u64 = 40 << 20;

@@ -87,5 +87,5 @@ pub const MANIFESTS: &str = "manifests";
 /// The key of the object that marks a repository as the bucket of a cluster. Only that cluster may change the repository.
 pub const CLUSTER_MARKER: &str = "cluster";
 
-/// More than a pack with the longest block, or a nearly full pack and a block of 32 MiB.
-const OBJECT_BYTES_MAX: u64 = 68 << 20;
+/// More than a pack with the longest block, or a nearly full pack and a block of 40 MiB.
+const OBJECT_BYTES_MAX: u64 = 84 << 20;

@@ -27,6 +27,9 @@ pub struct Backup {
     pub bytes: u64,
     /// Length and digest of each chunk of the catalog.
     pub chunks: Vec<(u64, String)>,
+    /// Whether a cluster stored the state in its own folder, beside its live packs.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_checkpoint: bool,
     format: u32,
 }
 
@@ -34,7 +37,7 @@ impl Backup {
     /// A backup without chunks, of a state with these numbers of blocks and bytes.
     #[must_use]
     pub const fn new(id: String, cluster: String, time: u64, position: Position, (blocks, bytes): (u64, u64)) -> Self {
-        Self { id, cluster, time, position, blocks, bytes, chunks: Vec::new(), format: FORMAT }
+        Self { id, cluster, time, position, blocks, bytes, chunks: Vec::new(), is_checkpoint: false, format: FORMAT }
     }
 
     /// The bytes of the manifest.

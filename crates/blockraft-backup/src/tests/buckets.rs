@@ -8,6 +8,7 @@ use blockraft_blocks::MemoryStore;
 use blockraft_files::StoreAccess;
 use blockraft_objects::{MemoryObjects, ObjectError, ObjectInfo, ObjectStore};
 use blockraft_packs::layout::{CLUSTER_MARKER, PackId};
+use blockraft_packs::manifest;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use parking_lot::Mutex;
@@ -70,15 +71,21 @@ async fn folder() -> (MemoryObjects, Backup, Vec<String>) {
 
 #[tokio::test]
 async fn no_writer_enters_the_folder_of_a_cluster() {
-    let living = Living { store: folder().await.0, doomed: Vec::new(), reads_left: Mutex::new(0) };
-    let (repository, rule) = (Repository::new(Arc::new(living)), Retention::default().keep_last(1));
-    for refused in [
-        repository.create(&mut Cluster::with([9])).await.map(drop),
-        repository.prune(&rule).await.map(drop),
-        repository.preview_prune(&rule).await.map(drop),
-        repository.verify(Depth::Repair).await.map(drop),
-    ] {
-        assert!(matches!(refused, Err(BackupError::BucketOfCluster)), "{refused:?}");
+    let (unmarked, mut checkpoint, _) = folder().await;
+    checkpoint.is_checkpoint = true;
+    unmarked.put(&manifest::key(&checkpoint.id), checkpoint.encode()).await.unwrap();
+    unmarked.delete(CLUSTER_MARKER).await.unwrap();
+    for store in [folder().await.0, unmarked] {
+        let living = Living { store, doomed: Vec::new(), reads_left: Mutex::new(0) };
+        let (repository, rule) = (Repository::new(Arc::new(living)), Retention::default().keep_last(1));
+        for refused in [
+            repository.create(&mut Cluster::with([9])).await.map(drop),
+            repository.prune(&rule).await.map(drop),
+            repository.preview_prune(&rule).await.map(drop),
+            repository.verify(Depth::Repair).await.map(drop),
+        ] {
+            assert!(matches!(refused, Err(BackupError::BucketOfCluster)), "{refused:?}");
+        }
     }
 }
 
@@ -137,4 +144,5 @@ async fn the_only_folder_with_a_checkpoint_stands_for_a_store_without_backups() 
     assert_eq!(folders, [(first, id(2)), (second, id(3))]);
     put("manifests", &id(4)).await;
     assert_eq!(find().await.unwrap(), None);
+    assert_eq!(repository(&store).cluster_folders().await.unwrap(), folders);
 }

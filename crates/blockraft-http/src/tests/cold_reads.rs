@@ -190,8 +190,8 @@ async fn a_failing_bucket_leaves_the_node_healthy_unless_a_needed_copy_is_missin
     cold.cut();
 
     assert_eq!(cold.site.get(&format!("/ipfs/{evicted}"), &[]).await.status, 503);
-    until(async || cold.node().status().exchange.repairs == 1).await;
-    assert!(!cold.node().health().await.lacks_copies, "the read has asked the peers");
+    assert_eq!(cold.node().status().exchange.repairs, 0, "a lone node asks no peers");
+    assert!(!cold.node().health().await.lacks_copies);
     for check in ["/health", "/ready"] {
         assert_eq!(cold.site.ask_api(check, &[]).await.status, 200, "{check}");
     }

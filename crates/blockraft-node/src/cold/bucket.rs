@@ -36,6 +36,8 @@ pub(crate) struct Bucket {
     pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
     /// Places for the repairs that failed cold reads begin.
     pub(crate) repairs: Arc<Semaphore>,
+    /// The bytes read from the bucket when a read last timed out without any answer.
+    silent_at: Mutex<Option<u64>>,
     opened: Mutex<Option<Opened>>,
     /// Held while the folder is opened: concurrent callers share the result.
     opening: tokio::sync::Mutex<()>,
@@ -58,6 +60,7 @@ impl Bucket {
             gauge: Arc::default(),
             traffic: Arc::default(),
             repairs: Arc::new(Semaphore::new(REPAIRS_MAX)),
+            silent_at: Mutex::default(),
             opened: Mutex::default(),
             opening: tokio::sync::Mutex::default(),
         }
@@ -103,6 +106,17 @@ impl Bucket {
     /// Why the bucket couldn't be opened the last time.
     pub(crate) fn failure(&self) -> Option<ColdError> {
         self.opened.lock().as_ref()?.folder.clone().err()
+    }
+
+    /// The bytes read from the bucket so far, and whether the bucket has sent none since a [timeout](Self::note_timeout).
+    pub(crate) fn silence(&self) -> (u64, bool) {
+        let read_bytes = self.traffic.lock().read_bytes;
+        (read_bytes, *self.silent_at.lock() == Some(read_bytes))
+    }
+
+    /// Notes that a read timed out, which began at `read_bytes`.
+    pub(crate) fn note_timeout(&self, read_bytes: u64) {
+        *self.silent_at.lock() = Some(read_bytes);
     }
 
     /// See [`Gauge::is_tight`].

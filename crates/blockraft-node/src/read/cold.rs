@@ -51,8 +51,12 @@ impl Reader {
     }
 
     async fn without_copy(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
-        let peers_time = PEERS_TIME_MAX.min(self.limits.request_timeout / 4);
-        let failure = match timeout_at(deadline - peers_time, self.read_packed(name)).await {
+        // A waiting read holds room that reads of local blocks need, so a silent bucket gets little patience.
+        let ((read_bytes, is_silent), begun) = (self.bucket.silence(), Instant::now());
+        let peers_time = if is_silent { SILENT_TIME_MAX } else { PEERS_TIME_MAX }.min(self.limits.request_timeout / 4);
+        let end = deadline - peers_time;
+        let end = if is_silent { end.min(begun + SILENT_TIME_MAX) } else { end };
+        let failure = match timeout_at(end, self.read_packed(name)).await {
             Ok(Ok(Some(block))) => {
                 self.bucket.traffic.lock().cold_reads += 1;
                 return Ok(Some(block));
@@ -60,7 +64,12 @@ impl Reader {
             // The end of a detachment may have brought the copy back.
             Ok(Ok(None)) => return self.copy(name, deadline).await,
             Ok(Err(error)) => error.to_string(),
-            Err(_) => self.bucket.failure().map_or_else(|| "no answer in time".to_owned(), |error| error.to_string()),
+            Err(_) => {
+                if self.limits.request_timeout / 2 <= begun.elapsed() {
+                    self.bucket.note_timeout(read_bytes);
+                }
+                self.bucket.failure().map_or_else(|| "no answer in time".to_owned(), |error| error.to_string())
+            }
         };
         let Some(row) = self.look(name)?.value else { return Ok(None) };
         self.bucket.gauge.failed();
@@ -126,6 +135,9 @@ impl PackSource for Reader {
 
 /// The part of a read's time that is left for the peers.
 const PEERS_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The patience with a silent bucket, and with the peers meanwhile. The request goes on, and its answer ends the silence.
+const SILENT_TIME_MAX: Duration = Duration::from_millis(300);
 
 /// How long the data plane attempts a repair, by default.
 const REPAIR_TIME_MAX: Duration = Duration::from_secs(10);

@@ -1,6 +1,7 @@
 //! The bucket of a restored cluster: attached and filled before the node first runs.
 //!
-//! Until the restore ends, a file names the new folder, so that the next attempt can remove its objects.
+//! Until the restore ends, a file names the new folder, so that the next attempt can tell the user. No attempt
+//! removes such a folder: the directory may be a copy, whose original was completed and runs on the folder.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +16,6 @@ use blockraft_cold::{Folder, Host};
 use blockraft_node::BucketOpener;
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
-use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 
 use crate::backup::offline_host::{OfflineHost, RestoredCatalog};
@@ -31,9 +31,7 @@ pub(super) struct NewBucket {
 
 #[derive(Serialize, Deserialize)]
 struct Unfinished {
-    address: String,
-    /// The id of the attachment, in hexadecimal digits.
-    id: String,
+    folder: String,
 }
 
 impl NewBucket {
@@ -50,7 +48,7 @@ impl NewBucket {
 
     /// The address of the cluster's folder.
     pub(super) fn folder_of(&self, cluster: ClusterId) -> String {
-        address_of(self.address.as_str(), &Folder::name(cluster, self.id))
+        format!("{}/{}", self.address.as_str().trim_end_matches('/'), Folder::name(cluster, self.id))
     }
 
     /// Attaches the bucket in `catalog`, and packs the blocks of `backup`. Blocks without a good copy stay queued.
@@ -62,8 +60,7 @@ impl NewBucket {
         on_lack: OnLack,
     ) -> Result<Lack, anyhow::Error> {
         let folder = Folder::create(Arc::clone(&self.store), Folder::name(cluster, self.id)).await?;
-        // Only now: the next attempt may correct an address that takes no writes.
-        let unfinished = Unfinished { address: self.address.to_string(), id: format!("{:016x}", self.id) };
+        let unfinished = Unfinished { folder: self.folder_of(cluster) };
         durable_file::replace_toml(&dir.join(UNFINISHED_BUCKET), &unfinished)?;
         let host = Arc::new(OfflineHost::new(catalog, folder));
         let tier = self.attach(&host).await.context("attaching the bucket")?;
@@ -98,39 +95,14 @@ impl NewBucket {
     }
 }
 
-/// Removes the objects that an interrupted restore into `dir` has left in a bucket.
-pub(super) async fn remove_abandoned(
-    opener: &dyn BucketOpener,
-    dir: &Path,
-    cluster: ClusterId,
-) -> Result<(), anyhow::Error> {
+/// The address of the folder that an interrupted restore into `dir` has left in a bucket.
+pub(super) fn abandoned_folder(dir: &Path) -> Result<Option<String>, anyhow::Error> {
     let file = dir.join(UNFINISHED_BUCKET);
     let attempt = || format!("reading {}", file.display());
-    let Unfinished { address, id } = match fs::read_to_string(&file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        text => toml::from_str(&text.with_context(attempt)?).with_context(attempt)?,
-    };
-    let name = Folder::name(cluster, u64::from_str_radix(&id, 16).with_context(attempt)?);
-    let removing = async {
-        let store = opener.open(&address).await?;
-        store.remove_unfinished(&name).await?;
-        let store = &store;
-        store
-            .list(&name)
-            .try_for_each_concurrent(DELETES_MAX, |object| async move { store.delete(&object.key).await })
-            .await
-    };
-    removing.await.with_context(|| {
-        let folder = address_of(&address, &name);
-        format!("removing {folder}, left by an earlier attempt (to do that yourself, delete {})", file.display())
-    })?;
-    Ok(durable_file::remove(&file)?)
-}
-
-fn address_of(bucket: &str, folder: &str) -> String {
-    format!("{}/{folder}", bucket.trim_end_matches('/'))
+    match fs::read_to_string(&file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        text => Ok(Some(toml::from_str::<Unfinished>(&text.with_context(attempt)?).with_context(attempt)?.folder)),
+    }
 }
 
 pub(super) const UNFINISHED_BUCKET: &str = "restoring-bucket.toml";
-
-const DELETES_MAX: usize = 16;

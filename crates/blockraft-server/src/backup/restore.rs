@@ -24,7 +24,7 @@ use blockraft_types::{ChainDigest, GroupId, HardState, PersistNumber, PersistTic
 use futures::TryStreamExt;
 
 use crate::address::{ip_of, listening_for};
-use crate::backup::new_bucket::{NewBucket, UNFINISHED_BUCKET, remove_abandoned};
+use crate::backup::new_bucket::{NewBucket, UNFINISHED_BUCKET, abandoned_folder};
 use crate::backup::offline_host::RestoredCatalog;
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDirError, NodeFile, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
@@ -61,12 +61,14 @@ pub struct Restored {
     pub lack: Lack,
     /// The address of the new cluster's folder in its bucket.
     pub bucket_folder: Option<String>,
+    /// The address of the folder that the attempt before has left in a bucket. The new cluster doesn't use it.
+    pub abandoned_folder: Option<String>,
 }
 
 /// Forms a cluster of one node in `folder`, with new keys and the state of `backup`.
 ///
-/// The folder must be empty or missing, or hold an unfinished restore, whose blocks on the disk are then kept, and whose
-/// objects in a bucket are removed. The call blocks its thread at times.
+/// The folder must be empty or missing, or hold an unfinished restore, whose blocks on the disk are then kept. The
+/// call blocks its thread at times.
 ///
 /// # Errors
 /// The folder can't be used, or the backup can't be read. [`find_cause`](ServerError::find_cause) finds a
@@ -87,7 +89,7 @@ pub async fn restore(
             }
             None => None,
         };
-        write_node((repository, backup), folder, options, opener, bucket).await.or_kind(ErrorKind::Storage)
+        write_node((repository, backup), folder, options, bucket).await.or_kind(ErrorKind::Storage)
     };
     let restored = restoring.await;
     default_opener.stop().await;
@@ -98,19 +100,18 @@ async fn write_node(
     (repository, backup): (&Repository, &Backup),
     folder: &Path,
     options: &RestoreOptions,
-    opener: &dyn BucketOpener,
     bucket: Option<NewBucket>,
 ) -> Result<Restored, anyhow::Error> {
     let dir = lone_data_dir(folder);
     let (identity, _lock) = begin(folder, options.address.clone())?;
-    remove_abandoned(opener, &dir, identity.cluster).await?;
+    let abandoned_folder = abandoned_folder(&dir)?;
     let catalog = write_catalog(repository, backup, &dir.join("catalog"), &identity, options).await?;
     let (rows, flusher) = (catalog.reader(), catalog.flusher());
     let bucket_folder = bucket.as_ref().map(|bucket| bucket.folder_of(identity.cluster));
     let lack = match bucket.zip(bucket_folder.as_ref()) {
         Some((bucket, address)) => {
             let filled = bucket.fill((&dir, identity.cluster), catalog, (repository, backup), options.on_lack).await;
-            filled.with_context(|| format!("filling {address}, whose objects the next attempt removes"))?
+            filled.with_context(|| format!("filling {address}, which no later attempt uses: delete that folder"))?
         }
         None => write_blocks(repository, backup, &dir.join("blocks"), options.on_lack).await?,
     };
@@ -119,10 +120,9 @@ async fn write_node(
     if 0 < lack.blocks {
         ScrubFile::note_damage(&dir).context("asking for a scrub")?;
     }
-    // From here on, no attempt may take the folder in the bucket for abandoned.
     durable_file::remove(&dir.join(UNFINISHED_BUCKET))?;
     rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
-    Ok(Restored { lack, bucket_folder })
+    Ok(Restored { lack, bucket_folder, abandoned_folder })
 }
 
 async fn write_blocks(

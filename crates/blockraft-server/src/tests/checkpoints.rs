@@ -177,7 +177,7 @@ impl BucketOpener for Opened {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_restore_removes_the_folder_of_the_interrupted_one() {
+async fn a_repeated_restore_names_the_folder_of_the_interrupted_one_and_leaves_it() {
     let (original, memory) = (Original::destroyed(Vec::new()).await, MemoryObjects::new());
     let keys = async || memory.list("").map_ok(|object| object.key).try_collect::<Vec<_>>().await.unwrap();
     let through = |store: Arc<dyn ObjectStore>| RestoreOptions {
@@ -187,16 +187,15 @@ async fn a_repeated_restore_removes_the_folder_of_the_interrupted_one() {
     };
     let faulty = FaultyObjects::new(Arc::new(memory.clone()));
     faulty.cut_at(3, false);
-    original.restore("new", through(Arc::new(faulty.clone()))).await.unwrap_err();
+    original.restore("new", through(Arc::new(faulty))).await.unwrap_err();
     let abandoned = keys().await;
     let pack = abandoned.iter().find(|key| key.ends_with(".car")).unwrap();
-    let to_disk = RestoreOptions { bucket: None, ..through(Arc::new(faulty)) };
-    let error = original.restore("new", to_disk).await.unwrap_err();
-    assert!(error.to_string().contains(pack.split('/').next().unwrap()), "{error}");
 
     let options = through(Arc::new(memory.clone()));
-    original.restore("new", options.clone()).await.unwrap();
-    assert!(keys().await.iter().all(|key| !abandoned.contains(key)));
+    let restored = original.restore("new", options.clone()).await.unwrap();
+    assert!(restored.abandoned_folder.unwrap().ends_with(pack.split('/').next().unwrap()));
+    let kept = keys().await;
+    assert!(abandoned.iter().all(|key| kept.contains(key)));
     let server = builder(&original.path("new")).bucket_opener(options.bucket_opener.unwrap()).start().await.unwrap();
     original.assert_is_in(&server).await;
     stop([server]).await;

@@ -140,7 +140,7 @@ async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Res
 }
 
 /// The address in one spelling, since the nodes compare addresses as texts.
-fn parse_target(text: &str) -> Result<String, String> {
+pub(crate) fn parse_target(text: &str) -> Result<String, String> {
     let target = text.parse::<Target>().map_err(|error| causes(&error))?;
     let address = target.to_string();
     if target.is_bucket() {

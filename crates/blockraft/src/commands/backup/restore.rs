@@ -14,6 +14,7 @@ use serde_json::json;
 
 use crate::commands::backup::target::{TargetArgument, parse_id};
 use crate::commands::backup::{ls, restore_root};
+use crate::commands::bucket::parse_target;
 use crate::connection::{ConnectionArguments, parse_cid};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -40,7 +41,7 @@ pub(crate) struct Arguments {
     #[arg(long, conflicts_with = "root")]
     accept_data_loss: bool,
     /// Start the new cluster with this bucket, and put all blocks there instead of on the disk
-    #[arg(long, value_name = "TARGET", conflicts_with = "root")]
+    #[arg(long, value_name = "TARGET", value_parser = parse_target, conflicts_with = "root")]
     bucket: Option<String>,
     /// Put the graph below this CID into the running cluster, with its pins
     #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]
@@ -79,7 +80,7 @@ async fn new_node(
     options.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
     let restored = restore(&repository, &backup, folder, &options).await;
     progress.finish();
-    let Restored { lack, bucket_folder, .. } = restored.map_err(|error| {
+    let Restored { lack, bucket_folder, abandoned_folder, .. } = restored.map_err(|error| {
         let failure = Failure::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
         match (error.find_cause(), error.find_cause()) {
             (Some(BackupError::Incomplete { .. }), _) => failure.hint(
@@ -94,6 +95,9 @@ async fn new_node(
     })?;
     if 0 < lack.blocks {
         output.warn(format_args!("lost blocks: {}; once the node runs, `blockraft scrub` lists them. Put or delete them before the next backup", lack.blocks));
+    }
+    if let Some(folder) = abandoned_folder {
+        output.warn(format_args!("an earlier attempt has left {folder}: delete that folder unless a cluster uses it"));
     }
     let (data_dir, client_dir) = (folder.display().to_string(), folder.join("client").display().to_string());
     let bucket = bucket_folder.as_ref().map(|folder| format!("\n  blocks: {folder}")).unwrap_or_default();

@@ -28,8 +28,15 @@ impl TargetArgument {
     /// The place to read from: the target, or the only folder of a cluster in a target without backups.
     pub(super) async fn for_reading(self, output: &Output) -> Result<Self, Failure> {
         let store = self.target.open(&settings()).map_err(|error| self.failure(&error.into()))?;
-        let found = Repository::new(store).find_cluster_folder().await.map_err(|error| self.failure(&error))?;
-        let Some(folder) = found.map(|name| self.below(&name)) else { return Ok(self) };
+        let (repository, failure) = (Repository::new(store), |error| self.failure(&error));
+        let Some(name) = repository.find_cluster_folder().await.map_err(failure)? else {
+            for (name, id) in repository.cluster_folders().await.map_err(failure)? {
+                let folder = self.below(&name);
+                output.warn(format_args!("{folder} has checkpoints up to {id}; name that folder to use them"));
+            }
+            return Ok(self);
+        };
+        let folder = self.below(&name);
         output.remark(format_args!("Reading the checkpoints in {folder}."));
         folder.parse().map(|target| Self { target }).map_err(|error| self.failure(&BackupError::Store(error)))
     }
