@@ -14,8 +14,8 @@ pub enum ColdError {
     Bucket(#[from] ObjectError),
     /// The bucket answers, but isn't the cluster's.
     #[error(
-        "the bucket lacks {key}: check that the node reaches the same server as the other members; if the object was \
-         deleted, attach the bucket again"
+        "the bucket lacks {key}: check that all members reach the same server, or have the folder mounted. If only \
+         this object was deleted, `blockraft bucket attach` replaces it"
     )]
     Unmarked {
         /// The key of the marker.

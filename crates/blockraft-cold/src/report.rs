@@ -8,6 +8,7 @@ use blockraft_catalog::label::LABEL_BYTES_MAX;
 use tracing::{info, warn};
 
 use crate::error::ColdError;
+use crate::folder::pack_key;
 use crate::work::{IDLE, Pause, Round};
 
 #[derive(Debug, Default)]
@@ -23,10 +24,12 @@ impl Reporter {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         let (tier, node, gauge) = (&round.tier, round.member.node(), &round.work.gauge);
         let suspects = gauge.take_suspects();
-        for &pack in &suspects {
-            if round.host.rows().pack(pack)?.value.is_some_and(|pack| !pack.is_damaged && 0 < pack.live.blocks) {
-                warn!(pack = pack.0, "pack_damaged");
-                round.change(ColdChange::MarkDamaged(pack)).await?;
+        for &id in &suspects {
+            if let Some(pack) =
+                round.host.rows().pack(id)?.value.filter(|pack| !pack.is_damaged && 0 < pack.live.blocks)
+            {
+                warn!(key = pack_key(&pack), "pack_damaged");
+                round.change(ColdChange::MarkDamaged(id)).await?;
             }
         }
         let reported = tier.report_of(node);

@@ -190,9 +190,17 @@ impl Settings {
     pub(crate) fn parse(text: &str, folder: &Path, overrides: toml::Table) -> Result<(Self, Beside), toml::de::Error> {
         let mut table: toml::Table = toml::from_str(text)?;
         let later_keys = || BESIDE.iter().chain(&COLLECT).chain(&BUCKET);
+        // The parser's list of names lacks the later keys.
+        let explain = |error: toml::de::Error| match error.message().split_once(", expected one of") {
+            Some((unknown, _)) if unknown.starts_with("unknown field") => {
+                let later: Vec<String> = later_keys().map(|key| format!("`{key}`")).collect();
+                toml::de::Error::custom(format!("{}, {}", error.to_string().trim_end(), later.join(", ")))
+            }
+            _ => error,
+        };
         if overrides.is_empty() && !later_keys().any(|key| table.contains_key(*key)) {
             // Parses the text again instead of the table, so that an error names the line.
-            return Ok((toml::from_str(text)?, Beside::default()));
+            return Ok((toml::from_str(text).map_err(explain)?, Beside::default()));
         }
         table.extend(overrides);
         let mut later: toml::Table = later_keys().filter_map(|key| table.remove_entry(*key)).collect();
@@ -245,7 +253,7 @@ impl Settings {
             let both = "http_tokens_on_loopback demands tokens, and http_insecure does without: remove one";
             return Err(toml::de::Error::custom(both));
         }
-        Ok((table.try_into()?, beside))
+        Ok((table.try_into().map_err(explain)?, beside))
     }
 
     /// Reads the file at `path` if the file exists.

@@ -70,6 +70,9 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
     if value.trim_start().starts_with('$') && !written.trim_start().starts_with('\'') {
         return Err("refers to another variable: write the value itself, in single quotes if it begins with `$`");
     }
+    if value.contains(" AWS_") {
+        return Err("has several variables: write each on a line of its own");
+    }
     Ok((name, value.trim()))
 }
 

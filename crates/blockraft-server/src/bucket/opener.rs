@@ -46,9 +46,10 @@ impl DefaultOpener {
         let path = KeyFile::find(&self.named, &self.data_dir);
         let file = KeyFile::read(&path).map_err(refused)?;
         match target.open(&S3Settings::from_variables(|name| file.over(name, &environment))) {
-            Err(error) if target.is_bucket() => {
-                Err(ObjectError::new(error.kind(), format!("{error}, in the environment or in {}", path.display())))
-            }
+            Err(error) if target.is_bucket() => Err(ObjectError::new(
+                error.kind(),
+                format!("{error}, with all keys in the environment or in {}", path.display()),
+            )),
             opened => opened,
         }
     }

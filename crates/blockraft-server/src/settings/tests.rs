@@ -154,7 +154,7 @@ fn an_unknown_setting_is_named() {
     let error = read("hartbeat_ms = 50").expect_err("no such setting");
     assert!(matches!(error, SettingsError::Malformed { .. }));
     let cause = error.source().expect("toml says what").to_string();
-    assert!(cause.contains("hartbeat_ms"), "{cause}");
+    assert!(["hartbeat_ms", "heartbeat_ms", "local_bytes"].iter().all(|name| cause.contains(name)), "{cause}");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash, Page};
-use blockraft_catalog::cold::{ColdCommand, Pack, Stamp, Tier};
+use blockraft_catalog::cold::{ColdCommand, Pack, Phase, Stamp, Tier};
 use blockraft_catalog::{GraphOutcome, RowError};
 use blockraft_cold::{
     Attempt, CheckpointPart, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts, pack_key,
@@ -121,8 +121,11 @@ impl Host for SimHost {
         &self.rows
     }
 
+    /// The operator lifts the bound for a detachment.
     fn policy(&self) -> ColdPolicy {
-        self.policy
+        let (mut policy, tier) = (self.policy, self.rows.tier().ok().and_then(|tier| tier.value));
+        policy.local_bytes = policy.local_bytes.filter(|_| tier.is_none_or(|tier| tier.phase != Phase::Detaching));
+        policy
     }
 
     fn now(&self) -> Duration {

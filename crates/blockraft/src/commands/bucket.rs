@@ -92,7 +92,7 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
             let (_, status) = ask(client, "attaching the bucket", &BucketOperation::Attach(target)).await?;
             output.line(escaped(&status.folder), || json!({ "folder": status.folder }))?;
             output.flush()?;
-            output.remark("the leader now uploads all blocks into this folder; see `blockraft bucket status`");
+            output.remark("the leader keeps all blocks in this folder; see `blockraft bucket status`");
             Ok(())
         }
         BucketCommand::Status(_) => {
@@ -171,7 +171,7 @@ take three times --timeout, and prints the cluster's own folder in the bucket.
 JSON: {\"folder\"}";
 
 const STATUS_HELP: &str = "\
-`backlog` counts the blocks that are in no pack yet, and `cold` those in packs. Packs also hold deleted blocks. The \
+`backlog` counts the blocks that are in no pack yet, and `in packs` the others. Packs also hold deleted blocks. The \
 last lines are about the node that answered, since its start; choose the node with --node.
 
 JSON: {\"phase\": \"none\" | \"probing\" | \"attached\" | \"detaching\", \"folder\", \"backlog_blocks\", \
@@ -184,7 +184,8 @@ answered, \"local_bytes\" and \"local_bytes_max\": null without a bound, \"traff
 
 const PURGE_HELP: &str = "\
 When the purge is done, no object of the cluster's folder holds a block that was deleted before it began. A purge \
-doesn't reach backups, the old versions of a versioned bucket, or deleted records in local segments.";
+doesn't reach backups, other clusters' folders, or the old versions of a versioned bucket. On the members' disks, \
+deleted bytes stay until their segment and the log are compacted.";
 
 const DETACH_HELP: &str = "\
 First remove `local_bytes` from all nodes, or raise it well above the size of the blocks. The detachment waits while \
@@ -195,7 +196,8 @@ The command waits for the end, however long that takes; --timeout limits each re
 on.
 
 JSON: {\"outcome\": \"done\" | \"under way\", \"folder\"}
-Exit code 1: another command ended the work. 4: the cluster stopped answering; the work goes on once it is back.";
+Exit code 1: another command ended the work, or the checkpoint needs damaged packs. 4: the cluster stopped answering; \
+the work goes on once it is back.";
 
 const ADOPT_DANGER: &str = "\
 After a forced recovery, the cluster removes no object from before, since the lost members may be alive and need \

@@ -40,7 +40,7 @@ fn a_bucket_is_attached_filled_purged_and_detached() {
     for part in [folder, "2 blocks (129.9 KiB)", "0 damaged", "s ago", "node 1       ready", "keeps all blocks"] {
         assert!(shown.text().contains(part), "{part}: {}", shown.text());
     }
-    assert!(node.run(&["status"]).text().contains(&format!("bucket {folder}: attached, 129.9 KiB cold")));
+    assert!(node.run(&["status"]).text().contains(&format!("bucket {folder}: attached, 129.9 KiB in packs")));
     assert_eq!(node.done(&["status"])[0]["bucket"]["folder"], json!(folder));
 
     assert_refused(&node.run(&["bucket", "purge", &gone]), 1, &format!("{gone} is still present"));

@@ -36,6 +36,7 @@ fn a_wrong_line_is_named_and_not_quoted() {
         "AWS_SECRET_ACCESS_KEY='s3cret' s3cret",
         "AWS_SECRET_ACCESS_KEY=$s3cret",
         "AWS_ACCESS_KEY_ID=s3cret",
+        "export AWS_REGION=s3cret AWS_SECRET_ACCESS_KEY=s3cret",
     ] {
         let error = read(format!("AWS_ACCESS_KEY_ID=s3cret\n\n{line}\n")).err().expect(line);
         assert!(error.contains("line 3 ") && !error.contains("s3cret"), "{error}");

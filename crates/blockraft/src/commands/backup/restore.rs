@@ -110,7 +110,7 @@ async fn new_node(
     output.line(text, || {
         json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder })
     })?;
-    if bucket_folder.is_some() {
+    if bucket_folder.is_some_and(|folder| folder.starts_with("s3:")) {
         let file = folder.join("bucket.env");
         output.remark(format_args!(
             "The node needs the bucket to read blocks. Give it the keys of an S3 server in its environment or in {}.",

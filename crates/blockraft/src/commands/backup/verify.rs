@@ -58,8 +58,8 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
 }
 
 const OF_A_CLUSTER: &str = "\
-only the cluster may change this folder: look at `blockraft bucket status`, and run `blockraft bucket checkpoint` once \
-no pack is damaged. Without the cluster, `backup restore --accept-data-loss` restores the other blocks";
+only the cluster may change this folder: look at `blockraft bucket status`, and run `blockraft bucket purge` once \
+no pack is damaged: that replaces the old objects. Without the cluster, `backup restore --accept-data-loss` restores the other blocks";
 
 const AFTER_HELP: &str = "\
 Reads and hashes all blocks, and needs no cluster. Exit code 1: something is damaged.

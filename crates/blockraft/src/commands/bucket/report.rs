@@ -22,7 +22,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
         row("bucket", phase(status)),
         row("folder", &escaped(&status.folder).to_string()),
         row("backlog", &blocks(status.backlog_blocks, status.backlog_bytes)),
-        row("cold", &blocks(status.cold_blocks, status.cold_bytes)),
+        row("in packs", &blocks(status.cold_blocks, status.cold_bytes)),
         row("packs", &format!("{} ({}), {} damaged", status.packs, human(status.pack_bytes), status.damaged_packs)),
         row("checkpoints", &checkpoints(status)),
     ];
@@ -40,7 +40,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
 pub(crate) fn summary(status: &BucketStatus) -> String {
     let (cold, backlog) = (human(status.cold_bytes), human(status.backlog_bytes));
     let checkpoint = status.last_checkpoint.map_or("no checkpoint".to_owned(), |at| format!("checkpoint {}", ago(at)));
-    format!("bucket {}: {}, {cold} cold, {backlog} backlog, {checkpoint}", escaped(&status.folder), phase(status))
+    format!("bucket {}: {}, {cold} in packs, {backlog} backlog, {checkpoint}", escaped(&status.folder), phase(status))
 }
 
 /// What an operator should know or do.
@@ -49,7 +49,7 @@ pub(crate) fn troubles(status: &BucketStatus) -> Vec<String> {
         Some(format!("node {} has trouble with the bucket: {}", member.node, escaped(member.trouble.as_ref()?)))
     });
     let damage = (0 < status.damaged_packs)
-        .then(|| format!("damaged packs in the bucket: {}; see `blockraft scrub`", status.damaged_packs));
+        .then(|| format!("damaged packs in the bucket: {}; {DAMAGE_CURE}", status.damaged_packs));
     members.chain(damage).chain(status.awaits_adoption.then(|| ADOPTION.to_owned())).collect()
 }
 
@@ -135,7 +135,7 @@ fn readiness(status: &BucketStatus, member: &BucketMember) -> String {
     match (&member.trouble, status.phase == BucketPhase::Detaching, member.is_ready) {
         (Some(trouble), _, _) => format!("trouble: {}", escaped(trouble)),
         (None, true, true) => "has all blocks".to_owned(),
-        (None, true, false) => "fetches the blocks, or is down".to_owned(),
+        (None, true, false) => "hasn't reported all blocks yet".to_owned(),
         (None, false, true) => "ready".to_owned(),
         (None, false, false) => "hasn't used the bucket yet".to_owned(),
     }
@@ -156,7 +156,9 @@ fn reads(traffic: &BucketTraffic) -> String {
         return "none".to_owned();
     }
     let share = 100.0 * (all - remote) as f64 / all as f64;
-    format!("{all}, {share:.1} % local; {cold_reads} cold with {cache_hits} cache hits; {failed_reads} failed")
+    format!(
+        "{all}, {share:.1} % local; from the bucket {cold_reads} with {cache_hits} cache hits, and {failed_reads} failed"
+    )
 }
 
 fn requests(traffic: &BucketTraffic) -> String {
@@ -164,6 +166,9 @@ fn requests(traffic: &BucketTraffic) -> String {
     let (read, written) = (human(traffic.read_bytes), human(traffic.written_bytes));
     format!("{gets} gets ({read}), {puts} puts ({written}), {lists} lists, {deletes} deletes; {failures} failed")
 }
+
+pub(super) const DAMAGE_CURE: &str = "restore the objects that the log events `pack_damaged` and `pack_missing` name, or store \
+the blocks again that `blockraft scrub` lists";
 
 const ADOPTION: &str =
     "the bucket keeps all objects from before a forced recovery; see `blockraft bucket adopt --help`";

@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::commands::bucket::report::{blocks, troubles};
+use crate::commands::bucket::report::{DAMAGE_CURE, blocks, troubles};
 use crate::commands::bucket::request::ask;
 use crate::connection::ConnectionArguments;
 use crate::escaped::escaped;
@@ -73,6 +73,10 @@ impl Work {
         loop {
             match self.state(begun, &now) {
                 State::UnderWay => {}
+                State::Done if self == Self::Checkpoint && 0 < now.damaged_packs => {
+                    let message = format!("the checkpoint is stored, but needs damaged packs: {}", now.damaged_packs);
+                    return Err(Failure { exit: Exit::Failed, message, hint: Some(DAMAGE_CURE.to_owned()) });
+                }
                 State::Done => return Ok(()),
                 State::Ended(why) => {
                     let hint = Some("see `blockraft bucket status`".to_owned());
@@ -114,11 +118,11 @@ impl Work {
 
     fn progress(self, status: &BucketStatus) -> String {
         match self {
-            Self::Checkpoint if status.backlog_blocks == 0 => "all blocks are packed".to_owned(),
+            Self::Checkpoint if status.backlog_blocks == 0 => "the catalog is being stored".to_owned(),
             Self::Checkpoint => format!("the backlog is {}", blocks(status.backlog_blocks, status.backlog_bytes)),
             Self::Purge => {
                 let (packs, live) = (size::human(status.pack_bytes), size::human(status.cold_bytes));
-                format!("the packs take {packs} for {live} of blocks")
+                format!("packs with deleted blocks are being replaced; all packs take {packs} for {live} of blocks")
             }
             Self::Detach => {
                 let lacking = status.members.iter().filter(|member| !member.is_ready);
