@@ -27,6 +27,7 @@ pub(crate) struct Filling {
     pack: Option<OpenPack>,
     capacity: usize,
     written: Amount,
+    names: BTreeSet<Multihash>,
 }
 
 /// A pack with a record in the catalog, before its upload.
@@ -88,11 +89,12 @@ impl Filling {
     /// Room for blocks with these lengths.
     pub(crate) fn new(lengths: impl Iterator<Item = u32>) -> Self {
         let capacity = lengths.map(|length| length as usize + HEAD_BYTES_MAX).sum::<usize>() + 2 * HEAD_BYTES_MAX;
-        Self { pack: None, capacity, written: Amount::default() }
+        Self { pack: None, capacity, written: Amount::default(), names: BTreeSet::new() }
     }
 
+    /// Takes each block once: a delete and a put between two pages of the queue list a block twice.
     pub(crate) fn extend(&mut self, blocks: impl IntoIterator<Item = Block>) {
-        for block in blocks {
+        for block in blocks.into_iter().filter(|block| self.names.insert(*block.multihash())) {
             self.written.add(block.bytes().len() as u32);
             match &mut self.pack {
                 Some(pack) => pack.push(block),
