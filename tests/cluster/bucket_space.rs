@@ -16,12 +16,12 @@ async fn delete_all(node: &Node, numbers: impl IntoIterator<Item = u32>) {
 }
 
 async fn checkpoint(node: &Node) {
-    let wanted = node.bucket(BucketOperation::Checkpoint).await.unwrap().checkpoint_wanted;
+    let wanted = node.bucket(BucketOperation::Checkpoint).await.expect("a checkpoint begins").checkpoint_wanted;
     until(node, "the checkpoint is stored", |status| wanted <= status.checkpoint_done).await;
 }
 
 async fn purge(node: &Node) {
-    let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
+    let wanted = node.bucket(BucketOperation::Purge).await.expect("a purge begins").purge_wanted;
     until(node, "the purge is done", |status| wanted <= status.purge_done).await;
 }
 

@@ -138,7 +138,7 @@ pub fn checkpoint_id(checkpoint: &Checkpoint) -> String {
 }
 
 /// The name of a pack's objects: the epoch, the id and the nonce.
-pub(crate) const fn object_of(pack: &Pack) -> PackId {
+pub(crate) fn object_of(pack: &Pack) -> PackId {
     PackId((pack.epoch.0 as u128) << 96 | (pack.id.0 as u128) << 32 | pack.nonce as u128)
 }
 

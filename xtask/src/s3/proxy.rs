@@ -118,7 +118,7 @@ mod tests {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let proxy = Proxy::start(server.local_addr().unwrap()).unwrap();
         thread::spawn(move || {
-            server.incoming().flatten().take(2).for_each(|echo| drop(io::copy(&mut &echo, &mut &echo)))
+            server.incoming().flatten().take(2).for_each(|echo| drop(io::copy(&mut &echo, &mut &echo)));
         });
         let (stream, begun) = (TcpStream::connect(proxy.address()).unwrap(), Instant::now());
         proxy.delay(20);

@@ -195,7 +195,7 @@ fn a_purge_takes_packs_with_earlier_deletes_and_refuses_uploads_of_earlier_state
 fn a_forced_recovery_begins_an_epoch_and_stops_evictions_until_a_survey() {
     let mut bench = Bench::new();
     bench.pack(&[1]);
-    let members = || EntryKind::Membership(Box::new(Membership::default()));
+    let members = || EntryKind::Membership(Box::default());
     bench.catalog.apply(&bench.log.entry(members(), Bytes::new())).unwrap();
     assert!(bench.tier().owns(Epoch(0)), "a leader's change of members is no recovery");
     bench.log.position.term.0 += 1;

@@ -23,8 +23,10 @@ use crate::plane::log_holds::LogHolds;
 pub(crate) enum Inputs {
     Each(Box<dyn Iterator<Item = Input<VouchedBlock>> + Send>),
     /// A call without an [`Input`], which must not block.
-    Call(Box<dyn FnOnce(&mut Exchange<VouchedBlock>) + Send>),
+    Call(Call),
 }
+
+type Call = Box<dyn FnOnce(&mut Exchange<VouchedBlock>) + Send>;
 
 impl Inputs {
     /// An input for each item, in order. The loop calls `input`, which must not block.
