@@ -56,7 +56,7 @@ fn any_use_before_or_during_the_look_at_the_catalog_keeps_the_copy() {
             used(&mut desk);
         }
         assert!(!evicts(&mut desk, |desk| if !is_before {
-            used(desk)
+            used(desk);
         }));
     }
 }

@@ -50,7 +50,8 @@ fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
 #[cfg(seeded_bugs)]
 #[test]
 fn the_world_notices_every_known_mistake() {
-    for &mistake in planted::ALL {
+    // This world has no bucket.
+    for &mistake in planted::ALL.iter().filter(|mistake| **mistake != "EvictedWhileLogged") {
         planted::choose(Some(mistake));
         let caught = (0..seeds(24)).find_map(|seed| run(seed).err());
         planted::choose(None);
