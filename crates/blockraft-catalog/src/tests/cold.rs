@@ -1,7 +1,7 @@
 //! The rules of a bucket's records, and their encodings, which must never change.
 
 use blockraft_table::memory::MemoryTable;
-use blockraft_types::{EntryKind, LogIndex, Membership, NodeId};
+use blockraft_types::{EntryKind, LogIndex, NodeId};
 use bytes::Bytes;
 
 use super::golden::{hex, lines, unhex};
