@@ -111,7 +111,7 @@ fn objects(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_destroyed_cluster_returns_from_its_checkpoint_to_a_disk_or_a_bucket() {
     // More than a page of rows, and more than a pack.
-    let large = (0..17).map(|byte| Block::hash(HashCode::Blake3, vec![byte; 2 << 20]));
+    let large = (0..21).map(|byte| Block::hash(HashCode::Blake3, vec![byte; 2 << 20]));
     let small = (0..1_100_u32).map(|number| Block::hash(HashCode::Sha2_256, number.to_string()));
     let more: Vec<Block> = large.chain(small).collect();
     let original = Original::destroyed(more.clone()).await;
@@ -186,7 +186,7 @@ async fn a_repeated_restore_names_the_folder_of_the_interrupted_one_and_leaves_i
         ..RestoreOptions::default()
     };
     let faulty = FaultyObjects::new(Arc::new(memory.clone()));
-    faulty.cut_at(3, false);
+    faulty.cut_at(4, false);
     original.restore("new", through(Arc::new(faulty))).await.unwrap_err();
     let abandoned = keys().await;
     let pack = abandoned.iter().find(|key| key.ends_with(".car")).unwrap();

@@ -15,7 +15,7 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
     let restore = |node: &LoneNode, source: &str, dir: &str| {
         let arguments = ["backup", "restore", source, "--data", dir, "--address", "127.0.0.1:0", "--bucket", &bucket];
         let run = node.run(&arguments);
-        assert!(run.code == 0 && run.stderr.contains("bucket.env"), "{}", run.stderr);
+        assert!(run.code == 0 && !run.stderr.contains("bucket.env"), "a folder needs no keys: {}", run.stderr);
         run.text().lines().find_map(|line| line.strip_prefix("  blocks: ")).unwrap().to_owned()
     };
     let serve = |node: &mut LoneNode, dir: &str, folder: &str| {
