@@ -57,7 +57,7 @@ const SCRUB_RATE: &str = "bucket_scrub_bytes_per_second";
 pub(crate) const BUCKET: [&str; 7] =
     [LOCAL_BYTES, PACK_DELAY, CHECKPOINT_INTERVAL, CHECKPOINTS, REMOVAL_DELAY, SCRUB_PERIOD, SCRUB_RATE];
 
-/// Room for eight full packs.
+/// Room for eight packs of 32 MiB: a pack takes an eighth of the room at most.
 const LOCAL_BYTES_MIN: u64 = 256 << 20;
 
 /// Over 30 years. Sums of times can't overflow.
