@@ -25,7 +25,6 @@ pub(crate) struct Attempts {
     /// The last member with an unknown outcome.
     unknown: Option<NodeId>,
     pause: Duration,
-    round_begun: Instant,
 }
 
 impl Attempts {
@@ -43,13 +42,19 @@ impl Attempts {
             troubles: BTreeMap::new(),
             unknown: None,
             pause: PAUSE_MIN,
-            round_begun: Instant::now(),
         }
     }
 
     /// When the operation ends.
     pub(crate) const fn deadline(&self) -> Instant {
         self.deadline
+    }
+
+    /// Until when an attempt that was sent waits for its answer.
+    ///
+    /// Nodes that lack room answer slowly, and an attempt that is cut off would turn a refusal into an unknown outcome.
+    pub(crate) fn answer_deadline(&self) -> Instant {
+        if self.troubles.values().any(is_lack_of_room) { self.deadline + LAST_ANSWER_PATIENCE } else { self.deadline }
     }
 
     /// Lets the operation go on until `until`, but at most `delay_max` beyond its first deadline.
@@ -102,16 +107,8 @@ impl Attempts {
     }
 
     /// Waits a little, and lets every member be asked again.
-    ///
-    /// After a refusal for lack of room, no round begins shortly before the deadline: an attempt that is cut off would turn
-    /// the clear refusal into an unknown outcome.
     pub(crate) async fn begin_anew(&mut self) {
-        let margin = (2 * self.round_begun.elapsed()).clamp(MARGIN_MIN, MARGIN_MAX);
         self.pause().await;
-        if self.deadline < Instant::now() + margin && self.troubles.values().any(is_lack_of_room) {
-            sleep_until(self.deadline).await;
-        }
-        self.round_begun = Instant::now();
         self.failed.clear();
     }
 
@@ -139,37 +136,11 @@ fn is_lack_of_room(trouble: &Trouble) -> bool {
     )
 }
 
-/// The time that a round needs before the deadline: twice the last round, within these bounds.
-const MARGIN_MIN: Duration = Duration::from_millis(500);
-
-const MARGIN_MAX: Duration = Duration::from_secs(3);
+/// Longer than a node slows a put down and waits for full peers.
+pub(crate) const LAST_ANSWER_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The first pause, long enough for a leader to be found in the second or third.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
 /// The longest pause.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
-
-#[cfg(test)]
-mod tests {
-    use tokio::time::advance;
-
-    use super::{Attempts, Duration, NodeId, Refusal, RetryLaterReason, Trouble};
-
-    #[tokio::test(start_paused = true)]
-    async fn only_a_lack_of_room_keeps_attempts_away_from_the_deadline() {
-        for (reason, may_be_cut) in [(RetryLaterReason::DiskFull, false), (RetryLaterReason::NoLeader, true)] {
-            let mut is_any_cut = false;
-            for _ in 0..100 {
-                let mut attempts = Attempts::new(Duration::from_secs(10));
-                while !attempts.is_over() {
-                    advance(Duration::from_millis(400)).await;
-                    is_any_cut |= attempts.is_over();
-                    attempts.failed(NodeId(1), Trouble::Refused(Refusal::RetryLater { reason }));
-                    attempts.begin_anew().await;
-                }
-            }
-            assert_eq!(is_any_cut, may_be_cut, "{reason}");
-        }
-    }
-}

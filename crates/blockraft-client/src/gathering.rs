@@ -16,6 +16,8 @@ use tokio::sync::{Notify, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::attempts::LAST_ANSWER_PATIENCE;
+
 /// Small writes of one kind, with items `T` and outcomes `O`.
 #[derive(Debug)]
 pub(crate) struct Gathering<T, O> {
@@ -136,7 +138,7 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Kind<C, T, O> {
                     tokio::spawn(Sender::new(client.clone(), self).run());
                 }
                 // The request ends at the last deadline of its callers, and then tells whether it was ever sent.
-                match timeout_at(deadline + 2 * WAIT_MAX, outcome).await {
+                match timeout_at(deadline + 2 * WAIT_MAX + LAST_ANSWER_PATIENCE, outcome).await {
                     Ok(outcome) => outcome,
                     Err(_elapsed) => return (self.unknown)(client),
                 }

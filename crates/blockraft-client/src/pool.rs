@@ -328,6 +328,7 @@ impl Pool {
             RequestKind::Read | RequestKind::Repeatable | RequestKind::Background => slot.knock_patience(),
             RequestKind::Write => self.options.silence_max,
         };
+        let overdue = Slot::until_overdue(&*link, attempts.answer_deadline(), bytes);
         let answered = tokio::select! {
             biased;
             answered = link.request(header, body) => answered,
@@ -335,7 +336,7 @@ impl Pool {
                 tracing::info!(node = %slot.member.node, "member_found_dead");
                 Err(RequestError::Unknown)
             }
-            () = until_stalled(&*link, operation.blocks(), attempts, Slot::until_overdue(&*link, deadline, bytes)) => {
+            () = until_stalled(&*link, operation.blocks(), attempts, overdue) => {
                 return Err(AttemptError::Unknown(Trouble::NoAnswer));
             }
         };

@@ -344,6 +344,24 @@ impl<P: Payload> Dissemination<P> {
         shrink(&mut self.sending);
     }
 
+    /// Fails the puts that full peers have kept from a quorum for a quarter of their time. The caller then learns of the
+    /// refusal before a time limit of its own makes the outcome unknown.
+    pub(crate) fn fail_without_room(&mut self, full_peers: &[NodeId], round: &mut Round<'_, P>) {
+        if full_peers.is_empty() {
+            return;
+        }
+        let rest = round.config.put_ticks_max - round.config.put_ticks_max / 4;
+        let is_blocked = |put: &Put| {
+            let holds = |node| self.transfers.get(&put.name).is_some_and(|transfer| transfer.spread.holds(node));
+            let may_hold = |node| holds(node) || !full_peers.contains(&node);
+            let is_leader_full = round.view.leader().is_some_and(|leader| !may_hold(leader));
+            put.deadline.saturating_sub(rest) <= round.now && (is_leader_full || !round.view.is_quorum(may_hold))
+        };
+        for op in sorted_keys(&self.puts, is_blocked) {
+            self.fail(op, PutFailure::NoQuorum, round);
+        }
+    }
+
     /// Fails all open puts, because the store accepts no more writes.
     pub(crate) fn poisoned(&mut self, round: &mut Round<'_, P>) {
         for op in sorted_keys(&self.puts, |_| true) {

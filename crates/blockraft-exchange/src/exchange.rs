@@ -316,6 +316,8 @@ impl<P: Payload> Exchange<P> {
         self.arrivals.tick(self.now);
         self.fetches.tick(self.now, &self.config);
         self.disseminate(|puts, round| puts.tick(round));
+        let full_peers = self.full_peers();
+        self.disseminate(|puts, round| puts.fail_without_room(&full_peers, round));
         for ticket in self.proposals.overdue(self.now) {
             self.refuse_proposal(ticket, ProposalRefusal::NotHeld);
         }

@@ -209,6 +209,22 @@ async fn callers_of_a_shared_request_learn_that_nothing_was_written() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_after_a_lack_of_room_the_last_attempt_waits_for_its_answer() {
+    for (reason, is_refused) in [(RetryLaterReason::DiskFull, true), (RetryLaterReason::NoLeader, false)] {
+        let refusal = Response::Refused(Refusal::RetryLater { reason });
+        // The fourth answer comes after the deadline of 30 s.
+        let nodes = Cluster::new([move |request: &Request| match request.operation {
+            Operation::PutInSession { .. } => Reply::After(Duration::from_secs(8), refusal.clone()),
+            _ => honest(1, &[])(request),
+        }]);
+        let client = nodes.client();
+        for outcome in join_all((0..5).map(|number| client.put(block(number)))).await {
+            assert_eq!(matches!(outcome, Err(PutError::Unavailable(_))), is_refused, "{outcome:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_that_wait_until_their_deadline_do_not_call_the_cluster_unreachable() {
     let full = Response::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull });
     let nodes = Cluster::new([move |request: &Request| match request.operation {

@@ -6,6 +6,7 @@ use super::desk::{B, C, Desk, ME, block, config, deletes, pushes, receipts, stor
 use crate::effect::PutFailure;
 use crate::input::PushOutcome;
 use crate::message::{Fetch, Message, RefusalReason, Verdict};
+use crate::room_watch::NOTICE_COUNTER;
 use crate::{Config, Effect, Input, Named, PutId};
 
 fn put(desk: &mut Desk, op: u64, payload: Named) -> Vec<Effect<Named>> {
@@ -36,6 +37,24 @@ fn a_put_is_ready_only_with_a_quorum_that_includes_the_leader() {
     assert!(!is_ready(&desk.effects(), 1), "two of three have it, the leader not");
     desk.receipt(B, to_b, block(1), Verdict::Durable);
     assert!(is_ready(&desk.effects(), 1));
+}
+
+#[test]
+fn a_put_is_refused_early_only_if_full_peers_keep_it_from_a_quorum() {
+    for (leader, full, is_refused) in [(ME, &[B, C][..], true), (B, &[B], true), (ME, &[B], false), (B, &[C], false)] {
+        let mut desk = Desk::led_by(leader);
+        put(&mut desk, 1, block(1));
+        desk.stored(block(1));
+        for &peer in full {
+            desk.receipt(peer, ticket_of(peer, NOTICE_COUNTER), block(0), Verdict::Refused(RefusalReason::Full));
+        }
+        let mut fails_within = |ticks| {
+            desk.ticks(ticks);
+            desk.effects().contains(&Effect::PutFailed { op: PutId(1), reason: PutFailure::NoQuorum })
+        };
+        assert!(!fails_within(config().put_ticks_max / 4 - 1), "a peer may make room soon");
+        assert_eq!(fails_within(1), is_refused, "led by {leader}, with {full:?} full");
+    }
 }
 
 #[test]
