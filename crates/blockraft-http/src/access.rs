@@ -12,12 +12,13 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use blockraft_node::Consistency;
+use blockraft_node::token::parse;
 
 use crate::admission::is_local;
 use crate::caller::{Caller, Reach, is_forwarded};
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
-use crate::token::{Token, parse};
+use crate::token::Token;
 
 /// The clients that may use routes, beside programs on this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -20,7 +20,6 @@ use crate::patience::ARGUMENT_PATIENCE;
 use crate::served::Served;
 
 mod about;
-mod account;
 mod add;
 mod add_limits;
 mod add_lines;

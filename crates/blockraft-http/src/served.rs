@@ -7,7 +7,6 @@ use std::sync::atomic::AtomicU64;
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_node::{Identity, Node};
 use blockraft_types::{Incarnation, NodeId};
-use tokio::sync::Mutex;
 
 use crate::active_denylist::ActiveDenylist;
 use crate::denylist::Denylist;
@@ -58,8 +57,6 @@ pub(crate) struct Served {
     pub(crate) denylist: ActiveDenylist,
     /// Whether the gateway's address speaks TLS.
     pub(crate) has_tls_at_gateway: bool,
-    /// Turns for changes of quotas; the calls of one token share one.
-    pub(crate) charging: [Mutex<()>; 16],
     /// The pins of the Pinning Service API that this node works on.
     pub(crate) filling: Filling,
     /// The number of answers with status 429.

@@ -81,7 +81,6 @@ impl Server {
                 denylist: ActiveDenylist::new(std::mem::take(&mut config.denylist)),
                 has_tls_at_gateway: is_for_others && config.tls.is_some(),
                 config,
-                charging: Default::default(),
                 filling: Default::default(),
                 overloads: Arc::default(),
             }),

@@ -108,7 +108,10 @@ pub mod parts;
 mod renamed;
 pub mod start;
 pub mod status;
+pub mod swarm;
+pub mod token;
 
+mod account;
 mod cold;
 mod driver;
 mod dump;
@@ -124,6 +127,7 @@ mod waiting;
 mod work_tracker;
 mod write;
 
+pub use account::{Account, ChargeError};
 pub use answer::{Answer, Count, ListPage, Written};
 pub use blockraft_catalog::{DeleteOutcome, Outcome, PutOutcome, Row};
 pub use blockraft_cold::ColdPolicy;

@@ -41,6 +41,7 @@ use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
 use crate::scrub::copies::Copies;
 use crate::status::Status;
+use crate::swarm::attachment::Attachment;
 use crate::work_tracker::WorkTracker;
 use crate::write::put_timer::PutTimer;
 use crate::write::register::OwnSession;
@@ -88,6 +89,9 @@ pub(crate) struct Shared {
     pub(crate) command_session: OwnSession,
     /// Held by the change of the mutable folders that is under way.
     pub(crate) folders_turn: Arc<tokio::sync::Mutex<()>>,
+    /// Turns for changes of quotas; the calls of one token share one.
+    pub(crate) charging: [tokio::sync::Mutex<()>; 16],
+    pub(crate) swarm: Attachment,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) work_tracker: WorkTracker,
     /// Set once a stop has closed the parts, which a later node may open again.

@@ -66,6 +66,7 @@ use crate::read::uptime::Uptime;
 use crate::scrub::background::scrub;
 use crate::scrub::copies::Copies;
 use crate::scrub::state::State as ScrubState;
+use crate::swarm::attachment::Attachment;
 use crate::waiting::Waiting;
 use crate::work_tracker::{WorkToken, WorkTracker};
 use crate::write::distance::Distance;
@@ -398,6 +399,8 @@ impl Wiring {
             link_reads: Semaphore::new(LINK_READS_MAX),
             paused_imports: PausedImports::default(),
             folders_turn: Arc::default(),
+            charging: Default::default(),
+            swarm: Attachment::default(),
             tasks: Mutex::new(tasks),
             work_tracker,
             closed: OnceCell::new(),

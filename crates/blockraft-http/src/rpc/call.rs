@@ -8,14 +8,13 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Request, StatusCode, Version};
 use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
-use blockraft_node::{Consistency, Node};
+use blockraft_node::{Account, Consistency, Node};
 use bytes::Bytes;
 use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
 use crate::node_access::NodeAccess;
 use crate::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
-use crate::rpc::account::Account;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
@@ -84,10 +83,10 @@ impl Call {
     /// Access for storing blocks, which the caller's quota pays for.
     pub(crate) fn paid_access(&self) -> PaidAccess {
         let account = match &self.caller {
-            Caller::Holder(name, token) => Account::of(&self.served, name, token),
+            Caller::Holder(name, token) => Account::of(&self.served.node, name, token),
             Caller::Local | Caller::Reader | Caller::Anybody => None,
         };
-        PaidAccess { access: self.access(), account: account.map(Arc::new) }
+        PaidAccess { access: self.access(), account }
     }
 
     pub(crate) fn cid_text(&self) -> Result<CidText, Failure> {

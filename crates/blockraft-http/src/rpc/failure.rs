@@ -8,10 +8,9 @@ use axum::response::{IntoResponse, Response};
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinRoot;
 use blockraft_files::{AccessError, CatError, ExportError, FetchError, ListError, OpenError, ResolvePathError};
-use blockraft_node::PinError;
+use blockraft_node::{ChargeError, PinError};
 use serde_json::{Value, json};
 
-use crate::rpc::account::ChargeError;
 use crate::rpc::json::json as answer;
 use crate::rpc::pace::is_too_slow;
 

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node::{Node, Outcome, PinOptions, WriteError, Written};
+use blockraft_node::{Account, ChargeError, PinOptions, WriteError, Written};
 
 use crate::node_access::{NodeAccess, outcomes};
-use crate::rpc::account::{Account, ChargeError};
 use crate::rpc::failure::Failure;
 
 /// The blocks of a cluster, for a call that stores some.
@@ -38,27 +37,11 @@ impl PaidAccess {
     }
 
     async fn put_each(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
-        let Some(account) = &self.account else { return Ok(self.access.node.put_many_once(blocks).await) };
-        // A call may end while blocks are under way, and the account has to learn their fate all the same.
-        let putting = tokio::spawn(put_paid(self.access.node.clone(), Arc::clone(account), blocks));
-        putting.await.map_err(|_| ChargeError::Stopping)?
+        match &self.account {
+            Some(account) => account.put_many(blocks).await,
+            None => Ok(self.access.node.put_many_once(blocks).await),
+        }
     }
-}
-
-async fn put_paid(
-    node: Node,
-    account: Arc<Account>,
-    blocks: Vec<Block>,
-) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
-    let lengths: Vec<u64> = blocks.iter().map(|block| block.bytes().len() as u64).collect();
-    account.charge(lengths.iter().sum()).await?;
-    let written = node.put_many_once(blocks).await;
-    let not_stored = lengths.iter().zip(&written).filter(|(_, written)| match written {
-        Ok(written) => written.outcome != Outcome::Created,
-        Err(error) => !matches!(error, WriteError::Unknown { .. }),
-    });
-    account.give_back(not_stored.map(|(length, _)| length).sum()).await;
-    Ok(written)
 }
 
 #[async_trait]

@@ -40,9 +40,15 @@ impl PinSet {
     /// # Errors
     /// See [`WriteError`].
     pub async fn order(&self, root: PinRoot, name: Label, notes: Notes) -> Result<OpenedPin, WriteError> {
-        let mode = PinMode::Recursive;
-        let mut request = NewPin::new(root, mode, name.clone(), notes.clone());
-        (request.is_exact, request.waits) = (true, true);
+        let mut request = NewPin::new(root, PinMode::Recursive, name, notes);
+        request.is_exact = true;
+        self.open_waiting(request).await
+    }
+
+    /// Opens or finds a pin that stays while blocks are missing.
+    pub(crate) async fn open_waiting(&self, mut request: NewPin) -> Result<OpenedPin, WriteError> {
+        request.waits = true;
+        let NewPin { root, mode, name, notes, .. } = request.clone();
         let earlier = GraphCommand::OpenPin { root: root.vertex(), mode, name, notes };
         loop {
             let (outcome, position) = match self.node.request(None, RequestCommand::AddPin(request.clone())).await {

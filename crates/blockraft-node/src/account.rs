@@ -3,16 +3,23 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-use blockraft_catalog::{ForeignRecord, ReferenceChange};
-use blockraft_node::{Consistency, ReadError, ReferenceError, WriteError};
+use blockraft_blocks::Block;
+use blockraft_catalog::{ForeignRecord, Outcome, ReferenceChange};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
 use thiserror::Error;
+use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 
-use crate::served::Served;
+use crate::answer::Written;
+use crate::node::Node;
+use crate::pins::references::ReferenceError;
+use crate::read::read_error::ReadError;
 use crate::token::{Token, TokenName};
 
-/// The account of a call. Bytes that were charged and not used are given back at the end of the call.
-pub(crate) struct Account {
+/// The account of a call. Bytes that were charged and not used are given back when the account is dropped.
+#[derive(Debug)]
+pub struct Account {
     ledger: Ledger,
     quota: u64,
     balance: Mutex<Balance>,
@@ -27,41 +34,81 @@ struct Balance {
 }
 
 /// The replicated number of bytes that a token has stored.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 struct Ledger {
-    served: Arc<Served>,
+    node: Node,
     name: TokenName,
     token: Token,
 }
 
 /// The reason why bytes were neither charged nor stored.
 #[derive(Debug, Error)]
-pub(crate) enum ChargeError {
+#[non_exhaustive]
+pub enum ChargeError {
+    /// The quota has no room for the bytes.
     #[error("the token's quota of {quota} bytes is used up: {used} bytes are stored, and {wanted} more were to come")]
-    UsedUp { quota: u64, used: u64, wanted: u64 },
+    UsedUp {
+        /// The quota.
+        quota: u64,
+        /// The bytes charged so far.
+        used: u64,
+        /// The bytes that didn't fit.
+        wanted: u64,
+    },
+    /// The usage couldn't be read.
     #[error("reading what was stored with the token")]
     Read(#[from] ReadError),
+    /// A newer release wrote the usage.
     #[error("reading what was stored with the token")]
     Foreign(#[from] ForeignRecord),
+    /// The charge isn't known to have happened.
     #[error("charging the token")]
     Write(#[from] WriteError),
+    /// Other charges came first too often.
     #[error("too many writes with the token at a time")]
     Contended,
+    /// The token doesn't exist any more.
     #[error("the token was removed meanwhile")]
     Ended,
+    /// The node is stopping.
     #[error("the node is stopping")]
     Stopping,
 }
 
 impl Account {
     /// The account of a token with a quota.
-    pub(crate) fn of(served: &Arc<Served>, name: &TokenName, token: &Token) -> Option<Self> {
-        let ledger = Ledger { served: Arc::clone(served), name: name.clone(), token: token.clone() };
-        token.quota.map(|quota| Self { ledger, quota, balance: Mutex::default() })
+    #[must_use]
+    pub fn of(node: &Node, name: &TokenName, token: &Token) -> Option<Arc<Self>> {
+        let ledger = Ledger { node: node.clone(), name: name.clone(), token: token.clone() };
+        token.quota.map(|quota| Arc::new(Self { ledger, quota, balance: Mutex::default() }))
+    }
+
+    /// Puts blocks like [`Node::put_many_once`], and charges the new ones. Dropping the future doesn't stop the puts.
+    ///
+    /// # Errors
+    /// See [`ChargeError`]. No block was put then.
+    pub async fn put_many(
+        self: &Arc<Self>,
+        blocks: Vec<Block>,
+    ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+        // A call may end while blocks are under way, and the account has to learn their fate all the same.
+        tokio::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| ChargeError::Stopping)?
+    }
+
+    async fn put_paid(self: Arc<Self>, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+        let lengths: Vec<u64> = blocks.iter().map(|block| block.bytes().len() as u64).collect();
+        self.charge(lengths.iter().sum()).await?;
+        let written = self.ledger.node.put_many_once(blocks).await;
+        let not_stored = lengths.iter().zip(&written).filter(|(_, written)| match written {
+            Ok(written) => written.outcome != Outcome::Created,
+            Err(error) => !matches!(error, WriteError::Unknown { .. }),
+        });
+        self.balance.lock().await.left += not_stored.map(|(length, _)| length).sum::<u64>();
+        Ok(written)
     }
 
     /// Takes bytes from the quota. Each charge is a write of the cluster, so a long upload charges ahead.
-    pub(crate) async fn charge(&self, bytes: u64) -> Result<(), ChargeError> {
+    async fn charge(&self, bytes: u64) -> Result<(), ChargeError> {
         let mut balance = self.balance.lock().await;
         if balance.left < bytes {
             let wanted = bytes - balance.left;
@@ -72,19 +119,16 @@ impl Account {
         balance.used += bytes;
         Ok(())
     }
-
-    /// Gives bytes back to the call, for the next block or for the end.
-    pub(crate) async fn give_back(&self, bytes: u64) {
-        self.balance.lock().await.left += bytes;
-    }
 }
 
 impl Drop for Account {
     fn drop(&mut self) {
         let (ledger, left) = (self.ledger.clone(), self.balance.get_mut().left);
-        if 0 < left {
+        if let Ok(runtime) = Handle::try_current()
+            && 0 < left
+        {
             // A call may end by a disconnect, without time to wait.
-            tokio::spawn(async move {
+            runtime.spawn(async move {
                 if let Err(error) = ledger.subtract(left).await {
                     tracing::debug!(error = &error as &dyn std::error::Error, "quota_not_given_back");
                 }
@@ -111,10 +155,10 @@ impl Ledger {
     }
 
     async fn change(&self, mut after: impl FnMut(u64) -> Result<u64, ChargeError>) -> Result<(), ChargeError> {
-        let (node, name) = (&self.served.node, self.name.usage_label());
+        let (node, name) = (&self.node, self.name.usage_label());
         // Calls through this node take turns. The compare-and-swap notices calls through other nodes.
         let place = BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.name) as usize;
-        let turns = &self.served.charging;
+        let turns = &node.shared.charging;
         let _turn = match turns.get(place % turns.len()) {
             Some(turn) => Some(turn.lock().await),
             None => None,

@@ -1,0 +1,23 @@
+//! The node's end of the IPFS network: the seam [`Swarm`], and pins that fetch their blocks.
+//!
+//! The crate `blockraft-swarm` implements the seam with libp2p. Without a swarm, a node fetches and shares nothing.
+
+pub(crate) mod attachment;
+mod config;
+mod fetch;
+mod fetch_orders;
+mod fetch_records;
+mod fetches;
+mod marks;
+mod opener;
+mod seam;
+mod status;
+
+pub use config::{SHARED_PREFIX, Sharing, SwarmConfig};
+pub use fetch_orders::{FetchError, FetchRequest, FetchState};
+pub use opener::SwarmOpener;
+pub use seam::{BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmError, SwarmErrorKind};
+pub use status::{FetchCounts, SwarmKey, SwarmPeer, SwarmStatus};
+
+#[cfg(test)]
+mod tests;

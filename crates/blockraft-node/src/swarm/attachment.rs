@@ -1,0 +1,24 @@
+//! The place of a swarm in its node.
+
+use std::collections::BTreeSet;
+use std::sync::Weak;
+
+use blockraft_catalog::PinId;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::swarm::config::SwarmConfig;
+use crate::swarm::seam::Swarm;
+use crate::swarm::status::FetchCounts;
+
+#[derive(Debug, Default)]
+pub(crate) struct Attachment {
+    /// Weak, since the swarm holds the node.
+    pub(crate) swarm: Mutex<Option<(Weak<dyn Swarm>, SwarmConfig)>>,
+    /// Fetches that were ordered here a moment ago. A look at the records finds those that had no place.
+    pub(crate) ordered: Mutex<BTreeSet<PinId>>,
+    pub(crate) has_orders: Notify,
+    /// Notified when a fetch of this node ends.
+    pub(crate) ended: Notify,
+    pub(crate) counts: Mutex<FetchCounts>,
+}

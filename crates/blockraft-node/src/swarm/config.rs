@@ -1,0 +1,97 @@
+//! The settings of a swarm.
+
+use core::fmt;
+use core::time::Duration;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+
+/// What a node does on the IPFS network. Addresses are multiaddresses as text, which the swarm checks.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct SwarmConfig {
+    /// The folder for keys and remembered peers. The swarm creates the folder.
+    pub folder: PathBuf,
+    /// Whether pins fetch missing blocks.
+    pub fetch: bool,
+    /// How long a fetch may stand still before it fails.
+    pub fetch_timeout: Duration,
+    /// The blocks that peers get.
+    pub share: Sharing,
+    /// Whether shared pins are announced in the DHT.
+    pub announce: bool,
+    /// How many blocks below roots are announced in a round of 22 hours.
+    pub announce_blocks: usize,
+    /// The addresses to listen at.
+    pub listen: Vec<String>,
+    /// The addresses that peers are told; by default those of `listen`.
+    pub addresses: Vec<String>,
+    /// Peers that stay connected, and that every fetch asks.
+    pub peers: Vec<String>,
+    /// The first peers of the DHT. Without any, the node uses no DHT.
+    pub bootstrap: Vec<String>,
+    /// The protocol of the DHT: `public`, `lan`, or a protocol id.
+    pub dht: String,
+    /// Ranges such as `10.0.0.0/8` that may be dialled besides public addresses.
+    pub allow: Vec<String>,
+    /// The URLs of trustless gateways that fetches ask.
+    pub gateways: Vec<String>,
+    /// Whether domain names resolve through DNSLink.
+    pub dnslink: bool,
+    /// The DNS server, in place of the system's.
+    pub dns_server: Option<SocketAddr>,
+    /// Tells the blocks that are neither fetched, shared nor announced.
+    pub is_denied: Arc<dyn Fn(&Multihash) -> bool + Send + Sync>,
+}
+
+/// The blocks that peers get.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Sharing {
+    /// None.
+    #[default]
+    Off,
+    /// The blocks under pins whose name begins with [`SHARED_PREFIX`].
+    Marked,
+    /// All blocks, pinned or not.
+    All,
+}
+
+impl SwarmConfig {
+    /// A swarm that has everything turned off.
+    #[must_use]
+    pub fn new(folder: impl Into<PathBuf>) -> Self {
+        Self {
+            folder: folder.into(),
+            fetch: false,
+            fetch_timeout: Duration::from_secs(600),
+            share: Sharing::Off,
+            announce: false,
+            announce_blocks: 100_000,
+            listen: Vec::new(),
+            addresses: Vec::new(),
+            peers: Vec::new(),
+            bootstrap: Vec::new(),
+            dht: "public".to_owned(),
+            allow: Vec::new(),
+            gateways: Vec::new(),
+            dnslink: false,
+            dns_server: None,
+            is_denied: Arc::new(|_| false),
+        }
+    }
+}
+
+impl fmt::Debug for SwarmConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { fetch, share, announce, listen, .. } = self;
+        let mut fields = f.debug_struct("SwarmConfig");
+        fields.field("fetch", fetch).field("share", share).field("announce", announce).field("listen", listen);
+        fields.finish_non_exhaustive()
+    }
+}
+
+/// The beginning of the names of [marked](Sharing::Marked) pins.
+pub const SHARED_PREFIX: &str = "public/";

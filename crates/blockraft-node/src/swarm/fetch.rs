@@ -1,0 +1,354 @@
+//! The fetch of one pin.
+//!
+//! The pin is the replicated list of work: its steps tell the missing blocks. A *descent* fetches these blocks and follows
+//! their links at once, ahead of the pin. Whatever a descent forgets, a later step tells again. Collection pauses while the
+//! pin moves, so a fetch needs no import.
+
+use core::error::Error;
+use core::time::Duration;
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Cid};
+use blockraft_catalog::{Lack, PinId, PinRoot, Vertex};
+use blockraft_graph::links::{LinksLimits, links, stored};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_wire::client::graph::PinExtent;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+use crate::account::{Account, ChargeError};
+use crate::node::Node;
+use crate::pins::gradual_pins::PinProgress;
+use crate::pins::graph::PinError;
+use crate::pins::orders::PinState;
+use crate::read::read_error::ReadError;
+use crate::swarm::config::SwarmConfig;
+use crate::swarm::fetch_records::{Job, Notes, Text, parts};
+use crate::swarm::seam::{BlockSource, SwarmErrorKind};
+use crate::token::{Token, TokenName};
+
+/// Works on a pin's job if the job is this node's, and records the end. After a failure of the cluster the job stays, and
+/// the next look finds it again.
+pub(super) async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
+    let Ok(Some(job)) = Job::read(node, pin, Consistency::Linearizable).await else { return };
+    if job.node != node.shared.identity.node {
+        return;
+    }
+    let (end, asked) = match Fetch::begin(node, config, pin, &job).await {
+        Ok(fetch) => (fetch.run(&job).await, fetch.source.asked()),
+        Err(end) => (end, Vec::new()),
+    };
+    let Ok(notes) = Notes::read(node, pin, Consistency::Local).await else { return };
+    match end {
+        End::Interrupted => {}
+        End::Complete | End::Gone => {
+            if Job::change(node, pin, Some(&job), None).await.is_ok() && end == End::Complete {
+                node.shared.swarm.counts.lock().completed += 1;
+                info!(%pin, "fetched_pin");
+            }
+            let _sweep_follows = notes.clear(node).await;
+        }
+        End::Failed(reason) => {
+            // The reason is there before the job goes.
+            if notes.set_lines(node, Text::Asked, &asked).await.is_ok()
+                && notes.set_lines(node, Text::Failure, &parts(&reason)).await.is_ok()
+                && Job::change(node, pin, Some(&job), None).await.is_ok()
+            {
+                node.shared.swarm.counts.lock().failed += 1;
+                warn!(%pin, reason, "fetch_failed");
+            }
+        }
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum End {
+    Complete,
+    /// The pin was removed.
+    Gone,
+    Failed(String),
+    /// The job is another member's now, or the node can't work.
+    Interrupted,
+}
+
+struct Fetch<'a> {
+    node: &'a Node,
+    config: &'a SwarmConfig,
+    pin: PinId,
+    extent: PinExtent,
+    source: Box<dyn BlockSource>,
+    account: Option<Arc<Account>>,
+    progress: Mutex<Progress>,
+}
+
+struct Progress {
+    /// When a block was last stored, or the pin last moved.
+    at: Instant,
+    /// When and why the cluster has last failed since.
+    obstacle: Option<(Instant, String)>,
+    is_stuck: bool,
+}
+
+impl<'a> Fetch<'a> {
+    async fn begin(node: &'a Node, config: &'a SwarmConfig, pin: PinId, job: &Job) -> Result<Self, End> {
+        let found = node.pin_set().get(pin, Consistency::Local).await?.ok_or(End::Gone)?;
+        let source = node.swarm().ok_or(End::Interrupted)?.source(&found.cid);
+        source.add_origins(&Notes::read(node, pin, Consistency::Local).await?.origins());
+        let account = match &job.payer {
+            Some((name, usage)) => {
+                let ended = || failed(&ChargeError::Ended);
+                let name: TokenName = name.parse().map_err(|_| ended())?;
+                let token = node.reference(name.token_label(), Consistency::Local).await?.value;
+                let token = token.and_then(|token| Token::from_target(&token.target).ok());
+                Account::of(node, &name, &token.filter(|token| token.usage(0) == *usage).ok_or_else(ended)?)
+            }
+            None => None,
+        };
+        let progress = Mutex::new(Progress { at: Instant::now(), obstacle: None, is_stuck: false });
+        Ok(Self { node, config, pin, extent: found.extent, source, account, progress })
+    }
+
+    async fn run(&self, job: &Job) -> End {
+        tokio::select! {
+            end = self.work() => end,
+            end = self.watch(job) => end,
+        }
+    }
+
+    /// Alternates between the steps of the pin and descents.
+    async fn work(&self) -> End {
+        loop {
+            let worked = match self.advance().await {
+                Ok(missing) if missing.is_empty() => continue,
+                Ok(missing) => self.descend(missing).await,
+                Err(end) => Err(end),
+            };
+            if let Err(end) = worked {
+                return end;
+            }
+        }
+    }
+
+    /// Takes steps of the pin for a moment. Returns missing blocks if the pin can't go on without them.
+    async fn advance(&self) -> Result<Vec<Vertex>, End> {
+        match self.node.advance_pin(self.pin, STRETCH).await {
+            Ok(PinProgress::Complete { .. }) => return Err(End::Complete),
+            Ok(PinProgress::GoesOn { .. }) => {}
+            Err(PinError::Incomplete { missing, .. }) => {
+                return Ok(missing.iter().filter(|lack| lack.lack == Lack::Block).map(|lack| lack.vertex).collect());
+            }
+            Err(PinError::Gone { .. }) => return Err(End::Gone),
+            Err(error @ (PinError::Write(_) | PinError::Read(_))) => self.hindered(&error).await,
+            Err(error) => return Err(failed(&error)),
+        }
+        Ok(Vec::new())
+    }
+
+    /// Fetches blocks and the absent blocks below them, depth first.
+    async fn descend(&self, mut frontier: Vec<Vertex>) -> Result<(), End> {
+        let (mut getting, mut under_way, mut length) = (FuturesUnordered::new(), HashSet::new(), FIRST_LENGTH);
+        loop {
+            while getting.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX)
+                && let Some(vertex) = frontier.pop()
+            {
+                if under_way.insert(vertex.multihash) {
+                    getting.push(async move { (vertex, self.get(vertex).await) });
+                }
+            }
+            let Some((vertex, got)) = getting.next().await else { return Ok(()) };
+            under_way.remove(&vertex.multihash);
+            if let Some(block) = got? {
+                // The next blocks are probably as long as the longest of the last ones.
+                length = block.bytes().len().max(length - length / 8);
+                let room = FRONTIER_MAX.saturating_sub(frontier.len());
+                frontier.extend(self.below(vertex, &block).into_iter().take(room).rev());
+            }
+        }
+    }
+
+    /// Fetches and stores a block; `None` if the block is in the cluster by other means.
+    async fn get(&self, vertex: Vertex) -> Result<Option<Block>, End> {
+        let cid = Cid::v1(vertex.codec, vertex.multihash);
+        let is_present = async || self.node.has(vertex.multihash, Consistency::Local).await.is_ok_and(|has| has.value);
+        if is_present().await {
+            return Ok(None);
+        }
+        if PinRoot::any(vertex).is_stand_in() {
+            return Err(End::Failed("the bytes inside the root's CID were collected: order the pin again".to_owned()));
+        }
+        self.check_allowed(&cid)?;
+        let uploaded = async {
+            loop {
+                sleep(UPLOAD_LOOK_PERIOD).await;
+                if is_present().await {
+                    return;
+                }
+            }
+        };
+        let fetched = tokio::select! {
+            fetched = self.source.get(&cid) => fetched,
+            () = uploaded => return Ok(None),
+        };
+        self.check_allowed(&cid)?;
+        Box::pin(self.store(&cid, &fetched.block)).await?;
+        Ok(Some(fetched.block))
+    }
+
+    fn check_allowed(&self, cid: &Cid) -> Result<(), End> {
+        match cid.multihash() {
+            Some(name) if (self.config.is_denied)(name) => Err(End::Failed(format!("block {cid} is on the denylist"))),
+            _ => Ok(()),
+        }
+    }
+
+    async fn store(&self, cid: &Cid, block: &Block) -> Result<(), End> {
+        let length = block.bytes().len() as u64;
+        if let Err(error) = self.node.block_limits().check(length) {
+            return Err(End::Failed(format!("block {cid}: {error}; raise block_bytes_max")));
+        }
+        loop {
+            let written = match &self.account {
+                Some(account) => account.put_many(vec![block.clone()]).await,
+                None => Ok(self.node.put_many_once(vec![block.clone()]).await),
+            };
+            match written.map(|written| written.into_iter().find_map(Result::err)) {
+                Ok(None) => break,
+                Ok(Some(WriteError::Stopping)) | Err(ChargeError::Stopping) => return Err(End::Interrupted),
+                Ok(Some(error)) => self.hindered(&error).await,
+                Err(error @ (ChargeError::Read(_) | ChargeError::Write(_) | ChargeError::Contended)) => {
+                    self.hindered(&error).await;
+                }
+                Err(error) => return Err(failed(&error)),
+            }
+        }
+        self.moved();
+        let mut counts = self.node.shared.swarm.counts.lock();
+        counts.blocks += 1;
+        counts.bytes += length;
+        Ok(())
+    }
+
+    /// The links that the pin will follow. The pin itself reports links that can't be read.
+    fn below(&self, vertex: Vertex, block: &Block) -> Vec<Vertex> {
+        if self.extent == PinExtent::Direct {
+            return Vec::new();
+        }
+        let limits = LinksLimits::WIDE;
+        let found = links(vertex.codec, block.bytes(), limits).and_then(|cids| stored(cids, limits));
+        found.unwrap_or_default().iter().filter_map(Vertex::of).collect()
+    }
+
+    /// Lets the pin follow a long descent, reports a standstill, and ends the fetch when its time is over.
+    async fn watch(&self, job: &Job) -> End {
+        let (mut held, mut reported) = (None, None::<Instant>);
+        loop {
+            sleep(WATCH_PERIOD).await;
+            if Job::read(self.node, self.pin, Consistency::Local).await.is_ok_and(|now| now.as_ref() != Some(job)) {
+                return End::Interrupted;
+            }
+            let missing = match self.node.pin_set().state(self.pin).await {
+                Ok(PinState::Complete) => return End::Complete,
+                Ok(PinState::Gone) => return End::Gone,
+                Ok(PinState::Lacks(missing)) => missing.first().map(|vertex| PinRoot::any(*vertex).cid()),
+                Ok(PinState::Queued | PinState::Pinning) => match self.advance().await {
+                    Ok(_) => None,
+                    Err(end) => return end,
+                },
+                Err(_) => None,
+            };
+            let pin = self.node.pin_set().get(self.pin, Consistency::Local).await.ok().flatten();
+            if let Some(blocks) = pin.and_then(|pin| pin.progress).map(|progress| progress.blocks)
+                && held.replace(blocks).is_some_and(|before| before != blocks)
+            {
+                self.moved();
+            }
+            let (still, obstacle) = self.standstill();
+            if self.config.fetch_timeout <= still {
+                let absent = missing.map(|cid| format!("nobody sent block {cid}"));
+                let cause = obstacle.or(absent).unwrap_or_else(|| "blocks are missing".to_owned());
+                return End::Failed(format!("no progress for {} s: {cause}", self.config.fetch_timeout.as_secs()));
+            }
+            let Ok(notes) = Notes::read(self.node, self.pin, Consistency::Local).await else { continue };
+            self.source.add_origins(&notes.origins());
+            let lines = match obstacle {
+                _ if still < STUCK_AFTER => Vec::new(),
+                Some(obstacle) => vec![format!("the cluster: {obstacle}")],
+                None => self.source.asked(),
+            };
+            // Each report is a write of the cluster.
+            if lines != notes.lines(Text::Asked) && reported.is_none_or(|then| REPORT_PAUSE <= then.elapsed()) {
+                reported = Some(Instant::now());
+                let _next_report_follows = notes.set_lines(self.node, Text::Asked, &lines).await;
+            }
+        }
+    }
+
+    fn moved(&self) {
+        let mut progress = self.progress.lock();
+        (progress.at, progress.obstacle) = (Instant::now(), None);
+    }
+
+    /// Notes a failure of the cluster, and waits a moment.
+    async fn hindered(&self, error: &(dyn Error + Send + Sync + 'static)) {
+        self.progress.lock().obstacle = Some((Instant::now(), SwarmErrorKind::Failed.from_error(error).message));
+        sleep(STRETCH).await;
+    }
+
+    /// The time without progress, and a recent failure of the cluster. Counts the fetch as stuck after [`STUCK_AFTER`].
+    fn standstill(&self) -> (Duration, Option<String>) {
+        let mut progress = self.progress.lock();
+        let still = progress.at.elapsed();
+        self.set_stuck(&mut progress, STUCK_AFTER <= still);
+        let recent = progress.obstacle.clone().filter(|(at, _)| at.elapsed() < 2 * self.node.shared.request_timeout);
+        (still, recent.map(|(_, obstacle)| obstacle))
+    }
+
+    fn set_stuck(&self, progress: &mut Progress, is_stuck: bool) {
+        let mut counts = self.node.shared.swarm.counts.lock();
+        counts.stuck = counts.stuck + u64::from(is_stuck) - u64::from(progress.is_stuck);
+        progress.is_stuck = is_stuck;
+    }
+}
+
+impl Drop for Fetch<'_> {
+    fn drop(&mut self) {
+        self.set_stuck(&mut self.progress.lock(), false);
+    }
+}
+
+impl From<ReadError> for End {
+    fn from(_: ReadError) -> Self {
+        Self::Interrupted
+    }
+}
+
+fn failed(error: &(dyn Error + 'static)) -> End {
+    End::Failed(SwarmErrorKind::Failed.from_error(error).message)
+}
+
+/// The blocks that a fetch asks for and stores at once, and about their bytes.
+const WINDOW_MAX: usize = 256;
+
+const WINDOW_BYTES: usize = 24 << 20;
+
+/// The expected length of a block before any has come.
+const FIRST_LENGTH: usize = 1 << 20;
+
+/// The links that a descent remembers.
+const FRONTIER_MAX: usize = 4_096;
+
+const STRETCH: Duration = Duration::from_millis(500);
+
+const WATCH_PERIOD: Duration = Duration::from_secs(1);
+
+/// How often a fetch looks whether somebody has uploaded a block that it waits for.
+const UPLOAD_LOOK_PERIOD: Duration = Duration::from_secs(2);
+
+const STUCK_AFTER: Duration = Duration::from_secs(2);
+
+const REPORT_PAUSE: Duration = Duration::from_secs(5);

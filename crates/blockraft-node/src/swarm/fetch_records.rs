@@ -1,0 +1,181 @@
+//! The replicated state of fetches, as references. Any member can tell the state of a fetch, and take it over.
+//!
+//! | reference | record |
+//! |---|---|
+//! | `blockraft/fetch/PIN` | the [`Job`], while the fetch lasts |
+//! | `blockraft/fetch-note/PIN/origin/ADDRESS` | none |
+//! | `blockraft/fetch-note/PIN/asked/N` | a line about a source of a missing block |
+//! | `blockraft/fetch-note/PIN/failure/N` | a part of the reason why the fetch failed |
+//! | `blockraft/fetcher/NODE` | a counter that the node raises while it fetches |
+
+use std::collections::BTreeMap;
+
+use blockraft_catalog::inline_record::RECORD_BYTES_MAX;
+use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, Target};
+use blockraft_member::consistency::Consistency;
+use blockraft_types::{LogIndex, NodeId};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use crate::node::Node;
+use crate::pins::references::ReferenceError;
+use crate::read::read_error::ReadError;
+use crate::token::Usage;
+
+/// A fetch that hasn't ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Job {
+    /// The member that fetches.
+    pub(super) node: NodeId,
+    /// The name of the token that pays, and its usage of no bytes, which tells the token from a later one of that name.
+    pub(super) payer: Option<(String, Usage)>,
+}
+
+/// The notes of a fetch, by their names behind the pin.
+#[derive(Clone, Debug)]
+pub(super) struct Notes {
+    pin: PinId,
+    records: BTreeMap<String, Target>,
+}
+
+/// The kinds of notes with text.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Text {
+    Asked,
+    Failure,
+}
+
+impl Job {
+    /// The job of a pin. The record of a newer release counts as none.
+    pub(super) async fn read(node: &Node, pin: PinId, consistency: Consistency) -> Result<Option<Self>, ReadError> {
+        Ok(node.reference(label(format!("{JOBS}{pin}")), consistency).await?.value.as_ref().and_then(Self::of))
+    }
+
+    pub(super) fn of(reference: &Reference) -> Option<Self> {
+        reference.target.record().ok()
+    }
+
+    /// Creates, changes or ends the job of a pin, if the job is as expected.
+    pub(super) async fn change(
+        node: &Node,
+        pin: PinId,
+        expected: Option<&Self>,
+        job: Option<&Self>,
+    ) -> Result<(), ReferenceError> {
+        let (name, expected, target) = (label(format!("{JOBS}{pin}")), expected.map(record), job.map(record));
+        node.change_reference(ReferenceChange { name, expected, target }).await.map(drop)
+    }
+}
+
+impl Notes {
+    pub(super) async fn read(node: &Node, pin: PinId, consistency: Consistency) -> Result<Self, ReadError> {
+        let prefix = format!("{NOTES}{pin}/");
+        let page = node.references(prefix.clone(), None, NOTES_MAX, consistency).await?.value.references;
+        let note = |(name, reference): (Label, Reference)| {
+            Some((name.as_str().strip_prefix(&prefix)?.to_owned(), reference.target))
+        };
+        Ok(Self { pin, records: page.into_iter().filter_map(note).collect() })
+    }
+
+    pub(super) fn origins(&self) -> Vec<String> {
+        self.records.keys().filter_map(|name| name.strip_prefix(ORIGIN)).map(str::to_owned).collect()
+    }
+
+    pub(super) fn lines(&self, text: Text) -> Vec<String> {
+        let own = self.records.iter().filter(|(name, _)| name.starts_with(text.prefix()));
+        own.filter_map(|(_, target)| target.record().ok()).collect()
+    }
+
+    /// Adds origins. Earlier origins go as far as the room demands.
+    pub(super) async fn add_origins(&self, node: &Node, origins: &[String]) -> Result<(), ReferenceError> {
+        let earlier = self.origins();
+        let all = origins.iter().chain(earlier.iter().filter(|origin| !origins.contains(origin))).take(ORIGINS_MAX);
+        self.replace(node, ORIGIN, all.map(|origin| (format!("{ORIGIN}{origin}"), record(&()))).collect()).await
+    }
+
+    /// Replaces a text. Long lines and further lines are cut off.
+    pub(super) async fn set_lines(&self, node: &Node, text: Text, lines: &[String]) -> Result<(), ReferenceError> {
+        let note = |(number, line): (usize, &String)| (format!("{}{number}", text.prefix()), record(&beginning(line)));
+        self.replace(node, text.prefix(), lines.iter().take(LINES_MAX).enumerate().map(note).collect()).await
+    }
+
+    pub(super) async fn clear(&self, node: &Node) -> Result<(), ReferenceError> {
+        self.replace(node, "", BTreeMap::new()).await
+    }
+
+    /// Replaces the notes whose names begin with `prefix`. A note that somebody else has changed meanwhile stays.
+    async fn replace(&self, node: &Node, prefix: &str, new: BTreeMap<String, Target>) -> Result<(), ReferenceError> {
+        let gone = self.records.keys().filter(|name| name.starts_with(prefix) && !new.contains_key(*name));
+        let changes = gone.chain(new.keys()).filter_map(|name| {
+            let (expected, target) = (self.records.get(name).cloned(), new.get(name).cloned());
+            let name = Label::new(format!("{NOTES}{}/{name}", self.pin)).ok()?;
+            (expected != target).then(|| node.change_reference(ReferenceChange { name, expected, target }))
+        });
+        let changed = join_all(changes.collect::<Vec<_>>()).await.into_iter();
+        changed
+            .filter_map(Result::err)
+            .find(|error| !matches!(error, ReferenceError::Differs { .. }))
+            .map_or(Ok(()), Err)
+    }
+}
+
+impl Text {
+    const fn prefix(self) -> &'static str {
+        match self {
+            Self::Asked => "asked/",
+            Self::Failure => "failure/",
+        }
+    }
+}
+
+/// Cuts a text into lines that fit into records.
+pub(super) fn parts(mut text: &str) -> Vec<String> {
+    let mut parts = Vec::new();
+    while !text.is_empty() {
+        let part = beginning(text);
+        parts.push(part.to_owned());
+        text = text.strip_prefix(part).unwrap_or_default();
+    }
+    parts
+}
+
+fn beginning(text: &str) -> &str {
+    text.get(..text.floor_char_boundary(RECORD_BYTES_MAX - 1)).unwrap_or_default()
+}
+
+/// The pin in the name of a reference under `prefix`.
+pub(super) fn pin_of(name: &Label, prefix: &str) -> Option<PinId> {
+    let (opened, number) = name.as_str().strip_prefix(prefix)?.split('/').next()?.split_once('.')?;
+    Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
+}
+
+/// The reference with a member's counter.
+pub(super) fn beat_label(node: NodeId) -> Label {
+    label(format!("blockraft/fetcher/{}", node.0))
+}
+
+pub(super) fn record(record: &impl Serialize) -> Target {
+    Target::of_record(record).expect("a job, a counter and a cut line each fit into a record")
+}
+
+fn label(name: String) -> Label {
+    Label::new(name).expect("a prefix and two numbers fit into a label")
+}
+
+pub(super) const JOBS: &str = "blockraft/fetch/";
+
+pub(super) const NOTES: &str = "blockraft/fetch-note/";
+
+const ORIGIN: &str = "origin/";
+
+/// As many as the Pinning Service API allows.
+pub(super) const ORIGINS_MAX: usize = 20;
+
+/// The rest of a label is for the prefix and the pin.
+pub(super) const ORIGIN_BYTES_MAX: usize = 190;
+
+/// The numbers of lines have one digit, so that the names sort.
+const LINES_MAX: usize = 10;
+
+/// More than a fetch has, even after concurrent orders.
+const NOTES_MAX: usize = 256;

@@ -1,0 +1,25 @@
+//! The start of a swarm, for a server that doesn't know the implementation.
+
+use core::fmt::Debug;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+
+use crate::node::Node;
+use crate::swarm::config::SwarmConfig;
+use crate::swarm::seam::{Swarm, SwarmError};
+
+/// Starts a [`Swarm`] from its settings.
+#[async_trait]
+pub trait SwarmOpener: Debug + Send + Sync + 'static {
+    /// Checks the settings, without a file or a socket.
+    ///
+    /// # Errors
+    /// A setting is wrong, or lacks another.
+    fn check(&self, config: &SwarmConfig) -> Result<(), SwarmError>;
+
+    /// Starts the swarm on the current runtime, and [attaches](Node::attach_swarm) it to the node.
+    ///
+    /// The swarm ends with the node, or when the returned value is dropped.
+    async fn open(&self, node: Node, config: SwarmConfig) -> Result<Arc<dyn Swarm>, SwarmError>;
+}

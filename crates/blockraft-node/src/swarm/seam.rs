@@ -1,0 +1,168 @@
+//! What a node and its front ends ask of the IPFS network.
+
+use core::any::Any;
+use core::fmt::Debug;
+use core::time::Duration;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Multihash};
+use thiserror::Error;
+
+use crate::swarm::status::{SwarmKey, SwarmPeer, SwarmStatus};
+
+/// A node's peer on the IPFS network. Any runtime may call the methods, and every future may be dropped.
+#[async_trait]
+pub trait Swarm: Debug + Send + Sync + 'static {
+    /// The identity and the counters.
+    fn status(&self) -> SwarmStatus;
+
+    /// The connected peers.
+    fn peers(&self) -> Vec<SwarmPeer>;
+
+    /// Dials an address with a peer id, and returns the id. Fetches ask the peer while the connection lasts.
+    async fn connect(&self, address: &str) -> Result<String, SwarmError>;
+
+    /// Closes the connections to the peer of an address, and returns the peer's id.
+    async fn disconnect(&self, address: &str) -> Result<String, SwarmError>;
+
+    /// Whether peers get this block now.
+    async fn shares(&self, name: Multihash) -> bool;
+
+    /// The part of an origin that a fetch can use: the address, or the peer id alone if the address can't be dialled.
+    ///
+    /// # Errors
+    /// The text is no multiaddress with a peer id.
+    fn usable_origin(&self, origin: &str) -> Result<String, SwarmError>;
+
+    /// The source for one fetch, of the graph below `root`.
+    fn source(&self, root: &Cid) -> Box<dyn BlockSource>;
+
+    /// This node's keys, and the published keys that the node lacks. `self` is the key of the node's peer id.
+    async fn keys(&self) -> Result<Vec<SwarmKey>, SwarmError>;
+
+    /// Stores a private key in the form of `ipfs key export` at this node, or a new Ed25519 key for `None`.
+    ///
+    /// Storing the same key under the same name again succeeds.
+    async fn add_key(&self, name: &str, key: Option<Vec<u8>>) -> Result<SwarmKey, SwarmError>;
+
+    /// The private key, in the form of `ipfs key export`.
+    async fn export_key(&self, name: &str) -> Result<Vec<u8>, SwarmError>;
+
+    /// Deletes a key from this node. The key must not be published.
+    async fn remove_key(&self, name: &str) -> Result<SwarmKey, SwarmError>;
+
+    /// Publishes a reference under a key, from now on, and waits for the first record in the DHT. Every member with the
+    /// key follows the changes of the reference.
+    ///
+    /// After [`SwarmErrorKind::Unreachable`] the reference is published, and the record follows later.
+    async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError>;
+
+    /// Ends the publishing under a key. The last record stays in the DHT until its end.
+    async fn unpublish(&self, key: &str) -> Result<SwarmKey, SwarmError>;
+
+    /// Follows an IPNS name or a DNSLink domain, without `/ipns/`, to a path under `/ipfs/`. The cluster's own names
+    /// resolve without the network. Other answers may come from a cache, if `may_be_cached`.
+    async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError>;
+}
+
+/// Finds the blocks of one fetch.
+#[async_trait]
+pub trait BlockSource: Debug + Send + Sync {
+    /// Adds [origins](Swarm::usable_origin) to ask. Known origins change nothing.
+    fn add_origins(&self, origins: &[String]);
+
+    /// Asks until somebody sends the block. Many calls run at once.
+    async fn get(&self, cid: &Cid) -> Fetched;
+
+    /// Who was asked for a block that hasn't come, each with the answer.
+    fn asked(&self) -> Vec<String>;
+}
+
+/// A block from the network.
+#[derive(Debug)]
+pub struct Fetched {
+    /// The block.
+    pub block: Block,
+    _room: Box<dyn Any + Send + Sync>,
+}
+
+impl Fetched {
+    /// `room` is dropped once the block is stored, so that a source can bound the bytes in memory.
+    pub fn new(block: Block, room: impl Any + Send + Sync) -> Self {
+        Self { block, _room: Box::new(room) }
+    }
+}
+
+/// The times in the records of an IPNS name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Publishing {
+    /// How long a record is valid; 48 hours by default.
+    pub lifetime: Duration,
+    /// How long readers may cache a record; 5 minutes by default.
+    pub ttl: Duration,
+}
+
+impl Default for Publishing {
+    fn default() -> Self {
+        Self { lifetime: Duration::from_secs(48 * 3_600), ttl: Duration::from_secs(300) }
+    }
+}
+
+/// The value of a name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Resolved {
+    /// `/ipfs/CID`, perhaps with a path behind.
+    pub path: String,
+    /// How long the value may be cached.
+    pub ttl: Duration,
+}
+
+impl Resolved {
+    /// A value that may be cached for `ttl`.
+    #[must_use]
+    pub const fn new(path: String, ttl: Duration) -> Self {
+        Self { path, ttl }
+    }
+}
+
+/// A failed request to a swarm.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{message}")]
+#[non_exhaustive]
+pub struct SwarmError {
+    /// What the caller can do.
+    pub kind: SwarmErrorKind,
+    /// The reason with all causes, for people.
+    pub message: String,
+}
+
+/// The kinds of a [`SwarmError`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SwarmErrorKind {
+    /// The request or a setting is wrong.
+    Invalid,
+    /// The node's settings don't allow the request.
+    Off,
+    /// The key, reference or name wasn't found.
+    Absent,
+    /// No peer answered. A later attempt may succeed.
+    Unreachable,
+    /// The cluster or the disk failed. A later attempt may succeed.
+    Failed,
+}
+
+impl SwarmErrorKind {
+    /// An error of this kind.
+    pub fn because(self, message: impl Into<String>) -> SwarmError {
+        SwarmError { kind: self, message: message.into() }
+    }
+
+    /// An error of this kind, with the text of `error` and of its causes.
+    pub fn from_error(self, error: &(dyn core::error::Error + 'static)) -> SwarmError {
+        let causes = core::iter::successors(Some(error), |error| error.source()).map(ToString::to_string);
+        self.because(causes.filter(|cause| !cause.is_empty()).collect::<Vec<_>>().join(": "))
+    }
+}

@@ -1,0 +1,1 @@
+//! Fetches on running nodes.

@@ -1,0 +1,223 @@
+//! Tokens for clients on other machines.
+//!
+//! A token is a named reference of the catalog. The reference's CID carries the record itself, so every replica knows all
+//! tokens, and the log needs no further command. Of the secret, only the hash is stored.
+
+use core::fmt;
+use core::str::FromStr;
+
+use blockraft_blocks::{HashCode, Multihash};
+use blockraft_catalog::{ForeignRecord, Label, Target};
+use serde::{Deserialize, Serialize};
+use subtle::ConstantTimeEq;
+use thiserror::Error;
+
+/// The permissions of a token. A scope includes all earlier scopes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Scope {
+    /// To read and list blocks, files and pins.
+    Read,
+    /// To store blocks and files, and to pin them in the same call.
+    Write,
+    /// To set and remove any pin.
+    Pin,
+    /// All permissions, also to delete blocks.
+    Admin,
+}
+
+/// Text that isn't a scope.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{text:?} is no scope: use read, write, pin or admin")]
+pub struct ParseScopeError {
+    /// The text.
+    pub text: String,
+}
+
+/// The name of a token: 1 to 64 ASCII letters, digits, dots and hyphens.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TokenName(String);
+
+/// Text that can't name a token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("a token's name has 1 to {NAME_BYTES_MAX} letters, digits, dots and hyphens")]
+pub struct BadTokenName;
+
+/// The record of a token.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Token {
+    /// SHA-256 of the secret.
+    hash: [u8; 32],
+    /// The permissions.
+    pub scope: Scope,
+    /// The limit for the bytes stored with the token in all, if any.
+    pub quota: Option<u64>,
+    /// The end of the token in seconds since 1970, if any.
+    pub end: Option<u64>,
+}
+
+/// The number of bytes stored with a token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    /// The beginning of the token's hash. A later token of the same name starts at 0.
+    of: [u8; 8],
+    /// The bytes.
+    pub bytes: u64,
+}
+
+impl TokenName {
+    /// The reference with the token's record.
+    #[must_use]
+    pub fn token_label(&self) -> Label {
+        self.label(TOKENS)
+    }
+
+    /// The reference with the token's [`Usage`].
+    #[must_use]
+    pub fn usage_label(&self) -> Label {
+        self.label(USAGES)
+    }
+
+    fn label(&self, prefix: &str) -> Label {
+        Label::new(format!("{prefix}{}", self.0)).expect("names and prefixes are much shorter than a label may be")
+    }
+}
+
+impl FromStr for TokenName {
+    type Err = BadTokenName;
+
+    fn from_str(text: &str) -> Result<Self, BadTokenName> {
+        let is_sound = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'));
+        if is_sound && (1..=NAME_BYTES_MAX).contains(&text.len()) {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(BadTokenName)
+        }
+    }
+}
+
+impl fmt::Display for TokenName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Token {
+    /// Makes a token and its text, to be shown once. `secret` has to come from a source of randomness for keys.
+    #[must_use]
+    pub fn issue(
+        name: &TokenName,
+        secret: [u8; 32],
+        scope: Scope,
+        quota: Option<u64>,
+        end: Option<u64>,
+    ) -> (Self, String) {
+        let secret: String = secret.iter().map(|byte| format!("{byte:02x}")).collect();
+        let text = format!("{TEXT_PREFIX}{name}_{secret}");
+        (Self { hash: hash(&secret), scope, quota, end }, text)
+    }
+
+    /// Whether `secret` belongs to this token, compared in constant time.
+    #[must_use]
+    pub fn is_proven_by(&self, secret: &str) -> bool {
+        self.hash.ct_eq(&hash(secret)).into()
+    }
+
+    /// Whether the token has ended at `now`, in seconds since 1970.
+    #[must_use]
+    pub fn has_ended(&self, now: u64) -> bool {
+        self.end.is_some_and(|end| end <= now)
+    }
+
+    /// The token as the target of a reference.
+    #[must_use]
+    pub fn to_target(&self) -> Target {
+        Target::of_record(self).expect("a hash and some numbers fit into a record")
+    }
+
+    /// Reads the target of a reference.
+    ///
+    /// # Errors
+    ///
+    /// [`ForeignRecord`] for a record of another kind or release.
+    pub fn from_target(target: &Target) -> Result<Self, ForeignRecord> {
+        target.record()
+    }
+
+    /// `bytes` stored with this token.
+    #[must_use]
+    pub fn usage(&self, bytes: u64) -> Usage {
+        let mut of = [0; 8];
+        of.iter_mut().zip(self.hash).for_each(|(slot, byte)| *slot = byte);
+        Usage { of, bytes }
+    }
+
+    /// The number of bytes stored with this token, from the target of the usage reference.
+    ///
+    /// # Errors
+    ///
+    /// [`ForeignRecord`] for a record of another kind or release.
+    pub fn used(&self, usage: Option<&Target>) -> Result<u64, ForeignRecord> {
+        let usage: Option<Usage> = usage.map(Target::record).transpose()?;
+        Ok(usage.filter(|usage| usage.of == self.usage(0).of).map_or(0, |usage| usage.bytes))
+    }
+}
+
+/// Without the hash, which traces have no use for.
+impl fmt::Debug for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { hash: _, scope, quota, end } = self;
+        f.debug_struct("Token").field("scope", scope).field("quota", quota).field("end", end).finish_non_exhaustive()
+    }
+}
+
+impl Usage {
+    /// The usage as the target of a reference.
+    #[must_use]
+    pub fn to_target(&self) -> Target {
+        Target::of_record(self).expect("a hash and some numbers fit into a record")
+    }
+}
+
+/// Takes the text of a token apart: name and secret.
+#[must_use]
+pub fn parse(text: &str) -> Option<(TokenName, &str)> {
+    let (name, secret) = text.strip_prefix(TEXT_PREFIX)?.split_once('_')?;
+    Some((name.parse().ok()?, secret))
+}
+
+fn hash(secret: &str) -> [u8; 32] {
+    let multihash = Multihash::of(HashCode::Sha2_256, secret.as_bytes());
+    multihash.digest().try_into().expect("SHA-256 has 32 bytes")
+}
+
+impl FromStr for Scope {
+    type Err = ParseScopeError;
+
+    fn from_str(text: &str) -> Result<Self, ParseScopeError> {
+        let scopes = [Self::Read, Self::Write, Self::Pin, Self::Admin];
+        let found = scopes.into_iter().find(|scope| scope.to_string() == text);
+        found.ok_or_else(|| ParseScopeError { text: text.to_owned() })
+    }
+}
+
+impl fmt::Display for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::Pin => "pin",
+            Self::Admin => "admin",
+        })
+    }
+}
+
+/// The prefix of the references with tokens.
+pub const TOKENS: &str = "blockraft/token/";
+
+/// The prefix of the references with usages.
+pub const USAGES: &str = "blockraft/usage/";
+
+/// The prefix of a token's text. Scanners for secrets can find tokens in published files by the prefix.
+const TEXT_PREFIX: &str = "blockraft_";
+
+const NAME_BYTES_MAX: usize = 64;

@@ -1,0 +1,1 @@
+//! A blockraft node on the IPFS network.
