@@ -46,10 +46,33 @@ impl Server {
         Self::bind_as(node, config, |address| Reach::of(address.ip())).await
     }
 
+    /// [`bind`](Self::bind) with a denylist that others obey too.
+    ///
+    /// # Errors
+    ///
+    /// As for [`bind`](Self::bind). Or the configuration has a denylist of its own.
+    pub async fn bind_sharing(node: Node, config: HttpConfig, denylist: ActiveDenylist) -> io::Result<Self> {
+        if !config.denylist.is_empty() {
+            let refusal = "a server has one denylist: leave that of the configuration empty";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
+        }
+        Self::bind_with(node, config, denylist, |address| Reach::of(address.ip())).await
+    }
+
     /// [`bind`](Self::bind) with another rule for [`Reach`].
     pub(crate) async fn bind_as(
         node: Node,
         mut config: HttpConfig,
+        reach: impl Fn(SocketAddr) -> Reach,
+    ) -> io::Result<Self> {
+        let denylist = ActiveDenylist::new(std::mem::take(&mut config.denylist));
+        Self::bind_with(node, config, denylist, reach).await
+    }
+
+    async fn bind_with(
+        node: Node,
+        mut config: HttpConfig,
+        denylist: ActiveDenylist,
         reach: impl Fn(SocketAddr) -> Reach,
     ) -> io::Result<Self> {
         if config.insecure && config.tokens_on_loopback {
@@ -78,7 +101,7 @@ impl Server {
         Ok(Self {
             served: Arc::new(Served {
                 node,
-                denylist: ActiveDenylist::new(std::mem::take(&mut config.denylist)),
+                denylist,
                 has_tls_at_gateway: is_for_others && config.tls.is_some(),
                 config,
                 filling: Default::default(),
