@@ -8,8 +8,10 @@ use std::time::Instant;
 use anyhow::{Context, anyhow};
 use blockraft_blocks::{BlockStore, known_answers};
 use blockraft_catalog::table::Table;
+use blockraft_http::ActiveDenylist;
 use blockraft_log::LogStore;
 use blockraft_node::BucketOpener;
+use blockraft_node::swarm::SwarmOpener;
 use blockraft_transport::Transport;
 use tokio::sync::watch;
 use tracing::info;
@@ -18,6 +20,7 @@ use crate::assembly::assemble;
 use crate::bucket::opener::DefaultOpener;
 use crate::certificates::ADMIN_FOLDER;
 use crate::data_dir::{DataDir, DataDirError};
+use crate::denylist_file::DenylistFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
 use crate::formation::plan::ClusterPlan;
 use crate::formation::volume::Volume;
@@ -28,6 +31,7 @@ use crate::parts::custom::{CustomParts, PartError, StoreContext, TransportContex
 use crate::server::Server;
 use crate::settings::{Beside, Settings};
 use crate::supervisor::Supervisor;
+use crate::swarm::CheckedSwarm;
 use crate::{http_server, rollback_verdict};
 
 /// The options of a [`Server`].
@@ -40,6 +44,7 @@ pub struct ServerBuilder {
     settings_file: Option<PathBuf>,
     overrides: Overrides,
     custom: CustomParts,
+    swarm_opener: Option<Arc<dyn SwarmOpener>>,
 }
 
 impl Server {
@@ -53,6 +58,7 @@ impl Server {
             settings_file: None,
             overrides: Overrides::default(),
             custom: CustomParts::default(),
+            swarm_opener: None,
         }
     }
 }
@@ -149,6 +155,14 @@ impl ServerBuilder {
         self
     }
 
+    /// Lets the `swarm_…` settings join the IPFS network. The crate `blockraft-swarm` has the opener `Libp2p`.
+    ///
+    /// Without such a setting, the opener isn't used. The swarm runs on threads of its own, and ends with the server.
+    pub fn swarm_opener(mut self, opener: Arc<dyn SwarmOpener>) -> Self {
+        self.swarm_opener = Some(opener);
+        self
+    }
+
     /// Starts the server on the current tokio runtime, and resolves once the server listens.
     ///
     /// Requests wait for a leader by themselves. The start raises the process's soft limit of open files to the hard
@@ -161,6 +175,8 @@ impl ServerBuilder {
         known_answers::check().or_kind(ErrorKind::Failed)?;
         let found = location::find(&self.dir).or_kind(ErrorKind::Configuration)?;
         let (settings, beside) = self.settings(found.as_deref()).or_kind(ErrorKind::Configuration)?;
+        let swarm = beside.swarm.clone().map(|swarm| CheckedSwarm::new(swarm, self.swarm_opener.clone()));
+        let swarm = swarm.transpose().or_kind(ErrorKind::Configuration)?;
         let path = match (found, &self.plan) {
             (Some(path), _) => path,
             (None, Some(plan)) => waiting::until_formatted(&self.dir, plan, &settings).await?,
@@ -172,7 +188,7 @@ impl ServerBuilder {
             (None, None) => return Err(ErrorKind::Missing.because(DataDirError::Missing { path: self.dir })),
         };
         // In a task, so that a cancelled start leaves no node without a supervisor.
-        tokio::spawn(self.serve(path, settings, beside)).await.or_kind(ErrorKind::Failed)?
+        tokio::spawn(self.serve(path, settings, beside, swarm)).await.or_kind(ErrorKind::Failed)?
     }
 
     /// Reads and checks the settings, before anything is created.
@@ -185,19 +201,31 @@ impl ServerBuilder {
         }
         settings.check()?;
         http_server::check_settings(&beside)?;
+        beside.http_denylist.as_deref().map(DenylistFile::open).transpose()?;
         Ok((settings, beside))
     }
 
-    async fn serve(self, path: PathBuf, settings: Settings, beside: Beside) -> Result<Server, ServerError> {
+    async fn serve(
+        self,
+        path: PathBuf,
+        settings: Settings,
+        beside: Beside,
+        swarm: Option<CheckedSwarm>,
+    ) -> Result<Server, ServerError> {
         let started = Instant::now();
+        // Read again, since the cluster's formation may have taken long.
+        let list = beside.http_denylist.clone();
+        let read = move || list.as_deref().map(DenylistFile::open).transpose().or_kind(ErrorKind::Configuration);
+        let (denylist_file, list) = blocking(read).await?.unzip();
+        let denylist = list.map(ActiveDenylist::new).unwrap_or_default();
         let (plan, opened) = (self.plan, path.clone());
         let (directory, volume) = blocking(move || open(&opened, plan.as_ref())).await?;
         let directory = Arc::new(directory);
         let default_opener = DefaultOpener::new(&self.dir, &path);
         let assembled = assemble(&directory, &settings, beside.cold, default_opener, self.custom).await;
-        let assembled =
+        let (assembled, clients) =
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
-        let (node, address) = (assembled.0.node.clone(), assembled.0.quic.local_address());
+        let (node, address) = (assembled.node.clone(), assembled.quic.local_address());
         node.set_collection_policy(beside.collection);
         node.set_scrub_policy(beside.scrub);
         node.set_inline_under_load(beside.inline_under_load);
@@ -210,19 +238,28 @@ impl ServerBuilder {
         if let Some(volume) = volume {
             supervisor.tasks.spawn(volume.keep_client(node.clone(), file));
         }
+        if let Some(file) = denylist_file {
+            supervisor.tasks.spawn(file.keep(denylist.clone()));
+        }
         let is_default =
             self.has_standard_ports && !beside.names_http && address == LONE_ADDRESS && location::is_lone(&path);
-        let http = http_server::start(&node, &beside, is_default).await.or_kind(ErrorKind::Network);
-        let http = http.map(|http| {
+        let listening = async {
+            // First, so that no request meets the node without its swarm.
+            if let Some(swarm) = swarm {
+                supervisor.swarm = Some(swarm.open(node.clone(), &path, denylist.clone()).await?);
+            }
+            supervisor.serve_clients(clients);
+            let http = http_server::start(&node, &beside, denylist, is_default).await.or_kind(ErrorKind::Network)?;
             supervisor.http = http.threads;
-            (http.api, http.gateway)
-        });
-        let (http_api, http_gateway) = http.as_ref().copied().unwrap_or_default();
+            Ok((http.api, http.gateway))
+        };
+        let listening: Result<_, ServerError> = listening.await;
+        let (http_api, http_gateway) = listening.as_ref().copied().unwrap_or_default();
         let client_dir = path.parent().map(|parent| parent.join(ADMIN_FOLDER)).filter(|dir| dir.is_dir());
         let (stops, has_stopped) = watch::channel(false);
         let supervisor = tokio::spawn(supervisor.run(stops));
         let server = Server { node, cluster, id, address, http_api, http_gateway, client_dir, has_stopped, supervisor };
-        if let Err(error) = http {
+        if let Err(error) = listening {
             return server.shutdown().await.and(Err(error));
         }
         info!(node = id.0, %cluster, %address, "serving");

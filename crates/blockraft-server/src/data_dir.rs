@@ -17,6 +17,7 @@
 //!   newcomer        the incarnation that a member drew on an empty volume, until the member votes
 //!   LOCK            held while a process serves the directory
 //!   log/ catalog/ blocks/
+//!   swarm/          private keys and remembered peers for the IPFS network; no backup holds them
 //!   log.damaged-1/ a damaged log that `blockraft recover` replaced; it can be deleted
 //! ```
 //!
@@ -476,6 +477,9 @@ pub(crate) const UNFORMED_RESTORE: &str = "restore-begun";
 
 /// The folder inside of `catalog` that keeps the old files during a rebuild.
 pub(crate) const DAMAGED_CATALOG: &str = "damaged";
+
+/// The folder of the swarm.
+pub(crate) const SWARM_FOLDER: &str = "swarm";
 
 /// The file that marks a directory as rolled back.
 pub(crate) const ROLLBACK_VERDICT: &str = "rolled-back";

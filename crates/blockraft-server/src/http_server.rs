@@ -1,21 +1,18 @@
 //! The HTTP server of a node, as the settings say, and its certificate, which is read again when the files change.
 
-mod denylist_file;
-
 use core::time::Duration;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use anyhow::{Context, bail};
-use blockraft_http::{Denylist, HttpConfig, Server, Tls};
+use blockraft_http::{ActiveDenylist, HttpConfig, Server, Tls};
 use blockraft_node::Node;
 use blockraft_transport_quic::pki::files::read_secret;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::http_server::denylist_file::DenylistFile;
 use crate::settings::Beside;
 use crate::side_threads::SideThreads;
 
@@ -27,10 +24,15 @@ pub(crate) struct Http {
 }
 
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
-pub(crate) async fn start(node: &Node, beside: &Beside, at_kubo_addresses: bool) -> Result<Http, anyhow::Error> {
-    let (server, certificate, denylist) = match at_kubo_addresses {
-        true => (bind_free(node, KUBO_ADDRESSES, versioned(beside)).await?, None, None),
-        false => bind(node, beside).await?,
+pub(crate) async fn start(
+    node: &Node,
+    beside: &Beside,
+    denylist: ActiveDenylist,
+    at_kubo_addresses: bool,
+) -> Result<Http, anyhow::Error> {
+    let (server, certificate) = match at_kubo_addresses {
+        true => (bind_free(node, KUBO_ADDRESSES, versioned(beside), &denylist).await?, None),
+        false => bind(node, beside, denylist).await?,
     };
     let (api, gateway) = (server.api_address(), server.gateway_address());
     if api.or(gateway).is_none() {
@@ -42,9 +44,6 @@ pub(crate) async fn start(node: &Node, beside: &Beside, at_kubo_addresses: bool)
         if let Some(certificate) = certificate {
             tokio::spawn(certificate.keep());
         }
-        if let Some(denylist) = denylist {
-            tokio::spawn(denylist.keep(server.denylist()));
-        }
         server.run().await;
     };
     let threads = SideThreads::run(serving).context("starting the threads for HTTP")?;
@@ -53,15 +52,15 @@ pub(crate) async fn start(node: &Node, beside: &Beside, at_kubo_addresses: bool)
 
 /// Checks the settings for HTTP, and the files that they name.
 pub(crate) fn check_settings(beside: &Beside) -> Result<(), anyhow::Error> {
-    check(beside, Certificate::of(beside)?.is_some())?;
-    denylist(beside).map(drop)
+    check(beside, Certificate::of(beside)?.is_some())
 }
 
 /// Binds the addresses for HTTP that the settings name.
 async fn bind(
     node: &Node,
     beside: &Beside,
-) -> Result<(Server, Option<Certificate>, Option<DenylistFile>), anyhow::Error> {
+    denylist: ActiveDenylist,
+) -> Result<(Server, Option<Certificate>), anyhow::Error> {
     let mut config = versioned(beside);
     let certificate = Certificate::of(beside)?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
@@ -70,9 +69,7 @@ async fn bind(
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
     (config.hosts, config.cors) = (beside.http_hosts.clone(), beside.http_cors);
     config.gateway_url.clone_from(&beside.http_gateway_url);
-    let (denylist, list) = denylist(beside)?.unzip();
-    config.denylist = list.unwrap_or_default();
-    let server = Server::bind(node.clone(), config).await;
+    let server = Server::bind_sharing(node.clone(), config, denylist).await;
     let server = server.context("listening for HTTP, as http_api and http_gateway in blockraft.toml say")?;
     for (api, address) in [("api", server.api_address()), ("gateway", server.gateway_address())] {
         if let Some(address) = address {
@@ -82,7 +79,7 @@ async fn bind(
             }
         }
     }
-    Ok((server, certificate, denylist))
+    Ok((server, certificate))
 }
 
 /// A configuration without addresses.
@@ -103,12 +100,13 @@ async fn bind_free(
     node: &Node,
     Addresses { api, gateway }: Addresses,
     mut config: HttpConfig,
+    denylist: &ActiveDenylist,
 ) -> Result<Server, anyhow::Error> {
-    let mut server = Server::bind(node.clone(), config.clone()).await?;
+    let mut server = Server::bind_sharing(node.clone(), config.clone(), denylist.clone()).await?;
     let mut failure = None;
     for choice in [(Some(api), Some(gateway)), (Some(api), None), (None, Some(gateway))] {
         (config.api, config.gateway) = choice;
-        match Server::bind(node.clone(), config.clone()).await {
+        match Server::bind_sharing(node.clone(), config.clone(), denylist.clone()).await {
             Ok(bound) => {
                 server = bound;
                 break;
@@ -123,10 +121,6 @@ async fn bind_free(
         }
     }
     Ok(server)
-}
-
-fn denylist(beside: &Beside) -> Result<Option<(DenylistFile, Denylist)>, anyhow::Error> {
-    beside.http_denylist.as_deref().map(DenylistFile::open).transpose()
 }
 
 fn check(beside: &Beside, has_certificate: bool) -> Result<(), anyhow::Error> {

@@ -65,6 +65,7 @@ mod assembly;
 mod bucket;
 mod builder;
 mod cure;
+mod denylist_file;
 mod durable_file;
 mod error;
 mod folders;
@@ -82,6 +83,7 @@ mod server;
 mod shown_certificate;
 mod side_threads;
 mod supervisor;
+mod swarm;
 mod upgrade;
 mod witness_file;
 

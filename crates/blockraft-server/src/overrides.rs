@@ -72,8 +72,11 @@ impl Overrides {
         let folder = path.parent().unwrap_or(Path::new(""));
         Settings::parse(&text, folder, values).map_err(|error| {
             match Settings::parse(&text, folder, toml::Table::new()) {
-                Err(source) => SettingsError::Malformed { path: path.to_owned(), source }.into(),
-                Ok(_) => {
+                // The file alone may lack a setting that a variable has. That isn't the mistake then.
+                Err(source) if source.span().is_some() || source.message().contains(error.message()) => {
+                    SettingsError::Malformed { path: path.to_owned(), source }.into()
+                }
+                Ok(_) | Err(_) => {
                     let sources: Vec<&str> = self.0.values().map(|value| value.source.as_str()).collect();
                     anyhow!("the settings can't be used with {}: {}", sources.join(", "), error.to_string().trim())
                 }
@@ -133,6 +136,12 @@ fn kind_of(setting: &str) -> Option<Kind> {
         "listen" | "http_api" | "http_gateway" => Kind::Address,
         "renew_from" | "http_certificate" | "http_key" | "http_denylist" => Kind::Path,
         "collect" | "local_bytes" | "http_kubo_version" | "http_gateway_url" => Kind::Text,
+        "swarm_share" | "swarm_dht" | "swarm_dns_server" => Kind::Text,
+        // These lists may be one text in the file too.
+        "swarm_gateways" | "swarm_listen" | "swarm_addresses" | "swarm_peers" | "swarm_bootstrap" | "swarm_allow" => {
+            Kind::Text
+        }
+        "swarm_fetch" | "swarm_announce" | "swarm_dnslink" => Kind::Flag,
         "http_subdomain_hosts" => Kind::List,
         "http_sites" => Kind::Table,
         "http_cors" | "http_public_reads" | "http_insecure" | "http_tokens_on_loopback" | "inline_under_load" => {
@@ -158,6 +167,8 @@ fn kind_of(setting: &str) -> Option<Kind> {
         | "bucket_removal_delay_seconds"
         | "bucket_scrub_period_seconds"
         | "bucket_scrub_bytes_per_second"
+        | "swarm_fetch_timeout_seconds"
+        | "swarm_announce_blocks"
         | "collect_after_seconds"
         | "collect_blocks_per_second" => Kind::Number,
         _ => return None,

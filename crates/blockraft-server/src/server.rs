@@ -81,8 +81,8 @@ impl Server {
 
     /// Answers the pending requests, hands leadership over, and closes the stores, in a bounded time.
     ///
-    /// Afterwards the data directory can be opened again. Drop all clones of the [node](Self::node) first: they keep the
-    /// directory locked, and delay this call by up to ten seconds.
+    /// Afterwards the data directory can be opened again. Drop all clones of the [node](Self::node) and its swarm first:
+    /// they keep the directory locked, and delay this call by up to ten seconds.
     ///
     /// # Errors
     ///

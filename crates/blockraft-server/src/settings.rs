@@ -6,6 +6,7 @@
 pub(crate) mod bucket;
 mod hosts;
 mod size;
+pub(crate) mod swarm;
 
 use core::num::{NonZeroU32, NonZeroU64};
 use core::time::Duration;
@@ -28,6 +29,7 @@ use crate::address;
 use crate::settings::bucket::BUCKET;
 #[doc(hidden)]
 pub use crate::settings::size::parse_size;
+use crate::settings::swarm::{SWARM, SwarmSettings};
 
 /// The settings of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -73,7 +75,8 @@ pub struct Settings {
 pub(crate) struct Beside {
     /// The folder with the authority's key, from which the node renews its certificate.
     pub(crate) renew_from: Option<PathBuf>,
-    /// Whether the file has a setting for HTTP beside the version. Otherwise a lone node uses the default addresses.
+    /// Whether the file has a setting for HTTP beside version and denylist. Otherwise a lone node uses the default
+    /// addresses.
     pub(crate) names_http: bool,
     /// The address of the HTTP API, with the RPC of Kubo, health and metrics.
     pub(crate) http_api: Option<SocketAddr>,
@@ -89,7 +92,7 @@ pub(crate) struct Beside {
     pub(crate) http_insecure: bool,
     /// Whether programs on this machine need tokens too.
     pub(crate) http_tokens_on_loopback: bool,
-    /// The list of content that the gateway refuses.
+    /// The list of content that the gateway and the swarm refuse.
     pub(crate) http_denylist: Option<PathBuf>,
     /// The web sites, and the domains with a subdomain for each root.
     pub(crate) http_hosts: Hosts,
@@ -107,6 +110,8 @@ pub(crate) struct Beside {
     pub(crate) scrub: ScrubPolicy,
     /// The room for local blocks, and the work on a bucket.
     pub(crate) cold: ColdPolicy,
+    /// What the node does on the IPFS network, if anything.
+    pub(crate) swarm: Option<SwarmSettings>,
 }
 
 /// The settings for the scrub, as written in the file.
@@ -189,7 +194,7 @@ impl Settings {
     /// Parses the text of a file in `folder`. The values in `overrides` take precedence.
     pub(crate) fn parse(text: &str, folder: &Path, overrides: toml::Table) -> Result<(Self, Beside), toml::de::Error> {
         let mut table: toml::Table = toml::from_str(text)?;
-        let later_keys = || BESIDE.iter().chain(&COLLECT).chain(&BUCKET);
+        let later_keys = || BESIDE.iter().chain(&COLLECT).chain(&BUCKET).chain(&SWARM);
         // The parser's list of names lacks the later keys.
         let explain = |error: toml::de::Error| match error.message().split_once(", expected one of") {
             Some((unknown, _)) if unknown.starts_with("unknown field") => {
@@ -204,7 +209,13 @@ impl Settings {
         }
         table.extend(overrides);
         let mut later: toml::Table = later_keys().filter_map(|key| table.remove_entry(*key)).collect();
-        let names_http = later.keys().any(|key| key.starts_with("http_") && key != HTTP_KUBO_VERSION);
+        let names_http =
+            later.keys().any(|key| key.starts_with("http_") && key != HTTP_KUBO_VERSION && key != HTTP_DENYLIST);
+        let swarm = SwarmSettings::of(&later).map_err(toml::de::Error::custom)?;
+        if later.contains_key(HTTP_DENYLIST) && !later.contains_key(HTTP_GATEWAY) && swarm.is_none() {
+            let unused = "http_denylist needs http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"";
+            return Err(toml::de::Error::custom(unused));
+        }
         if let Some(key) = OF_THE_GATEWAY.iter().find(|key| later.contains_key(**key))
             && !later.contains_key(HTTP_GATEWAY)
         {
@@ -246,6 +257,7 @@ impl Settings {
             http_kubo_version: take(HTTP_KUBO_VERSION).map(toml::Value::try_into).transpose()?,
             inline_under_load: flag(take(INLINE_UNDER_LOAD))?,
             cold: bucket::policy(&later).map_err(toml::de::Error::custom)?,
+            swarm,
             scrub: later.clone().try_into().map(Scrub::policy)?,
             collection: later.try_into().map(Collect::policy)?,
         };
@@ -407,7 +419,7 @@ const HTTP_KUBO_VERSION: &str = "http_kubo_version";
 const INLINE_UNDER_LOAD: &str = "inline_under_load";
 
 /// The settings without a meaning on a node without a gateway.
-const OF_THE_GATEWAY: [&str; 5] = [HTTP_DENYLIST, HTTP_SUBDOMAIN_HOSTS, HTTP_SITES, HTTP_CORS, HTTP_GATEWAY_URL];
+const OF_THE_GATEWAY: [&str; 4] = [HTTP_SUBDOMAIN_HOSTS, HTTP_SITES, HTTP_CORS, HTTP_GATEWAY_URL];
 
 /// The settings of [`Beside`].
 pub(crate) const BESIDE: [&str; 17] = [

@@ -1,4 +1,4 @@
-//! Threads for HTTP or for a bucket, so that the work of a request never delays a heartbeat.
+//! Threads for HTTP, a bucket or a swarm, so that the work of a request never delays a heartbeat.
 //!
 //! A request may hash, decode or walk for a long time, and tokio doesn't interrupt a task.
 

@@ -23,6 +23,7 @@ use crate::formation::{inquiry, newcomer};
 use crate::members::{Disowned, KnownMembers};
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::side_threads::SideThreads;
+use crate::swarm::RunningSwarm;
 use crate::whereabouts::Newcomer;
 use crate::{lost_keys, rollback_verdict, shown_certificate, upgrade, whereabouts, witness_file};
 
@@ -32,6 +33,7 @@ pub(crate) struct Supervisor {
     service: Service,
     pub(crate) tasks: JoinSet<()>,
     pub(crate) http: Option<SideThreads>,
+    pub(crate) swarm: Option<RunningSwarm>,
     directory: Arc<DataDir>,
 }
 
@@ -39,7 +41,7 @@ impl Supervisor {
     /// Starts the tasks that every server has.
     pub(crate) fn new(
         directory: Arc<DataDir>,
-        (mut assembled, clients): (Assembled, ClientListener),
+        mut assembled: Assembled,
         renew_from: Option<PathBuf>,
         started: Instant,
     ) -> Self {
@@ -49,7 +51,6 @@ impl Supervisor {
         let about = About { release: env!("CARGO_PKG_VERSION").to_owned(), started, addresses: addresses.clone() };
         let service = Service::new(node.clone(), about);
         let mut tasks = JoinSet::new();
-        tasks.spawn(service.clone().run_with(clients, inquiry::answerer(&directory, node)));
         tasks.spawn(upgrade::finish(node.clone()));
         tasks.spawn(assembled.scrub_file.clone().keep(node.clone()));
         tasks.spawn(follow(node.clone(), path.to_owned(), held_sweep));
@@ -68,7 +69,13 @@ impl Supervisor {
             directory.credentials.clone(),
         ));
         tasks.spawn(newcomer::become_voter(node.clone(), file.node, path.to_owned()));
-        Self { assembled, service, tasks, http: None, directory }
+        Self { assembled, service, tasks, http: None, swarm: None, directory }
+    }
+
+    /// Begins to answer native clients.
+    pub(crate) fn serve_clients(&mut self, clients: ClientListener) {
+        let answerer = inquiry::answerer(&self.directory, &self.assembled.node);
+        self.tasks.spawn(self.service.clone().run_with(clients, answerer));
     }
 
     /// Looks for damage in the catalog now and after each `period`.
@@ -87,6 +94,10 @@ impl Supervisor {
         self.tasks.shutdown().await;
         if let Some(http) = self.http.take() {
             http.stop().await;
+        }
+        // After the last request, which would otherwise meet a node without a swarm.
+        if let Some(swarm) = self.swarm.take() {
+            swarm.stop().await;
         }
         tokio::join!(
             self.assembled.transport.close(),

@@ -11,3 +11,4 @@ mod plans;
 mod rebuild;
 mod scrub;
 mod stored_cluster;
+mod swarms;

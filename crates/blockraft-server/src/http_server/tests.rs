@@ -6,16 +6,18 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use blockraft_blocks::MemoryStore;
+use blockraft_blocks::{Cid, Codec, HashCode, MemoryStore, Multihash};
 use blockraft_catalog::MemoryTable;
+use blockraft_http::{ActiveDenylist, HttpConfig};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{Identity, Node, NodeConfig, Parts};
 use blockraft_transport::{Network, Peer};
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
-use super::{Addresses, Certificate, bind_free, check, denylist, start};
-use crate::settings::{Beside, Settings};
+use super::{Addresses, Certificate, bind_free, check};
+use crate::server::Server;
+use crate::settings::Beside;
 
 /// Writes a new certificate, and its key for its owner alone.
 fn write(folder: &Path) -> Beside {
@@ -88,48 +90,16 @@ async fn lone_node() -> Node {
 async fn a_taken_port_costs_one_default_address() {
     let node = lone_node().await;
     let any_port = SocketAddr::from(([127, 0, 0, 1], 0));
+    let denied = Multihash::of(HashCode::Sha2_256, b"denied");
+    let denylist = ActiveDenylist::new(format!("/ipfs/{}", Cid::v1(Codec::RAW, denied)).parse().unwrap());
     let other_program = TcpListener::bind(any_port).unwrap();
     let taken = other_program.local_addr().unwrap();
     for (api, gateway) in [(any_port, any_port), (any_port, taken), (taken, any_port), (taken, taken)] {
-        let server =
-            bind_free(&node, Addresses { api, gateway }, blockraft_http::HttpConfig::new("0.7.0")).await.unwrap();
+        let server = bind_free(&node, Addresses { api, gateway }, HttpConfig::new("0.7.0"), &denylist).await.unwrap();
+        assert!(server.denylist().denies(&denied), "a default gateway obeys the swarm's list");
         let bound = (server.api_address().is_some(), server.gateway_address().is_some());
         assert_eq!(bound, (api == any_port, gateway == any_port));
     }
-}
-
-#[test]
-fn a_denylist_with_a_mistake_is_refused_by_its_line() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("denied.txt");
-    let beside = Beside { http_denylist: Some(file.clone()), ..Beside::default() };
-    let refusal = || format!("{:#}", denylist(&beside).unwrap_err());
-    assert!(refusal().contains("denied.txt"), "the file is missing");
-    fs::write(&file, "/ipfs/bafkqaaa\nnonsense\n").unwrap();
-    assert!(refusal().contains("denied.txt") && refusal().contains("line 2"), "{}", refusal());
-    fs::write(&file, b"\xff\xfe").unwrap();
-    assert!(refusal().contains("denied.txt"), "the file is no text");
-    assert!(denylist(&Beside::default()).unwrap().is_none());
-}
-
-#[test]
-fn a_changed_denylist_is_read_once_it_is_at_rest_and_a_broken_one_is_reported_once() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("denied.txt");
-    fs::write(&path, "/ipfs/bafkqaaa\n").unwrap();
-    let (mut file, _) = denylist(&Beside { http_denylist: Some(path.clone()), ..Beside::default() }).unwrap().unwrap();
-    let mut look = || file.look().map(|list| list.map(|list| list.len()).ok());
-    assert_eq!(look(), None);
-    fs::write(&path, "").unwrap();
-    assert_eq!(look(), None, "an editor may be writing");
-    fs::write(&path, "/ipfs/bafkqaaa\n/ipfs/bafkqaaa/a\n").unwrap();
-    assert_eq!([look(), look(), look()], [None, Some(Some(2)), None]);
-    fs::write(&path, "nonsense").unwrap();
-    assert_eq!([look(), look(), look()], [None, Some(None), None]);
-    fs::remove_file(&path).unwrap();
-    assert_eq!([look(), look(), look()], [None, Some(None), None]);
-    fs::write(&path, "").unwrap();
-    assert_eq!([look(), look(), look()], [None, Some(Some(0)), None]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -139,10 +109,12 @@ async fn a_running_gateway_obeys_the_settings_and_a_changed_denylist() {
     fs::write(&list, "").unwrap();
     let text = "http_gateway = '127.0.0.1:0'\nhttp_denylist = 'denied.txt'\nhttp_cors = true\n\
         http_subdomain_hosts = ['a.example']\nhttp_gateway_url = 'https://one.example'";
-    let (_, beside) = Settings::parse(text, folder.path(), toml::Table::new()).unwrap();
-    let http = start(&lone_node().await, &beside, false).await.unwrap();
+    let settings = folder.path().join("blockraft.toml");
+    fs::write(&settings, text).unwrap();
+    let builder = Server::builder(folder.path().join("data")).create_if_missing().settings_file(settings);
+    let server = builder.start().await.unwrap();
     let get = |host: &str, target: &str| {
-        let (mut stream, mut answer) = (TcpStream::connect(http.gateway.unwrap()).unwrap(), String::new());
+        let (mut stream, mut answer) = (TcpStream::connect(server.http_gateway().unwrap()).unwrap(), String::new());
         write!(stream, "GET {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n").unwrap();
         stream.read_to_string(&mut answer).unwrap();
         answer
@@ -155,4 +127,13 @@ async fn a_running_gateway_obeys_the_settings_and_a_changed_denylist() {
     while !get("bafkqaaa.ipfs.a.example", "/").starts_with("HTTP/1.1 410") {
         assert!(begun.elapsed() < Duration::from_secs(30), "the new list isn't obeyed");
     }
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_second_denylist_is_refused() {
+    let mut config = HttpConfig::new("0.7.0");
+    config.denylist = "/ipfs/bafkqaaa".parse().unwrap();
+    let bound = blockraft_http::Server::bind_sharing(lone_node().await, config, ActiveDenylist::default()).await;
+    assert!(bound.unwrap_err().to_string().contains("one denylist"));
 }

@@ -4,6 +4,7 @@ use std::fs;
 
 use super::{Overrides, SettingsFile, kind_of};
 use crate::settings::bucket::BUCKET;
+use crate::settings::swarm::SWARM;
 use crate::settings::{BESIDE, Beside, COLLECT, Settings};
 
 fn read(file: &str, variables: &[(&str, &str)]) -> Result<(Settings, Beside), String> {
@@ -20,7 +21,7 @@ fn every_setting_has_a_variable() {
     let fields = format!("{:#?}", Settings::default());
     let fields: Vec<&str> = fields.lines().filter_map(|line| Some(line.trim().split_once(':')?.0)).collect();
     assert!(fields.contains(&"listen") && kind_of("no_such").is_none());
-    for setting in fields.iter().chain(&BESIDE).chain(&COLLECT).chain(&BUCKET) {
+    for setting in fields.iter().chain(&BESIDE).chain(&COLLECT).chain(&BUCKET).chain(&SWARM) {
         assert!(kind_of(setting).is_some(), "{setting}");
     }
 }
@@ -57,6 +58,8 @@ fn a_wrong_value_is_refused_with_the_name_of_its_variable() {
         ("HTTP_INSECURE", "maybe"),
         ("LISTEN", "4001"),
         ("COLLECT", "daily"),
+        ("SWARM_SHARE", "true"),
+        ("SWARM_ALLOW", "10.0.0.0/8"),
         ("SCRUB_BYTES_PER_SECOND", "0"),
         ("SCRUB_PERIOD_SECONDS", "7d"),
     ] {
@@ -75,5 +78,19 @@ fn lists_and_tables_have_commas_in_variables() {
     assert_ne!(from_variables, read(gateway, &[]).expect("valid"));
     for wrong in ["b.example", "b.example=b,b.example=c"] {
         assert!(read(gateway, &[("HTTP_SITES", wrong)]).expect_err("wrong").contains("BLOCKRAFT_HTTP_SITES"));
+    }
+}
+
+#[test]
+fn variables_complete_the_swarm_of_a_file() {
+    let file = "swarm_gateways = ['g']\n";
+    let variables = [("SWARM_FETCH", "yes"), ("SWARM_PEERS", "a, b c\r"), ("SWARM_FETCH_TIMEOUT_SECONDS", "1_000")];
+    let whole = format!("{file}swarm_fetch = true\nswarm_peers = ['a', 'b', 'c']\nswarm_fetch_timeout_seconds = 1000");
+    assert_eq!(read(file, &variables).expect("valid"), read(&whole, &[]).expect("valid"));
+    let error = read(file, &[("SWARM_FETCH", "yes"), ("SWARM_SHARE", "yes")]).expect_err("no word");
+    assert!(error.contains("BLOCKRAFT_SWARM_SHARE") && error.contains("\"marked\""), "{error}");
+    for file in [file, "hartbeat_ms = 1", "heartbeat_ms = 'fast'", "heartbeat_ms ="] {
+        let error = read(file, &[]).expect_err("wrong");
+        assert!(error.contains("can't be read"), "the file is named: {error}");
     }
 }

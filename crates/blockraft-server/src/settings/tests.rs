@@ -8,7 +8,7 @@ use std::fs;
 use blockraft_node::{CollectionMode, CollectionPolicy, Identity, NodeConfig};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
-use super::{BESIDE, BUCKET, Beside, COLLECT, Settings, SettingsError};
+use super::{BESIDE, BUCKET, Beside, COLLECT, SWARM, Settings, SettingsError};
 
 fn read(text: &str) -> Result<Settings, SettingsError> {
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -67,7 +67,7 @@ fn the_manual_has_a_row_for_each_setting() {
     // The parser lists the settings of the first release when it meets another word.
     let cause = read("x = 1").expect_err("no such setting").source().expect("toml says what").to_string();
     let expected = cause.split("expected one of ").nth(1).expect("a list");
-    let known = expected.split('`').skip(1).step_by(2).chain(BESIDE).chain(COLLECT).chain(BUCKET);
+    let known = expected.split('`').skip(1).step_by(2).chain(BESIDE).chain(COLLECT).chain(BUCKET).chain(SWARM);
     assert_eq!(documented, known.collect());
 }
 

@@ -1,4 +1,4 @@
-//! The file with the gateway's denylist, which is read again when it changes.
+//! The file with the denylist of gateway and swarm, which is read again when it changes.
 
 use core::time::Duration;
 use std::fs;
@@ -36,26 +36,31 @@ impl DenylistFile {
         Ok((Self { path: path.to_owned(), read: version, seen: version }, read(path)?))
     }
 
-    /// Hands each new list to the gateway until the node ends.
+    /// Makes each new list the active one, until the node ends.
     pub(crate) async fn keep(mut self, active: ActiveDenylist) {
         loop {
             sleep(LOOK_INTERVAL).await;
-            let Ok((found, file)) = spawn_blocking(move || (self.look(), self)).await else { return };
+            // Both reading and freeing a long list take time.
+            let active = active.clone();
+            let Ok(((), file)) = spawn_blocking(move || (self.update(&active), self)).await else { return };
             self = file;
-            match found {
-                Some(Ok(list)) => {
-                    let rules = list.len();
-                    active.replace(list);
-                    info!(rules, "http_denylist_read_again");
-                }
-                Some(Err(error)) => warn!(error = format!("{error:#}"), "new_http_denylist_unusable"),
-                None => {}
+        }
+    }
+
+    fn update(&mut self, active: &ActiveDenylist) {
+        match self.look() {
+            Some(Ok(list)) => {
+                let rules = list.len();
+                active.replace(list);
+                info!(rules, "http_denylist_read_again");
             }
+            Some(Err(error)) => warn!(error = format!("{error:#}"), "new_http_denylist_unusable"),
+            None => {}
         }
     }
 
     /// Reads a new version once it has stayed the same between two looks. A half-written list would deny too little.
-    pub(crate) fn look(&mut self) -> Option<Result<Denylist, anyhow::Error>> {
+    fn look(&mut self) -> Option<Result<Denylist, anyhow::Error>> {
         let version = Version::of(&self.path);
         if core::mem::replace(&mut self.seen, version) != version || self.read == version {
             return None;
@@ -80,3 +85,6 @@ fn read(path: &Path) -> Result<Denylist, anyhow::Error> {
 }
 
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,37 @@
+//! Tests of reading the denylist.
+
+use std::fs;
+
+use super::DenylistFile;
+
+#[test]
+fn a_denylist_with_a_mistake_is_refused_by_its_line() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("denied.txt");
+    let refusal = || format!("{:#}", DenylistFile::open(&file).unwrap_err());
+    assert!(refusal().contains("denied.txt"), "the file is missing");
+    fs::write(&file, "/ipfs/bafkqaaa\nnonsense\n").unwrap();
+    assert!(refusal().contains("denied.txt") && refusal().contains("line 2"), "{}", refusal());
+    fs::write(&file, b"\xff\xfe").unwrap();
+    assert!(refusal().contains("denied.txt"), "the file is no text");
+}
+
+#[test]
+fn a_changed_denylist_is_read_once_it_is_at_rest_and_a_broken_one_is_reported_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("denied.txt");
+    fs::write(&path, "/ipfs/bafkqaaa\n").unwrap();
+    let (mut file, _) = DenylistFile::open(&path).unwrap();
+    let mut look = || file.look().map(|list| list.map(|list| list.len()).ok());
+    assert_eq!(look(), None);
+    fs::write(&path, "").unwrap();
+    assert_eq!(look(), None, "an editor may be writing");
+    fs::write(&path, "/ipfs/bafkqaaa\n/ipfs/bafkqaaa/a\n").unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(Some(2)), None]);
+    fs::write(&path, "nonsense").unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(None), None]);
+    fs::remove_file(&path).unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(None), None]);
+    fs::write(&path, "").unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(Some(0)), None]);
+}

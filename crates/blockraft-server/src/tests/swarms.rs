@@ -1,0 +1,188 @@
+//! The start and the stop of a swarm, with a fake one.
+
+use core::time::Duration;
+use std::net::TcpListener;
+use std::path::Path;
+use std::sync::Arc;
+use std::{fs, thread};
+
+use async_trait::async_trait;
+use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
+use blockraft_node::Node;
+use blockraft_node::swarm::{
+    BlockSource, Publishing, Resolved, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmOpener,
+    SwarmPeer, SwarmStatus,
+};
+use tokio::time::{interval, timeout};
+
+use crate::{ErrorKind, Server, ServerBuilder};
+
+/// Refuses the address `wrong` at the check, and the address `taken` at the start.
+#[derive(Debug)]
+struct Opener;
+
+#[async_trait]
+impl SwarmOpener for Opener {
+    fn check(&self, config: &SwarmConfig) -> Result<(), SwarmError> {
+        if config.listen == ["wrong"] { Err(SwarmErrorKind::Invalid.because("no address")) } else { Ok(()) }
+    }
+
+    async fn open(&self, node: Node, config: SwarmConfig) -> Result<Arc<dyn Swarm>, SwarmError> {
+        let held = node.clone();
+        tokio::spawn(async move {
+            let _node = held;
+            core::future::pending::<()>().await;
+        });
+        if config.listen == ["taken"] {
+            return Err(SwarmErrorKind::Unreachable.because("the port is taken"));
+        }
+        fs::create_dir_all(&config.folder).expect("made");
+        let thread = thread::current().name().unwrap_or_default().to_owned();
+        let swarm: Arc<dyn Swarm> = Arc::new(Fake { thread, config: config.clone(), _node: node.clone() });
+        tokio::spawn(node.attach_swarm(&swarm, &config));
+        Ok(swarm)
+    }
+}
+
+/// Shares all that isn't denied. Its peer id is the name of the thread that opened it.
+#[derive(Debug)]
+struct Fake {
+    thread: String,
+    config: SwarmConfig,
+    _node: Node,
+}
+
+#[async_trait]
+impl Swarm for Fake {
+    fn status(&self) -> SwarmStatus {
+        let mut status = SwarmStatus::default();
+        status.id.clone_from(&self.thread);
+        status
+    }
+
+    async fn shares(&self, name: Multihash) -> bool {
+        !(self.config.is_denied)(&name)
+    }
+
+    fn peers(&self) -> Vec<SwarmPeer> {
+        Vec::new()
+    }
+
+    async fn connect(&self, _: &str) -> Result<String, SwarmError> {
+        off()
+    }
+
+    async fn disconnect(&self, _: &str) -> Result<String, SwarmError> {
+        off()
+    }
+
+    fn usable_origin(&self, _: &str) -> Result<String, SwarmError> {
+        off()
+    }
+
+    fn source(&self, _: &Cid) -> Box<dyn BlockSource> {
+        unreachable!("no test orders a fetch")
+    }
+
+    async fn keys(&self) -> Result<Vec<SwarmKey>, SwarmError> {
+        off()
+    }
+
+    async fn add_key(&self, _: &str, _: Option<Vec<u8>>) -> Result<SwarmKey, SwarmError> {
+        off()
+    }
+
+    async fn export_key(&self, _: &str) -> Result<Vec<u8>, SwarmError> {
+        off()
+    }
+
+    async fn remove_key(&self, _: &str) -> Result<SwarmKey, SwarmError> {
+        off()
+    }
+
+    async fn publish(&self, _: &str, _: &str, _: Publishing) -> Result<SwarmKey, SwarmError> {
+        off()
+    }
+
+    async fn unpublish(&self, _: &str) -> Result<SwarmKey, SwarmError> {
+        off()
+    }
+
+    async fn resolve(&self, _: &str, _: bool) -> Result<Resolved, SwarmError> {
+        off()
+    }
+}
+
+fn off<T>() -> Result<T, SwarmError> {
+    Err(SwarmErrorKind::Off.because("a fake"))
+}
+
+fn lone(dir: &Path) -> ServerBuilder {
+    Server::builder(dir).create_if_missing().set("disk_reserve_bytes", 0).swarm_opener(Arc::new(Opener))
+}
+
+#[tokio::test]
+async fn a_swarm_needs_a_setting_runs_on_its_own_threads_and_ends_with_the_server() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let swarm_folder = folder.path().join("node-1/swarm");
+    let server = lone(folder.path()).set("swarm_fetch", false).start().await.expect("created");
+    assert!(server.node().swarm().is_none() && !swarm_folder.exists());
+    server.shutdown().await.expect("stopped");
+
+    for _start in 0..2 {
+        let server = lone(folder.path()).set("swarm_fetch", true).start().await.expect("the stores were closed");
+        let swarm = Arc::downgrade(&server.node().swarm().expect("attached and kept"));
+        assert_eq!(swarm.upgrade().expect("kept").status().id, "swarm");
+        assert!(swarm_folder.is_dir());
+        server.shutdown().await.expect("stopped");
+        assert!(swarm.upgrade().is_none());
+    }
+}
+
+#[tokio::test]
+async fn a_start_with_a_swarm_fails_cleanly() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let data = folder.path().join("data");
+    let refused = async |builder: ServerBuilder, kind, words| {
+        let error = builder.start().await.expect_err("refused");
+        assert!(error.kind() == kind && format!("{error:#}").contains(words), "{error:?}");
+    };
+    let without_opener = Server::builder(&data).create_if_missing().set("swarm_fetch", true);
+    refused(without_opener, ErrorKind::Configuration, "blockraft-swarm").await;
+    refused(lone(&data).set("swarm_listen", "wrong"), ErrorKind::Configuration, "no address").await;
+    let without_list = lone(&data).set("swarm_fetch", true).set("http_denylist", data.join("absent").display());
+    refused(without_list, ErrorKind::Configuration, "absent").await;
+    assert!(!data.exists());
+
+    // The swarm's error comes first, as the swarm is opened before HTTP.
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let without_http = || lone(&data).set("http_api", taken.local_addr().expect("bound"));
+    refused(without_http().set("swarm_listen", "taken"), ErrorKind::Network, "the port is taken").await;
+    refused(without_http().set("swarm_fetch", true), ErrorKind::Network, "HTTP").await;
+    let server = lone(&data).start().await.expect("the failed starts have closed their parts");
+    server.shutdown().await.expect("stopped");
+}
+
+#[tokio::test]
+async fn a_swarm_without_a_gateway_follows_the_denylist() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let [first, second] = ["first", "second"].map(|text| Multihash::of(HashCode::Sha2_256, text.as_bytes()));
+    let list = folder.path().join("denied.txt");
+    let deny = |name| fs::write(&list, format!("/ipfs/{}", Cid::v1(Codec::DAG_PB, name))).expect("written");
+    deny(first);
+    let builder = lone(&folder.path().join("data")).set("swarm_share", "all").set("http_denylist", list.display());
+    let server = builder.start().await.expect("created");
+    let swarm = server.node().swarm().expect("attached");
+    assert_eq!((swarm.shares(first).await, swarm.shares(second).await), (false, true));
+    deny(second);
+    let follows = async {
+        let mut looks = interval(Duration::from_millis(20));
+        while swarm.shares(second).await {
+            looks.tick().await;
+        }
+    };
+    timeout(Duration::from_secs(60), follows).await.expect("the new list is obeyed");
+    assert!(swarm.shares(first).await);
+    drop(swarm);
+    server.shutdown().await.expect("stopped");
+}
