@@ -30,6 +30,8 @@ mod refusal;
 mod request;
 mod response;
 mod status;
+pub mod swarm;
+mod swarm_frame;
 
 pub use bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use bucket_answer::BucketAnswer;

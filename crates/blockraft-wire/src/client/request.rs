@@ -14,6 +14,7 @@ use crate::client::dump::DumpOperation;
 use crate::client::graph::GraphOperation;
 use crate::client::inspection::Inspection;
 use crate::client::limits::BLOCKS_MAX;
+use crate::client::swarm::SwarmOperation;
 use crate::frame::{self, DecodeError, EncodeError, Frame};
 use crate::header::BodyReader;
 use crate::kind::Kind;
@@ -229,6 +230,8 @@ pub(super) enum WireOperation {
     Inspection(Inspection),
     /// A request with a type of its own.
     Bucket(BucketOperation),
+    /// A request with a type of its own.
+    Swarm(Box<SwarmOperation>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -288,7 +291,8 @@ impl WireOperation {
             | Self::PutProgress { .. }
             | Self::Dump(_)
             | Self::Inspection(_)
-            | Self::Bucket(_) => {
+            | Self::Bucket(_)
+            | Self::Swarm(_) => {
                 return None;
             }
         })
@@ -307,6 +311,7 @@ impl WireOperation {
             | Self::ChangeMembers(_)
             | Self::Inspection(_)
             | Self::Bucket(_)
+            | Self::Swarm(_)
             | Self::OpenSession
             | Self::Dump(_)
             | Self::PutTimes

@@ -15,6 +15,7 @@ use crate::client::put_times::PutTimes;
 use crate::client::refusal::Refusal;
 use crate::client::request::Cursor;
 use crate::client::status::{NodeStatus, Reserve};
+use crate::client::swarm::SwarmAnswer;
 use crate::frame::{self, DecodeError, EncodeError, Frame};
 use crate::header::BodyReader;
 use crate::kind::Kind;
@@ -254,6 +255,8 @@ pub(super) enum WireAnswer {
     Inspection(InspectionAnswer),
     /// An answer with a type of its own.
     Bucket(BucketAnswer),
+    /// An answer with a type of its own.
+    Swarm(Box<SwarmAnswer>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -308,7 +311,8 @@ impl WireAnswer {
             | Self::PutProgress { .. }
             | Self::Dump(_)
             | Self::Inspection(_)
-            | Self::Bucket(_) => {
+            | Self::Bucket(_)
+            | Self::Swarm(_) => {
                 return None;
             }
         })

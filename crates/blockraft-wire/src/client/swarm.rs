@@ -1,0 +1,194 @@
+//! Requests about the IPFS network: fetches, IPNS keys and names.
+
+use core::fmt;
+
+use blockraft_blocks::Cid;
+use blockraft_types::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::bounded;
+use crate::client::cid_bytes;
+use crate::client::graph::{PinId, PinProgress};
+use crate::client::inspection::shortened;
+use crate::client::pin_options::PinOptions;
+
+/// A request about the IPFS network. Keys belong to the node that is asked.
+///
+/// A node of an older release refuses the request as malformed. The order of the variants is part of the wire format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum SwarmOperation {
+    /// Open or find a pin that waits for its blocks, and fetch them at this node.
+    OrderFetch {
+        /// The root.
+        #[serde(with = "cid_bytes")]
+        root: Cid,
+        /// The pin.
+        options: PinOptions,
+        /// Multiaddresses of peers to ask; at most [`ORIGINS_MAX`].
+        #[serde(deserialize_with = "bounded::vec::<_, _, ORIGINS_MAX>")]
+        origins: Vec<String>,
+    },
+    /// Tell the status of a pin's fetch. Needs no swarm.
+    Fetch(PinId),
+    /// The same for the pin with this root, and with the extent and the name of the options.
+    FetchOf(#[serde(with = "cid_bytes")] Cid, PinOptions),
+    /// List keys in their order, behind this one.
+    Keys(Option<IpnsKey>),
+    /// Store a key under a name; a new Ed25519 key for `None`.
+    AddKey(String, Option<PrivateKey>),
+    /// Tell the private key with this name.
+    ExportKey(String),
+    /// Delete the key with this name.
+    RemoveKey(String),
+    /// Publish a reference under a key, and wait for the first record.
+    Publish {
+        /// The name of the key.
+        key: String,
+        /// The name of the reference.
+        reference: String,
+        /// How long a record is valid; `None` for the node's default.
+        lifetime_seconds: Option<u64>,
+        /// How long readers may cache a record; `None` for the node's default.
+        ttl_seconds: Option<u64>,
+    },
+    /// End the publishing under the key with this name.
+    Unpublish(String),
+    /// Follow an IPNS name or a DNSLink domain.
+    Resolve {
+        /// The name, without `/ipns/`.
+        name: String,
+        /// Whether the node's cache may answer.
+        may_be_cached: bool,
+    },
+}
+
+/// The answer to a [`SwarmOperation`]. The order of the variants is part of the wire format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum SwarmAnswer {
+    /// Why the request failed; see [`failed`](Self::failed).
+    Failed(SwarmFault, String),
+    /// The fetch of this pin is recorded.
+    Ordered(PinId),
+    /// The status of a fetch.
+    Fetch(Box<FetchStatus>),
+    /// A page of keys. A page with fewer than [`KEYS_MAX`] keys is the last.
+    Keys(#[serde(deserialize_with = "bounded::vec::<_, _, KEYS_MAX>")] Vec<IpnsKey>),
+    /// The key of a change.
+    Key(IpnsKey),
+    /// An exported key.
+    PrivateKey(PrivateKey),
+    /// The value of a name.
+    Resolved {
+        /// `/ipfs/CID`, perhaps with a path behind.
+        path: String,
+        /// How long the value may be cached.
+        ttl_seconds: u64,
+    },
+}
+
+/// The kinds of failed requests. The order of the variants is part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum SwarmFault {
+    /// The request is wrong.
+    Invalid,
+    /// The node has no swarm, or its settings don't allow the request.
+    Off,
+    /// The key, reference or name wasn't found.
+    Absent,
+    /// No peer answered. A later attempt may succeed.
+    Unreachable,
+    /// The cluster or the disk failed. A later attempt may succeed.
+    Failed,
+}
+
+/// How far the fetch of a pin has come.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FetchStatus {
+    /// Whether the fetch goes on.
+    pub phase: FetchPhase,
+    /// The blocks that the pin covers.
+    pub progress: Option<PinProgress>,
+    /// A block that the pin waits for.
+    #[serde(with = "cid_bytes::optional")]
+    pub missing: Option<Cid>,
+    /// Who was asked for a missing block, each with the answer; at most [`ASKED_MAX`]. Empty while blocks arrive.
+    #[serde(deserialize_with = "bounded::vec::<_, _, ASKED_MAX>")]
+    pub asked: Vec<String>,
+}
+
+/// Whether a fetch goes on. The order of the variants is part of the wire format.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum FetchPhase {
+    /// The pin doesn't exist.
+    #[default]
+    Gone,
+    /// The pin is complete.
+    Complete,
+    /// The pin is incomplete, and has no fetch.
+    Unordered,
+    /// This member fetches.
+    Running(NodeId),
+    /// The fetch has failed for this reason. The incomplete pin stays.
+    Failed(String),
+}
+
+/// An IPNS key that a node holds, or that a reference is published under.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct IpnsKey {
+    /// The name of the key at the node; `None` if the node lacks the key.
+    pub name: Option<String>,
+    /// The IPNS name, in base 36.
+    pub id: String,
+    /// The reference that is published under the key.
+    pub reference: Option<String>,
+}
+
+/// A private key in the form of `ipfs key export`, of at most [`PRIVATE_KEY_BYTES_MAX`] bytes. `Debug` hides the bytes.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PrivateKey(#[serde(deserialize_with = "bounded::vec::<_, _, PRIVATE_KEY_BYTES_MAX>")] Vec<u8>);
+
+impl SwarmAnswer {
+    /// A failure, with as much of `cause` as fits.
+    #[must_use]
+    pub fn failed(fault: SwarmFault, cause: &str) -> Self {
+        Self::Failed(fault, shortened(cause))
+    }
+}
+
+impl PrivateKey {
+    /// `None` for too many bytes. Only a node checks the content.
+    #[must_use]
+    pub fn new(bytes: Vec<u8>) -> Option<Self> {
+        (bytes.len() <= PRIVATE_KEY_BYTES_MAX).then_some(Self(bytes))
+    }
+
+    /// The secret bytes.
+    #[must_use]
+    pub fn expose(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl fmt::Debug for PrivateKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("PrivateKey(..)")
+    }
+}
+
+/// The most origins of an order.
+pub const ORIGINS_MAX: usize = 20;
+
+/// The most keys of a page.
+pub const KEYS_MAX: usize = 64;
+
+/// The most sources that a status names.
+pub const ASKED_MAX: usize = 32;
+
+/// The most bytes of a private key.
+pub const PRIVATE_KEY_BYTES_MAX: usize = 16 << 10;

@@ -1,0 +1,67 @@
+//! The frames of [`SwarmOperation`] and [`SwarmAnswer`].
+
+use blockraft_types::Position;
+use bytes::Bytes;
+
+use crate::client::request::{WireOperation, WireRequest};
+use crate::client::response::{WireAnswer, WireResponse};
+use crate::client::swarm::{ORIGINS_MAX, SwarmAnswer, SwarmOperation};
+use crate::frame::{self, DecodeError, EncodeError, Frame};
+use crate::kind::Kind;
+
+impl SwarmOperation {
+    /// Writes a frame.
+    ///
+    /// # Errors
+    /// The request has too many origins, or more than 32 KiB.
+    pub fn encode(&self) -> Result<Frame, EncodeError> {
+        if let Self::OrderFetch { origins, .. } = self {
+            frame::at_most("origins", origins.len(), ORIGINS_MAX)?;
+        }
+        let request = WireRequest { position: Position::ZERO, operation: WireOperation::Swarm(Box::new(self.clone())) };
+        let frame = frame::encode(Kind::ClientRequest, &request, Vec::new())?;
+        frame::at_most("bytes of a request", frame.frame_bytes(), REQUEST_BYTES_MAX)?;
+        Ok(frame)
+    }
+
+    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    ///
+    /// # Errors
+    /// The frame has other content.
+    pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
+        match frame::decode_parts(Kind::ClientRequest, head, tail)? {
+            (WireRequest { operation: WireOperation::Swarm(operation), .. }, tail) if tail.is_empty() => Ok(*operation),
+            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+        }
+    }
+}
+
+impl SwarmAnswer {
+    /// Writes a frame, with the position at which the answer is true.
+    ///
+    /// # Errors
+    /// More bytes than a frame may hold.
+    pub fn encode(self, position: Position) -> Result<Frame, EncodeError> {
+        let response = WireResponse::Answered { position, answer: WireAnswer::Swarm(Box::new(self)) };
+        frame::encode(Kind::ClientResponse, &response, Vec::new())
+    }
+
+    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    ///
+    /// # Errors
+    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<(Position, Self), DecodeError> {
+        match frame::decode_parts(Kind::ClientResponse, head, tail)? {
+            (WireResponse::Answered { position, answer: WireAnswer::Swarm(answer) }, tail) if tail.is_empty() => {
+                Ok((position, *answer))
+            }
+            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+        }
+    }
+}
+
+/// Well within the header that a connection carries.
+const REQUEST_BYTES_MAX: usize = 32 << 10;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,97 @@
+//! Golden bytes of requests about the IPFS network.
+
+use blockraft_blocks::Cid;
+use blockraft_types::{LogIndex, NodeId, Position, Term};
+
+use crate::client::graph::{PinId, PinProgress};
+use crate::client::pin_options::PinOptions;
+use crate::client::swarm::{
+    FetchPhase, FetchStatus, IpnsKey, ORIGINS_MAX, PRIVATE_KEY_BYTES_MAX, PrivateKey, SwarmAnswer, SwarmFault,
+    SwarmOperation,
+};
+use crate::frame::PRELUDE_BYTES;
+
+const PIN: PinId = PinId { opened: LogIndex(7), number: 8 };
+
+fn root() -> Cid {
+    "bafkqaaa".parse().unwrap()
+}
+
+fn key() -> IpnsKey {
+    IpnsKey { name: Some("a".into()), id: "k".into(), reference: None }
+}
+
+fn order(origins: Vec<String>) -> SwarmOperation {
+    SwarmOperation::OrderFetch { root: root(), options: PinOptions::default(), origins }
+}
+
+#[test]
+fn requests_have_golden_bytes() {
+    let (lifetime_seconds, ttl_seconds) = (Some(9), None);
+    for (request, golden) in [
+        (order(vec!["o".into()]), &[0, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o'][..]),
+        (SwarmOperation::Fetch(PIN), &[1, 7, 8]),
+        (SwarmOperation::FetchOf(root(), PinOptions::default()), &[2, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0]),
+        (SwarmOperation::Keys(Some(key())), &[3, 1, 1, 1, b'a', 1, b'k', 0]),
+        (SwarmOperation::AddKey("a".into(), PrivateKey::new(vec![200])), &[4, 1, b'a', 1, 1, 200]),
+        (SwarmOperation::ExportKey("a".into()), &[5, 1, b'a']),
+        (SwarmOperation::RemoveKey("a".into()), &[6, 1, b'a']),
+        (
+            SwarmOperation::Publish { key: "a".into(), reference: "r".into(), lifetime_seconds, ttl_seconds },
+            &[7, 1, b'a', 1, b'r', 1, 9, 0],
+        ),
+        (SwarmOperation::Unpublish("a".into()), &[8, 1, b'a']),
+        (SwarmOperation::Resolve { name: "k".into(), may_be_cached: true }, &[9, 1, b'k', 1]),
+    ] {
+        let (head, tail) = request.encode().unwrap().into_parts();
+        assert_eq!(head[PRELUDE_BYTES..], [&[0, 0, 16], golden].concat());
+        assert_eq!(SwarmOperation::decode_parts(head, tail).unwrap(), request);
+    }
+}
+
+#[test]
+fn answers_have_golden_bytes() {
+    let fetch = |phase| SwarmAnswer::Fetch(Box::new(FetchStatus { phase, ..FetchStatus::default() }));
+    let stuck = FetchStatus {
+        phase: FetchPhase::Running(NodeId(3)),
+        progress: Some(PinProgress { blocks: 4, bytes: 5, wanted: 6 }),
+        missing: Some(root()),
+        asked: vec!["p".into()],
+    };
+    for (answer, golden) in [
+        (SwarmAnswer::failed(SwarmFault::Invalid, "a"), &[0, 0, 1, b'a'][..]),
+        (SwarmAnswer::failed(SwarmFault::Off, ""), &[0, 1, 0]),
+        (SwarmAnswer::failed(SwarmFault::Absent, ""), &[0, 2, 0]),
+        (SwarmAnswer::failed(SwarmFault::Unreachable, ""), &[0, 3, 0]),
+        (SwarmAnswer::failed(SwarmFault::Failed, ""), &[0, 4, 0]),
+        (SwarmAnswer::Ordered(PIN), &[1, 7, 8]),
+        (fetch(FetchPhase::Gone), &[2, 0, 0, 0, 0]),
+        (fetch(FetchPhase::Complete), &[2, 1, 0, 0, 0]),
+        (fetch(FetchPhase::Unordered), &[2, 2, 0, 0, 0]),
+        (SwarmAnswer::Fetch(Box::new(stuck)), &[2, 3, 3, 1, 4, 5, 6, 1, 4, 1, 0x55, 0, 0, 1, 1, b'p']),
+        (fetch(FetchPhase::Failed("a".into())), &[2, 4, 1, b'a', 0, 0, 0]),
+        (SwarmAnswer::Keys(vec![key()]), &[3, 1, 1, 1, b'a', 1, b'k', 0]),
+        (SwarmAnswer::Key(key()), &[4, 1, 1, b'a', 1, b'k', 0]),
+        (SwarmAnswer::PrivateKey(PrivateKey::new(vec![200]).unwrap()), &[5, 1, 200]),
+        (SwarmAnswer::Resolved { path: "p".into(), ttl_seconds: 9 }, &[6, 1, b'p', 9]),
+    ] {
+        let position = Position { term: Term(1), index: LogIndex(1) };
+        let (head, tail) = answer.clone().encode(position).unwrap().into_parts();
+        assert_eq!(head[PRELUDE_BYTES..], [&[0, 1, 1, 14], golden].concat());
+        assert_eq!(SwarmAnswer::decode_parts(head, tail).unwrap(), (position, answer));
+    }
+}
+
+#[test]
+fn requests_are_bounded() {
+    assert!(order(vec![String::new(); ORIGINS_MAX]).encode().is_ok());
+    assert!(order(vec![String::new(); ORIGINS_MAX + 1]).encode().is_err());
+    assert!(SwarmOperation::ExportKey("a".repeat(32 << 10)).encode().is_err());
+    assert_eq!(PrivateKey::new(vec![0; PRIVATE_KEY_BYTES_MAX + 1]), None);
+}
+
+#[test]
+fn debug_output_has_no_key() {
+    let printed = format!("{:?}", SwarmOperation::AddKey("a".into(), PrivateKey::new(vec![123; 4])));
+    assert_eq!(printed, r#"AddKey("a", Some(PrivateKey(..)))"#);
+}
