@@ -5,7 +5,8 @@
 //! and another node's gateway has to return everything acknowledged.
 //!
 //! Kubo's own command line lists its options, works through nginx, and uploads while the leader is killed. A table
-//! of command lines and gateway requests has to get the same answers from the nodes as from Kubo.
+//! of command lines and gateway requests has to get the same answers from the nodes as from Kubo. In a swarm on loopback,
+//! Kubo's daemons are the nodes' peers.
 
 pub(crate) mod kit;
 
@@ -29,6 +30,7 @@ mod script;
 mod sequences;
 mod side;
 pub(crate) mod stage;
+mod swarm;
 mod tally;
 mod tools;
 mod upload;
@@ -41,7 +43,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 use crate::clients::client::{Client, Task};
 use crate::clients::compare::Comparison;
@@ -52,23 +54,29 @@ use crate::clients::row::{Row, table};
 use crate::clients::sample::Sample;
 use crate::clients::script::Ended;
 use crate::clients::stage::{Cast, Stage};
+use crate::clients::swarm::Swarm;
+use crate::clients::swarm::plan::{Control, Plan};
 use crate::live::programs::{Choice, Profile, Programs};
 use crate::live::scratch::Scratch;
 use crate::workspace::Workspace;
 
 /// Let Kubo's command line and IPFS clients for JavaScript and Python use a cluster, also while its leader is killed
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("has_parts").args(["compare", "swarm"]))]
+#[command(group = ArgGroup::new("has_sizes").args(["kubo", "swarm"]))]
 pub(crate) struct Clients {
-    /// Test the check itself: scripts and cases get a wrong CID, so the command has to fail
-    #[arg(long)]
-    control: bool,
+    /// Test the check itself: scripts and cases get a wrong CID, or the swarm gets the named fault, so the command
+    /// has to fail
+    #[arg(long, value_name = "FAULT", num_args = 0..=1, default_missing_value = "wrong-cid")]
+    control: Option<Control>,
 
     /// Only play the table of cases against Kubo and three nodes
     #[arg(long, conflicts_with = "kubo")]
     compare: bool,
 
-    /// Play only the table's paragraphs with this text in a line or in the file's name
-    #[arg(long, value_name = "TEXT", requires = "compare")]
+    /// Play only the table's paragraphs with this text in a line or in the file's name; or only one part of the swarm:
+    /// pins, privacy, names, roots, load, compliance or bench
+    #[arg(long, value_name = "TEXT", requires = "has_parts")]
     only: Option<String>,
 
     /// Use only Kubo's command line, with a large tree and a large file
@@ -84,7 +92,7 @@ pub(crate) struct Clients {
     tree: Option<PathBuf>,
 
     /// The length of the file
-    #[arg(long, value_name = "M", default_value = "1024", requires = "kubo")]
+    #[arg(long, value_name = "M", default_value = "1024", requires = "has_sizes")]
     file_mib: NonZeroU32,
 
     /// Create the run's folder here instead of in the system's folder for temporary files
@@ -93,6 +101,9 @@ pub(crate) struct Clients {
 
     #[command(flatten)]
     folders: Folders,
+
+    #[command(flatten)]
+    swarm: Swarm,
 
     #[command(flatten)]
     choice: Choice,
@@ -104,7 +115,10 @@ impl Clients {
         if has_scripts && let Some(lacking) = lacking() {
             bail!("{lacking}");
         }
-        let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
+        let is_for_swarm = self.control.is_some_and(|control| control != Control::WrongCid);
+        ensure!(self.swarm.swarm || !is_for_swarm, "this fault needs --swarm");
+        let profile = if self.swarm.swarm { Profile::Release } else { Profile::Dev };
+        let programs = Programs::find_or_build(workspace, &self.choice, profile)?;
         let scratch = Scratch::claim(self.dir.as_deref(), "clients")?;
         let mut rows = Vec::new();
         let mut ends = vec![self.run_kubo(workspace, &programs, scratch.path(), &mut rows)];
@@ -119,7 +133,7 @@ impl Clients {
     }
 
     const fn checks_all(&self) -> bool {
-        !self.kubo && !self.compare && !self.folders.alone
+        !self.kubo && !self.compare && !self.folders.alone && !self.swarm.swarm
     }
 
     fn run_scripts(
@@ -130,7 +144,7 @@ impl Clients {
         rows: &mut Vec<Row>,
     ) -> Result<()> {
         let kit = Kit::prepare(workspace, &folder.join("scripts"))?;
-        if self.control {
+        if self.control.is_some() {
             kit.expect_a_wrong_cid()?;
         }
         let mut stage = Stage::open(programs, &folder.join("cluster"), "")?;
@@ -149,14 +163,19 @@ impl Clients {
             return Ok(());
         };
         if self.checks_all() || self.compare {
-            let comparison = Comparison { only: self.only.as_deref(), control: self.control };
+            let comparison = Comparison { only: self.only.as_deref(), control: self.control.is_some() };
             let ended = Ended::of(|| comparison.check(workspace, programs, &kubo, &folder.join("comparison")));
             rows.push(Row { scenario: "table of cases", client: "Kubo", place: 0, ended });
         }
         if self.checks_all() || self.folders.alone {
-            rows.extend(self.folders.check(programs, folder, self.control));
+            rows.extend(self.folders.check(programs, folder, self.control.is_some()));
         }
-        if self.compare || self.folders.alone {
+        if self.checks_all() || self.swarm.swarm {
+            let sizes = self.swarm.sizes(self.file_mib);
+            let plan = Plan { workspace, programs, folder: folder.join("swarm"), sizes, control: self.control };
+            self.swarm.check(&plan, self.only.as_deref(), rows)?;
+        }
+        if self.compare || self.folders.alone || self.swarm.swarm {
             return Ok(());
         }
         let samples = self.samples(&kubo, folder)?;
@@ -192,7 +211,7 @@ impl Clients {
             None if self.kubo => Sample::crate_sources(kubo)?,
             None => Sample::small_tree(kubo, &folder.join("tree"))?,
         };
-        if self.control {
+        if self.control.is_some() {
             WRONG_CID.clone_into(&mut tree.cid);
         }
         let mib = if self.kubo { self.file_mib.get() } else { SMALL_FILE_MIB };

@@ -1,4 +1,4 @@
-//! A running Kubo: offline, on loopback, with a new repository.
+//! A running Kubo: on loopback, with a new repository.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -21,10 +21,15 @@ pub(crate) struct Daemon {
 }
 
 impl Daemon {
-    /// Creates `repository`, and waits until the daemon listens at ports of the system's choice.
+    /// Creates `repository`, and waits until an offline daemon listens at ports of the system's choice.
     pub(crate) fn start(repository: &Path) -> Result<Self> {
         let kubo = Kubo::prepare(repository)?.context(LACKING)?;
         let server = kubo.serve(Network::Loopback, (Ipv4Addr::LOCALHOST, 0).into())?;
+        Self::listening(server, repository)
+    }
+
+    /// Waits until the daemon of `repository` listens.
+    pub(crate) fn listening(server: Server, repository: &Path) -> Result<Self> {
         // Kubo writes an address into each of these files, with the port at the end.
         let address = |file: &str| {
             let port =

@@ -22,10 +22,15 @@ pub(crate) struct Kit {
 impl Kit {
     /// Copies the scripts into the new folder `scripts`. The pinned packages are installed once per machine.
     pub(crate) fn prepare(workspace: &Workspace, scripts: &Path) -> Result<Self> {
+        Self::prepare_from(workspace, SOURCE, scripts)
+    }
+
+    /// As [`prepare`](Self::prepare), for the scripts and packages in the workspace's folder `source`.
+    pub(crate) fn prepare_from(workspace: &Workspace, source: &str, scripts: &Path) -> Result<Self> {
         if let Some(lacking) = lacking() {
             bail!("{lacking}");
         }
-        let source = workspace.root().join(SOURCE);
+        let source = workspace.root().join(source);
         let packages = install(&source)?;
         fs::create_dir(scripts).with_context(|| format!("can't create {}", scripts.display()))?;
         for entry in fs::read_dir(&source).with_context(|| format!("can't read {}", source.display()))? {
@@ -83,7 +88,9 @@ fn is_new_enough(version: &str) -> bool {
 /// Installs the packages pinned in `source`, unless a former run did, and returns the folder.
 fn install(source: &Path) -> Result<PathBuf> {
     let mut pins = DefaultHasher::new();
-    for name in PINS {
+    let has_python = source.join(REQUIREMENTS).is_file();
+    let names = PINS.into_iter().chain(has_python.then_some(REQUIREMENTS));
+    for name in names.clone() {
         let path = source.join(name);
         fs::read(&path).with_context(|| format!("can't read {}", path.display()))?.hash(&mut pins);
     }
@@ -97,17 +104,19 @@ fn install(source: &Path) -> Result<PathBuf> {
         fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
     }
     fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
-    for name in PINS {
+    for name in names {
         fs::copy(source.join(name), folder.join(name)).with_context(|| format!("can't copy {name}"))?;
     }
     let mut npm = Command::new("npm");
     npm.current_dir(&folder).args(["ci", "--no-audit", "--no-fund", "--ignore-scripts"]);
     process::run(&mut npm, INSTALL_TIME_MAX)?;
-    let mut venv = Command::new("python3");
-    process::run(venv.current_dir(&folder).args(["-m", "venv", "python"]), INSTALL_TIME_MAX)?;
-    let mut pip = Command::new(folder.join(PYTHON));
-    pip.current_dir(&folder).args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]);
-    process::run(pip.args(["-r", "requirements.txt"]), INSTALL_TIME_MAX)?;
+    if has_python {
+        let mut venv = Command::new("python3");
+        process::run(venv.current_dir(&folder).args(["-m", "venv", "python"]), INSTALL_TIME_MAX)?;
+        let mut pip = Command::new(folder.join(PYTHON));
+        pip.current_dir(&folder).args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]);
+        process::run(pip.args(["-r", REQUIREMENTS]), INSTALL_TIME_MAX)?;
+    }
     fs::write(&complete, "").context("can't mark the packages as complete")?;
     Ok(folder)
 }
@@ -119,7 +128,8 @@ fn with_wrong_cid(script: &str) -> Result<String> {
 }
 
 const SOURCE: &str = "tests/clients/rpc";
-const PINS: [&str; 3] = ["package.json", "package-lock.json", "requirements.txt"];
+const PINS: [&str; 2] = ["package.json", "package-lock.json"];
+const REQUIREMENTS: &str = "requirements.txt";
 const MODULES: &str = "node_modules";
 const PYTHON: &str = "python/bin/python";
 const NODE_MIN: u32 = 20;

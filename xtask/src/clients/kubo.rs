@@ -38,9 +38,14 @@ impl Kubo {
 
     /// Installs Kubo, and creates `repository`. `None` without micromamba.
     pub(crate) fn prepare(repository: &Path) -> Result<Option<Self>> {
+        Self::prepare_with(repository, "test")
+    }
+
+    /// As [`prepare`](Self::prepare), with Kubo's `profiles`, separated by commas.
+    pub(crate) fn prepare_with(repository: &Path, profiles: &str) -> Result<Option<Self>> {
         let Some(program) = Self::install()? else { return Ok(None) };
         let kubo = Self { program, repository: repository.to_owned() };
-        process::capture(kubo.offline().args(["init", "--empty-repo", "--profile=test"]))?;
+        process::capture(kubo.offline().args(["init", "--empty-repo", "--profile", profiles]))?;
         Ok(Some(kubo))
     }
 
@@ -48,8 +53,13 @@ impl Kubo {
     pub(crate) fn serve(&self, network: Network, api: SocketAddr) -> Result<Server> {
         process::capture(self.offline().args(["config", "Addresses.API", &multiaddress(api)]))?;
         process::capture(self.offline().args(["config", "--json", "AutoConf.Enabled", "false"]))?;
+        self.daemon(network, &["--offline"])
+    }
+
+    /// Starts the daemon on the first host, as the repository's settings say.
+    pub(crate) fn daemon(&self, network: Network, options: &[&str]) -> Result<Server> {
         let mut daemon = self.with_repository(network.command(0, &self.program));
-        Server::start(daemon.args(["daemon", "--offline"]), &self.repository.join("daemon.log"))
+        Server::start(daemon.arg("daemon").args(options), &self.repository.join("daemon.log"))
     }
 
     /// `ipfs` by itself.

@@ -69,7 +69,7 @@ impl Sample {
     }
 }
 
-fn write_random(path: &Path, bytes: u64) -> Result<()> {
+pub(crate) fn write_random(path: &Path, bytes: u64) -> Result<()> {
     let mut random = File::open("/dev/urandom")?.take(bytes);
     let written = File::create(path).and_then(|mut file| io::copy(&mut random, &mut file));
     written.map(drop).with_context(|| format!("can't write {}", path.display()))

@@ -34,11 +34,23 @@ pub(crate) struct Cast {
 impl Stage {
     /// Forms a cluster in `folder`, which must not exist yet, and waits until all nodes answer.
     pub(crate) fn open(programs: &Programs, folder: &Path, further_settings: &str) -> Result<Self> {
-        let members = Members::form(programs, folder, NODES, Lifetime::Ours)?;
+        Self::open_each(programs, folder, NODES, |_| further_settings.to_owned())
+    }
+
+    /// As [`open`](Self::open), for `count` nodes. `further_settings` gets another free address for each node.
+    pub(crate) fn open_each(
+        programs: &Programs,
+        folder: &Path,
+        count: usize,
+        further_settings: impl Fn(SocketAddr) -> String,
+    ) -> Result<Self> {
+        let members = Members::form(programs, folder, count, Lifetime::Ours)?;
         // A node listens for other nodes on UDP only, so the same port for HTTP does no harm.
-        let mut apis = free_addresses(2 * NODES)?;
-        let gateways = apis.split_off(NODES);
-        for (place, (api, gateway)) in apis.iter().zip(&gateways).enumerate() {
+        let mut apis = free_addresses(3 * count)?;
+        let spares = apis.split_off(2 * count);
+        let gateways = apis.split_off(count);
+        for (place, ((api, gateway), spare)) in apis.iter().zip(&gateways).zip(spares).enumerate() {
+            let further_settings = further_settings(spare);
             let settings = format!("http_api = \"{api}\"\nhttp_gateway = \"{gateway}\"\n{further_settings}");
             fs::write(members.data(place).join("blockraft.toml"), settings).context("can't write settings")?;
         }

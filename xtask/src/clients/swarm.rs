@@ -1,0 +1,100 @@
+//! The checks of the IPFS network: three nodes in a swarm of Kubo's daemons, on loopback alone.
+
+pub(crate) mod plan;
+
+mod bench;
+mod compliance;
+mod content;
+mod load;
+mod names;
+mod orders;
+mod peer;
+mod pins;
+mod privacy;
+mod readers;
+mod roots;
+mod scene;
+mod sockets;
+mod steps;
+
+use std::fs;
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use clap::{Args, ValueEnum};
+
+use crate::clients::row::Row;
+use crate::clients::swarm::plan::{Control, Part, Plan, Round, Sizes};
+use crate::clients::swarm::steps::Steps;
+
+#[derive(Debug, Args)]
+#[group(skip)]
+pub(crate) struct Swarm {
+    /// Only check the IPFS network, with Kubo and Helia as peers on loopback; builds optimised programs
+    #[arg(long, conflicts_with = "alone")]
+    pub(crate) swarm: bool,
+
+    /// The number of files in the sharded folder
+    #[arg(long, value_name = "N", default_value_t = 10_000, requires = "swarm", value_parser = clap::value_parser!(u32).range(300..))]
+    files: u32,
+
+    /// How many shared roots have to be found after a restart
+    #[arg(long, value_name = "N", default_value = "5000", requires = "swarm")]
+    roots: NonZeroU32,
+
+    /// How many pairs of measurements the part `bench` takes
+    #[arg(long, value_name = "N", default_value = "5", requires = "swarm")]
+    pairs: NonZeroU32,
+
+    /// A copy of ipfs-pinning-service.yaml 1.0.0. Without it, the part `compliance` leaves out the four checks that
+    /// would download the file
+    #[arg(long, value_name = "FILE", requires = "swarm")]
+    specification: Option<PathBuf>,
+
+    /// Run only the small round that plain `clients` includes
+    #[arg(long, requires = "swarm", conflicts_with_all = ["files", "roots", "pairs", "file_mib", "specification"])]
+    small: bool,
+}
+
+impl Swarm {
+    pub(crate) const fn sizes(&self, file_mib: NonZeroU32) -> Sizes {
+        if self.small || !self.swarm {
+            return Sizes::SMALL;
+        }
+        Sizes { round: Round::Whole, file_mib: file_mib.get(), files: self.files, roots: self.roots.get() }
+    }
+
+    /// Runs the part that `only` names, or the part with the planted fault, or all parts of the round.
+    pub(crate) fn check(&self, plan: &Plan<'_>, only: Option<&str>, rows: &mut Vec<Row>) -> Result<()> {
+        let only = only.map(|name| Part::from_str(name, false).map_err(|_| anyhow!("`{name}` is no part; see --help")));
+        let (only, faulty) = (only.transpose()?, plan.control.map(Control::parts));
+        let parts = match (only, faulty, plan.sizes.round) {
+            (Some(part), faulty, _) => {
+                ensure!(faulty.is_none_or(|parts| parts.contains(&part)), "that fault belongs to another part");
+                vec![part]
+            }
+            (None, Some(parts), _) => parts.to_vec(),
+            (None, None, Round::Small) => vec![Part::Pins, Part::Privacy, Part::Names],
+            (None, None, Round::Whole) => {
+                vec![Part::Pins, Part::Privacy, Part::Names, Part::Roots, Part::Load, Part::Compliance]
+            }
+        };
+        for part in parts {
+            fs::create_dir(&plan.folder).with_context(|| format!("can't create {}", plan.folder.display()))?;
+            let mut steps = Steps::new(rows);
+            let ended = match part {
+                Part::Pins => pins::check(plan, &mut steps),
+                Part::Privacy => privacy::check(plan, &mut steps),
+                Part::Names => names::check(plan, &mut steps),
+                Part::Roots => roots::check(plan, &mut steps),
+                Part::Load => load::check(plan, &mut steps),
+                Part::Compliance => compliance::check(plan, self.specification.as_deref(), &mut steps),
+                Part::Bench => bench::measure(plan, self.pairs.get(), &mut steps),
+            };
+            steps.close(ended.with_context(|| format!("{part:?}")), &plan.folder.join("cluster/logs"));
+            fs::remove_dir_all(&plan.folder).with_context(|| format!("can't remove {}", plan.folder.display()))?;
+        }
+        Ok(())
+    }
+}
