@@ -8,7 +8,6 @@ use blockraft_http::ActiveDenylist;
 use blockraft_node::Node;
 use blockraft_node::swarm::{Swarm, SwarmErrorKind, SwarmOpener};
 use tokio::runtime::Handle;
-use tracing::info;
 
 use crate::data_dir::SWARM_FOLDER;
 use crate::error::{ErrorKind, OrKind, ServerError};
@@ -48,11 +47,7 @@ impl CheckedSwarm {
         let threads = SideThreads::start("swarm", Handle::current().metrics().num_workers());
         let threads = threads.context("starting the threads for the swarm").or_kind(ErrorKind::Failed)?;
         let (kind, cause) = match threads.handle().spawn(async move { opener.open(node, config).await }).await {
-            Ok(Ok(swarm)) => {
-                let status = swarm.status();
-                info!(peer = %status.id, addresses = %status.addresses.join(","), "serving_swarm");
-                return Ok(RunningSwarm { swarm, threads });
-            }
+            Ok(Ok(swarm)) => return Ok(RunningSwarm { swarm, threads }),
             Ok(Err(error)) if error.kind == SwarmErrorKind::Invalid => (ErrorKind::Configuration, error.into()),
             Ok(Err(error)) => (ErrorKind::Network, error.into()),
             Err(panic) => (ErrorKind::Failed, anyhow::Error::new(panic)),
