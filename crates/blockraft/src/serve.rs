@@ -3,11 +3,13 @@
 use core::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::thread;
 
 use anyhow::Context;
 pub use blockraft_server::Removed;
 use blockraft_server::{ErrorKind, Server, ServerBuilder, ServerError};
+use blockraft_swarm::Libp2p;
 use blockraft_types::{ClusterId, NodeId};
 use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -52,10 +54,17 @@ pub struct Serving {
     pub client_dir: Option<PathBuf>,
 }
 
+impl From<&Server> for Serving {
+    fn from(server: &Server) -> Self {
+        let client_dir = server.client_dir().map(Path::to_owned);
+        Self { cluster: server.cluster(), node: server.id(), address: server.address(), client_dir }
+    }
+}
+
 impl ServeOptions {
     /// The builder of a server with these options.
     pub fn builder(self) -> ServerBuilder {
-        let mut builder = Server::builder(self.data_dir).standard_ports();
+        let mut builder = Server::builder(self.data_dir).standard_ports().swarm_opener(Arc::new(Libp2p));
         if self.missing == WhenMissing::FormLoneNode {
             builder = builder.create_if_missing();
         }
@@ -90,12 +99,17 @@ pub async fn run(options: ServeOptions, ready: impl FnOnce(&Serving) + Send) -> 
 ///
 /// As [`run`].
 pub async fn run_server(builder: ServerBuilder, ready: impl FnOnce(&Serving) + Send) -> Result<(), anyhow::Error> {
+    run_showing(builder, |server| ready(&server.into())).await
+}
+
+/// As [`run_server`], but `ready` sees the whole server.
+#[doc(hidden)]
+pub async fn run_showing(builder: ServerBuilder, ready: impl FnOnce(&Server) + Send) -> Result<(), anyhow::Error> {
     let (mut interrupt, mut terminate) = told_to_end()?;
     let opening = end_while_opening()?;
     let server = builder.start().await.map_err(ServerError::into_anyhow)?;
     drop(opening);
-    let client_dir = server.client_dir().map(Path::to_owned);
-    ready(&Serving { cluster: server.cluster(), node: server.id(), address: server.address(), client_dir });
+    ready(&server);
     tokio::select! {
         () = server.stopped() => return server.shutdown().await.map_err(ServerError::into_anyhow),
         _ = interrupt.recv() => {}

@@ -8,7 +8,8 @@ use anyhow::anyhow;
 use blockraft::address;
 use blockraft::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
 use blockraft_server::data_dir::is_empty_folder;
-use blockraft_server::{ClusterPlan, ClusterSecret, ErrorKind, cure_for};
+use blockraft_server::node::swarm::SwarmStatus;
+use blockraft_server::{ClusterPlan, ClusterSecret, ErrorKind, Server, cure_for};
 use clap::Args;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
@@ -131,15 +132,15 @@ async fn serve_through_rebuilds(
         if let Some(plan) = plan.clone() {
             builder = builder.member_of(plan);
         }
-        let ready = |serving: &Serving| {
+        let ready = |server: &Server| {
             if rebuilds == 0 {
                 // A signal during the stop for a rebuild must not be lost.
                 signals.extend([SignalKind::interrupt(), SignalKind::terminate()].into_iter().flat_map(signal));
                 // The parent process may ignore the output: a closed pipe must not stop the node.
-                drop(announce(serving, output));
+                drop(announce(server, output));
             }
         };
-        match serve::run_server(builder, ready).await {
+        match serve::run_showing(builder, ready).await {
             Err(error) if rebuilds < REBUILDS_MAX && ErrorKind::of(&error) == Some(ErrorKind::CatalogDamaged) => {}
             served => return served,
         }
@@ -162,21 +163,33 @@ fn plan(arguments: &ServeArguments) -> Result<Option<ClusterPlan>, Failure> {
     plan.map(Some).map_err(|error| Failure { exit: Exit::Usage, ..Failure::failed("--members", &error) })
 }
 
-fn announce(serving: &Serving, output: &mut Output) -> Result<(), Failure> {
-    let Serving { cluster, node, address, client_dir } = serving;
-    let clients = match client_dir {
+fn announce(server: &Server, output: &mut Output) -> Result<(), Failure> {
+    let Serving { cluster, node, address, client_dir } = server.into();
+    let clients = match &client_dir {
         Some(dir) => format!("; clients: --client {}", dir.display()),
         None => String::new(),
     };
-    let text = format!("node {node} of cluster {cluster} serves on {address}{clients}");
-    output.line(text, || {
-        json!({
+    let mut lines = vec![format!("node {node} of cluster {cluster} serves on {address}{clients}")];
+    let peer = server.node().swarm().map(|swarm| {
+        let SwarmStatus { id, addresses, .. } = swarm.status();
+        (addresses.iter().map(|address| format!("{address}/p2p/{id}")).collect::<Vec<_>>(), id)
+    });
+    if let Some((addresses, id)) = &peer {
+        lines.push(format!("peer {id} on the IPFS network"));
+        lines.extend(addresses.iter().map(|address| format!("  {address}")));
+    }
+    output.line(lines.join("\n"), || {
+        let mut event = json!({
             "event": "serving",
             "cluster": cluster.to_string(),
             "node": node.0,
             "address": address.to_string(),
             "client_dir": client_dir,
-        })
+        });
+        if let Some((addresses, id)) = peer {
+            event["swarm"] = json!({ "id": id, "addresses": addresses });
+        }
+        event
     })?;
     output.flush()
 }
@@ -222,4 +235,5 @@ A node that was removed from its cluster ends with exit code 6, now and whenever
 restart it. The exit code is 1 if too few members are there to confirm the removal. A node whose data directory was restored
 from an old copy, or whose disk lost what was synced, ends with exit code 7, and should not be restarted either.
 
-JSON, once the node listens: {\"event\": \"serving\", \"cluster\", \"node\", \"address\", \"client_dir\"}";
+JSON, once the node listens: {\"event\": \"serving\", \"cluster\", \"node\", \"address\", \"client_dir\"}
+With a swarm, the object also has \"swarm\": {\"id\", \"addresses\"}";
