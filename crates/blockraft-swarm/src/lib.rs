@@ -1,1 +1,48 @@
-//! A blockraft node on the IPFS network.
+//! A blockraft node on the IPFS network: Bitswap, the DHT and IPNS over libp2p.
+//!
+//! [`Libp2p`] implements the seam [`Swarm`](blockraft_node::swarm::Swarm). Give it to `ServerBuilder::swarm_opener` of
+//! `blockraft-server`, or open a swarm for any node:
+//!
+//! ```no_run
+//! use blockraft_node::Node;
+//! use blockraft_node::swarm::{Sharing, SwarmConfig, SwarmError, SwarmOpener};
+//! use blockraft_swarm::Libp2p;
+//!
+//! async fn share(node: Node) -> Result<(), SwarmError> {
+//!     let mut config = SwarmConfig::new("swarm");
+//!     config.share = Sharing::Marked;
+//!     config.listen = vec!["/ip4/127.0.0.1/tcp/4002".to_owned()];
+//!     let _swarm = Libp2p.open(node.clone(), config).await?;
+//!     node.stopped().await;
+//!     Ok(())
+//! }
+//! ```
+//!
+//! The swarm hashes and encrypts on the runtime that opens it. Use another runtime than the node's, so that strangers
+//! can't delay a heartbeat.
+//!
+//! Floor 5, on `blockraft-node`. No other library of the workspace depends on this crate, or on libp2p.
+
+mod address;
+mod announcer;
+mod backlog;
+mod bitswap;
+mod counters;
+mod dht;
+mod filter;
+mod gateways;
+mod host;
+mod names;
+mod neighbours;
+mod opener;
+mod plan;
+mod running;
+mod share;
+mod source;
+mod tasks;
+mod transport;
+
+pub use opener::Libp2p;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,88 @@
+//! Asks a peer for blocks.
+
+use core::fmt;
+use core::time::Duration;
+
+use blockraft_blocks::Cid;
+use tokio::time::{Instant, sleep_until};
+
+use crate::bitswap::message::{Message, Wantlist};
+use crate::bitswap::outlet::Outlet;
+use crate::bitswap::peer::Peer;
+use crate::bitswap::wants::{Received, Reply, Wanted};
+
+/// Why a source sent no block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Miss {
+    Absent,
+    /// The source is of no use for now.
+    Failed(String),
+}
+
+/// Asks for a block. With [`Wanted::Presence`], the block is asked for only after the peer has claimed to have it.
+pub(crate) async fn ask(peer: &Peer, cid: &Cid, first: Wanted) -> Result<Received, Miss> {
+    for wanted in [first, Wanted::Block] {
+        match want(peer, cid, wanted).await? {
+            Reply::Block(received) => return Ok(received),
+            Reply::DontHave => break,
+            Reply::Have => {}
+        }
+    }
+    Err(Miss::Absent)
+}
+
+async fn want(peer: &Peer, cid: &Cid, wanted: Wanted) -> Result<Reply, Miss> {
+    let failed = |reason: &str| Miss::Failed(reason.to_owned());
+    let asking = async {
+        let _place = if wanted == Wanted::Block { &peer.blocks } else { &peer.presences }.acquire().await;
+        let (_ticket, reply) = peer.wants.add(cid, wanted);
+        tokio::select! {
+            biased;
+            reply = reply => reply.map_err(|_| failed("takes no Bitswap messages")),
+            () = silence(peer) => Err(failed("sent no answer, or wrong bytes")),
+        }
+    };
+    peer.gone.run_until_cancelled(asking).await.unwrap_or_else(|| Err(failed("closed the connection")))
+}
+
+/// Resolves when an answer is overdue. Other blocks may come first, so any bytes of the peer extend the time.
+async fn silence(peer: &Peer) {
+    let begun = Instant::now();
+    loop {
+        let end = (begun.max(*peer.heard.lock()) + SILENCE_MAX).min(begun + ANSWER_TIME_MAX);
+        if end <= Instant::now() {
+            return;
+        }
+        sleep_until(end).await;
+    }
+}
+
+/// Sends wants and cancels, on a stream of their own: a peer that doesn't read its blocks still gets them.
+pub(crate) async fn send_wants(peer: &Peer) {
+    let mut outlet = Outlet::to(peer);
+    loop {
+        outlet.idle(peer.wants.changed.notified()).await;
+        for entries in peer.wants.changes().chunks(ENTRIES_MAX) {
+            let wantlist = Some(Wantlist { entries: entries.to_vec(), is_full: false });
+            if outlet.send(&Message { wantlist, ..Message::default() }.frame()).await.is_err() {
+                peer.wants.fail();
+                break;
+            }
+        }
+    }
+}
+
+impl fmt::Display for Miss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Absent => f.write_str("doesn't have the block"),
+            Self::Failed(reason) => f.write_str(reason),
+        }
+    }
+}
+
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
+
+const ENTRIES_MAX: usize = 256;

@@ -1,0 +1,109 @@
+//! The connected peers, and their tasks.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use futures::future::join;
+use libp2p::swarm::ConnectionId;
+use libp2p::{Multiaddr, PeerId, Stream};
+use tokio::sync::{mpsc, watch};
+
+use crate::address::without_id;
+use crate::bitswap::answers::Answers;
+use crate::bitswap::asking::send_wants;
+use crate::bitswap::inbox::Inbox;
+use crate::bitswap::peer::{Peer, StreamRequest};
+use crate::counters::Counters;
+use crate::share::Share;
+use crate::tasks::Tasks;
+
+#[derive(Debug)]
+pub(crate) struct Exchange {
+    peers: watch::Sender<HashMap<PeerId, Arc<Peer>>>,
+    answers: Answers,
+    pub(crate) inbox: Inbox,
+    tasks: Tasks,
+}
+
+/// A connection's entry among the peers, until the value is dropped.
+#[derive(Debug)]
+pub(crate) struct Link {
+    exchange: Arc<Exchange>,
+    id: ConnectionId,
+    pub(crate) peer: Arc<Peer>,
+    pub(crate) requests: mpsc::Receiver<StreamRequest>,
+}
+
+impl Exchange {
+    pub(crate) fn new(share: Share, counters: &Arc<Counters>, tasks: Tasks) -> Arc<Self> {
+        let (answers, inbox) = (Answers::new(share, Arc::clone(counters)), Inbox::new(Arc::clone(counters)));
+        Arc::new(Self { peers: watch::Sender::default(), answers, inbox, tasks })
+    }
+
+    pub(crate) fn peer(&self, id: PeerId) -> Option<Arc<Peer>> {
+        self.peers.borrow().get(&id).cloned()
+    }
+
+    pub(crate) fn peers(&self) -> Vec<Arc<Peer>> {
+        self.peers.borrow().values().cloned().collect()
+    }
+
+    /// Waits until the peer is connected.
+    pub(crate) async fn connected(&self, id: PeerId) {
+        let _sender_is_here = self.peers.subscribe().wait_for(|peers| peers.contains_key(&id)).await.is_ok();
+    }
+
+    pub(crate) fn link(
+        self: &Arc<Self>,
+        id: ConnectionId,
+        peer: PeerId,
+        address: &Multiaddr,
+        is_inbound: bool,
+    ) -> Link {
+        // One request each for wants and answers.
+        let (sender, requests) = mpsc::channel(2);
+        let mut linked = Arc::new(Peer::new(peer, without_id(address), is_inbound));
+        let is_new = self.peers.send_if_modified(|peers| {
+            let is_new = !peers.contains_key(&peer);
+            linked = Arc::clone(peers.entry(peer).or_insert_with(|| Arc::clone(&linked)));
+            linked.connections.lock().push((id, sender));
+            is_new
+        });
+        if is_new {
+            let (exchange, peer) = (Arc::clone(self), Arc::clone(&linked));
+            self.tasks.spawn(async move {
+                peer.gone.run_until_cancelled(join(send_wants(&peer), exchange.answers.serve(&peer))).await;
+            });
+        }
+        Link { exchange: Arc::clone(self), id, peer: linked, requests }
+    }
+}
+
+impl Link {
+    /// Reads a stream of the peer, or resets a stream too many. Answers to this node's wants may come on any number.
+    pub(crate) fn accept(&self, stream: Stream) {
+        let place = Arc::clone(&self.peer.streams).try_acquire_owned();
+        if place.is_ok() || !self.peer.wants.is_empty() {
+            let (exchange, peer) = (Arc::clone(&self.exchange), Arc::clone(&self.peer));
+            self.exchange.tasks.spawn(async move {
+                let _place = place;
+                peer.gone.run_until_cancelled(exchange.inbox.read(&peer, stream)).await;
+            });
+        }
+    }
+}
+
+impl Drop for Link {
+    fn drop(&mut self) {
+        // Nobody waits for a peer to leave.
+        self.exchange.peers.send_if_modified(|peers| {
+            let mut connections = self.peer.connections.lock();
+            connections.retain(|(id, _)| *id != self.id);
+            if connections.is_empty() {
+                peers.remove(&self.peer.id);
+                self.peer.gone.cancel();
+            }
+            false
+        });
+    }
+}

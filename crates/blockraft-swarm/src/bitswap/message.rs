@@ -1,0 +1,142 @@
+//! The bytes of Bitswap messages.
+
+use blockraft_blocks::cid::CidVersion;
+use blockraft_blocks::{Cid, HashCode};
+use bytes::{Buf, Bytes};
+use prost::Message as _;
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, encode_varint, skip_field};
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Message {
+    #[prost(message, optional, tag = "1")]
+    pub(crate) wantlist: Option<Wantlist>,
+    #[prost(message, repeated, tag = "3")]
+    pub(crate) blocks: Vec<Payload>,
+    #[prost(message, repeated, tag = "4")]
+    pub(crate) presences: Vec<Presence>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Wantlist {
+    #[prost(message, repeated, tag = "1")]
+    pub(crate) entries: Vec<Entry>,
+    /// Whether the entries replace all earlier ones.
+    #[prost(bool, tag = "2")]
+    pub(crate) is_full: bool,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Entry {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(crate) cid: Bytes,
+    #[prost(int32, tag = "2")]
+    pub(crate) priority: i32,
+    #[prost(bool, tag = "3")]
+    pub(crate) cancels: bool,
+    /// The specification's enum has the values 0 for the block, and 1 for its presence.
+    #[prost(bool, tag = "4")]
+    pub(crate) wants_presence: bool,
+    #[prost(bool, tag = "5")]
+    pub(crate) wants_absence: bool,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Payload {
+    /// Version, codec, hash function and digest length of the CID.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(crate) prefix: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(crate) data: Bytes,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Presence {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(crate) cid: Bytes,
+    /// The specification's enum has the values 0 for HAVE, and 1 for DONT_HAVE.
+    #[prost(bool, tag = "2")]
+    pub(crate) is_absent: bool,
+}
+
+impl Message {
+    /// The message behind its length.
+    pub(crate) fn frame(&self) -> Vec<u8> {
+        self.encode_length_delimited_to_vec()
+    }
+
+    /// Reads a message, and drops the items beyond [`ITEMS_MAX`] of a kind. The derived decoder would make tens of bytes
+    /// of every two.
+    pub(crate) fn read(bytes: Bytes) -> Option<Self> {
+        let mut message = Self::default();
+        fields(bytes, |tag, field| match (tag, field) {
+            (1, Field::Bytes(list)) => {
+                let wantlist = message.wantlist.get_or_insert_default();
+                fields(list, |tag, field| match (tag, field) {
+                    (1, Field::Bytes(entry)) => push(&mut wantlist.entries, entry),
+                    (2, Field::Number(number)) => {
+                        wantlist.is_full = number != 0;
+                        Some(())
+                    }
+                    _ => Some(()),
+                })
+            }
+            (3, Field::Bytes(payload)) => push(&mut message.blocks, payload),
+            (4, Field::Bytes(presence)) => push(&mut message.presences, presence),
+            _ => Some(()),
+        })?;
+        Some(message)
+    }
+}
+
+impl Payload {
+    /// A block under the CID that was asked for; `None` for an identity CID.
+    pub(crate) fn of(cid: &Cid, data: Bytes) -> Option<Self> {
+        let (name, mut prefix) = (cid.multihash()?, Vec::new());
+        let version = u64::from(cid.version() != CidVersion::V0);
+        for number in [version, cid.codec().0, name.hash_code().code(), name.digest().len() as u64] {
+            encode_varint(number, &mut prefix);
+        }
+        Some(Self { prefix: prefix.into(), data })
+    }
+
+    /// The hash function that names the block.
+    pub(crate) fn hash_code(&self) -> Option<HashCode> {
+        let mut prefix = self.prefix.clone();
+        let [_version, _codec, code] = [(); 3].map(|()| decode_varint(&mut prefix));
+        code.ok()?.try_into().ok()
+    }
+}
+
+enum Field {
+    Number(u64),
+    Bytes(Bytes),
+}
+
+fn fields(mut bytes: Bytes, mut take: impl FnMut(u32, Field) -> Option<()>) -> Option<()> {
+    while bytes.has_remaining() {
+        match decode_key(&mut bytes).ok()? {
+            (tag, WireType::Varint) => take(tag, Field::Number(decode_varint(&mut bytes).ok()?))?,
+            (tag, WireType::LengthDelimited) => {
+                let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
+                take(tag, Field::Bytes((length <= bytes.len()).then(|| bytes.split_to(length))?))?;
+            }
+            (tag, other) => skip_field(other, tag, &mut bytes, DecodeContext::default()).ok()?,
+        }
+    }
+    Some(())
+}
+
+fn push<T: prost::Message + Default>(items: &mut Vec<T>, bytes: Bytes) -> Option<()> {
+    if items.len() < ITEMS_MAX {
+        items.push(T::decode(bytes).ok()?);
+    }
+    Some(())
+}
+
+/// The limit of the specification.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 4 << 20;
+
+/// The longest block that fits into a message with its prefix.
+pub(crate) const BLOCK_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 64;
+
+pub(crate) const ITEMS_MAX: usize = 4_096;

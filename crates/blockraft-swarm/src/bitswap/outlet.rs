@@ -1,0 +1,64 @@
+//! A stream to a peer, opened on demand.
+
+use core::time::Duration;
+use std::io;
+
+use futures::AsyncWriteExt;
+use libp2p::Stream;
+use tokio::time::timeout;
+
+use crate::bitswap::peer::Peer;
+
+pub(crate) struct Outlet<'a> {
+    peer: &'a Peer,
+    stream: Option<Stream>,
+}
+
+impl<'a> Outlet<'a> {
+    pub(crate) const fn to(peer: &'a Peer) -> Self {
+        Self { peer, stream: None }
+    }
+
+    /// Sends a frame. Fails if the peer speaks no Bitswap, or has stopped reading.
+    pub(crate) async fn send(&mut self, frame: &[u8]) -> io::Result<()> {
+        if let Some(stream) = self.stream.take() {
+            match self.write(stream, frame).await {
+                // The peer may have closed the stream.
+                Err(error) if error.kind() != io::ErrorKind::TimedOut => {}
+                written => return written,
+            }
+        }
+        let stream = self.peer.open().await.ok_or(io::ErrorKind::NotConnected)?;
+        self.write(stream, frame).await
+    }
+
+    /// Waits for `next`, and closes the stream after a moment. Helia ends silent streams, and an open stream would keep
+    /// the connection.
+    pub(crate) async fn idle<T>(&mut self, next: impl Future<Output = T>) -> T {
+        let mut next = core::pin::pin!(next);
+        if let Some(stream) = &mut self.stream {
+            if let Ok(next) = timeout(IDLE_TIME, &mut next).await {
+                return next;
+            }
+            let _peer_is_gone = timeout(IDLE_TIME, stream.close()).await;
+            self.stream = None;
+        }
+        next.await
+    }
+
+    async fn write(&mut self, mut stream: Stream, frame: &[u8]) -> io::Result<()> {
+        for part in frame.chunks(PART_BYTES) {
+            timeout(PART_TIME_MAX, stream.write_all(part)).await??;
+        }
+        timeout(PART_TIME_MAX, stream.flush()).await??;
+        self.stream = Some(stream);
+        Ok(())
+    }
+}
+
+const IDLE_TIME: Duration = Duration::from_secs(1);
+
+/// A reader that takes longer for a part counts as stalled. A part is the first window of a stream.
+const PART_BYTES: usize = 256 << 10;
+
+const PART_TIME_MAX: Duration = Duration::from_secs(15);

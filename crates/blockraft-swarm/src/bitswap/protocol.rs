@@ -1,0 +1,98 @@
+//! Bitswap's place in libp2p: a handler that hands every stream over to the exchange.
+
+use core::convert::Infallible;
+use core::sync::atomic::Ordering;
+use core::task::{Context, Poll};
+use std::sync::Arc;
+
+use libp2p::core::Endpoint;
+use libp2p::core::transport::PortUse;
+use libp2p::core::upgrade::ReadyUpgrade;
+use libp2p::swarm::handler::ConnectionEvent;
+use libp2p::swarm::{
+    ConnectionDenied, ConnectionHandler, ConnectionHandlerEvent, ConnectionId, FromSwarm, NetworkBehaviour,
+    SubstreamProtocol, ToSwarm,
+};
+use libp2p::{Multiaddr, PeerId, StreamProtocol};
+
+use crate::bitswap::exchange::{Exchange, Link};
+use crate::bitswap::peer::StreamRequest;
+
+pub(crate) struct Bitswap(pub(crate) Arc<Exchange>);
+
+pub(crate) struct Handler(Link);
+
+type Upgrade = ReadyUpgrade<StreamProtocol>;
+
+impl NetworkBehaviour for Bitswap {
+    type ConnectionHandler = Handler;
+    type ToSwarm = Infallible;
+
+    fn handle_established_inbound_connection(
+        &mut self,
+        id: ConnectionId,
+        peer: PeerId,
+        _local: &Multiaddr,
+        remote: &Multiaddr,
+    ) -> Result<Handler, ConnectionDenied> {
+        Ok(Handler(self.0.link(id, peer, remote, true)))
+    }
+
+    fn handle_established_outbound_connection(
+        &mut self,
+        id: ConnectionId,
+        peer: PeerId,
+        remote: &Multiaddr,
+        _role: Endpoint,
+        _port: PortUse,
+    ) -> Result<Handler, ConnectionDenied> {
+        Ok(Handler(self.0.link(id, peer, remote, false)))
+    }
+
+    fn on_swarm_event(&mut self, _event: FromSwarm<'_>) {}
+
+    fn on_connection_handler_event(&mut self, _peer: PeerId, _id: ConnectionId, event: Infallible) {
+        match event {}
+    }
+
+    fn poll(&mut self, _context: &mut Context<'_>) -> Poll<ToSwarm<Infallible, Infallible>> {
+        Poll::Pending
+    }
+}
+
+impl ConnectionHandler for Handler {
+    type FromBehaviour = Infallible;
+    type ToBehaviour = Infallible;
+    type InboundProtocol = Upgrade;
+    type OutboundProtocol = Upgrade;
+    type InboundOpenInfo = ();
+    type OutboundOpenInfo = StreamRequest;
+
+    fn listen_protocol(&self) -> SubstreamProtocol<Upgrade, ()> {
+        SubstreamProtocol::new(ReadyUpgrade::new(PROTOCOL), ())
+    }
+
+    fn connection_keep_alive(&self) -> bool {
+        self.0.peer.is_chosen.load(Ordering::Relaxed) || !self.0.peer.wants.is_empty()
+    }
+
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<ConnectionHandlerEvent<Upgrade, StreamRequest, Infallible>> {
+        let Poll::Ready(Some(request)) = self.0.requests.poll_recv(context) else { return Poll::Pending };
+        let protocol = SubstreamProtocol::new(ReadyUpgrade::new(PROTOCOL), request);
+        Poll::Ready(ConnectionHandlerEvent::OutboundSubstreamRequest { protocol })
+    }
+
+    fn on_behaviour_event(&mut self, event: Infallible) {
+        match event {}
+    }
+
+    fn on_connection_event(&mut self, event: ConnectionEvent<'_, Upgrade, Upgrade, (), StreamRequest>) {
+        match event {
+            ConnectionEvent::FullyNegotiatedInbound(inbound) => self.0.accept(inbound.protocol),
+            ConnectionEvent::FullyNegotiatedOutbound(outbound) => drop(outbound.info.send(outbound.protocol)),
+            _ => {}
+        }
+    }
+}
+
+pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/ipfs/bitswap/1.2.0");

@@ -1,0 +1,137 @@
+//! The blocks that this node wants from one peer.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Cid, Multihash};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
+
+use crate::bitswap::message::Entry;
+
+#[derive(Debug, Default)]
+pub(crate) struct Wants {
+    state: Mutex<State>,
+    /// Notified when there are [changes](Self::changes).
+    pub(crate) changed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    waiters: HashMap<Multihash, Vec<Waiter>>,
+    /// The blocks whose want or cancel is yet to be sent, in order. The waiters at that moment decide between the two.
+    unsent: Vec<Cid>,
+    next_id: u64,
+}
+
+#[derive(Debug)]
+struct Waiter {
+    id: u64,
+    wanted: Wanted,
+    reply: oneshot::Sender<Reply>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wanted {
+    Presence,
+    Block,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Reply {
+    /// Also the answer to a question for presence, if the block is small.
+    Block(Received),
+    Have,
+    DontHave,
+}
+
+/// A hashed block, with its share of the memory for received bytes.
+#[derive(Clone, Debug)]
+pub(crate) struct Received {
+    pub(crate) block: Block,
+    pub(crate) room: Option<Arc<OwnedSemaphorePermit>>,
+}
+
+/// A want. Dropping the value before the reply cancels the want.
+pub(crate) struct Ticket<'a> {
+    wants: &'a Wants,
+    cid: Cid,
+    id: u64,
+}
+
+impl Wants {
+    /// The receiver fails if the want can't be sent.
+    pub(crate) fn add(&self, cid: &Cid, wanted: Wanted) -> (Ticket<'_>, oneshot::Receiver<Reply>) {
+        let ((reply, replied), mut state) = (oneshot::channel(), self.state.lock());
+        state.next_id += 1;
+        let id = state.next_id;
+        if let Some(name) = cid.multihash() {
+            state.waiters.entry(*name).or_default().push(Waiter { id, wanted, reply });
+            state.unsent.push(cid.clone());
+        }
+        self.changed.notify_one();
+        (Ticket { wants: self, cid: cid.clone(), id }, replied)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.state.lock().waiters.is_empty()
+    }
+
+    /// Hands a block to its waiters; false if there are none.
+    pub(crate) fn deliver(&self, received: Received) -> bool {
+        let waiters = self.state.lock().waiters.remove(received.block.multihash());
+        let is_wanted = waiters.is_some();
+        waiters.into_iter().flatten().for_each(|waiter| drop(waiter.reply.send(Reply::Block(received.clone()))));
+        is_wanted
+    }
+
+    /// Takes a HAVE or a DONT_HAVE.
+    pub(crate) fn tell(&self, cid: &Cid, is_absent: bool) {
+        let mut state = self.state.lock();
+        let Some((name, waiters)) = cid.multihash().and_then(|name| state.waiters.remove_entry(name)) else { return };
+        let (told, rest): (Vec<_>, Vec<_>) =
+            waiters.into_iter().partition(|waiter| is_absent || waiter.wanted == Wanted::Presence);
+        let reply = if is_absent { Reply::DontHave } else { Reply::Have };
+        told.into_iter().for_each(|waiter| drop(waiter.reply.send(reply.clone())));
+        if !rest.is_empty() {
+            state.waiters.insert(name, rest);
+        } else if is_absent {
+            // Kubo would keep the want, and drops new wants beyond 1,024.
+            state.unsent.push(cid.clone());
+            self.changed.notify_one();
+        }
+    }
+
+    /// Ends all wants without a reply.
+    pub(crate) fn fail(&self) {
+        let mut state = self.state.lock();
+        (state.waiters, state.unsent) = Default::default();
+    }
+
+    /// The entries to send, the oldest with the highest priority.
+    pub(crate) fn changes(&self) -> Vec<Entry> {
+        let mut state = self.state.lock();
+        let unsent = core::mem::take(&mut state.unsent);
+        let entry = |(cid, priority): (Cid, i32)| {
+            let waiters = cid.multihash().and_then(|name| state.waiters.get(name));
+            let wants_presence = waiters.is_some_and(|all| all.iter().all(|waiter| waiter.wanted == Wanted::Presence));
+            let (cancels, wants_absence) = (waiters.is_none(), waiters.is_some());
+            Entry { cid: cid.to_bytes().into(), priority, cancels, wants_presence, wants_absence }
+        };
+        unsent.into_iter().zip((1..=i32::MAX).rev()).map(entry).collect()
+    }
+}
+
+impl Drop for Ticket<'_> {
+    fn drop(&mut self) {
+        let mut state = self.wants.state.lock();
+        let Some(name) = self.cid.multihash() else { return };
+        let Some(waiters) = state.waiters.get_mut(name) else { return };
+        waiters.retain(|waiter| waiter.id != self.id);
+        if waiters.is_empty() {
+            state.waiters.remove(name);
+            state.unsent.push(self.cid.clone());
+            self.wants.changed.notify_one();
+        }
+    }
+}

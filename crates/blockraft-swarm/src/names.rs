@@ -1,0 +1,7 @@
+//! IPNS: keys, records, and the names that follow references.
+
+pub(crate) mod binding;
+pub(crate) mod keys;
+pub(crate) mod publisher;
+pub(crate) mod record;
+pub(crate) mod resolver;

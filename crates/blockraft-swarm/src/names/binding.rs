@@ -1,0 +1,115 @@
+//! Which reference is published under a name. The record is itself a reference, `blockraft/name/PEER_ID`.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use blockraft_catalog::{Label, Reference, ReferenceChange, Target};
+use blockraft_node::swarm::SwarmError;
+use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed};
+use blockraft_node::{Consistency, Node, ReferenceError};
+use libp2p::PeerId;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Binding {
+    /// At most [`REFERENCE_BYTES_MAX`].
+    pub(crate) reference: String,
+    /// Added to a log index to give the sequence of a record. It only grows.
+    pub(crate) offset: u64,
+    pub(crate) lifetime_seconds: u32,
+    pub(crate) ttl_seconds: u32,
+}
+
+/// A binding, and the index of the entry that set it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Bound {
+    pub(crate) binding: Binding,
+    index: u64,
+}
+
+/// What a name says now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Current {
+    pub(crate) value: String,
+    /// Grows with every change of the binding or its reference, and is the same at all members.
+    pub(crate) sequence: u64,
+}
+
+impl Bound {
+    pub(crate) async fn read(node: &Node, name: PeerId, consistency: Consistency) -> Result<Option<Self>, SwarmError> {
+        let found = node.reference(label(name), consistency).await.map_err(|error| Failed.from_error(&error))?;
+        Ok(found.value.as_ref().and_then(Self::of))
+    }
+
+    pub(crate) async fn all(node: &Node, consistency: Consistency) -> Result<BTreeMap<PeerId, Self>, SwarmError> {
+        let (mut all, mut after) = (BTreeMap::new(), None);
+        loop {
+            let page = node.references(PREFIX.to_owned(), after, PAGE, consistency).await;
+            let page = page.map_err(|error| Failed.from_error(&error))?.value;
+            all.extend(page.references.iter().filter_map(|(name, reference)| {
+                Some((name.as_str().strip_prefix(PREFIX)?.parse::<PeerId>().ok()?, Self::of(reference)?))
+            }));
+            after = page.next;
+            if after.is_none() {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Reads the reference, in a replica that is at least as new as the binding.
+    pub(crate) async fn current(&self, node: &Node) -> Result<Current, SwarmError> {
+        let Reference { target, set, .. } = self.binding.read_reference(node, Consistency::Local).await?;
+        let sequence = self.index.max(set.index.0).saturating_add(self.binding.offset);
+        Ok(Current { value: format!("/ipfs/{}", target.0), sequence })
+    }
+
+    fn of(reference: &Reference) -> Option<Self> {
+        Some(Self { binding: reference.target.record().ok()?, index: reference.set.index.0 })
+    }
+}
+
+impl Binding {
+    /// Sets or removes the binding of a name; false if the binding isn't as expected.
+    pub(crate) async fn change(
+        node: &Node,
+        name: PeerId,
+        expected: Option<&Self>,
+        new: Option<&Self>,
+    ) -> Result<bool, SwarmError> {
+        let record = |binding: Option<&Self>| {
+            binding.map(Target::of_record).transpose().map_err(|error| Failed.from_error(&error))
+        };
+        let change = ReferenceChange { name: label(name), expected: record(expected)?, target: record(new)? };
+        match node.change_reference(change).await {
+            Ok(_) => Ok(true),
+            Err(ReferenceError::Differs { .. }) => Ok(false),
+            Err(error) => Err(Failed.from_error(&error)),
+        }
+    }
+
+    pub(crate) async fn read_reference(&self, node: &Node, consistency: Consistency) -> Result<Reference, SwarmError> {
+        let name = Label::new(&self.reference).map_err(|error| Failed.from_error(&error))?;
+        let found = node.reference(name, consistency).await.map_err(|error| Failed.from_error(&error))?.value;
+        let absent = || Absent.because(format!("no reference is named {:?}: see `blockraft ref set`", self.reference));
+        found.ok_or_else(absent)
+    }
+
+    pub(crate) fn lifetime(&self) -> Duration {
+        Duration::from_secs(self.lifetime_seconds.into())
+    }
+
+    pub(crate) fn ttl(&self) -> Duration {
+        Duration::from_secs(self.ttl_seconds.into())
+    }
+}
+
+fn label(name: PeerId) -> Label {
+    Label::new(format!("{PREFIX}{name}")).expect("a peer id is much shorter than a label may be")
+}
+
+const PREFIX: &str = "blockraft/name/";
+
+/// The numbers of a binding take the rest of a record.
+pub(crate) const REFERENCE_BYTES_MAX: usize = 100;
+
+const PAGE: usize = 1_000;

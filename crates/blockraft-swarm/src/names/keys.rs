@@ -1,0 +1,141 @@
+//! The private keys of a node: one file each, in the form of `ipfs key export`. All calls wait for the disk.
+
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use blockraft_node::swarm::SwarmError;
+use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
+use libp2p::identity::Keypair;
+use parking_lot::Mutex;
+
+#[derive(Debug)]
+pub(crate) struct Keys {
+    folder: PathBuf,
+    /// Held during a change.
+    turn: Mutex<()>,
+}
+
+impl Keys {
+    /// Opens the folder, and returns the key of the node's peer id, which the first start makes.
+    pub(crate) fn open(swarm_folder: &Path) -> Result<(Self, Keypair), SwarmError> {
+        let keys = Self { folder: swarm_folder.join("keys"), turn: Mutex::default() };
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&keys.folder)
+            .map_err(|error| failed(&keys.folder, &error))?;
+        let own = match keys.get(OWN) {
+            Err(error) if error.kind == Absent => keys.store(OWN, None)?,
+            read => read?,
+        };
+        Ok((keys, own))
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Result<Keypair, SwarmError> {
+        let damaged =
+            |_| Failed.because(format!("{} is no key: restore or remove the file", self.folder.join(name).display()));
+        Keypair::from_protobuf_encoding(&self.read(name)?).map_err(damaged)
+    }
+
+    /// The keys by name. A damaged file is left out, and reported when its name is used.
+    pub(crate) fn all(&self) -> Result<BTreeMap<String, Keypair>, SwarmError> {
+        let entries = fs::read_dir(&self.folder).map_err(|error| failed(&self.folder, &error))?;
+        let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+        Ok(names.filter_map(|name| self.get(&name).ok().map(|key| (name, key))).take(KEYS_MAX + 1).collect())
+    }
+
+    pub(crate) fn add(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
+        self.store(not_own(name)?, bytes)
+    }
+
+    pub(crate) fn export(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
+        self.read(not_own(name)?)
+    }
+
+    pub(crate) fn remove(&self, name: &str) -> Result<(), SwarmError> {
+        let path = self.path(not_own(name)?)?;
+        fs::remove_file(&path)
+            .and_then(|()| File::open(&self.folder)?.sync_all())
+            .map_err(|error| failed(&path, &error))
+    }
+
+    fn store(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
+        let (path, _turn) = (self.path(name)?, self.turn.lock());
+        let bytes = match bytes {
+            Some(bytes) => bytes,
+            None => Keypair::generate_ed25519().to_protobuf_encoding().map_err(|error| Failed.from_error(&error))?,
+        };
+        let key = Keypair::from_protobuf_encoding(&bytes).ok().filter(|_| bytes.len() as u64 <= KEY_BYTES_MAX);
+        let key = key.ok_or_else(|| Invalid.because(NO_KEY))?;
+        let all = self.all()?;
+        match all.iter().find(|(_, known)| known.public() == key.public()) {
+            Some((known, _)) if known == name => return Ok(key),
+            Some((known, _)) => return Err(Invalid.because(format!("this key is here already, as {known}"))),
+            None if path.exists() => return Err(Invalid.because(format!("key with name '{name}' already exists"))),
+            None if KEYS_MAX < all.len() => {
+                return Err(Invalid.because(format!("a node holds {KEYS_MAX} keys at most")));
+            }
+            None => {}
+        }
+        // No name of a key begins with a dot.
+        let draft = self.folder.join(".new");
+        let write = || {
+            let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
+            file.write_all(&bytes)?;
+            file.sync_all()?;
+            fs::rename(&draft, &path)?;
+            self.folder
+                .ancestors()
+                .take(3)
+                .filter(|folder| folder.is_dir())
+                .try_for_each(|folder| File::open(folder)?.sync_all())
+        };
+        write().map_err(|error| failed(&path, &error))?;
+        Ok(key)
+    }
+
+    fn read(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
+        let (path, mut bytes) = (self.path(name)?, Vec::new());
+        match File::open(&path).and_then(|file| file.take(KEY_BYTES_MAX).read_to_end(&mut bytes)) {
+            Ok(_) => Ok(bytes),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                Err(Absent.because(format!("this node has no key named {name}: see `blockraft key list`")))
+            }
+            Err(error) => Err(failed(&path, &error)),
+        }
+    }
+
+    fn path(&self, name: &str) -> Result<PathBuf, SwarmError> {
+        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+        if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.starts_with('.') {
+            return Ok(self.folder.join(name));
+        }
+        let rule = "letters, digits, dots, hyphens and underscores, and begins with no dot";
+        Err(Invalid.because(format!("the name of a key has 1 to {NAME_BYTES_MAX} {rule}")))
+    }
+}
+
+fn not_own(name: &str) -> Result<&str, SwarmError> {
+    let own = || Invalid.because("the key self is the node's peer id, and stays at its node: choose another name");
+    Some(name).filter(|name| *name != OWN).ok_or_else(own)
+}
+
+fn failed(path: &Path, error: &io::Error) -> SwarmError {
+    Failed.because(format!("{}: {error}", path.display()))
+}
+
+/// The name of the key behind the node's peer id, as in Kubo.
+pub(crate) const OWN: &str = "self";
+
+const NO_KEY: &str = "this is no Ed25519 or RSA key as `ipfs key export` writes it without --format";
+
+const NAME_BYTES_MAX: usize = 64;
+
+/// Beside the node's own.
+const KEYS_MAX: usize = 1_000;
+
+/// More than an RSA key of 8,192 bits has.
+const KEY_BYTES_MAX: u64 = 8 << 10;

@@ -1,0 +1,107 @@
+//! IPNS records: signing and validation. Kademlia validates nothing.
+
+use core::time::Duration;
+
+use blockraft_graph::dag_cbor;
+use blockraft_graph::value::{Map, Value};
+use libp2p::PeerId;
+use libp2p::identity::{Keypair, PublicKey};
+use prost::Message;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+/// The content of a record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Record {
+    pub(crate) sequence: u64,
+    pub(crate) end: OffsetDateTime,
+    pub(crate) value: String,
+    pub(crate) ttl: Duration,
+}
+
+/// The fields 1 to 6 are those of version 1. They aren't written, and have to agree with `data` where present.
+#[derive(Clone, PartialEq, Message)]
+struct Envelope {
+    #[prost(bytes = "vec", optional, tag = "1")]
+    value: Option<Vec<u8>>,
+    #[prost(uint64, optional, tag = "3")]
+    validity_type: Option<u64>,
+    #[prost(bytes = "vec", optional, tag = "4")]
+    validity: Option<Vec<u8>>,
+    #[prost(uint64, optional, tag = "5")]
+    sequence: Option<u64>,
+    #[prost(uint64, optional, tag = "6")]
+    ttl: Option<u64>,
+    #[prost(bytes = "vec", optional, tag = "7")]
+    public_key: Option<Vec<u8>>,
+    #[prost(bytes = "vec", tag = "8")]
+    signature: Vec<u8>,
+    #[prost(bytes = "vec", tag = "9")]
+    data: Vec<u8>,
+}
+
+impl Record {
+    pub(crate) fn sign(&self, key: &Keypair) -> Option<Vec<u8>> {
+        let fields = [
+            ("TTL", Value::Integer(i128::try_from(self.ttl.as_nanos()).ok()?)),
+            ("Value", Value::Bytes(self.value.clone().into_bytes())),
+            ("Sequence", Value::Integer(self.sequence.into())),
+            ("Validity", Value::Bytes(self.end.format(&Rfc3339).ok()?.into_bytes())),
+            ("ValidityType", Value::Integer(0)),
+        ];
+        let map = Map::new(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()).ok()?;
+        let (data, public) = (dag_cbor::encode(&Value::Map(map)).ok()?, key.public());
+        let public_key = key_inside(public.to_peer_id()).is_none().then(|| public.encode_protobuf());
+        let signature = key.sign(&[SIGNED_PREFIX, &data].concat()).ok()?;
+        Some(Envelope { public_key, signature, data, ..Envelope::default() }.encode_to_vec())
+    }
+
+    /// The content of a record that the key of `name` has signed, and that hasn't ended.
+    pub(crate) fn validate(name: PeerId, bytes: &[u8], now: OffsetDateTime) -> Option<Self> {
+        let envelope = Envelope::decode(Some(bytes).filter(|bytes| bytes.len() <= BYTES_MAX)?).ok()?;
+        let key = match &envelope.public_key {
+            Some(key) => PublicKey::try_decode_protobuf(key).ok().filter(|key| key.to_peer_id() == name)?,
+            None => key_inside(name)?,
+        };
+        if !key.verify(&[SIGNED_PREFIX, &envelope.data].concat(), &envelope.signature) {
+            return None;
+        }
+        let Value::Map(map) = dag_cbor::decode(&envelope.data).ok()? else { return None };
+        let number = |field, old: Option<u64>| match map.get(field)? {
+            Value::Integer(number) => u64::try_from(*number).ok().filter(|number| old.is_none_or(|old| old == *number)),
+            _ => None,
+        };
+        let text = |field, old: &Option<Vec<u8>>| match map.get(field)? {
+            Value::Bytes(bytes) if old.as_ref().is_none_or(|old| old == bytes) => String::from_utf8(bytes.clone()).ok(),
+            _ => None,
+        };
+        let record = Self {
+            sequence: number("Sequence", envelope.sequence)?,
+            end: OffsetDateTime::parse(&text("Validity", &envelope.validity)?, &Rfc3339).ok()?,
+            value: text("Value", &envelope.value)?,
+            ttl: Duration::from_nanos(number("TTL", envelope.ttl)?),
+        };
+        (number("ValidityType", envelope.validity_type)? == 0 && now < record.end).then_some(record)
+    }
+
+    /// The higher sequence wins, and then the later end.
+    pub(crate) fn best(records: Vec<Self>) -> Option<Self> {
+        records.into_iter().max_by_key(|record| (record.sequence, record.end))
+    }
+}
+
+/// The key of a name's records in the DHT.
+pub(crate) fn dht_key(name: PeerId) -> Vec<u8> {
+    [&b"/ipns/"[..], &name.to_bytes()].concat()
+}
+
+/// A short key is its own name, under the identity hash.
+fn key_inside(name: PeerId) -> Option<PublicKey> {
+    let multihash = name.as_ref();
+    PublicKey::try_decode_protobuf(multihash.digest()).ok().filter(|_| multihash.code() == 0)
+}
+
+const SIGNED_PREFIX: &[u8] = b"ipns-signature:";
+
+/// The limit of the specification.
+const BYTES_MAX: usize = 10 << 10;

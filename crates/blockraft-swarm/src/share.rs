@@ -1,0 +1,30 @@
+//! The one decision whether a block is shared.
+
+use blockraft_blocks::Multihash;
+use blockraft_node::swarm::{SHARED_PREFIX, Sharing, SwarmConfig};
+use blockraft_node::{Consistency, Node, PinInfo, ReadError};
+
+use crate::bitswap::message::BLOCK_BYTES_MAX;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Share {
+    pub(crate) node: Node,
+    pub(crate) config: SwarmConfig,
+}
+
+impl Share {
+    /// The length of a shared block. Only the node's own replica is asked, so strangers cause no work for the leader.
+    pub(crate) async fn length(&self, name: Multihash) -> Result<Option<usize>, ReadError> {
+        if self.config.share == Sharing::Off || (self.config.is_denied)(&name) {
+            return Ok(None);
+        }
+        let length = self.node.stat(name, Consistency::Local).await?.value.map(|row| row.length as usize);
+        let Some(length) = length.filter(|length| *length <= BLOCK_BYTES_MAX) else { return Ok(None) };
+        Ok((self.config.share == Sharing::All || self.node.is_marked_shared(name).await?).then_some(length))
+    }
+
+    /// Whether a pin makes its blocks known in the DHT, once it is complete.
+    pub(crate) fn includes(&self, pin: &PinInfo) -> bool {
+        self.config.share == Sharing::All || pin.name.as_str().starts_with(SHARED_PREFIX)
+    }
+}

@@ -1,0 +1,26 @@
+//! The tasks of a swarm, which all end together.
+
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Tasks {
+    runtime: Handle,
+    pub(crate) end: CancellationToken,
+}
+
+impl Tasks {
+    /// Tasks on the current runtime.
+    pub(crate) fn new() -> Self {
+        Self { runtime: Handle::current(), end: CancellationToken::new() }
+    }
+
+    /// Runs a task until it or the swarm ends. Any thread may call this method.
+    pub(crate) fn spawn<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> JoinHandle<Option<T>> {
+        self.runtime.spawn(self.end.clone().run_until_cancelled_owned(task))
+    }
+}

@@ -1,0 +1,83 @@
+//! The only server of a DHT: libp2p's Kademlia. Like Kubo, it silently keeps the better IPNS record.
+
+use blockraft_blocks::Cid;
+use blockraft_node::swarm::SwarmConfig;
+use futures::StreamExt;
+use libp2p::identity::Keypair;
+use libp2p::kad::store::{MemoryStore, RecordStore};
+use libp2p::kad::{self, RecordKey};
+use libp2p::swarm::SwarmEvent;
+use libp2p::{PeerId, StreamProtocol, Swarm};
+use time::OffsetDateTime;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::filter::DialFilter;
+use crate::names::record::Record;
+use crate::transport::{dns, transport};
+
+pub(super) struct DhtServer {
+    address: String,
+    orders: mpsc::UnboundedSender<Order>,
+}
+
+type Order = Box<dyn FnOnce(&mut MemoryStore) + Send>;
+
+impl DhtServer {
+    pub(super) async fn start() -> Self {
+        let key = Keypair::generate_ed25519();
+        let (id, protocol) = (key.public().to_peer_id(), StreamProtocol::new("/ipfs/lan/kad/1.0.0"));
+        let mut config = kad::Config::new(protocol);
+        config.set_record_filtering(kad::StoreInserts::FilterBoth);
+        let mut kademlia = kad::Behaviour::with_config(id, MemoryStore::new(id), config);
+        kademlia.set_mode(Some(kad::Mode::Server));
+        let transport = transport(&key, DialFilter::default(), dns(None)).unwrap();
+        let mut swarm = Swarm::new(transport, kademlia, id, libp2p::swarm::Config::with_tokio_executor());
+        swarm.listen_on("/ip4/127.0.0.1/tcp/0".parse().unwrap()).unwrap();
+        let SwarmEvent::NewListenAddr { address, .. } = swarm.select_next_some().await else { panic!("no address") };
+        let (orders, mut ordered) = mpsc::unbounded_channel::<Order>();
+        tokio::spawn(async move {
+            loop {
+                tokio::select! {
+                    event = swarm.select_next_some() => {
+                        if let SwarmEvent::Behaviour(kad::Event::InboundRequest { request }) = event {
+                            store(swarm.behaviour_mut().store_mut(), request);
+                        }
+                    }
+                    Some(order) = ordered.recv() => order(swarm.behaviour_mut().store_mut()),
+                }
+            }
+        });
+        Self { address: format!("{address}/p2p/{id}"), orders }
+    }
+
+    pub(super) fn join(&self, config: &mut SwarmConfig) {
+        (config.bootstrap, config.dht) = (vec![self.address.clone()], "lan".to_owned());
+    }
+
+    pub(super) async fn with<T: Send + 'static>(&self, act: impl FnOnce(&mut MemoryStore) -> T + Send + 'static) -> T {
+        let (done, result) = oneshot::channel();
+        self.orders.send(Box::new(|store| drop(done.send(act(store))))).unwrap();
+        result.await.unwrap()
+    }
+
+    pub(super) async fn knows(&self, cid: &Cid) -> bool {
+        let key = RecordKey::new(&cid.multihash().unwrap().as_bytes());
+        self.with(move |store| !store.providers(&key).is_empty()).await
+    }
+}
+
+fn store(store: &mut MemoryStore, request: kad::InboundRequest) {
+    match request {
+        kad::InboundRequest::AddProvider { record: Some(record) } => store.add_provider(record).unwrap(),
+        kad::InboundRequest::PutRecord { record: Some(new), .. } => {
+            let name = PeerId::from_bytes(new.key.as_ref().strip_prefix(b"/ipns/").unwrap()).unwrap();
+            let rank =
+                |bytes| Record::validate(name, bytes, OffsetDateTime::now_utc()).map(|read| (read.sequence, read.end));
+            let old = store.get(&new.key).map(|old| old.value.clone()).unwrap_or_default();
+            if rank(&old) < rank(&new.value) {
+                store.put(new).unwrap();
+            }
+        }
+        _ => {}
+    }
+}

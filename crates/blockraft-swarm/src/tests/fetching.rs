@@ -1,0 +1,196 @@
+//! Pins that fetch from other nodes and from gateways, and the blocks that peers get.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Codec, HashCode, Multihash};
+use blockraft_catalog::ReferenceChange;
+use blockraft_node::swarm::{FetchError, FetchRequest, Sharing};
+use blockraft_node::token::{Scope, Token, TokenName};
+use blockraft_node::{Consistency, PinError, PinExtent, PinOptions, UnpinOptions};
+use futures::future::join_all;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+
+use crate::tests::member::{Member, cluster, in_time, unknown, until};
+
+const ABSENT: &str = "doesn't have the block";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pin_fetches_wide_deep_and_large_blocks_once_and_leaves_no_record() {
+    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    let mut links = join_all((0..1_500).map(|number| origin.leaf(format!("leaf {number}")))).await;
+    links.extend([origin.leaf(vec![7; 2 << 20]).await, origin.leaf([]).await, links[0].clone()]);
+    let mut root = origin.list(&links).await;
+    for _ in 0..20 {
+        root = origin.list(&[root]).await;
+    }
+    member.fetch(&root, &[origin.address()]).await.unwrap();
+    let count = async |member: &Member| member.node.count(Consistency::Linearizable).await.unwrap().value;
+    assert_eq!(count(&member).await, count(&origin).await);
+    assert_eq!(member.node.fetch_counts().blocks, 1_523);
+    until(async || {
+        let own = member.node.references("blockraft/fetch".into(), None, 10, Consistency::Local).await.unwrap();
+        own.value.references.iter().all(|(name, _)| name.as_str().starts_with("blockraft/fetcher/"))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_direct_pin_fetches_one_block() {
+    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    let leaf = origin.leaf("below").await;
+    let root = origin.list(core::slice::from_ref(&leaf)).await;
+    member.swarm.connect(&origin.address()).await.unwrap();
+    let (pins, options) = (member.node.pin_set(), PinOptions::new(PinExtent::Direct));
+    let pin = pins.order_fetch(&root, &options, FetchRequest::default()).await.unwrap();
+    in_time(pins.until_fetched(pin)).await.unwrap();
+    assert_eq!((member.has(&root).await, member.has(&leaf).await), (true, false));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn blocks_come_from_several_origins_and_from_an_upload() {
+    let (one, other, member) = (Member::sharing().await, Member::sharing().await, Member::new(|_| {}).await);
+    let uploaded = Block::hash(HashCode::Sha2_256, "uploaded");
+    let root = one.list(&[one.leaf("one").await, other.leaf("other").await, uploaded.cid(Codec::RAW)]).await;
+    let origins = [one.address(), other.address()];
+    member.stuck(&root, &origins, ABSENT).await;
+    member.node.put(uploaded).await.unwrap();
+    member.fetch(&root, &origins).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_origin_that_may_not_be_dialled_is_asked_when_it_dials() {
+    let (origin, member) = (Member::sharing().await, Member::new(|config| config.allow.clear()).await);
+    let (root, origins) = (origin.leaf("behind NAT").await, [origin.address()]);
+    member.stuck(&root, &origins, "swarm_allow").await;
+    origin.swarm.connect(&member.address()).await.unwrap();
+    member.fetch(&root, &origins).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_marked_blocks_are_shared_and_denied_ones_look_absent() {
+    let denied = *Block::hash(HashCode::Sha2_256, "denied").multihash();
+    let origin = Member::new(|config| {
+        (config.share, config.is_denied) = (Sharing::Marked, Arc::new(move |name: &Multihash| *name == denied))
+    });
+    let (origin, silent, member) = (origin.await, Member::new(|_| {}).await, Member::new(|_| {}).await);
+    let [public, private, loose, denied] =
+        join_all(["public", "private", "loose", "denied"].map(|text| origin.leaf(text))).await.try_into().unwrap();
+    origin.pin(&origin.list(&[public.clone(), denied.clone()]).await, "public/site").await;
+    origin.pin(&private, "publications").await;
+    let unshared = silent.leaf("of a node that only fetches").await;
+    silent.pin(&unshared, "public/site").await;
+    let (origins, others) = ([origin.address()], [silent.address()]);
+    member.fetch(&public, &origins).await.unwrap();
+    let hidden = [(&private, &origins), (&loose, &origins), (&denied, &origins), (&unshared, &others)];
+    join_all(hidden.map(|(cid, origins)| member.stuck(cid, origins, ABSENT))).await;
+    assert_eq!((origin.swarm.status().served_blocks, origin.swarm.status().served_bytes), (1, 6));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_fetch_names_block_and_peer_and_begins_anew_with_the_next_order() {
+    let origin = Member::sharing().await;
+    let member = Member::new(|config| config.fetch_timeout = Duration::from_secs(4)).await;
+    let late = Block::hash(HashCode::Sha2_256, "late");
+    let (root, origins) = (origin.list(&[late.cid(Codec::RAW)]).await, [origin.address()]);
+    let reason = member.fetch(&root, &origins).await.unwrap_err().to_string();
+    let (block, peer) = (late.cid(Codec::RAW), origin.swarm.status().id);
+    assert_eq!(reason, format!("no progress for 4 s: nobody sent block {block}; asked {peer}: {ABSENT}"));
+    origin.node.put(late).await.unwrap();
+    member.fetch(&root, &[]).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_denylist_and_a_quota_fail_a_fetch_by_name() {
+    let origin = Member::sharing().await;
+    let (denied, large, small) =
+        (origin.leaf("denied").await, origin.leaf([1; 2_000]).await, origin.leaf([1; 900]).await);
+    let name = *denied.multihash().unwrap();
+    let member = Member::new(|config| config.is_denied = Arc::new(move |other| *other == name)).await;
+    let root = origin.list(core::slice::from_ref(&denied)).await;
+    let reason = member.fetch(&root, &[origin.address()]).await.unwrap_err().to_string();
+    assert_eq!((reason, member.has(&denied).await), (format!("block {denied} is on the denylist"), false));
+
+    let name: TokenName = "ci".parse().unwrap();
+    let (token, _) = Token::issue(&name, [1; 32], Scope::Pin, Some(1_000), None);
+    let issue = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
+    member.node.change_reference(issue).await.unwrap();
+    let paid = async |root| {
+        let request = FetchRequest::default().with_origins(&member.node, &[origin.address()]).unwrap();
+        let pins = member.node.pin_set();
+        let pin = pins.order_fetch(root, &PinOptions::default(), request.paid_by(&name, &token)).await.unwrap();
+        in_time(pins.until_fetched(pin)).await
+    };
+    paid(&small).await.unwrap();
+    let reason = paid(&large).await.unwrap_err().to_string();
+    assert!(reason.starts_with("the token's quota of 1000 bytes is used up: 900 bytes"), "{reason}");
+    assert!(!member.has(&large).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pins_that_nobody_supplies_hold_no_other_up_and_end_with_their_removal() {
+    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    let (origins, roots) = ([origin.address()], (0..100).map(unknown).collect::<Vec<_>>());
+    let pins = join_all(roots.iter().map(|root| member.order(root, &origins))).await;
+    until(async || member.node.fetch_counts().stuck == 100).await;
+    member.fetch(&origin.leaf("good").await, &origins).await.unwrap();
+    assert_eq!(member.node.fetch_counts().failed, 0);
+    let set = member.node.pin_set();
+    join_all(roots.iter().map(async |root| set.remove(root, &UnpinOptions::default()).await.unwrap())).await;
+    assert!(matches!(set.until_fetched(pins[0]).await, Err(FetchError::Pin(PinError::Gone { .. }))));
+    until(async || (member.node.fetch_counts().running, member.node.fetch_counts().stuck) == (0, 0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_member_takes_over_only_the_fetch_of_a_dead_one() {
+    let members = join_all(cluster(3).await.into_iter().map(|node| Member::of(node, |_| {}))).await;
+    let (origin, late) = (Member::sharing().await, Block::hash(HashCode::Sha2_256, "late"));
+    let origins = [origin.address()];
+    let of_living = members[1].order(&unknown(1), &origins).await;
+    let root = origin.list(&[origin.leaf("early").await, late.cid(Codec::RAW)]).await;
+    members[0].stuck(&root, &origins, ABSENT).await;
+    let of_dead = members[0].order(&root, &[]).await;
+    members[0].node.shutdown().await;
+    origin.node.put(late).await.unwrap();
+    let pins = members[2].node.pin_set();
+    in_time(pins.until_fetched(of_dead)).await.unwrap();
+    let living = pins.fetch_state(of_living, Consistency::Linearizable).await.unwrap().unwrap();
+    assert_eq!(living.node, Some(members[1].node.status().identity.node));
+}
+
+/// A gateway with one answer for all requests.
+async fn gateway(head: String, body: &'static [u8]) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let mut request = Vec::new();
+            while !request.ends_with(b"\r\n\r\n")
+                && let Ok(byte) = stream.read_u8().await
+            {
+                request.push(byte);
+            }
+            let head = format!("HTTP/1.1 {head}\r\nconnection: close\r\n\r\n");
+            let _client_is_gone = stream.write_all(&[head.as_bytes(), body].concat()).await;
+        }
+    });
+    url
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_supplies_only_right_bytes_and_no_redirect_is_followed() {
+    let cid = Block::hash(HashCode::Sha2_256, "right").cid(Codec::RAW);
+    let right = gateway("200 OK".into(), b"right").await;
+    let faults = [
+        (gateway("200 OK".into(), b"wrong").await, "sent wrong bytes"),
+        (gateway("200 OK".into(), &[0; 3 << 20]).await, "sent more than block_bytes_max"),
+        (gateway(format!("302 Found\r\nlocation: {right}/ipfs/{cid}"), b"").await, "status 302"),
+    ];
+    let misled = Member::new(|config| config.gateways = faults.iter().map(|(url, _)| url.clone()).collect()).await;
+    for (_, words) in &faults {
+        misled.stuck(&cid, &[], words).await;
+    }
+    assert!(!misled.has(&cid).await);
+    Member::new(|config| config.gateways = vec![faults[0].0.clone(), right]).await.fetch(&cid, &[]).await.unwrap();
+}

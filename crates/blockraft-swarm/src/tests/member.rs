@@ -1,0 +1,136 @@
+//! A node in memory with a swarm on loopback.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Cid, Codec, HashCode, MemoryStore};
+use blockraft_catalog::{MemoryTable, PinId};
+use blockraft_graph::dag_cbor;
+use blockraft_graph::value::Value;
+use blockraft_log::MemoryDisk;
+use blockraft_node::swarm::{FetchError, FetchRequest, Sharing, Swarm, SwarmConfig, SwarmOpener};
+use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts, PinOptions};
+use blockraft_transport::{Network, Peer};
+use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
+use tempfile::TempDir;
+use tokio::time::{interval, timeout};
+
+use crate::opener::Libp2p;
+
+pub(super) struct Member {
+    pub(super) node: Node,
+    pub(super) swarm: Arc<dyn Swarm>,
+    pub(super) config: SwarmConfig,
+    _folder: TempDir,
+}
+
+impl Member {
+    /// A lone node that fetches, listens, and may dial loopback.
+    pub(super) async fn new(change: impl FnOnce(&mut SwarmConfig)) -> Self {
+        Self::of(cluster(1).await.remove(0), change).await
+    }
+
+    pub(super) async fn sharing() -> Self {
+        Self::new(|config| config.share = Sharing::All).await
+    }
+
+    pub(super) async fn of(node: Node, change: impl FnOnce(&mut SwarmConfig)) -> Self {
+        let folder = TempDir::new().unwrap();
+        let mut config = SwarmConfig::new(folder.path().join("swarm"));
+        (config.fetch, config.listen, config.allow) = (true, vec!["127.0.0.1:0".into()], vec!["127.0.0.0/8".into()]);
+        change(&mut config);
+        Self { swarm: Libp2p.open(node.clone(), config.clone()).await.unwrap(), node, config, _folder: folder }
+    }
+
+    pub(super) async fn reopen(&mut self) {
+        self.swarm = Libp2p.open(self.node.clone(), self.config.clone()).await.unwrap();
+    }
+
+    pub(super) fn address(&self) -> String {
+        let status = self.swarm.status();
+        format!("{}/p2p/{}", status.addresses[0], status.id)
+    }
+
+    pub(super) async fn leaf(&self, bytes: impl Into<Vec<u8>>) -> Cid {
+        self.put(Codec::RAW, bytes.into()).await
+    }
+
+    pub(super) async fn list(&self, links: &[Cid]) -> Cid {
+        let links = links.iter().map(|cid| Value::Link(Box::new(cid.clone()))).collect();
+        self.put(Codec::DAG_CBOR, dag_cbor::encode(&Value::List(links)).unwrap()).await
+    }
+
+    pub(super) async fn put(&self, codec: Codec, bytes: Vec<u8>) -> Cid {
+        let block = Block::hash(HashCode::Sha2_256, bytes);
+        self.node.put(block.clone()).await.unwrap();
+        block.cid(codec)
+    }
+
+    pub(super) async fn pin(&self, root: &Cid, name: &str) {
+        self.node.pin_set().add(root, &PinOptions::default().named(name)).await.unwrap();
+    }
+
+    pub(super) async fn has(&self, cid: &Cid) -> bool {
+        self.node.has(*cid.multihash().unwrap(), Consistency::Linearizable).await.unwrap().value
+    }
+
+    pub(super) async fn order(&self, root: &Cid, origins: &[String]) -> PinId {
+        let request = FetchRequest::default().with_origins(&self.node, origins).unwrap();
+        self.node.pin_set().order_fetch(root, &PinOptions::default(), request).await.unwrap()
+    }
+
+    pub(super) async fn fetch(&self, root: &Cid, origins: &[String]) -> Result<(), FetchError> {
+        in_time(self.node.pin_set().until_fetched(self.order(root, origins).await)).await
+    }
+
+    /// Orders a fetch, and waits until its report has `words`.
+    pub(super) async fn stuck(&self, root: &Cid, origins: &[String], words: &str) {
+        let pin = self.order(root, origins).await;
+        until(async || {
+            let state =
+                self.node.pin_set().fetch_state(pin, Consistency::Local).await.unwrap().expect("it isn't complete");
+            state.details().is_some_and(|details| details.contains(words))
+        })
+        .await;
+    }
+}
+
+pub(super) async fn cluster(size: u8) -> Vec<Node> {
+    let members = || (1..=size).map(|number| (NodeId(number.into()), Incarnation::from_bytes([number; 16])));
+    let (network, boot, mut nodes) = (Network::new(), BootNonce(1), Vec::new());
+    for (node, incarnation) in members() {
+        let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
+        let parts = Parts {
+            log: Box::new(MemoryDisk::new().open()),
+            transport: Arc::new(network.endpoint(Peer { node, incarnation, boot })),
+            blocks: Arc::new(MemoryStore::new()),
+            table: Arc::new(MemoryTable::new()),
+        };
+        let mut config = NodeConfig::new(identity, Membership::of_voters(members()));
+        config.seed = node.0;
+        nodes.push(blockraft_node::start(config, parts).await.unwrap());
+    }
+    for node in &nodes {
+        node.count(Consistency::Linearizable).await.unwrap();
+    }
+    nodes
+}
+
+/// The CID of a block that nobody has.
+pub(super) fn unknown(number: u32) -> Cid {
+    Block::hash(HashCode::Sha2_256, format!("unknown {number}")).cid(Codec::RAW)
+}
+
+pub(super) async fn until(mut holds: impl AsyncFnMut() -> bool) {
+    let mut looks = interval(Duration::from_millis(20));
+    in_time(async {
+        while !holds().await {
+            looks.tick().await;
+        }
+    })
+    .await;
+}
+
+pub(super) async fn in_time<T>(work: impl Future<Output = T>) -> T {
+    timeout(Duration::from_secs(90), work).await.expect("in time")
+}

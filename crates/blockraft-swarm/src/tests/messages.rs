@@ -1,0 +1,99 @@
+//! Bitswap messages, also of peers that break the rules.
+
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use bytes::Bytes;
+use futures::io::Cursor;
+use libp2p::{Multiaddr, PeerId};
+use prost::Message as _;
+
+use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, Inbox};
+use crate::bitswap::ledger::{Ledger, WANTS_MAX};
+use crate::bitswap::message::{BLOCK_BYTES_MAX, Entry, ITEMS_MAX, MESSAGE_BYTES_MAX, Message, Payload, Wantlist};
+use crate::bitswap::peer::Peer;
+use crate::bitswap::wants::{Reply, Wanted, Wants};
+use crate::counters::Counters;
+use crate::tests::member::unknown;
+
+fn block_message(cid: &Cid, bytes: impl Into<Bytes>) -> Message {
+    Message { blocks: Payload::of(cid, bytes.into()).into_iter().collect(), ..Message::default() }
+}
+
+#[tokio::test]
+async fn only_wanted_bytes_are_taken_and_their_room_returns() {
+    let (counters, peer) = (Arc::<Counters>::default(), Peer::new(PeerId::random(), Multiaddr::empty(), true));
+    let (inbox, block) = (Inbox::new(Arc::clone(&counters)), Block::hash(HashCode::Blake3, vec![1; 1 << 20]));
+    let cid = block.cid(Codec::RAW);
+    let (_ticket, mut reply) = peer.wants.add(&cid, Wanted::Block);
+    inbox.read(&peer, Cursor::new(block_message(&cid, vec![2; 1 << 20]).frame())).await;
+    assert!(reply.try_recv().is_err());
+    assert_eq!((counters.status().dropped_blocks, inbox.blocks_room.available_permits()), (1, BLOCKS_ROOM_BYTES));
+    inbox.read(&peer, Cursor::new(block_message(&cid, block.bytes().clone()).frame())).await;
+    let Ok(Reply::Block(received)) = reply.try_recv() else { panic!("no block") };
+    assert!(received.block == block && inbox.blocks_room.available_permits() < BLOCKS_ROOM_BYTES - (1 << 20));
+    drop(received);
+    assert_eq!(inbox.blocks_room.available_permits(), BLOCKS_ROOM_BYTES);
+}
+
+#[tokio::test]
+async fn a_long_or_malformed_message_ends_its_stream() {
+    let (counters, peer) = (Arc::<Counters>::default(), Peer::new(PeerId::random(), Multiaddr::empty(), true));
+    let (inbox, cid) = (Inbox::new(Arc::clone(&counters)), Block::hash(HashCode::Sha2_512, "x").cid(Codec(u64::MAX)));
+    inbox.read(&peer, Cursor::new(block_message(&cid, vec![0; BLOCK_BYTES_MAX]).frame())).await;
+    assert_eq!(counters.status().bad_messages, 0, "the longest block fits");
+    let faults = [block_message(&cid, vec![0; MESSAGE_BYTES_MAX]).frame(), vec![0xff; 12], vec![2, 0x1a, 0x7f]];
+    for (count, fault) in (1..).zip(faults) {
+        inbox.read(&peer, Cursor::new([fault, block_message(&cid, "x").frame()].concat())).await;
+        assert_eq!((counters.status().bad_messages, counters.status().dropped_blocks), (count, 1));
+    }
+}
+
+#[test]
+fn a_message_of_many_empty_items_stays_small() {
+    let wantlist = Some(Wantlist { entries: vec![Entry::default(); 100_000], is_full: true });
+    let message = Message { wantlist, blocks: vec![Payload::default(); 100_000], presences: Vec::new() };
+    let Message { wantlist, blocks, .. } = Message::read(message.encode_to_vec().into()).unwrap();
+    assert_eq!(blocks.len(), ITEMS_MAX);
+    assert_eq!(wantlist, Some(Wantlist { entries: vec![Entry::default(); ITEMS_MAX], is_full: true }));
+}
+
+#[test]
+fn a_block_is_sent_under_the_prefix_that_was_asked_for() {
+    let name = *Block::hash(HashCode::Sha2_256, "x").multihash();
+    let prefix = |cid: Cid| Payload::of(&cid, Bytes::new()).unwrap().prefix;
+    assert_eq!(prefix(Cid::v0(name).unwrap()), [0, 0x70, 0x12, 32][..]);
+    assert_eq!(prefix(Cid::v1(Codec::DAG_JSON, name)), [1, 0xa9, 2, 0x12, 32][..]);
+}
+
+#[test]
+fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
+    let entry =
+        |number: u32| Entry { cid: unknown(number).to_bytes().into(), priority: number as i32, ..Entry::default() };
+    let (ledger, list) = (Ledger::default(), |entries, is_full| Wantlist { entries, is_full });
+    ledger.update(list((0..3_000).map(entry).collect(), false));
+    let first = ledger.take().unwrap();
+    assert_eq!(first, entry(2_999).cid);
+    ledger.update(list([2_999, 2_998].map(|number| Entry { cancels: true, ..entry(number) }).into(), false));
+    assert_eq!(ledger.finish(&first), None, "a cancel counts until the answer");
+    assert_eq!(core::iter::from_fn(|| ledger.take()).count(), WANTS_MAX - 2);
+    ledger.update(list(vec![entry(1)], true));
+    assert_eq!((ledger.take(), ledger.take(), ledger.finish(&entry(2_997).cid)), (Some(entry(1).cid), None, None));
+}
+
+#[test]
+fn a_want_is_cancelled_after_its_last_waiter_and_after_dont_have() {
+    let (wants, cid) = (Wants::default(), unknown(1));
+    let sent = || wants.changes().iter().map(|entry| (entry.cancels, entry.wants_presence)).collect::<Vec<_>>();
+    let (block, presence) = (wants.add(&cid, Wanted::Block), wants.add(&cid, Wanted::Presence));
+    assert_eq!(sent(), [(false, false); 2]);
+    drop(block);
+    assert_eq!(sent(), []);
+    drop(presence);
+    assert_eq!(sent(), [(true, false)]);
+    let (_ticket, mut reply) = wants.add(&cid, Wanted::Presence);
+    assert_eq!(sent(), [(false, true)]);
+    wants.tell(&cid, true);
+    assert!(matches!(reply.try_recv(), Ok(Reply::DontHave)));
+    assert_eq!(sent(), [(true, false)]);
+}

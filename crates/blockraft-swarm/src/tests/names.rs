@@ -1,0 +1,121 @@
+//! Names that follow references, and the names of others.
+
+use core::time::Duration;
+use std::net::SocketAddr;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::swarm::{Publishing, SwarmErrorKind};
+use blockraft_node::{Consistency, Node};
+use futures::future::join_all;
+use hickory_resolver::proto::op::{Message, ResponseCode};
+use hickory_resolver::proto::rr::rdata::TXT;
+use hickory_resolver::proto::rr::{self, RData};
+use libp2p::identity::Keypair;
+use libp2p::kad;
+use libp2p::kad::store::RecordStore;
+use time::OffsetDateTime;
+use tokio::net::UdpSocket;
+
+use crate::address::ipns_name;
+use crate::names::record::{Record, dht_key};
+use crate::tests::dht_server::DhtServer;
+use crate::tests::member::{Member, cluster, unknown, until};
+
+async fn set(node: &Node, cid: Cid) -> String {
+    let (name, path) = (Label::new("www").unwrap(), format!("/ipfs/{cid}"));
+    let expected =
+        node.reference(name.clone(), Consistency::Linearizable).await.unwrap().value.map(|known| known.target);
+    node.change_reference(ReferenceChange { name, expected, target: Some(Target(cid)) }).await.unwrap();
+    path
+}
+
+/// Stores a record under the name of `key`, signed by `signer`.
+async fn plant(dht: &DhtServer, key: &Keypair, signer: &Keypair, sequence: u64, value: &str) {
+    let (end, ttl) = (OffsetDateTime::now_utc() + Duration::from_secs(3_600), Duration::from_secs(3_600));
+    let signed = Record { sequence, end, value: value.to_owned(), ttl }.sign(signer).unwrap();
+    let record = kad::Record::new(dht_key(key.public().to_peer_id()), signed);
+    dht.with(|store| store.put(record)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_follows_its_reference_after_the_death_of_the_member_that_published() {
+    let dht = DhtServer::start().await;
+    let members = join_all(cluster(3).await.into_iter().map(|node| Member::of(node, |config| dht.join(config)))).await;
+    let (reader, name) =
+        (Member::new(|config| dht.join(config)).await, members[0].swarm.add_key("site", None).await.unwrap().id);
+    members[1].swarm.add_key("site", Some(members[0].swarm.export_key("site").await.unwrap())).await.unwrap();
+    let publish = || members[0].swarm.publish("site", "www", Publishing::default());
+    assert_eq!(publish().await.unwrap_err().kind, SwarmErrorKind::Absent);
+    let first = set(&members[0].node, unknown(1)).await;
+    publish().await.unwrap();
+    assert_eq!(reader.swarm.resolve(&name, true).await.unwrap().path, first);
+    assert_eq!(members[2].swarm.keys().await.unwrap().pop().map(|key| (key.name, key.id)), Some((None, name.clone())));
+    assert_eq!(members[1].swarm.remove_key("site").await.unwrap_err().kind, SwarmErrorKind::Invalid);
+
+    members[0].node.shutdown().await;
+    let second = set(&members[2].node, unknown(2)).await;
+    assert_eq!(members[2].swarm.resolve(&name, true).await.unwrap().path, second, "an own name has no delay");
+    assert_eq!(reader.swarm.resolve(&name, true).await.unwrap().path, first, "from the cache");
+    until(async || reader.swarm.resolve(&name, false).await.unwrap().path == second).await;
+    members[2].swarm.unpublish(&name).await.unwrap();
+    members[1].swarm.remove_key("site").await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
+    let (dht, key) = (DhtServer::start().await, Keypair::generate_ed25519());
+    plant(&dht, &key, &key, 1_000_000, "/ipfs/bafkqaaa").await;
+    let member = Member::new(|config| dht.join(config)).await;
+    member.swarm.add_key("site", Some(key.to_protobuf_encoding().unwrap())).await.unwrap();
+    let path = set(&member.node, unknown(1)).await;
+    member.swarm.publish("site", "www", Publishing::default()).await.unwrap();
+    let reader = Member::new(|config| dht.join(config)).await;
+    assert_eq!(reader.swarm.resolve(&ipns_name(key.public().to_peer_id()), false).await.unwrap().path, path);
+}
+
+/// A DNS server with links for `site.example`, and without other names.
+async fn dns_server(links: Vec<String>) -> SocketAddr {
+    let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let address = socket.local_addr().unwrap();
+    tokio::spawn(async move {
+        let mut bytes = [0; 512];
+        while let Ok((length, from)) = socket.recv_from(&mut bytes).await {
+            let mut message = Message::from_vec(&bytes[..length]).unwrap().into_response();
+            let name = message.queries[0].name().clone();
+            if name.to_ascii().eq_ignore_ascii_case("_dnslink.site.example.") {
+                let text = |link: &String| RData::TXT(TXT::try_new(vec![link.as_bytes().into()].into()).unwrap());
+                message.add_answers(links.iter().map(|link| rr::Record::from_rdata(name.clone(), 60, text(link))));
+            } else {
+                message.metadata.response_code = ResponseCode::NXDomain;
+            }
+            socket.send_to(&message.to_vec().unwrap(), from).await.unwrap();
+        }
+    });
+    address
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn domains_and_names_chain_and_forged_or_circular_records_resolve_to_nothing() {
+    let (dht, [key, forged, circle]) = (DhtServer::start().await, [(); 3].map(|()| Keypair::generate_ed25519()));
+    let name = |key: &Keypair| ipns_name(key.public().to_peer_id());
+    plant(&dht, &key, &key, 1, "/ipfs/bafkqaaa/a/").await;
+    plant(&dht, &forged, &key, 1, "/ipfs/bafkqaaa").await;
+    plant(&dht, &circle, &circle, 1, &format!("/ipns/{}", name(&circle))).await;
+    let server = dns_server(vec!["v=spf1".to_owned(), format!("dnslink=/ipns/{}/b", name(&key))]).await;
+    let member = Member::new(|config| {
+        dht.join(config);
+        (config.dnslink, config.dns_server) = (true, Some(server));
+    });
+    let member = member.await;
+    let resolved = member.swarm.resolve("site.example", true).await.unwrap();
+    assert!(resolved.path == "/ipfs/bafkqaaa/a/b" && resolved.ttl <= Duration::from_secs(60), "{resolved:?}");
+    for absent in [name(&forged), name(&circle), "other.example".to_owned()] {
+        assert_eq!(member.swarm.resolve(&absent, true).await.unwrap_err().kind, SwarmErrorKind::Absent, "{absent}");
+    }
+    assert_eq!(member.swarm.resolve("k51", true).await.unwrap_err().kind, SwarmErrorKind::Invalid);
+    let plain = Member::new(|config| config.dns_server = Some(server)).await;
+    for off in ["site.example".to_owned(), name(&key)] {
+        assert_eq!(plain.swarm.resolve(&off, true).await.unwrap_err().kind, SwarmErrorKind::Off);
+    }
+}

@@ -1,0 +1,49 @@
+//! IPNS records. Kubo 0.40.1 has written the keys, names and records in the folder `kubo`, for these tests alone.
+
+use core::time::Duration;
+
+use libp2p::identity::Keypair;
+use time::OffsetDateTime;
+
+use crate::address::{ipns_name, parse_id};
+use crate::names::record::Record;
+
+const OF_KUBO: [(&[u8], &str, &[u8]); 2] = [
+    (include_bytes!("kubo/ed25519.key"), include_str!("kubo/ed25519.name"), include_bytes!("kubo/ed25519.record")),
+    (include_bytes!("kubo/rsa.key"), include_str!("kubo/rsa.name"), include_bytes!("kubo/rsa.record")),
+];
+
+const NOW: OffsetDateTime = OffsetDateTime::UNIX_EPOCH;
+
+#[test]
+fn keys_and_records_of_kubo_are_read_and_signed_alike() {
+    for (key, name, bytes) in OF_KUBO {
+        let (key, id) = (Keypair::from_protobuf_encoding(key).unwrap(), parse_id(name.trim()).unwrap());
+        assert_eq!(ipns_name(key.public().to_peer_id()), name.trim());
+        let record = Record::validate(id, bytes, NOW).unwrap();
+        assert_eq!((record.sequence, &*record.value, record.ttl), (7, "/ipfs/bafkqaaa", Duration::from_secs(90)));
+        // Both kinds of signature are deterministic, and Kubo writes the fields of version 1 first.
+        let signed = record.sign(&key).unwrap();
+        assert!(bytes.ends_with(&signed));
+        assert_eq!(Record::validate(id, &signed, NOW), Some(record));
+    }
+}
+
+#[test]
+fn no_ended_foreign_or_changed_record_is_taken() {
+    for (place, (_, name, bytes)) in OF_KUBO.into_iter().enumerate() {
+        let id = parse_id(name.trim()).unwrap();
+        let record = Record::validate(id, bytes, NOW).unwrap();
+        assert_eq!(Record::validate(id, bytes, record.end), None);
+        assert_eq!(Record::validate(id, OF_KUBO[1 - place].2, NOW), None);
+        assert_eq!(Record::validate(id, &[bytes, &[0x78, 0].repeat(6_000)].concat(), NOW), None, "too long");
+        // The value stands in a field of version 1, and in the signed data.
+        let values = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(b"bafkqaaa")).collect::<Vec<_>>();
+        assert_eq!(values.len(), 2);
+        for places in [&values[..1], &values[1..], &values[..]] {
+            let mut changed = bytes.to_vec();
+            places.iter().for_each(|at| changed[*at] ^= 1);
+            assert_eq!(Record::validate(id, &changed, NOW), None);
+        }
+    }
+}

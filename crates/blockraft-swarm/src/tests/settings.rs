@@ -1,0 +1,94 @@
+//! Settings, keys, and the start of a swarm.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use blockraft_node::swarm::{Sharing, SwarmConfig, SwarmErrorKind, SwarmOpener};
+use libp2p::PeerId;
+
+use crate::address::{PeerAddress, ipns_name};
+use crate::opener::Libp2p;
+use crate::tests::member::{Member, cluster, until};
+
+#[test]
+fn a_wrong_setting_is_named_with_its_remedy() {
+    type Change = fn(&mut SwarmConfig);
+    fn peer(address: &str) -> Vec<String> {
+        vec![format!("{address}/p2p/{}", PeerId::random())]
+    }
+    let cases: [(Change, &str); 11] = [
+        (|config| config.allow = vec!["10.0.0.0/33".into()], "swarm_allow: \"10.0.0.0/33\" is no range"),
+        (|config| config.listen = vec!["/ip4/0.0.0.0/udp/1/quic-v1".into()], "is no TCP address"),
+        (|config| config.listen = vec!["/dns/a.example/tcp/1".into()], "write an IP address"),
+        (|config| config.addresses = vec!["0.0.0.0:1".into()], "no peer can dial"),
+        (|config| config.addresses = vec!["/dns/a.example/tcp/1".into()], "swarm_addresses needs swarm_listen"),
+        (|config| config.peers = vec!["/ip4/1.1.1.1/tcp/1".into()], "is no address with a peer id"),
+        (|config| config.bootstrap = peer("/ip4/10.0.0.1/tcp/1"), "add its range to swarm_allow"),
+        (|config| config.dht = "wan".into(), "swarm_dht is \"public\""),
+        (|config| config.gateways = vec!["gateway.example".into()], "is no URL"),
+        (|config| config.share = Sharing::All, "swarm_share needs swarm_listen"),
+        (|config| config.announce = true, "swarm_announce needs"),
+    ];
+    Libp2p.check(&SwarmConfig::new("unused")).unwrap();
+    for (change, words) in cases {
+        let mut config = SwarmConfig::new("unused");
+        change(&mut config);
+        let error = Libp2p.check(&config).unwrap_err();
+        assert!(error.kind == SwarmErrorKind::Invalid && error.message.contains(words), "{error}");
+    }
+}
+
+#[test]
+fn an_origin_of_another_transport_leaves_its_peer_id() {
+    let (id, relay) = (PeerId::random(), PeerId::random());
+    let usable = |text: String| PeerAddress::parse(&text).map(|usable| usable.to_string());
+    for text in [format!(" /ip4/1.1.1.1/tcp/1/ipfs/{id}/\r\n"), format!("/ip4/1.1.1.1/tcp/1/p2p/{}", ipns_name(id))] {
+        assert_eq!(usable(text), Ok(format!("/ip4/1.1.1.1/tcp/1/p2p/{id}")));
+    }
+    for other in
+        ["/ip4/1.1.1.1/udp/1/quic-v1", "/of/the/future", &format!("/ip4/1.1.1.1/tcp/1/p2p/{relay}/p2p-circuit")]
+    {
+        assert_eq!(usable(format!("{other}/p2p/{id}")), Ok(format!("/p2p/{id}")));
+    }
+    assert!(usable(id.to_string()).is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_peer_id_lasts_and_a_taken_port_fails_the_start() {
+    let mut member = Member::new(|_| {}).await;
+    let before = member.swarm.status();
+    let mut second = SwarmConfig::new(member.config.folder.join("second"));
+    second.listen = before.addresses;
+    let error = Libp2p.open(cluster(1).await.remove(0), second).await.unwrap_err();
+    assert!(error.message.contains("in use"), "{error}");
+    member.reopen().await;
+    assert_eq!(member.swarm.status().id, before.id);
+    assert_eq!(fs::metadata(member.config.folder.join("keys/self")).unwrap().permissions().mode() & 0o777, 0o600);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_named_peer_is_connected_again_and_supplies_pins() {
+    let origin = Member::sharing().await;
+    let member = Member::new(|config| config.peers = vec![origin.address()]).await;
+    until(async || origin.swarm.peers().iter().any(|peer| peer.is_inbound)).await;
+    origin.swarm.disconnect(&member.address()).await.unwrap();
+    until(async || origin.swarm.status().peers == 1).await;
+    member.fetch(&origin.leaf("no origin is given").await, &[]).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_key_is_overwritten_and_no_name_leaves_the_folder() {
+    let member = Member::new(|_| {}).await;
+    let swarm = &member.swarm;
+    let made = swarm.add_key("site", None).await.unwrap();
+    let bytes = swarm.export_key("site").await.unwrap();
+    assert_eq!(swarm.add_key("site", Some(bytes.clone())).await.unwrap(), made);
+    let wrong =
+        [("site", None), ("twin", Some(bytes)), ("self", None), ("../up", None), (".new", None), ("x", Some(vec![1]))];
+    for (name, key) in wrong {
+        assert_eq!(swarm.add_key(name, key).await.unwrap_err().kind, SwarmErrorKind::Invalid, "{name}");
+    }
+    assert!(swarm.export_key("self").await.is_err() && swarm.remove_key("self").await.is_err());
+    assert_eq!(swarm.remove_key("site").await.unwrap(), made);
+    assert_eq!(swarm.keys().await.unwrap().into_iter().map(|key| key.name.unwrap()).collect::<Vec<_>>(), ["self"]);
+}
