@@ -235,3 +235,28 @@ groups:
         annotations:
           summary: The bucket keeps all objects from before a forced recovery.
           action: Once the lost members are gone for certain, run `blockraft bucket adopt --accept-data-loss`.
+
+      - alert: BlockraftSwarmTrouble
+        expr: blockraft_swarm_troubles > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} has trouble on the IPFS network.
+          action: The node's web page names the cause. Check `swarm_bootstrap`, `swarm_allow` and the firewall.
+
+      - alert: BlockraftSwarmFetchesFail
+        expr: increase(blockraft_swarm_fetches_failed_total[1h]) > 0 and increase(blockraft_swarm_fetches_completed_total[1h]) == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Fetches of node {{ $labels.instance }} fail, and none has completed for an hour.
+          action: Read the reasons in `GET /pins?status=failed` or in the warnings `fetch_failed`, and order the pins again.
+
+      - alert: BlockraftSwarmAnnouncementsLag
+        # A round of announcements has 22 hours.
+        expr: blockraft_swarm_announce_backlog > 0
+        for: 22h
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} hasn't caught up with its announcements for 22 hours.
+          action: Lower `swarm_announce_blocks`, or share fewer pins. Check that the node reaches peers of the DHT.

@@ -12,6 +12,7 @@ pub(crate) mod headers;
 mod html;
 mod listing;
 mod media_type;
+mod named;
 pub(crate) mod origin;
 mod public_blocks;
 mod query;
@@ -25,6 +26,7 @@ mod trail;
 mod value_page;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -40,6 +42,7 @@ use crate::gateway::asked::Asked;
 use crate::gateway::content::{content, is_unixfs};
 use crate::gateway::fallback::{Fallback, fallback};
 use crate::gateway::form::Form;
+use crate::gateway::named::Named;
 use crate::gateway::origin::{FORWARDED_HOST, Origin, redirect_from_uri, root_of};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::refusal::Refusal;
@@ -50,7 +53,7 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new()
         .route("/ipfs/", get(serve))
         .route("/ipfs/{*path}", get(serve))
-        .route("/ipns/{*path}", get(refuse_mutable))
+        .route("/ipns/{*path}", get(serve_named))
 }
 
 /// Answers the requests whose host name has a meaning, and leaves the others to `router`.
@@ -73,7 +76,10 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
             }
         }
         Some(_) if !is_read => (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET,HEAD")]).into_response(),
-        Some((_, Host::Mutable)) => refuse_mutable().await.into_response(),
+        Some((_, Host::Mutable)) => {
+            let text = "subdomains for mutable names are not supported; ask for /ipns/NAME";
+            Refusal::new(StatusCode::NOT_IMPLEMENTED, text).into_response()
+        }
         Some((origin, Host::Subdomain { root: label })) => match root_of(label) {
             Ok(root) if label.len() <= LABEL_BYTES_MAX => {
                 // Links in listings name the host that the client used.
@@ -90,7 +96,7 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
                 Ok(root) => serve_root(&served, &root, None, request).await.into_response(),
                 Err(refusal) => refusal.into_response(),
             };
-            site::revalidate(response.headers_mut());
+            site::limit_age(response.headers_mut(), Duration::ZERO);
             response
         }
     };
@@ -140,6 +146,24 @@ async fn serve(State(served): State<Arc<Served>>, request: Request) -> Result<Re
     answer(&PublicBlocks::new(served), &Asked::read(request.into_parts().0)?).await
 }
 
+/// Answers `/ipns/NAME/…`. Caches may keep content and redirects for the name's TTL.
+async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
+    let mut request = request.into_parts().0;
+    let named = Named::resolve(&served.node, &request.uri).await?;
+    let host = Origin::of(&request, &served).map(|origin| origin.authority);
+    let answered = if host.is_some_and(|host| served.config.hosts.find(host.host()) == Some(Host::Domain)) {
+        // No content runs under the origin of such a domain.
+        Ok(named.redirect(&request.uri))
+    } else {
+        site::ignore_dates(&mut request.headers);
+        answer(&PublicBlocks::new(served), &Asked::named(&named.start, &named.value, request)?).await
+    };
+    let mut response = answered.into_response();
+    let is_refused = response.status().is_client_error() || response.status().is_server_error();
+    site::limit_age(response.headers_mut(), if is_refused { Duration::ZERO } else { named.ttl });
+    Ok(response)
+}
+
 async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusal> {
     if let Some(reason) = access.denial_of(&asked.path.root, &asked.path.names) {
         return Err(Refusal::denied(reason));
@@ -168,8 +192,4 @@ async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusa
         Form::Value(form) => block::value(access, asked, &trail, form).await,
         Form::Content => content(access, asked, &trail).await,
     }
-}
-
-async fn refuse_mutable() -> Refusal {
-    Refusal::new(StatusCode::NOT_IMPLEMENTED, "mutable names (/ipns/…) are not supported")
 }

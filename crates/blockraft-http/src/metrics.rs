@@ -2,6 +2,7 @@
 
 mod bucket;
 mod page;
+mod swarm;
 mod text;
 
 use std::sync::Arc;
@@ -34,6 +35,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         gets: node.gets(),
         last_backup: last_backup(node).await,
         bucket: node.bucket_status(),
+        swarm: node.swarm().map(|swarm| (swarm.status(), node.fetch_counts())),
         health: node.health().await,
         reserve: node.reserve(),
         certificate_ends: node.certificate_ends(),

@@ -1,6 +1,7 @@
-//! The state of the cluster as this node sees it, for the web page: members, lag, space, certificates and the bucket.
+//! The state of the cluster as this node sees it, for the web page: members, lag, space, certificates, bucket and swarm.
 
 pub(crate) mod bucket;
+mod swarm;
 
 use std::sync::Arc;
 
@@ -52,6 +53,9 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
     });
     if let Some(bucket) = bucket::describe(&node.bucket_status(), &caller) {
         body["bucket"] = bucket;
+    }
+    if let Some(swarm) = swarm::describe(node, &caller) {
+        body["swarm"] = swarm;
     }
     ([(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")], body.to_string())
         .into_response()

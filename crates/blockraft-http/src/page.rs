@@ -59,6 +59,7 @@ const FILES: &[File] = &[
     File { path: "/page/elements.js", media_type: SCRIPT, text: include_str!("page/elements.js") },
     File { path: "/page/cluster.js", media_type: SCRIPT, text: include_str!("page/cluster.js") },
     File { path: "/page/bucket.js", media_type: SCRIPT, text: include_str!("page/bucket.js") },
+    File { path: "/page/swarm.js", media_type: SCRIPT, text: include_str!("page/swarm.js") },
     File { path: "/page/files.js", media_type: SCRIPT, text: include_str!("page/files.js") },
     File { path: "/page/upload.js", media_type: SCRIPT, text: include_str!("page/upload.js") },
     File { path: "/page/names.js", media_type: SCRIPT, text: include_str!("page/names.js") },

@@ -3,9 +3,9 @@
 //! A request for a pin is an order in the pin set of the cluster, with the pin's id as its `requestid`. So all nodes tell the same,
 //! also after a restart. The status is derived from what the catalog says about the pin at that moment.
 //!
-//! The cluster fetches blocks from no network. A pin without all its blocks is therefore `failed`, and names the missing
-//! blocks. `ipfs pin remote add` waits for `pinned` or `failed`, and would wait for ever on a pin that stays `queued`.
-//! `failed` isn't final: the pin goes on as soon as the missing blocks are uploaded and a client asks again.
+//! A node that fetches does so for each order with missing blocks. Any other pin without all its blocks is `failed`, and
+//! names the missing blocks: `ipfs pin remote add` would wait for ever on a pin that stays `queued`. `failed` isn't final:
+//! the pin goes on as soon as the missing blocks are uploaded and a client asks again.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use blockraft_catalog::PinId;
-use blockraft_node::PinError;
+use blockraft_node::{Node, PinError};
 use tokio::time::timeout;
 
 use crate::caller::Caller;
@@ -32,10 +32,12 @@ mod entry;
 pub(crate) mod filling;
 mod filter;
 mod listing;
+mod offer;
 mod order;
 mod refusal;
 mod replacement;
 mod status;
+mod successors;
 mod when;
 
 pub(crate) use refusal::explained;
@@ -43,6 +45,7 @@ pub(crate) use replacement::sweep;
 
 use entry::{Entry, parse_id};
 use filter::Filter;
+use offer::Offer;
 use order::Order;
 use refusal::Refusal;
 use status::Status;
@@ -78,12 +81,17 @@ async fn list(State(served): State<Arc<Served>>, request: Request) -> Result<Res
         // The node that began the work may be gone.
         let _goes_on = served.filling.begin(&served.node, entry.id);
     }
-    Ok(json(StatusCode::OK, &listing.to_json()))
+    Ok(json(StatusCode::OK, &listing.to_json(&Offer::of(&served.node))))
 }
 
-async fn add(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
-    let order = read(request.into_body()).await?;
+async fn add(
+    State(served): State<Arc<Served>>,
+    Extension(caller): Extension<Caller>,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let order = read(request.into_body(), &served.node, &caller).await?;
     let id = order.open(&served.node, None).await?;
+    order.fetch_missing(&served.node, id).await?;
     answer(&served, id, StatusCode::ACCEPTED, order.ignored).await
 }
 
@@ -94,12 +102,13 @@ async fn tell(State(served): State<Arc<Served>>, Path(id): Path<String>) -> Resu
 async fn replace(
     State(served): State<Arc<Served>>,
     Path(id): Path<String>,
+    Extension(caller): Extension<Caller>,
     request: Request,
 ) -> Result<Response, Refusal> {
-    let order = read(request.into_body()).await?;
+    let order = read(request.into_body(), &served.node, &caller).await?;
     let old = Entry::read(&served.node, parse_id(&id)?).await?;
     let ignored = order.ignored.clone();
-    let id = replacement::replace(&served.node, old, order).await?;
+    let id = replacement::replace(&served.node, served.filling.successors(), old, order).await?;
     answer(&served, id, StatusCode::ACCEPTED, ignored).await
 }
 
@@ -109,10 +118,11 @@ async fn remove(State(served): State<Arc<Served>>, Path(id): Path<String>) -> Re
     Ok(StatusCode::ACCEPTED.into_response())
 }
 
-async fn read(body: Body) -> Result<Order, Refusal> {
+async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Order, Refusal> {
     let late = |_| Refusal::new(StatusCode::REQUEST_TIMEOUT, format!("the pin didn't come within {BODY_PATIENCE:?}"));
     let bytes = timeout(BODY_PATIENCE, to_bytes(body, BODY_BYTES_MAX)).await.map_err(late)?;
-    Order::parse(&bytes.map_err(|_| Refusal::bad_request(format!("a pin has at most {BODY_BYTES_MAX} bytes")))?)
+    let bytes = bytes.map_err(|_| Refusal::bad_request(format!("a pin has at most {BODY_BYTES_MAX} bytes")))?;
+    Order::parse(&bytes, node, caller)
 }
 
 /// Tells the state of a pin, after some work if there is some.
@@ -131,7 +141,7 @@ async fn answer(served: &Served, id: PinId, code: StatusCode, ignored: Option<St
         }
     }
     replacement::finish(&served.node, &entry.pin).await;
-    let mut told = entry.to_json();
+    let mut told = entry.to_json(&Offer::of(&served.node));
     if let Some(obstacle) = served.filling.obstacle(id).filter(|_| entry.status.goes_on()) {
         told["info"]["status_details"] = format!("the pin goes on once the bucket works: {obstacle}").into();
     }

@@ -1,5 +1,8 @@
-//! Delegated routing: names the gateways of the members as providers of stored blocks.
+//! Delegated routing: names the gateways of the members as providers of stored blocks, and this node's peer for shared ones.
 
+mod asker;
+mod bitswap;
+mod filters;
 mod gateways;
 
 use std::net::IpAddr;
@@ -15,10 +18,11 @@ use blockraft_blocks::{Cid, CidTarget, Multihash};
 use blockraft_node::{Consistency, Node, ReadError};
 use serde_json::{Value, json};
 
-use crate::admission::is_local;
-use crate::caller::{Caller, is_forwarded, is_loopback};
+use crate::caller::Caller;
 use crate::gateway::origin::Origin;
 use crate::gateway_url::GatewayUrl;
+use crate::routing::asker::Asker;
+use crate::routing::filters::passes;
 use crate::served::Served;
 
 pub(crate) use gateways::announce;
@@ -50,7 +54,9 @@ async fn providers(
     };
     let gateways = if is_here { reachable(&served, &caller, &request).await } else { Vec::new() };
     let query = request.uri.query().unwrap_or_default();
-    let providers = gateways.iter().filter_map(|(peer_id, url)| provider(peer_id, url, query));
+    let asker = Asker::of(&caller, &request);
+    let peer = if is_here { bitswap::provider(&served.node, &cid, asker, query).await } else { None };
+    let providers = gateways.iter().filter_map(|(peer_id, url)| provider(peer_id, url, query)).chain(peer);
     let accepts = |value: &str| value.contains(LINES);
     let as_lines = request.headers.get_all(header::ACCEPT).iter().any(|value| value.to_str().is_ok_and(accepts));
     let (media_type, body) = if as_lines {
@@ -76,9 +82,7 @@ async fn reachable(served: &Served, caller: &Caller, request: &Parts) -> Vec<(St
     let is_known = matches!(caller, Caller::Local) || served.config.gateway_url.is_some();
     let used = Origin::of(request, served).filter(|_| !is_known);
     let own = used.map(|used| GatewayUrl::of(&used.authority, used.has_tls)).or_else(|| gateways::own(served));
-    let is_near = is_local(&request.headers) && !is_forwarded(&request.headers);
-    let is_near = is_near && request.uri.authority().is_none_or(is_loopback);
-    let is_trusted = matches!(caller, Caller::Holder(..)) || (is_near && matches!(caller, Caller::Local));
+    let Asker { is_near, is_trusted } = Asker::of(caller, request);
     let others = gateways::others(served).await.into_iter();
     let others = others.filter(|other| if other.url.is_loopback() { is_near } else { other.is_open || is_trusted });
     own.map(|own| (served.peer_id(), own)).into_iter().chain(others.map(|other| (other.peer_id, other.url))).collect()
@@ -93,24 +97,9 @@ fn provider(peer_id: &str, url: &GatewayUrl, query: &str) -> Option<Value> {
         Err(_) => "dns",
     };
     let http = if has_tls { "tls/http" } else { "http" };
-    for (name, filter) in form_urlencoded::parse(query.as_bytes()) {
-        let known: &[&str] = match &*name {
-            "filter-addrs" => {
-                if has_tls {
-                    &[family, "tcp", "tls", "http", "https"]
-                } else {
-                    &[family, "tcp", "http"]
-                }
-            }
-            "filter-protocols" => &[PROTOCOL],
-            _ => continue,
-        };
-        let (unwanted, wanted): (Vec<&str>, Vec<&str>) = filter.split(',').partition(|name| name.starts_with('!'));
-        let is_unwanted = unwanted.iter().any(|name| known.contains(&name.trim_start_matches('!')));
-        let is_wanted = wanted.is_empty() || wanted.iter().any(|name| known.contains(name));
-        if is_unwanted || !is_wanted {
-            return None;
-        }
+    let parts: &[&str] = if has_tls { &[family, "tcp", "tls", "http", "https"] } else { &[family, "tcp", "http"] };
+    if !passes(query, parts, PROTOCOL) {
+        return None;
     }
     Some(json!({
         "Schema": "peer",

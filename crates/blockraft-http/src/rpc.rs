@@ -1,7 +1,7 @@
 //! The part of Kubo's RPC that a cluster of blocks can answer: `POST /api/v0/…`.
 //!
 //! Answers, errors and options have the form that clients of Kubo know. An absent block is reported at once, where Kubo
-//! would ask its network.
+//! would ask its network: only pins fetch.
 
 use std::sync::Arc;
 
@@ -18,6 +18,7 @@ use crate::caller::Caller;
 use crate::gateway::headers::disposition;
 use crate::patience::ARGUMENT_PATIENCE;
 use crate::served::Served;
+use crate::token::Scope;
 
 mod about;
 mod add;
@@ -41,18 +42,22 @@ mod go_mode;
 pub(crate) mod guard;
 pub(crate) mod json;
 mod kept_pins;
+mod key;
 mod ls;
+mod name;
 mod options;
 mod output;
 mod pace;
 mod paid_access;
 mod part_headers;
 mod pin;
+mod pin_adder;
 mod pinned_upload;
 mod pins;
 mod query;
 mod refs;
 mod repo;
+mod swarm;
 pub(crate) mod upload;
 mod uploaded_names;
 
@@ -76,14 +81,18 @@ async fn answer(
     request: Request<Body>,
 ) -> Response {
     let (parts, body) = request.into_parts();
-    if let Some(refusal) = guard::refusal(&parts, &caller, &command) {
+    let lacks_swarm = served.node.swarm().is_none() && counterparts::needs_swarm(command.trim_end_matches('/'));
+    // Every client may learn what to do instead.
+    let scope = if lacks_swarm { Scope::Read } else { guard::scope_of(&command) };
+    if let Some(refusal) = guard::refusal(&parts, &caller, &command, scope) {
         drain_refused(&parts.headers, body).await;
         return refusal;
     }
     let call = Call::new(served, caller, Request::from_parts(parts, body));
     let rest = call.body.clone();
     let file_name = call.query.text("filename").map(str::to_owned);
-    let mut response = admit(command.trim_end_matches('/'), call).await.unwrap_or_else(IntoResponse::into_response);
+    let mut response =
+        admit(command.trim_end_matches('/'), call, lacks_swarm).await.unwrap_or_else(IntoResponse::into_response);
     if let Some(name) = file_name.filter(|_| matches!(&*command, "cat" | "get") && response.status().is_success()) {
         // Browsers save the answer, and never show a stranger's file at the address of the RPC.
         let value = HeaderValue::try_from(disposition("attachment", &name));
@@ -95,13 +104,13 @@ async fn answer(
     response
 }
 
-async fn admit(command: &str, mut call: Call) -> Result<Response, Failure> {
-    let Some(signature) = COMMANDS.get(command) else {
+async fn admit(command: &str, mut call: Call, lacks_swarm: bool) -> Result<Response, Failure> {
+    let Some(signature) = COMMANDS.get(command).filter(|_| !lacks_swarm) else {
         return Ok(counterparts::refusal(command).unwrap_or_else(unknown));
     };
     call.query = signature.admit(&call.query)?;
     call.deadline = Deadline::after(call.query.timeout()?);
-    call.deadline.bound(run(command, signature, call)).await
+    call.deadline.clone().bound(run(command, signature, call)).await
 }
 
 async fn run(command: &str, signature: &Signature, call: Call) -> Result<Response, Failure> {
@@ -139,7 +148,11 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "files/write" => files::change::write(call).await,
         "get" => get::get(call).await,
         "id" => about::id(&call),
+        "key/gen" => key::generate(call).await,
+        "key/list" | "key/ls" => key::ls(call).await,
         "ls" => ls::ls(call).await,
+        "name/publish" => name::publish(call).await,
+        "name/resolve" => name::resolve(call).await,
         "pin/add" => pin::add(call).await,
         "pin/ls" => pin::ls(call).await,
         "pin/rm" => pin::rm(call).await,
@@ -152,6 +165,9 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "repo/verify" => repo::verify(call).await,
         "repo/version" => Ok(about::repo_version()),
         "resolve" => refs::resolve(call).await,
+        "swarm/connect" => swarm::connect(call).await,
+        "swarm/disconnect" => swarm::disconnect(call).await,
+        "swarm/peers" => swarm::peers(&call),
         "version" => Ok(about::version(&call)),
         _ => Ok(unknown()),
     }
@@ -180,5 +196,7 @@ fn takes_list(command: &str) -> bool {
             | "pin/rm"
             | "refs"
             | "resolve"
+            | "swarm/connect"
+            | "swarm/disconnect"
     )
 }

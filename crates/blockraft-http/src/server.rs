@@ -145,7 +145,7 @@ impl Server {
         };
         let has_api = self.api.is_some();
         tokio::select! {
-            _ = pinning::sweep(&self.served.node), if has_api => {}
+            _ = pinning::sweep(&self.served.node, self.served.filling.successors()), if has_api => {}
             _ = routing::announce(&self.served) => {}
             _ = self.served.node.stopped() => {}
             () = serve(self.api, api) => {}

@@ -4,6 +4,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use blockraft_blocks::Cid;
 use blockraft_graph::path::{ContentPath, ParsePathError};
+use bytes::Bytes;
 
 use crate::gateway::form::{ChosenForm, is_format};
 use crate::gateway::query::Query;
@@ -17,10 +18,22 @@ pub(crate) struct Asked {
     pub(crate) spelled: String,
     /// The query in the client's spelling.
     pub(crate) spelled_query: Option<String>,
+    pub(crate) start: Start,
     pub(crate) query: Query,
     pub(crate) chosen: ChosenForm,
     pub(crate) headers: HeaderMap,
     pub(crate) wants: Wants,
+}
+
+/// What names the root.
+#[derive(Debug)]
+pub(crate) enum Start {
+    /// `/ipfs/CID`.
+    Cid,
+    /// The host.
+    Host,
+    /// `/ipns/NAME`, whose value has the first `depth` names of the path.
+    Name { spelled: String, depth: usize },
 }
 
 /// Whether the answer has a body.
@@ -34,20 +47,30 @@ impl Asked {
     /// A request for `/ipfs/CID/…`.
     pub(crate) fn read(request: Parts) -> Result<Self, Refusal> {
         let spelled = request.uri.path().to_owned();
-        Self::new(request, "", spelled)
+        Self::new(request, Start::Cid, &spelled.clone(), spelled)
     }
 
     /// A request to a host that stands for `root`.
     pub(crate) fn below(root: &Cid, request: Parts) -> Result<Self, Refusal> {
         // In `Location`, two slashes in front would name another host. Browsers take a backslash for a slash.
         let spelled = format!("/{}", request.uri.path().trim_start_matches('/').replace('\\', "%5C"));
-        Self::new(request, &format!("/ipfs/{root}"), spelled)
+        Self::new(request, Start::Host, &format!("/ipfs/{root}{spelled}"), spelled)
     }
 
-    /// `base` is `/ipfs/CID` if the host names the root, and empty if the path does.
-    fn new(request: Parts, base: &str, spelled: String) -> Result<Self, Refusal> {
+    /// A request below `start`, which is `/ipns/NAME` with this value.
+    pub(crate) fn named(start: &str, value: &ContentPath, request: Parts) -> Result<Self, Refusal> {
+        let (spelled, ContentPath { root, names }) = (request.uri.path().to_owned(), value);
+        let rest = spelled.strip_prefix(start).unwrap_or_default();
+        let start = Start::Name { spelled: start.to_owned(), depth: names.len() };
+        // The names of the value come later, so that `..` can't lead above them.
+        let mut asked = Self::new(request, start, &format!("/ipfs/{root}{rest}"), spelled)?;
+        asked.path.names.splice(0..0, names.iter().cloned());
+        Ok(asked)
+    }
+
+    /// `whole` is the percent-encoded path under `/ipfs/`.
+    fn new(request: Parts, start: Start, whole: &str, spelled: String) -> Result<Self, Refusal> {
         let Parts { method, uri, headers, .. } = request;
-        let whole = format!("{base}{spelled}");
         let below = whole.strip_prefix("/ipfs/").unwrap_or_default();
         let path = format!("ipfs://{below}").parse().map_err(|error: ParsePathError| {
             let text = format!("invalid path {spelled:?}");
@@ -56,18 +79,26 @@ impl Asked {
         })?;
         let mut query = Query::parse(uri.query().unwrap_or_default());
         // Under the origin of a site, other formats belong to the site's scripts.
-        if !base.is_empty() && query.get("format").is_some_and(|name| !is_format(name)) {
+        if matches!(start, Start::Host) && query.get("format").is_some_and(|name| !is_format(name)) {
             query.remove("format");
         }
         let chosen = ChosenForm::read(&query, &headers)?;
         let wants = if method == Method::HEAD { Wants::HeadersOnly } else { Wants::Bytes };
         let asked =
-            Self { path, spelled, spelled_query: uri.query().map(str::to_owned), query, chosen, headers, wants };
+            Self { path, spelled, start, spelled_query: uri.query().map(str::to_owned), query, chosen, headers, wants };
         if asked.headers.contains_key("service-worker") && asked.path.names.is_empty() && !asked.is_folder() {
             // Browsers would give a worker from `/ipfs/CID` power over all content under `/ipfs/`.
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "a service worker needs a path below a content root"));
         }
         Ok(asked)
+    }
+
+    /// The names that the client wrote.
+    pub(crate) fn spelled_names(&self) -> &[Bytes] {
+        match self.start {
+            Start::Name { depth, .. } => self.path.names.get(depth..).unwrap_or_default(),
+            Start::Cid | Start::Host => &self.path.names,
+        }
     }
 
     /// Whether the path has a slash at the end.

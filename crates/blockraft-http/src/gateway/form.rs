@@ -93,7 +93,7 @@ impl ChosenForm {
             }
             "tar" => Form::Tar,
             "ipns-record" => {
-                let text = "a path under /ipfs/ has no ipns-record; ask for raw, car or tar";
+                let text = "this gateway serves no ipns-record; ask for raw, car or tar";
                 return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
             }
             name => match VALUE_FORMS.iter().find(|form| form.name == name) {

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use blockraft_blocks::Cid;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_encode, utf8_percent_encode};
 
-use crate::gateway::asked::Asked;
+use crate::gateway::asked::{Asked, Start};
 use crate::gateway::headers::Headers;
 use crate::gateway::trail::Trail;
 
@@ -39,7 +39,7 @@ pub(crate) fn folder(asked: &Asked) -> String {
 /// What stands in front of `/ipfs/CID` in links to other content; `None` at a host that serves one site alone.
 pub(crate) fn gateway(asked: &Asked) -> Option<String> {
     let root = asked.spelled.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());
-    if root.as_ref() == Some(&asked.path.root) {
+    if root.as_ref() == Some(&asked.path.root) || matches!(asked.start, Start::Name { .. }) {
         return Some(String::new());
     }
     let host: Authority = asked.headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
@@ -48,10 +48,14 @@ pub(crate) fn gateway(asked: &Asked) -> Option<String> {
 
 /// The start of a page, up to a heading with the path, in which each name is a link.
 pub(crate) fn opening(asked: &Asked, title: &str) -> String {
-    let root = &asked.path.root;
-    let mut address = gateway(asked).map(|gateway| format!("{gateway}/ipfs/{root}")).unwrap_or_default();
-    let mut path = format!("/ipfs/<a href=\"{}\">{root}</a>", if address.is_empty() { "/" } else { &address });
-    for name in &asked.path.names {
+    let (mut address, space, top) = if let Start::Name { spelled, .. } = &asked.start {
+        (escape(spelled), "ipns", escape(spelled.trim_start_matches("/ipns/")))
+    } else {
+        let root = &asked.path.root;
+        (gateway(asked).map(|gateway| format!("{gateway}/ipfs/{root}")).unwrap_or_default(), "ipfs", root.to_string())
+    };
+    let mut path = format!("/{space}/<a href=\"{}\">{top}</a>", if address.is_empty() { "/" } else { &address });
+    for name in asked.spelled_names() {
         address += &format!("/{}", encode(name));
         path += &format!("/<a href=\"{address}\">{}</a>", escape(&String::from_utf8_lossy(name)));
     }

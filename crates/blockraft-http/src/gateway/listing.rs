@@ -30,7 +30,7 @@ pub(crate) async fn listing(access: &PublicBlocks, asked: &Asked, trail: &Trail)
     let (folder, gateway) = (escape(&folder(asked)), gateway(asked));
     let mut head =
         opening(asked, "Index of") + "<table>\n<tr><th>Name</th><th>CID</th><th>Bytes of all blocks</th></tr>\n";
-    if !asked.path.names.is_empty() {
+    if !asked.spelled_names().is_empty() {
         head += &format!("<tr><td><a href=\"{folder}..\">..</a></td></tr>\n");
     }
     let rows = stream::iter(first.map(Ok)).chain(entries);

@@ -1,5 +1,7 @@
 //! Web sites whose root is the target of a reference, and so can change.
 
+use std::time::Duration;
+
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use blockraft_blocks::Cid;
 use blockraft_catalog::Label;
@@ -31,10 +33,16 @@ pub(crate) fn ignore_dates(request: &mut HeaderMap) {
     request.remove(header::IF_MODIFIED_SINCE);
 }
 
-/// Makes caches ask before each use. They would keep redirects and refusals too.
-pub(crate) fn revalidate(answer: &mut HeaderMap) {
+/// Makes caches ask before they use an answer beyond this age. They would keep redirects and refusals too.
+pub(crate) fn limit_age(answer: &mut HeaderMap, age: Duration) {
     answer.remove(header::LAST_MODIFIED);
-    if answer.get(header::CACHE_CONTROL).is_none_or(|control| control != "no-store") {
-        answer.insert(header::CACHE_CONTROL, HeaderValue::from_static("public, no-cache"));
+    let control = match age.as_secs() {
+        0 => "public, no-cache".to_owned(),
+        seconds => format!("public, max-age={seconds}"),
+    };
+    if answer.get(header::CACHE_CONTROL).is_none_or(|control| control != "no-store")
+        && let Ok(control) = HeaderValue::try_from(control)
+    {
+        answer.insert(header::CACHE_CONTROL, control);
     }
 }

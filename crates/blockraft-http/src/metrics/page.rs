@@ -2,6 +2,7 @@
 
 use std::time::UNIX_EPOCH;
 
+use blockraft_node::swarm::{FetchCounts, SwarmStatus};
 use blockraft_node::{BucketStatus, CertificateEnds, NodeHealth, Reserve, ScrubStatus, Status, StoreStatus};
 use blockraft_types::Role;
 use blockraft_wire::client::{Histogram, PutTimes};
@@ -23,6 +24,7 @@ pub(crate) struct Measured {
     pub(crate) overloads: u64,
     pub(crate) last_backup: Option<u64>,
     pub(crate) bucket: BucketStatus,
+    pub(crate) swarm: Option<(SwarmStatus, FetchCounts)>,
 }
 
 /// Writes all metrics of a node.
@@ -66,6 +68,9 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     let help = "The time of the state in the cluster's last backup; absent before the first.";
     page.optional_gauge("blockraft_backup_timestamp_seconds", help, measured.last_backup);
     page.bucket(&measured.bucket, status.node());
+    if let Some((swarm, fetches)) = &measured.swarm {
+        page.swarm(swarm, fetches);
+    }
     page.0
 }
 

@@ -3,6 +3,7 @@
 import { bucketParts } from './bucket.js'
 import { byId, count, element, figure, size } from './elements.js'
 import { send } from './server.js'
+import { swarmParts } from './swarm.js'
 
 const PAUSE_MS = 2000
 const PATIENCE_MS = 5000
@@ -51,7 +52,8 @@ function show (state) {
   byId('lag-note').textContent = others && state.leader
     ? `Only the leader, node ${state.leader}, knows how far the others are behind.`
     : ''
-  showBucket(state.bucket)
+  showSection('swarm', state.swarm, swarmParts)
+  showSection('bucket', state.bucket, bucketParts)
 }
 
 function lost (error) {
@@ -61,11 +63,11 @@ function lost (error) {
     : [error.message, 'The page keeps trying.']])
 }
 
-/** The section exists only while the cluster has a bucket. */
-function showBucket (bucket) {
-  if (!bucket) return byId('bucket')?.remove()
-  if (!byId('bucket')) byId('lag-note').after(element('div', { id: 'bucket', className: 'bucket', role: 'group', 'aria-labelledby': 'bucket-title' }))
-  replace(byId('bucket'), bucketParts(bucket))
+/** A section exists only while the node tells facts for it. */
+function showSection (id, facts, partsOf) {
+  if (!facts) return byId(id)?.remove()
+  if (!byId(id)) byId('lag-note').after(element('div', { id, className: id, role: 'group', 'aria-labelledby': `${id}-title` }))
+  replace(byId(id), partsOf(facts))
 }
 
 function row (member, state) {
@@ -103,7 +105,7 @@ function problemsOf (state, away) {
   if (state.unrepairable) {
     problems.push([`This node gets no good copy of ${count(state.unrepairable, 'block')}.`, 'Start members that are away, then run: blockraft scrub'])
   }
-  problems.push(...state.bucket?.problems ?? [])
+  problems.push(...state.bucket?.problems ?? [], ...state.swarm?.problems ?? [])
   if (state.snapshot_blocks != null) {
     problems.push([`This node is catching up: ${count(state.snapshot_blocks, 'block')} so far.`, 'Keep the other members running. For the total, run: blockraft status'])
   }

@@ -6,6 +6,7 @@ use blockraft_node::{Consistency, Node, PinExtent, PinInfo, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
+use crate::pinning::offer::Offer;
 use crate::pinning::order::{Noted, name_of};
 use crate::pinning::refusal::Refusal;
 use crate::pinning::status::{MISSING_MAX, Status};
@@ -55,7 +56,7 @@ impl Entry {
         When::of(self.id, self.noted.milliseconds)
     }
 
-    pub(crate) fn to_json(&self) -> Value {
+    pub(crate) fn to_json(&self, offer: &Offer) -> Value {
         let cid = self.noted.cid.clone().unwrap_or_else(|| self.pin.cid.to_string());
         let mut pin = json!({ "cid": cid, "meta": self.noted.meta });
         if !name_of(&self.pin).is_empty() {
@@ -66,32 +67,37 @@ impl Entry {
             "status": self.status.name(),
             "created": self.created().text(),
             "pin": pin,
-            // The specification wants libp2p addresses for uploads. The cluster has no such address, and Kubo would dial any.
-            "delegates": [],
-            "info": self.info(),
+            "delegates": offer.delegates,
+            "info": self.info(offer),
         })
     }
 
     /// Details for people, and for clients of this release.
-    fn info(&self) -> Value {
-        let (blocks, bytes) = self.pin.progress.map_or((0, 0), |held| (held.blocks, held.bytes));
-        let held = json!({ "blocks": blocks.to_string(), "bytes": bytes.to_string() });
-        let missing = match &self.status {
+    fn info(&self, offer: &Offer) -> Value {
+        let (details, missing): (_, &[String]) = match &self.status {
             Status::Pinned if !self.pin.is_measured => {
                 let details = "all blocks are pinned, and the cluster is still counting them: ask again for the size";
-                return json!({ "blocks": held["blocks"], "bytes": held["bytes"], "status_details": details });
+                (Some(details.to_owned()), &[])
             }
-            Status::Queued | Status::Pinning | Status::Pinned => return held,
+            Status::Queued | Status::Pinning | Status::Pinned => (None, &[]),
             Status::Unfit { reason } => return json!({ "status_details": reason }),
-            Status::Failed { missing } => missing,
+            Status::Fetching { missing, awaited, .. } => (awaited.clone(), missing),
+            Status::FetchFailed { reason, missing } => {
+                (Some(format!("the fetch failed: {reason}; to fetch again, order the pin again")), missing)
+            }
+            Status::Failed { missing } => {
+                let least = if missing.len() == MISSING_MAX { "at least " } else { "" };
+                (Some(format!("{least}{} blocks are missing, and {}", missing.len(), offer.advice())), missing)
+            }
         };
-        let least = if missing.len() == MISSING_MAX { "at least " } else { "" };
-        let details = format!(
-            "{least}{} blocks are missing, and this cluster fetches none from the network: upload them, for example with `ipfs dag export CID | blockraft import`, and ask again",
-            missing.len()
-        );
-        json!({
-            "blocks": held["blocks"], "bytes": held["bytes"], "status_details": details, "missing": missing.join(" "),
-        })
+        let (blocks, bytes) = self.pin.progress.map_or((0, 0), |held| (held.blocks, held.bytes));
+        let mut info = json!({ "blocks": blocks.to_string(), "bytes": bytes.to_string() });
+        if let Some(details) = details {
+            info["status_details"] = details.into();
+        }
+        if !missing.is_empty() {
+            info["missing"] = missing.join(" ").into();
+        }
+        info
     }
 }

@@ -10,6 +10,8 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
+use crate::pinning::successors::Successors;
+
 /// The pins that this node works on, at most [`PINS_MAX`].
 ///
 /// Further pins wait for the leader, or until a client asks again: their status says `queued` or `pinning`.
@@ -18,6 +20,7 @@ pub(crate) struct Filling {
     pins: Arc<Mutex<BTreeSet<PinId>>>,
     /// The pins whose last work here ended with a failure of the bucket, at most [`PINS_MAX`].
     stalled: Arc<Mutex<BTreeMap<PinId, ReadError>>>,
+    successors: Arc<Successors>,
 }
 
 /// A place among the pins under way.
@@ -47,6 +50,11 @@ impl Filling {
     /// The failure of the bucket that ended the last work on the pin here.
     pub(crate) fn obstacle(&self, pin: PinId) -> Option<ReadError> {
         self.stalled.lock().get(&pin).cloned()
+    }
+
+    /// The replacements that wait for a fetch.
+    pub(crate) const fn successors(&self) -> &Arc<Successors> {
+        &self.successors
     }
 
     fn note(&self, pin: PinId, filled: &Result<(), PinError>) {

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use crate::pinning::entry::{Entry, request_id};
 use crate::pinning::filter::Filter;
+use crate::pinning::offer::Offer;
 use crate::pinning::order::Noted;
 use crate::pinning::refusal::Refusal;
 use crate::pinning::when::When;
@@ -98,8 +99,8 @@ impl Newest<'_> {
 }
 
 impl Listing {
-    pub(crate) fn to_json(&self) -> Value {
-        json!({ "count": self.count, "results": self.entries.iter().map(Entry::to_json).collect::<Vec<_>>() })
+    pub(crate) fn to_json(&self, offer: &Offer) -> Value {
+        json!({ "count": self.count, "results": self.entries.iter().map(|entry| entry.to_json(offer)).collect::<Vec<_>>() })
     }
 }
 

@@ -1,16 +1,21 @@
-//! A pin as clients order it: `{"cid","name","meta"}`.
+//! A pin as clients order it: `{"cid","name","origins","meta"}`.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use axum::http::StatusCode;
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
 use blockraft_catalog::{FOLDERS_PIN, Label, Notes, PinId, PinRoot};
-use blockraft_node::{Consistency, Node, ORDER_NOTE, PinInfo};
+use blockraft_node::swarm::FetchRequest;
+use blockraft_node::{Consistency, Node, ORDER_NOTE, PinInfo, PinProgress};
 use serde::Deserialize;
 use serde_json::Value;
+use tokio::time::timeout;
 
+use crate::caller::Caller;
+use crate::fetching::request_of;
 use crate::pinning::refusal::Refusal;
 use crate::pinning::when;
 
@@ -21,6 +26,8 @@ pub(crate) struct Order {
     pub(crate) root: PinRoot,
     pub(crate) name: Label,
     meta: BTreeMap<Label, Label>,
+    /// `None` on a node that doesn't fetch.
+    fetch: Option<FetchRequest>,
     /// A notice about the fields without effect, if the order has any.
     pub(crate) ignored: Option<String>,
 }
@@ -42,14 +49,14 @@ struct Body {
     cid: String,
     name: Option<String>,
     meta: Option<BTreeMap<String, String>>,
-    /// Among them `origins`, which Kubo always sends, so that a refusal is no option.
+    /// Among them `origins`, which Kubo always sends, so that a node that doesn't fetch can't refuse them.
     #[serde(flatten)]
     others: BTreeMap<String, Value>,
 }
 
 impl Order {
-    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, Refusal> {
-        let body: Body = serde_json::from_slice(bytes)
+    pub(crate) fn parse(bytes: &[u8], node: &Node, caller: &Caller) -> Result<Self, Refusal> {
+        let mut body: Body = serde_json::from_slice(bytes)
             .map_err(|error| Refusal::bad_request(format!("this is no pin such as {{\"cid\":\"…\"}}: {error}")))?;
         let cid = parse_cid(&body.cid)?;
         let root = PinRoot::for_cid(&cid);
@@ -71,7 +78,8 @@ impl Order {
             }
             meta.insert(label("a key of `meta`", key)?, label("a value of `meta`", value)?);
         }
-        let order = Self { cid, root, name, meta, ignored: notice_of(&body.others) };
+        let fetch = node.fetches().then(|| request(body.others.remove("origins"), node, caller)).transpose()?;
+        let order = Self { cid, root, name, meta, ignored: notice_of(&body.others, fetch.is_some()), fetch };
         // Any order has room for the id of a replaced pin.
         order.notes(when::now(), Some("0".repeat(ID_BYTES_MAX)))?;
         Ok(order)
@@ -99,6 +107,19 @@ impl Order {
             }
         }
         Ok(opened.pin)
+    }
+
+    /// Orders a fetch for the open pin, unless the node doesn't fetch or the pin is complete in a moment; whether it did.
+    pub(crate) async fn fetch_missing(&self, node: &Node, pin: PinId) -> Result<bool, Refusal> {
+        let Some(request) = &self.fetch else { return Ok(false) };
+        // A step without the root would only make the pin look failed until the fetch is recorded.
+        if has_root(node, &self.cid).await?
+            && let Ok(Ok(PinProgress::Complete { .. })) = timeout(2 * MOMENT, node.advance_pin(pin, MOMENT)).await
+        {
+            return Ok(false);
+        }
+        node.pin_set().fetch(pin, request.clone()).await?;
+        Ok(true)
     }
 
     /// The name in the catalog. The pin without a name there is the operator's, unless an order has opened that pin.
@@ -152,11 +173,30 @@ impl Noted {
     }
 }
 
+/// The request for a fetch from these origins.
+fn request(origins: Option<Value>, node: &Node, caller: &Caller) -> Result<FetchRequest, Refusal> {
+    let origins: Option<Vec<String>> = serde_json::from_value(origins.unwrap_or_default()).map_err(|_| {
+        Refusal::bad_request("`origins` is a list of addresses such as \"/ip4/192.0.2.7/tcp/4001/p2p/ID\"")
+    })?;
+    let request = request_of(caller).with_origins(node, &origins.unwrap_or_default());
+    request.map_err(|error| Refusal::bad_request(format!("`origins`: {error}")))
+}
+
+/// Whether the block of a root is in the cluster, or inside of the CID.
+pub(crate) async fn has_root(node: &Node, root: &Cid) -> Result<bool, Refusal> {
+    let Some(name) = root.multihash() else { return Ok(true) };
+    Ok(node.has(*name, Consistency::default()).await?.value)
+}
+
 /// Names the fields that have content and no effect.
-fn notice_of(fields: &BTreeMap<String, Value>) -> Option<String> {
+fn notice_of(fields: &BTreeMap<String, Value>, fetches: bool) -> Option<String> {
     let filled = fields.iter().filter(|(_, value)| !value.is_null() && !value.as_array().is_some_and(Vec::is_empty));
     let names: Vec<&str> = filled.map(|(name, _)| name.as_str()).collect();
-    let reason = "this cluster keeps cid, name and meta, and fetches no blocks from the network";
+    let reason = if fetches {
+        "this cluster knows cid, name, origins and meta"
+    } else {
+        "this cluster keeps cid, name and meta, and fetches no blocks from the network without swarm_fetch; see docs/swarm.md"
+    };
     (!names.is_empty()).then(|| format!("{}: {reason}", names.join(", ")))
 }
 
@@ -191,6 +231,9 @@ pub(crate) fn parse_cid(text: &str) -> Result<Cid, Refusal> {
 
 /// The name in the catalog for orders without a name.
 const NAMELESS: &str = "blockraft.order";
+
+/// How long an order looks for its blocks in the cluster. Kubo dials the delegates only after the answer.
+const MOMENT: Duration = Duration::from_millis(250);
 
 /// Pins that are read at once.
 const PAGE: usize = 1_000;

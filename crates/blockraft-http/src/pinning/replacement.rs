@@ -1,6 +1,7 @@
 //! Replaces a pin, without a moment in which the blocks of both pins could be collected.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
@@ -12,16 +13,22 @@ use tokio::time::{sleep, timeout};
 
 use crate::pinning::entry::{Entry, parse_id, request_id};
 use crate::pinning::filling::fill;
-use crate::pinning::order::{Noted, Order, name_of};
+use crate::pinning::order::{Noted, Order, has_root, name_of};
 use crate::pinning::refusal::Refusal;
+use crate::pinning::successors::Successors;
 use crate::rpc::failure::Failure;
 
 /// Opens the new pin, and takes the old one away once the new pin is complete.
 ///
 /// The work goes on behind the answer. The notes of the new pin name the old one, so any node can [`finish`] the work.
-pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<PinId, Refusal> {
+pub(crate) async fn replace(
+    node: &Node,
+    successors: &Arc<Successors>,
+    old: Entry,
+    order: Order,
+) -> Result<PinId, Refusal> {
     let (tell, told) = oneshot::channel();
-    let node = node.clone();
+    let (node, successors) = (node.clone(), Arc::clone(successors));
     tokio::spawn(async move {
         let work = async {
             // The catalog knows a pin by root and name, so another pin holds the blocks while the old one goes.
@@ -34,10 +41,14 @@ pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<Pin
                 replaces = if is_complete { Some(pin.to_string()) } else { old.noted.replaces.clone() };
                 interim = Some(pin);
             }
-            let opened = order.open(&node, replaces).await;
+            let opened = open(&node, &old, &order, replaces).await;
             let new = opened.as_ref().ok().copied();
-            let _client_is_gone = tell.send(opened);
-            if let Some(new) = new {
+            let _client_is_gone = tell.send(opened.map(|(new, _)| new));
+            if let Some((new, is_fetched)) = new {
+                if is_fetched && interim.is_none() {
+                    successors.watch(new);
+                    return Ok(((), Vec::new()));
+                }
                 let is_complete = hold_present(&node, new).await?;
                 if let Some(interim) = interim {
                     node.release_pin(interim, Duration::ZERO).await?;
@@ -54,6 +65,23 @@ pub(crate) async fn replace(node: &Node, old: Entry, order: Order) -> Result<Pin
     });
     let failed = "the pin wasn't replaced, since the cluster couldn't hold its blocks meanwhile; ask again later";
     told.await.unwrap_or_else(|_| Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, failed)))
+}
+
+/// Opens the new pin; and whether a fetch was ordered.
+async fn open(node: &Node, old: &Entry, order: &Order, replaces: Option<String>) -> Result<(PinId, bool), Refusal> {
+    let is_direct_successor = replaces == Some(old.id.to_string());
+    let new = order.open(node, replaces).await?;
+    let is_fetched = order.fetch_missing(node, new).await?;
+    // An old pin without its root protects nothing, unless it names a pin before it. Its fetch would be in vain.
+    if is_fetched
+        && is_direct_successor
+        && new != old.id
+        && old.noted.replaces.is_none()
+        && !has_root(node, &old.pin.cid).await?
+    {
+        node.release_pin(old.id, Duration::ZERO).await?;
+    }
+    Ok((new, is_fetched))
 }
 
 /// Moves the blocks of a pin to a pin with another name.
@@ -117,7 +145,36 @@ fn replaced_by(pin: &PinInfo) -> Option<PinId> {
 }
 
 /// Finishes the replacements that no client asks about: the leader completes a pin when its blocks have come.
-pub(crate) async fn sweep(node: &Node) -> Infallible {
+pub(crate) async fn sweep(node: &Node, successors: &Successors) -> Infallible {
+    tokio::select! {
+        never = sweep_all(node) => never,
+        never = follow_fetches(node, successors) => never,
+    }
+}
+
+/// Finishes a replacement soon after the end of its fetch.
+async fn follow_fetches(node: &Node, successors: &Successors) -> Infallible {
+    let pins = node.pin_set();
+    loop {
+        sleep(FETCH_PAUSE).await;
+        for id in successors.all() {
+            let Ok(fetch) = pins.fetch_state(id, Consistency::Local).await else { continue };
+            if fetch.is_some_and(|fetch| fetch.node.is_some()) {
+                continue;
+            }
+            // The replica may be behind the order.
+            let Ok(fetch) = pins.fetch_state(id, Consistency::Linearizable).await else { break };
+            if fetch.is_none_or(|fetch| fetch.node.is_none()) {
+                successors.forget(id);
+                if let Ok(Some(pin)) = pins.get(id, Consistency::Local).await {
+                    finish(node, &pin).await;
+                }
+            }
+        }
+    }
+}
+
+async fn sweep_all(node: &Node) -> Infallible {
     let mut after = None;
     loop {
         sleep(if after.is_some() { PAGE_PAUSE } else { SWEEP_PAUSE }).await;
@@ -137,4 +194,5 @@ const FINISH_PATIENCE: Duration = Duration::from_secs(2);
 
 const PAGE: usize = 1_000;
 const PAGE_PAUSE: Duration = Duration::from_secs(1);
+const FETCH_PAUSE: Duration = Duration::from_secs(1);
 const SWEEP_PAUSE: Duration = Duration::from_secs(60);

@@ -1,8 +1,9 @@
 //! The status of a pin, derived from what the catalog says.
 
 use blockraft_catalog::PinId;
-use blockraft_node::{Node, PinInfo, PinState, ReadError};
+use blockraft_node::{Consistency, Node, PinInfo, PinState, ReadError};
 
+use crate::fetching::awaited;
 use crate::rpc::cid_text::cid_of;
 
 /// The states that the API knows.
@@ -14,9 +15,24 @@ pub(crate) enum Status {
     Pinning,
     /// The pin holds all blocks.
     Pinned,
-    /// Blocks are missing.
+    /// Blocks are missing, and nobody fetches them.
     Failed {
         /// The CIDs of missing blocks, at most [`MISSING_MAX`].
+        missing: Vec<String>,
+    },
+    /// A member fetches the missing blocks, and takes the steps.
+    Fetching {
+        /// Whether no step has looked at the pin yet.
+        is_queued: bool,
+        missing: Vec<String>,
+        /// A missing block and who was asked, as far as known.
+        awaited: Option<String>,
+    },
+    /// The fetch has ended without all blocks.
+    FetchFailed {
+        /// The reason, and who was asked.
+        reason: String,
+        /// Empty if blocks have come since.
         missing: Vec<String>,
     },
     /// The graph can't be pinned, whatever is uploaded.
@@ -27,33 +43,50 @@ pub(crate) enum Status {
 }
 
 impl Status {
-    /// Reads the status of a pin. A complete pin costs nothing, and others a look at what is missing.
+    /// Reads the status of a pin. A complete pin costs nothing, and others a look at their fetch and at what is missing.
+    ///
+    /// The replica is at least as new as `pin`.
     pub(crate) async fn of(node: &Node, id: PinId, pin: &PinInfo) -> Result<Self, ReadError> {
         if pin.is_complete {
             return Ok(Self::Pinned);
         }
-        Ok(match node.pin_set().state(id).await? {
-            PinState::Queued => Self::Queued,
-            PinState::Lacks(missing) => {
-                Self::Failed { missing: missing.iter().map(|vertex| cid_of(vertex).to_string()).collect() }
-            }
+        // The fetch comes first: its record goes when the pin is complete, and an older state of the pin would look failed.
+        let fetch = node.pin_set().fetch_state(id, Consistency::Local).await?;
+        let (is_queued, lacking) = match node.pin_set().state(id).await? {
+            PinState::Queued => (true, Vec::new()),
+            PinState::Pinning => (false, Vec::new()),
+            PinState::Lacks(lacking) => (false, lacking),
             // The answer describes `pin`, which was read before any later change.
-            _ => Self::Pinning,
+            _ => return Ok(Self::Pinning),
+        };
+        let missing: Vec<String> = lacking.iter().map(|vertex| cid_of(vertex).to_string()).collect();
+        Ok(match fetch {
+            Some(fetch) if fetch.node.is_some() => {
+                Self::Fetching { is_queued, missing, awaited: awaited(&fetch, &lacking) }
+            }
+            Some(fetch) => Self::FetchFailed { reason: fetch.details().unwrap_or_default(), missing },
+            None if !missing.is_empty() => Self::Failed { missing },
+            None if is_queued => Self::Queued,
+            None => Self::Pinning,
         })
     }
 
     pub(crate) const fn name(&self) -> &'static str {
         match self {
-            Self::Queued => "queued",
-            Self::Pinning => "pinning",
+            Self::Queued | Self::Fetching { is_queued: true, .. } => "queued",
+            Self::Pinning | Self::Fetching { is_queued: false, .. } => "pinning",
             Self::Pinned => "pinned",
-            Self::Failed { .. } | Self::Unfit { .. } => "failed",
+            Self::Failed { .. } | Self::FetchFailed { .. } | Self::Unfit { .. } => "failed",
         }
     }
 
-    /// Whether steps can bring the pin further.
+    /// Whether steps can bring the pin further, and no fetch takes them.
     pub(crate) const fn goes_on(&self) -> bool {
-        matches!(self, Self::Queued | Self::Pinning)
+        match self {
+            Self::Queued | Self::Pinning => true,
+            Self::FetchFailed { missing, .. } => missing.is_empty(),
+            Self::Pinned | Self::Failed { .. } | Self::Fetching { .. } | Self::Unfit { .. } => false,
+        }
     }
 }
 

@@ -1,8 +1,10 @@
 //! What the node says of itself: `version`, `id` and `repo/version`.
 
 use axum::response::Response;
+use multibase::Base;
 use serde_json::json;
 
+use crate::own_addresses::with_peer_id;
 use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
 
@@ -18,16 +20,18 @@ pub(crate) fn version(call: &Call) -> Response {
 }
 
 pub(crate) fn id(call: &Call) -> Result<Response, Failure> {
-    let own = call.served.peer_id();
+    let status = call.node().swarm().map(|swarm| swarm.status());
+    let own = status.as_ref().map_or_else(|| call.served.peer_id(), |status| status.id.clone());
+    let status = status.unwrap_or_default();
     if let Some(peer) = call.query.arguments().find(|peer| !peer.is_empty() && *peer != own) {
         return Err(Failure::bad_request(format!("a node knows only its own id, and not the peer {peer:?}")));
     }
     Ok(json(&json!({
         "ID": own,
-        "PublicKey": "",
-        "Addresses": [],
+        "PublicKey": Base::Base64Pad.encode(&status.public_key),
+        "Addresses": with_peer_id(&status),
         "AgentVersion": concat!("blockraft/", env!("CARGO_PKG_VERSION")),
-        "Protocols": [],
+        "Protocols": status.protocols,
     })))
 }
 

@@ -8,6 +8,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Request, StatusCode, Version};
 use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
+use blockraft_node::swarm::Swarm;
 use blockraft_node::{Account, Consistency, Node};
 use bytes::Bytes;
 use serde_json::Value;
@@ -16,6 +17,7 @@ use crate::caller::{Caller, is_browser, is_forwarded};
 use crate::node_access::NodeAccess;
 use crate::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
 use crate::rpc::cid_text::CidText;
+use crate::rpc::counterparts::NO_SWARM;
 use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
 use crate::rpc::json::json as answer;
@@ -76,6 +78,10 @@ impl Call {
         &self.served.node
     }
 
+    pub(crate) fn swarm(&self) -> Result<Arc<dyn Swarm>, Failure> {
+        self.node().swarm().ok_or_else(|| Failure::new(NO_SWARM))
+    }
+
     pub(crate) fn access(&self) -> NodeAccess {
         NodeAccess { node: self.served.node.clone(), consistency: Consistency::default() }
     }
@@ -103,7 +109,7 @@ impl Call {
         C: FnOnce(Output) -> F,
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
-        let deadline = self.deadline;
+        let deadline = self.deadline.clone();
         stream(self.late, form, move |output| deadline.bound(command(output)))
     }
 
@@ -112,7 +118,7 @@ impl Call {
     where
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
-        let (late, deadline) = (self.late, self.deadline);
+        let (late, deadline) = (self.late, self.deadline.clone());
         let (upload, rest) = (Upload::of(&self.headers, self.body.clone())?, self.body);
         stream(late, Form::Lines, |output| {
             let command = deadline.bound(command(upload, output));

@@ -17,10 +17,7 @@ pub(crate) struct CidText {
 
 impl CidText {
     pub(crate) fn of(query: &Query) -> Result<Self, Failure> {
-        let named = |name: &str| {
-            let known = BASES.iter().find(|(known, base)| *known == name || name == base.code().to_string());
-            known.map(|(_, base)| *base).ok_or_else(|| Failure::bad_request(format!("unknown cid-base {name:?}")))
-        };
+        let named = |name| base_named(name).ok_or_else(|| Failure::bad_request(format!("unknown cid-base {name:?}")));
         let base = query.text("cid-base").filter(|name| !name.is_empty()).map(named).transpose()?;
         // A CIDv0 has only one base, and gets version 1 in any other.
         let upgrades = query.flag("upgrade-cidv0-in-output", base.is_some_and(|base| base != Base::Base58Btc))?;
@@ -33,6 +30,11 @@ impl CidText {
         }
         multibase::encode(self.base, version_1(cid).to_bytes())
     }
+}
+
+/// The base with this name or prefix.
+pub(crate) fn base_named(name: &str) -> Option<Base> {
+    BASES.iter().find(|(known, base)| *known == name || name == base.code().to_string()).map(|(_, base)| *base)
 }
 
 /// The usual CID of a vertex.

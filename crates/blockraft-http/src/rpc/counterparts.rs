@@ -13,10 +13,31 @@ pub(crate) fn refusal(command: &str) -> Option<Response> {
 }
 
 pub(crate) fn advice(command: &str) -> Option<&'static str> {
+    if needs_swarm(command) {
+        return Some(NO_SWARM);
+    }
     let covers =
         |known: &&str| command.strip_prefix(known).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     COUNTERPARTS.iter().find(|(commands, _)| commands.iter().any(covers)).map(|(_, advice)| *advice)
 }
+
+/// Whether only a node with a swarm serves the command.
+pub(crate) fn needs_swarm(command: &str) -> bool {
+    matches!(
+        command,
+        "key/gen"
+            | "key/list"
+            | "key/ls"
+            | "name/publish"
+            | "name/resolve"
+            | "swarm/connect"
+            | "swarm/disconnect"
+            | "swarm/peers"
+    )
+}
+
+pub(crate) const NO_SWARM: &str =
+    "this node has joined no IPFS network; docs/swarm.md has the settings, such as swarm_bootstrap";
 
 /// The first line that has a command, or a command above, counts.
 const COUNTERPARTS: [(&[&str], &str); 16] = [
@@ -34,12 +55,15 @@ const COUNTERPARTS: [(&[&str], &str); 16] = [
     (&["object"], "change folders with `ipfs files`, and read blocks with `ipfs dag get`"),
     (&["filestore"], "the cluster keeps its own copy of every file: use `ipfs add`"),
     (&["pin/remote"], "the cluster is a pinning service itself, at /pins: add that address to another Kubo"),
-    (&["name", "key"], "name a CID with `blockraft ref set`, and serve the name with the setting http_sites"),
+    (&["name", "key"], "use `blockraft name` and `blockraft key`; see docs/names.md"),
     (
         &["swarm", "bootstrap", "ping"],
-        "members find each other by themselves: see `blockraft status` and `blockraft members`",
+        "IPFS peers are settings, such as swarm_bootstrap in docs/swarm.md; for members, see `blockraft status`",
     ),
-    (&["routing", "dht", "provide", "bitswap"], "the node joins no IPFS network; its gateway answers at /routing/v1"),
+    (
+        &["routing", "dht", "provide", "bitswap"],
+        "the settings in docs/swarm.md share and announce content, and the gateway answers at /routing/v1",
+    ),
     (&["cid", "multibase", "commands"], "the command needs no node: run the command without --api"),
-    (&["p2p", "pubsub"], "the node joins no IPFS network, and has no counterpart"),
+    (&["p2p", "pubsub"], "the node has no counterpart"),
 ];

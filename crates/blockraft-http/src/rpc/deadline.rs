@@ -1,19 +1,29 @@
 //! The option `timeout`, which bounds a command up to the last byte of the answer.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use crate::rpc::failure::Failure;
 
 /// The end of a client's patience; by default, never.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Deadline(Option<Instant>);
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Deadline {
+    end: Option<Instant>,
+    remark: Arc<Mutex<Option<String>>>,
+}
 
 impl Deadline {
     pub(crate) fn after(patience: Option<Duration>) -> Self {
-        Self(patience.and_then(|patience| Instant::now().checked_add(patience)))
+        Self { end: patience.and_then(|patience| Instant::now().checked_add(patience)), remark: Arc::default() }
+    }
+
+    /// Sets what the client is told at the deadline, through all clones.
+    pub(crate) fn remark(&self, remark: Option<String>) {
+        *self.remark.lock() = remark;
     }
 
     /// Drops `work` at the deadline.
@@ -21,8 +31,13 @@ impl Deadline {
     where
         F: Future<Output = Result<T, Failure>>,
     {
-        let left = self.0.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()));
+        let left = self.end.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()));
+        timeout(left, work).map(move |done| done.map_err(|_| self.failure())?)
+    }
+
+    fn failure(&self) -> Failure {
+        let remark = self.remark.lock().as_ref().map(|remark| format!(": {remark}")).unwrap_or_default();
         // The words by which clients know a timeout.
-        timeout(left, work).map(|done| done.map_err(|_| Failure::new("context deadline exceeded"))?)
+        Failure::new(format!("context deadline exceeded{remark}"))
     }
 }

@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinRoot;
 use blockraft_files::{AccessError, CatError, ExportError, FetchError, ListError, OpenError, ResolvePathError};
+use blockraft_node::swarm::{SwarmError, SwarmErrorKind};
 use blockraft_node::{ChargeError, PinError};
 use serde_json::{Value, json};
 
@@ -121,6 +122,9 @@ impl IntoResponse for Failure {
 
 /// What an error in a chain of causes says about the whole.
 fn fault_of(error: &(dyn Error + 'static)) -> Option<Fault> {
+    if let Some(SwarmError { kind: SwarmErrorKind::Invalid, .. }) = error.downcast_ref() {
+        return Some(Fault::Request);
+    }
     if is_used_up(error) { Some(Fault::Quota) } else { is_too_slow(error).then_some(Fault::Pace) }
 }
 

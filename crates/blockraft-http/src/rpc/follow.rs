@@ -5,6 +5,8 @@ use blockraft_files::resolve;
 use blockraft_graph::codec;
 use blockraft_graph::path::ContentPath;
 use blockraft_graph::value::Value;
+use blockraft_node::Node;
+use blockraft_node::swarm::Swarm;
 
 use crate::node_access::NodeAccess;
 use crate::rpc::call::bytes_of;
@@ -18,7 +20,7 @@ pub(crate) struct Place {
     pub(crate) steps: Vec<String>,
 }
 
-/// Follows `CID`, `/ipfs/CID/a/b` or `ipfs://CID/a/b` to a block.
+/// Follows `CID`, `/ipfs/CID/a/b`, `ipfs://CID/a/b` or `/ipns/NAME/a/b` to a block.
 pub(crate) async fn block_at(access: &NodeAccess, path: &str) -> Result<Cid, Failure> {
     let place = follow(access, path).await?;
     if place.steps.is_empty() {
@@ -27,8 +29,24 @@ pub(crate) async fn block_at(access: &NodeAccess, path: &str) -> Result<Cid, Fai
     Err(Failure::new(format!("{path:?} leads to a value inside of {}, and not to a block", place.cid)))
 }
 
+/// The path with the value of its name in place of `/ipns/NAME`. Without a swarm, every path stays as it is.
+pub(crate) async fn immutable(node: &Node, path: &str) -> Result<String, Failure> {
+    match path.strip_prefix("/ipns/").and_then(|below| Some((node.swarm()?, below))) {
+        Some((swarm, below)) => resolved(&*swarm, below, true).await,
+        None => Ok(path.to_owned()),
+    }
+}
+
+/// The path under `/ipfs/` for `NAME` or `NAME/a/b`.
+pub(crate) async fn resolved(swarm: &dyn Swarm, path: &str, may_be_cached: bool) -> Result<String, Failure> {
+    let (name, rest) = path.split_at(path.find('/').unwrap_or(path.len()));
+    let value = swarm.resolve(name, may_be_cached).await?.path;
+    Ok(if rest.is_empty() { value } else { format!("{}{rest}", value.trim_end_matches('/')) })
+}
+
 /// Follows a path to a block or a value. Below `/ipld/`, a directory is data like any other block.
 pub(crate) async fn follow(access: &NodeAccess, path: &str) -> Result<Place, Failure> {
+    let path = &*immutable(&access.node, path).await?;
     let as_data = path.strip_prefix("/ipld/");
     let parsed: ContentPath = as_data.unwrap_or(path).parse().map_err(|error| {
         let failure = Failure::from(error);

@@ -21,12 +21,12 @@ use crate::opened::Opened;
 use crate::read_ahead::EntryAccess;
 use crate::rpc::call::Call;
 use crate::rpc::failure::Failure;
-use crate::rpc::follow::block_at;
+use crate::rpc::follow::{block_at, immutable};
 use crate::rpc::output::{Form, Output};
 use crate::rpc::query::Query;
 
 pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
-    let (access, path) = (call.access(), call.query.argument()?.to_owned());
+    let (access, path) = (call.access(), immutable(call.node(), call.query.argument()?).await?);
     let (is_archive, compression) = (call.query.flag("archive", false)?, compression(&call.query)?);
     let root = block_at(&access, &path).await?;
     let parsed: ContentPath = path.parse()?;

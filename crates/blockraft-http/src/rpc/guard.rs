@@ -12,8 +12,8 @@ use crate::caller::{Caller, address_of, is_browser, is_loopback};
 use crate::rpc::counterparts;
 use crate::token::Scope;
 
-/// The refusal of a request; `None` if the request may go on.
-pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str) -> Option<Response> {
+/// The refusal of a request that needs `scope`; `None` if the request may go on.
+pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Scope) -> Option<Response> {
     let is_post = request.method == Method::POST;
     if !is_post && request.method != Method::OPTIONS {
         let refusal = (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, METHODS)], "405 - Method Not Allowed\n");
@@ -26,7 +26,6 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str) -> Option
         };
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
-    let scope = scope_of(command);
     if !caller.may(scope) {
         let refusal = format!("403 - Forbidden: {command} needs a token with the scope {scope}\n");
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
@@ -46,6 +45,8 @@ pub(crate) fn scope_of(command: &str) -> Scope {
         "files/chcid" | "files/chmod" | "files/mv" | "files/rm" | "files/touch" => Scope::Pin,
         "add" | "block/put" | "dag/import" | "dag/put" => Scope::Write,
         "pin/add" | "pin/rm" | "pin/update" => Scope::Pin,
+        "name/resolve" | "swarm/peers" => Scope::Read,
+        command if counterparts::needs_swarm(command) => Scope::Admin,
         command if counterparts::advice(command).is_some() => Scope::Read,
         // New commands as well, until they get a scope here.
         _ => Scope::Admin,

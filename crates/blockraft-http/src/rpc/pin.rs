@@ -19,6 +19,7 @@ use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
 use crate::rpc::kept_pins::{KeptPins, newest_names, recursive_roots};
 use crate::rpc::output::{Form, Output};
+use crate::rpc::pin_adder::PinAdder;
 use crate::rpc::pins;
 use crate::rpc::query::Query;
 
@@ -27,6 +28,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     let extent = if call.query.flag("recursive", true)? { PinExtent::Recursive } else { PinExtent::Direct };
     let options = pins::options(extent, call.query.text("name"))?;
     let (paths, progress) = (call.query.some_arguments()?, call.query.flag("progress", false)?);
+    let adder = PinAdder::of(&call)?;
     call.stream(Form::Lines, |output| async move {
         let (mut pinned, mut blocks) = (Vec::new(), 0_u64);
         for path in paths {
@@ -38,11 +40,10 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
                     output.line_if_room(&json!({ "Progress": blocks + held }));
                 }
             };
-            let added = tokio::select! {
-                added = set.add(&cid, &options) => added,
+            tokio::select! {
+                added = adder.add(&cid, &options) => added?,
                 never = watch, if progress => never,
-            };
-            added.map_err(|error| pins::failure(&cid, error))?;
+            }
             if progress {
                 blocks += held_blocks(&set, &cid, &options).await;
             }
@@ -91,9 +92,10 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
     }
     let names: Vec<&str> =
         before.iter().filter(|pin| pin.extent == PinExtent::Recursive).map(|pin| pin.name.as_str()).collect();
+    let adder = PinAdder::of(&call)?;
     for name in &names {
         let options = pins::options(PinExtent::Recursive, Some(name))?;
-        set.add(&new, &options).await.map_err(|error| pins::failure(&new, error))?;
+        adder.add(&new, &options).await?;
     }
     if unpins && old != new {
         // A pin that somebody has set meanwhile under another name wasn't moved, and stays.

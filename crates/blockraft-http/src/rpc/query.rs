@@ -75,11 +75,15 @@ impl Query {
         Ok(Some(number))
     }
 
-    /// The time that the client wants to wait, such as `1m30s` or `2000ms`.
+    /// An option such as `1m30s` or `2000ms`.
+    pub(crate) fn duration(&self, name: &str) -> Result<Option<Duration>, Failure> {
+        let read = |text| duration(text).ok_or_else(|| Failure::bad_request(format!("{text:?} is no duration")));
+        self.text(name).filter(|text| !text.is_empty()).map(read).transpose()
+    }
+
+    /// The time that the client wants to wait.
     pub(crate) fn timeout(&self) -> Result<Option<Duration>, Failure> {
-        let Some(text) = self.text("timeout").filter(|text| !text.is_empty()) else { return Ok(None) };
-        let duration = duration(text).ok_or_else(|| Failure::bad_request(format!("{text:?} is no duration")))?;
-        Ok((duration != Duration::ZERO).then_some(duration))
+        Ok(self.duration("timeout")?.filter(|time| !time.is_zero()))
     }
 }
 

@@ -71,7 +71,11 @@ pub(crate) async fn local(call: Call) -> Result<Response, Failure> {
 }
 
 pub(crate) async fn resolve(call: Call) -> Result<Response, Failure> {
-    let place = follow(&call.access(), call.query.argument()?).await?;
+    let path = call.query.argument()?;
+    if path.starts_with("/ipns/") && call.node().swarm().is_some() && !call.query.flag("recursive", true)? {
+        return Err(Failure::bad_request("a name is always resolved to its end; leave the option recursive out"));
+    }
+    let place = follow(&call.access(), path).await?;
     let steps: String = place.steps.iter().flat_map(|step| ["/", step]).collect();
     Ok(json(&json!({ "Path": format!("/ipfs/{}{steps}", call.cid_text()?.text(&place.cid)) })))
 }

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use crate::tests::cold_site::ColdSite;
+use crate::tests::fake_swarm::FakeSwarm;
 
 #[tokio::test]
 async fn each_metric_of_the_dashboard_and_the_alerts_exists() {
     let cold = ColdSite::new().await;
     cold.attach().await;
+    let _swarm = FakeSwarm::attach(&cold.site.access.node);
     let metrics = cold.site.ask_api("/metrics", &[]).await;
     let known = known(metrics.text());
     assert_eq!(unknown(DASHBOARD, &known), BTreeSet::new());

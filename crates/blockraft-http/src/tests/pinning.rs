@@ -24,19 +24,19 @@ pub(super) async fn send(site: &Site, method: &str, target: &str, body: &Value) 
 }
 
 /// Repeats a request until the answer has another status.
-async fn outlast(site: &Site, method: &str, target: &str, body: &Value, status: u16) {
+pub(super) async fn outlast(site: &Site, method: &str, target: &str, body: &Value, status: u16) {
     let asked = async { while send(site, method, target, body).await.status == status {} };
     timeout(Duration::from_secs(30), asked).await.unwrap();
 }
 
-fn with_body(method: &str, target: &str, headers: &[&str], body: &Value) -> Vec<u8> {
+pub(super) fn with_body(method: &str, target: &str, headers: &[&str], body: &Value) -> Vec<u8> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let length = format!("Content-Length: {}", body.len());
     [request(method, target, &[headers, &[&length]].concat()), body].concat().into_bytes()
 }
 
 #[track_caller]
-fn read(answer: &Answer, status: u16) -> Value {
+pub(super) fn read(answer: &Answer, status: u16) -> Value {
     assert_eq!(answer.status, status, "{}", answer.text());
     serde_json::from_slice(&answer.body).unwrap()
 }

@@ -7,10 +7,12 @@ use blockraft_graph::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
 use crate::rpc::options::{COMMANDS, Treatment};
 use crate::rpc::query::Query;
 use crate::rpc::tests::client::serve;
+use crate::tests::fake_swarm::FakeSwarm;
 
 #[tokio::test]
 async fn every_line_of_the_table_holds() {
     let served = serve().await;
+    let _swarm = FakeSwarm::attach(&served.node);
     for (command, signature) in &*COMMANDS {
         assert_ne!(served.post(command).await.status, 404, "{command}");
         if let Some(most) = signature.arguments_max {

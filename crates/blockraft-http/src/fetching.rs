@@ -1,0 +1,22 @@
+//! Fetches from the IPFS network, as `/pins` and the RPC order and describe them.
+
+use blockraft_catalog::Vertex;
+use blockraft_node::swarm::{FetchRequest, FetchState};
+
+use crate::caller::Caller;
+use crate::rpc::cid_text::cid_of;
+
+/// A request without origins, at the expense of the caller's token.
+pub(crate) fn request_of(caller: &Caller) -> FetchRequest {
+    match caller {
+        Caller::Holder(name, token) => FetchRequest::default().paid_by(name, token),
+        Caller::Local | Caller::Reader | Caller::Anybody => FetchRequest::default(),
+    }
+}
+
+/// A block that a running fetch waits for, and who was asked; `None` if neither is known.
+pub(crate) fn awaited(fetch: &FetchState, missing: &[Vertex]) -> Option<String> {
+    let block = missing.first().map(|vertex| format!("waiting for block {}", cid_of(vertex)));
+    let parts: Vec<String> = block.into_iter().chain(fetch.details()).collect();
+    (!parts.is_empty()).then(|| parts.join("; "))
+}

@@ -1,0 +1,30 @@
+//! The node's peer on the IPFS network for the web page: figures and troubles.
+
+use blockraft_node::Node;
+use serde_json::{Value, json};
+
+use crate::caller::Caller;
+use crate::token::Scope;
+
+/// `None` without a swarm. Only administrators get the texts of troubles, which may name files and private peers.
+pub(crate) fn describe(node: &Node, caller: &Caller) -> Option<Value> {
+    let (status, fetches) = (node.swarm()?.status(), node.fetch_counts());
+    let what = "This node has trouble on the IPFS network.";
+    let mut problems: Vec<(&str, &str)> = status.troubles.iter().map(|trouble| (what, trouble.as_str())).collect();
+    if !caller.may(Scope::Admin) && !problems.is_empty() {
+        problems = vec![(what, "A token with the scope admin shows the cause.")];
+    }
+    Some(json!({
+        "id": status.id,
+        "peers": status.peers,
+        "dht_peers": status.dht_peers,
+        "fetches_running": fetches.running,
+        "fetches_stuck": fetches.stuck,
+        "fetches_failed": fetches.failed,
+        "fetched_bytes": fetches.bytes,
+        "served_bytes": status.served_bytes,
+        "announced": status.announced,
+        "announce_backlog": status.announce_backlog,
+        "problems": problems,
+    }))
+}

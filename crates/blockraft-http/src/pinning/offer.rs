@@ -1,0 +1,34 @@
+//! What this node offers for the missing blocks of a pin.
+
+use blockraft_node::Node;
+
+use crate::own_addresses::with_peer_id;
+
+/// The same for all pins of an answer.
+#[derive(Debug)]
+pub(crate) struct Offer {
+    pub(crate) fetches: bool,
+    /// The addresses that a client with the blocks should dial. Kubo dials any, so only a node that fetches has some.
+    pub(crate) delegates: Vec<String>,
+}
+
+impl Offer {
+    pub(crate) fn of(node: &Node) -> Self {
+        let swarm = node.swarm().filter(|_| node.fetches());
+        let mut delegates = swarm.as_ref().map(|swarm| with_peer_id(&swarm.status())).unwrap_or_default();
+        delegates.truncate(DELEGATES_MAX);
+        Self { fetches: swarm.is_some(), delegates }
+    }
+
+    /// What a client can do about missing blocks that nobody fetches.
+    pub(crate) const fn advice(&self) -> &'static str {
+        if self.fetches {
+            "nobody fetches them: order the pin again"
+        } else {
+            "this cluster fetches none from the network: upload them, for example with `ipfs dag export CID | blockraft import`, and ask again; or set swarm_fetch, see docs/swarm.md"
+        }
+    }
+}
+
+/// The limit of the specification.
+const DELEGATES_MAX: usize = 20;

@@ -1,0 +1,17 @@
+//! The filters of a request for providers.
+
+/// Whether the query lets an address with these parts pass, for this transfer protocol.
+pub(crate) fn passes(query: &str, parts: &[&str], protocol: &str) -> bool {
+    form_urlencoded::parse(query.as_bytes()).all(|(name, filter)| match &*name {
+        "filter-addrs" => takes(&filter, parts),
+        "filter-protocols" => takes(&filter, &[protocol]),
+        _ => true,
+    })
+}
+
+fn takes(filter: &str, known: &[&str]) -> bool {
+    let (unwanted, wanted): (Vec<&str>, Vec<&str>) = filter.split(',').partition(|name| name.starts_with('!'));
+    let is_unwanted = unwanted.iter().any(|name| known.contains(&name.trim_start_matches('!')));
+    let is_wanted = wanted.is_empty() || wanted.iter().any(|name| known.contains(name));
+    is_wanted && !is_unwanted
+}

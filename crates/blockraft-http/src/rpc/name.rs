@@ -1,0 +1,103 @@
+//! IPNS names: `name/publish` and `name/resolve`.
+
+use std::time::Duration;
+
+use axum::response::Response;
+use blockraft_blocks::Cid;
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::swarm::{Publishing, SwarmErrorKind, SwarmKey};
+use blockraft_node::{Consistency, Node, ReferenceError};
+use serde_json::json;
+
+use crate::rpc::call::{Call, json};
+use crate::rpc::deadline::Deadline;
+use crate::rpc::failure::Failure;
+use crate::rpc::follow::{block_at, resolved};
+use crate::rpc::key::{NameText, OWN_KEY};
+
+/// Sets the key's reference, and publishes the reference.
+pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
+    let (swarm, query, node) = (call.swarm()?, &call.query, call.node());
+    let (name_text, cid_text) = (NameText::of(query)?, call.cid_text()?);
+    let (allows_offline, needs_block) = (query.flag("allow-offline", false)?, query.flag("resolve", true)?);
+    let mut publishing = Publishing::default();
+    publishing.lifetime = query.duration("lifetime")?.unwrap_or(publishing.lifetime);
+    publishing.ttl = query.duration("ttl")?.unwrap_or(publishing.ttl.min(publishing.lifetime));
+    if publishing.lifetime == Duration::ZERO {
+        return Err(Failure::bad_request("option lifetime has to be longer than 0"));
+    }
+    let keys = swarm.keys().await?;
+    let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;
+    let cid = block_at(&call.access(), query.argument()?).await?;
+    if needs_block
+        && let Some(name) = cid.multihash()
+        && !node.has(*name, Consistency::default()).await?.value
+    {
+        let advice = "pin it first, or publish with --resolve=false";
+        return Err(Failure::new(format!("{}; {advice}", Failure::absent(&cid).message())));
+    }
+    let reference = Label::new(reference_of(key, key_name, &keys))?;
+    let made = set(node, &reference, &cid).await?;
+    match swarm.publish(key_name, reference.as_str(), publishing).await {
+        Ok(_) => {}
+        Err(error) if error.kind == SwarmErrorKind::Unreachable && allows_offline => {}
+        Err(error) if error.kind == SwarmErrorKind::Unreachable => {
+            let advice = "the record follows once a peer answers, and --allow-offline takes that as a success";
+            return Err(Failure::new(format!("{error}; the reference {reference} is set, {advice}")));
+        }
+        Err(error) => {
+            // A refused request moves no name. After a failure of the cluster, the outcome is unknown.
+            if error.kind != SwarmErrorKind::Failed {
+                let undone = ReferenceChange { name: made.name, expected: made.target, target: made.expected };
+                let _newer_change_stays = node.change_reference(undone).await;
+            }
+            return Err(error.into());
+        }
+    }
+    Ok(json(&json!({ "Name": name_text.text(key)?, "Value": format!("/ipfs/{}", cid_text.text(&cid)) })))
+}
+
+/// The key with this name or id, and its name.
+fn find<'a>(keys: &'a [SwarmKey], wanted: &str) -> Result<(&'a SwarmKey, &'a str), Failure> {
+    let named = keys.iter().find(|key| key.name.as_deref() == Some(wanted));
+    let Some(key) = named.or_else(|| keys.iter().find(|key| key.id == wanted || key.peer_id == wanted)) else {
+        return Err(Failure::new(format!("no key by the given name was found: {wanted:?}; see `ipfs key ls`")));
+    };
+    let lacking = || Failure::new(format!("this node lacks the key {wanted}: run `blockraft key copy`"));
+    Ok((key, key.name.as_deref().ok_or_else(lacking)?))
+}
+
+/// Members can have different keys of one name, such as `self`. Two keys never get the same reference here.
+fn reference_of(key: &SwarmKey, name: &str, keys: &[SwarmKey]) -> String {
+    let usual = format!("ipns/{name}");
+    let is_taken = keys.iter().any(|other| other.reference.as_ref() == Some(&usual));
+    key.reference.clone().unwrap_or_else(|| if is_taken { format!("ipns/{}", key.id) } else { usual })
+}
+
+/// Sets a reference, whatever its target is. Returns the change.
+async fn set(node: &Node, name: &Label, cid: &Cid) -> Result<ReferenceChange, Failure> {
+    for _ in 0..ATTEMPTS {
+        let expected = node.reference(name.clone(), Consistency::Linearizable).await?.value.map(|known| known.target);
+        let change = ReferenceChange { name: name.clone(), expected, target: Some(Target(cid.clone())) };
+        match node.change_reference(change.clone()).await {
+            Ok(_) => return Ok(change),
+            Err(ReferenceError::Differs { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Err(Failure::new(format!("others keep changing the reference {name}; publish again")))
+}
+
+pub(crate) async fn resolve(call: Call) -> Result<Response, Failure> {
+    let (swarm, text) = (call.swarm()?, call.cid_text()?);
+    let name = call.query.arguments().find(|name| !name.is_empty()).map_or_else(|| swarm.status().id, str::to_owned);
+    let name = name.strip_prefix("/ipns/").unwrap_or(&name);
+    let patience = Deadline::after(call.query.duration("dht-timeout")?.filter(|time| !time.is_zero()));
+    let path = patience.bound(resolved(&*swarm, name, !call.query.flag("nocache", false)?)).await?;
+    let root = path.strip_prefix("/ipfs/").and_then(|below| below.split('/').next());
+    let respelled = root.and_then(|root| Some(path.replacen(root, &text.text(&root.parse().ok()?), 1)));
+    Ok(json(&json!({ "Path": respelled.unwrap_or(path) })))
+}
+
+/// How often a change of a reference is tried against other writers.
+const ATTEMPTS: usize = 8;

@@ -1,0 +1,73 @@
+//! Sets the pins of `pin/add` and `pin/update`, and fetches their missing blocks on a node that fetches.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::PinId;
+use blockraft_node::swarm::{FetchError, FetchRequest};
+use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState};
+use tokio::time::sleep;
+
+use crate::fetching::{awaited, request_of};
+use crate::rpc::call::Call;
+use crate::rpc::deadline::Deadline;
+use crate::rpc::failure::Failure;
+use crate::rpc::pins::failure;
+
+/// Sets pins for one call.
+pub(crate) struct PinAdder {
+    set: PinSet,
+    /// `None` if the call fetches nothing.
+    request: Option<FetchRequest>,
+    deadline: Deadline,
+}
+
+impl PinAdder {
+    pub(crate) fn of(call: &Call) -> Result<Self, Failure> {
+        let fetches =
+            call.node().fetches() && !call.query.flag("offline", false)? && !call.query.flag("local", false)?;
+        let request = fetches.then(|| request_of(&call.caller));
+        Ok(Self { set: call.node().pin_set(), request, deadline: call.deadline.clone() })
+    }
+
+    /// Waits until the pin is complete. A fetch goes on if the future is dropped.
+    pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), Failure> {
+        let mut added = self.set.add(root, options).await;
+        if let (Err(PinError::Incomplete { .. }), Some(request)) = (&added, &self.request) {
+            Box::pin(self.fetch(root, options, request.clone())).await.map_err(|error| match error {
+                FetchError::Pin(error) => failure(root, error),
+                error => Failure::from(error).about(&format!("fetching {root}")),
+            })?;
+            // Kubo's rules for the other pins of the root apply once the pin is complete.
+            added = self.set.add(root, options).await;
+        }
+        added.map(drop).map_err(|error| failure(root, error))
+    }
+
+    async fn fetch(&self, root: &Cid, options: &PinOptions, request: FetchRequest) -> Result<(), FetchError> {
+        let pin = self.set.order_fetch(root, options, request).await?;
+        let fetched = tokio::select! {
+            fetched = self.set.until_fetched(pin) => fetched,
+            never = self.explain_timeout(root, pin) => match never {},
+        };
+        self.deadline.remark(None);
+        fetched
+    }
+
+    /// Keeps the text up to date that a client gets at its timeout.
+    async fn explain_timeout(&self, root: &Cid, pin: PinId) -> Infallible {
+        let goes_on = format!("the fetch of {root} goes on until `ipfs pin rm` ends it");
+        self.deadline.remark(Some(goes_on.clone()));
+        loop {
+            sleep(LOOK_PAUSE).await;
+            let Ok(Some(fetch)) = self.set.fetch_state(pin, Consistency::Local).await else { continue };
+            let missing =
+                if let Ok(PinState::Lacks(missing)) = self.set.state(pin).await { missing } else { Vec::new() };
+            let awaited = awaited(&fetch, &missing).map(|awaited| format!("; {awaited}")).unwrap_or_default();
+            self.deadline.remark(Some(format!("{goes_on}{awaited}")));
+        }
+    }
+}
+
+const LOOK_PAUSE: Duration = Duration::from_millis(500);

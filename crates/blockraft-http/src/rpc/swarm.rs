@@ -1,0 +1,77 @@
+//! The node's peers on the IPFS network: `swarm/peers`, `swarm/connect` and `swarm/disconnect`.
+
+use std::collections::BTreeMap;
+
+use axum::response::Response;
+use blockraft_node::swarm::{SwarmErrorKind, SwarmPeer};
+use serde_json::json;
+
+use crate::rpc::call::{Call, json};
+use crate::rpc::failure::Failure;
+
+pub(crate) fn peers(call: &Call) -> Result<Response, Failure> {
+    let tells_direction = call.query.flag("direction", false)? | call.query.flag("verbose", false)?;
+    let mut peers = call.swarm()?.peers();
+    peers.sort_unstable_by(|one, other| (&one.address, &one.id).cmp(&(&other.address, &other.id)));
+    let told = |peer: SwarmPeer| {
+        let mut told = json!({ "Addr": peer.address, "Peer": peer.id });
+        if tells_direction {
+            told["Direction"] = if peer.is_inbound { INBOUND } else { OUTBOUND }.into();
+        }
+        told
+    };
+    Ok(json(&json!({ "Peers": Vec::from_iter(peers.into_iter().map(told)) })))
+}
+
+/// As in Kubo, one address of each peer has to work.
+pub(crate) async fn connect(call: Call) -> Result<Response, Failure> {
+    let (swarm, mut lines) = (call.swarm()?, Vec::new());
+    for (peer, addresses) in by_peer(&call)? {
+        let (mut connected, mut errors) = (None, Vec::new());
+        for address in addresses {
+            match swarm.connect(&address).await {
+                Ok(id) => {
+                    connected = Some(id);
+                    break;
+                }
+                Err(error) => errors.push(error),
+            }
+        }
+        let Some(id) = connected else {
+            let reasons: Vec<&str> = errors.iter().map(|error| error.message.as_str()).collect();
+            let message = format!("connect {peer} failure: {}", reasons.join("; "));
+            let is_invalid = errors.iter().all(|error| error.kind == SwarmErrorKind::Invalid);
+            return Err(if is_invalid { Failure::bad_request(message) } else { Failure::new(message) });
+        };
+        lines.push(format!("connect {id} success"));
+    }
+    Ok(json(&json!({ "Strings": lines })))
+}
+
+/// As in Kubo, a peer without a connection gets a line, and doesn't fail the command.
+pub(crate) async fn disconnect(call: Call) -> Result<Response, Failure> {
+    let (swarm, mut lines) = (call.swarm()?, Vec::new());
+    for (peer, addresses) in by_peer(&call)? {
+        let Some(address) = addresses.first() else { continue };
+        lines.push(match swarm.disconnect(address).await {
+            Ok(id) => format!("disconnect {id} success"),
+            Err(error) if error.kind == SwarmErrorKind::Absent => format!("disconnect {peer} failure: {error}"),
+            Err(error) => return Err(error.into()),
+        });
+    }
+    Ok(json(&json!({ "Strings": lines })))
+}
+
+/// The arguments by the peer id at their end. An address without one stands for itself.
+fn by_peer(call: &Call) -> Result<BTreeMap<String, Vec<String>>, Failure> {
+    let mut peers = BTreeMap::<_, Vec<_>>::new();
+    for address in call.query.some_arguments()? {
+        let peer = address.rsplit_once("/p2p/").map_or(address.as_str(), |(_, peer)| peer).to_owned();
+        peers.entry(peer).or_default().push(address);
+    }
+    Ok(peers)
+}
+
+/// The numbers of go-libp2p.
+const INBOUND: u8 = 1;
+const OUTBOUND: u8 = 2;

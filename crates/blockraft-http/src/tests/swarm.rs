@@ -1,0 +1,139 @@
+//! A node with a swarm: `/ipns/`, routing, scopes and figures.
+
+use std::time::Duration;
+
+use blockraft_blocks::Codec;
+use blockraft_node::swarm::{Resolved, SwarmErrorKind};
+use serde_json::{Value, json};
+
+use crate::tests::fake_swarm::FakeSwarm;
+use crate::tests::secure::{Secure, token};
+use crate::tests::site::{Site, read_car};
+use crate::{HttpConfig, Scope};
+
+fn point(swarm: &FakeSwarm, name: &str, path: String, seconds: u64) {
+    swarm.state.lock().names.insert(name.to_owned(), Ok(Resolved::new(path, Duration::from_secs(seconds))));
+}
+
+#[tokio::test]
+async fn the_gateway_follows_a_name_for_its_ttl() {
+    let site = Site::new().await;
+    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("100%/a.txt", "hello")]).await);
+    point(&swarm, "top", format!("/ipfs/{root}"), 0);
+    point(&swarm, "sub", format!("/ipfs/{root}/100%"), 42);
+    let file = site.get("/ipns/sub/a.txt", &[]).await;
+    file.assert_headers(&[("cache-control", "public, max-age=42"), ("x-ipfs-path", "/ipns/sub/a.txt")]);
+    assert_eq!(file.text(), "hello");
+    let again = site.get("/ipns/sub/a.txt", &[&format!("If-None-Match: {}", file.header("etag").unwrap())]).await;
+    assert_eq!((again.status, again.header("cache-control")), (304, Some("public, max-age=42")));
+    site.get("/ipns/top/100%25/a.txt", &[]).await.assert_headers(&[("cache-control", "public, no-cache")]);
+    for format in ["raw", "car", "tar"] {
+        let answer = site.get(&format!("/ipns/sub/a.txt?format={format}"), &[]).await;
+        assert_eq!((answer.status, answer.header("cache-control")), (200, Some("public, max-age=42")), "{format}");
+    }
+    assert_eq!(read_car(&site.get("/ipns/top?format=car", &[]).await.body).0, std::slice::from_ref(&root));
+
+    site.get("/ipns/sub?x=1", &[]).await.assert_headers(&[("location", "/ipns/sub/?x=1")]);
+    let listing = site.get("/ipns/sub/", &[]).await;
+    for part in ["<a href=\"/ipns/sub/a.txt\">", "/ipns/<a href=\"/ipns/sub\">sub</a></h1>", "href=\"/ipfs/baf"] {
+        assert!(listing.text().contains(part), "{part}: {}", listing.text());
+    }
+    assert!(!listing.text().contains(">..<") && site.get("/ipns/top/100%25/", &[]).await.text().contains(">..<"));
+    assert_eq!(site.get("/ipns/sub", &["Service-Worker: script"]).await.status, 400);
+
+    site.denylist.replace(format!("/ipfs/{root}/100%25/a.txt").parse().unwrap());
+    let denied = site.get("/ipns/sub/a.txt", &[]).await;
+    assert_eq!((denied.status, denied.header("cache-control")), (410, Some("public, no-cache")));
+}
+
+#[tokio::test]
+async fn the_status_tells_why_a_name_does_not_resolve() {
+    use SwarmErrorKind::{Absent, Failed, Invalid, Off, Unreachable};
+    let site = Site::new().await;
+    let swarm = FakeSwarm::attach(&site.access.node);
+    for (kind, status) in [(Invalid, 400), (Absent, 404), (Off, 501), (Failed, 503), (Unreachable, 504)] {
+        swarm.state.lock().names.insert("name".to_owned(), Err(kind));
+        let answer = site.get("/ipns/name/a", &[]).await;
+        assert_eq!((answer.status, answer.text()), (status, "no record of name\n"));
+    }
+    point(&swarm, "name", "/ipfs/nonsense".to_owned(), 1);
+    assert_eq!(site.get("/ipns/name", &[]).await.status, 502);
+}
+
+#[tokio::test]
+async fn a_domain_with_subdomains_serves_no_name_under_its_own_origin() {
+    let mut config = HttpConfig::new("1.2.3");
+    config.hosts.add_domain("localhost").unwrap();
+    let site = Site::of(1, config).await;
+    let swarm = FakeSwarm::attach(&site.access.node);
+    point(&swarm, "name", "/ipfs/bafkqaaa/a b".to_owned(), 5);
+    let answer = site.get("/ipns/name/c?d", &[]).await;
+    assert_eq!((answer.status, answer.header("location")), (302, Some("/ipfs/bafkqaaa/a%20b/c?d")));
+}
+
+#[tokio::test]
+async fn routing_names_the_peer_for_shared_blocks_and_hides_private_addresses_from_strangers() {
+    let mut config = HttpConfig::new("1.2.3");
+    config.public_reads = true;
+    let site = Site::of(1, config).await;
+    let (swarm, cid) = (FakeSwarm::attach(&site.access.node), site.add_block(Codec::RAW, "here").await);
+    let all = ["/ip4/127.0.0.1/tcp/1", "/ip4/10.0.0.1/tcp/1", "/ip6/fd00::1/tcp/1", "/ip4/192.0.2.1/tcp/1"];
+    swarm.state.lock().status.addresses = all.map(str::to_owned).to_vec();
+    let peer = async |query: &str, headers: &[&str]| {
+        let answer = site.get(&format!("/routing/v1/providers/{cid}?{query}"), headers).await;
+        let told: Value = serde_json::from_slice(&answer.body).unwrap();
+        told["Providers"].as_array().unwrap().iter().find(|provider| provider["ID"] == "Own").cloned()
+    };
+    assert_eq!(peer("", &[]).await, None);
+    swarm.state.lock().shared.push(*cid.multihash().unwrap());
+    let record = json!({ "Schema": "peer", "ID": "Own", "Addrs": all, "Protocols": ["transport-bitswap"] });
+    assert_eq!(peer("filter-protocols=transport-bitswap", &[]).await, Some(record));
+    assert_eq!(peer("", &["X-Forwarded-For: 192.0.2.9"]).await.unwrap()["Addrs"], json!([all[3]]));
+    assert_eq!(peer("filter-addrs=!ip4", &[]).await.unwrap()["Addrs"], json!([all[2]]));
+    assert_eq!(peer("filter-addrs=https", &[]).await, None);
+    assert_eq!(peer("filter-protocols=transport-ipfs-gateway-http", &[]).await, None);
+}
+
+#[tokio::test]
+async fn keys_connections_and_the_texts_of_troubles_need_an_administrator() {
+    let secure = Secure::new(|_| {}).await;
+    let node = &secure.site.access.node;
+    let (pin, admin) =
+        (token(node, "a", Scope::Pin, None, None).await, token(node, "b", Scope::Admin, None, None).await);
+    let closed = ["key/gen", "key/list", "key/ls", "name/publish", "swarm/connect", "swarm/disconnect"];
+    for command in closed.iter().chain(&["swarm/peers", "name/resolve"]) {
+        let answer = secure.post(&pin, command, b"").await;
+        assert!(answer.status == 501 && answer.text().contains("docs/swarm.md"), "{command}: {}", answer.text());
+    }
+    let swarm = FakeSwarm::attach(node);
+    for command in closed {
+        assert_eq!(secure.post(&pin, command, b"").await.status, 403, "{command}");
+    }
+    assert_eq!(secure.post(&pin, "swarm/peers", b"").await.status, 200);
+    assert_eq!(secure.post(&admin, "key/ls", b"").await.status, 200);
+    swarm.state.lock().status.troubles.push("No peer of the DHT answers.".to_owned());
+    for (token, is_told) in [(pin, false), (admin, true)] {
+        let told = secure.ask(secure.site.api, "GET", "/overview", &[&format!("Authorization: Bearer {token}")]).await;
+        assert!(told.text().contains("trouble on the IPFS network"), "{}", told.text());
+        assert_eq!(told.text().contains("No peer of the DHT"), is_told);
+    }
+}
+
+#[tokio::test]
+async fn only_a_node_with_a_swarm_shows_its_figures() {
+    let site = Site::new().await;
+    for target in ["/metrics", "/overview"] {
+        assert!(!site.ask_api(target, &[]).await.text().contains("swarm"));
+    }
+    let swarm = FakeSwarm::attach(&site.access.node);
+    {
+        let status = &mut swarm.state.lock().status;
+        (status.peers, status.served_bytes, status.announce_backlog) = (2, 3, 5);
+    }
+    let metrics = site.ask_api("/metrics", &[]).await;
+    for line in ["peers 2", "served_bytes_total 3", "announce_backlog 5", "fetches_stuck 0"] {
+        assert!(metrics.text().contains(&format!("\nblockraft_swarm_{line}\n")), "{line}");
+    }
+    let told: Value = serde_json::from_slice(&site.ask_api("/overview", &[]).await.body).unwrap();
+    assert_eq!(["peers", "served_bytes", "announce_backlog"].map(|name| told["swarm"][name].clone()), [2, 3, 5]);
+}
