@@ -189,6 +189,7 @@ fn is_final(trouble: &Trouble) -> bool {
         | Trouble::Unreadable
         | Trouble::Bucket { .. }
         | Trouble::WrongBytes
+        | Trouble::Declined { .. }
         | Trouble::Malformed => false,
     }
 }

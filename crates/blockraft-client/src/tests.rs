@@ -14,3 +14,4 @@ mod quic;
 mod reads;
 mod references;
 mod scripted;
+mod swarm;

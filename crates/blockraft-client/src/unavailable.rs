@@ -73,6 +73,12 @@ pub enum Trouble {
         /// The failure, in the member's words.
         cause: Arc<str>,
     },
+    /// The member's settings don't allow the request.
+    #[error("{cause}")]
+    Declined {
+        /// The missing setting, in the member's words.
+        cause: Arc<str>,
+    },
 }
 
 impl Trouble {
@@ -87,6 +93,7 @@ impl Trouble {
                 | Self::Refused(_)
                 | Self::LostKey
                 | Self::Bucket { .. }
+                | Self::Declined { .. }
         );
         told && matches!(later, Self::NoAnswer | Self::Busy | Self::Connecting)
     }
@@ -107,6 +114,7 @@ impl Unavailable {
             | Trouble::Refused(_)
             | Trouble::Unreadable
             | Trouble::Bucket { .. }
+            | Trouble::Declined { .. }
             | Trouble::WrongBytes
             | Trouble::Malformed => false,
         })
@@ -127,6 +135,7 @@ impl Unavailable {
             | Trouble::Refused(_)
             | Trouble::Unreadable
             | Trouble::Bucket { .. }
+            | Trouble::Declined { .. }
             | Trouble::WrongBytes
             | Trouble::Malformed => false,
         })

@@ -34,6 +34,7 @@ mod references;
 pub mod served;
 pub mod service;
 mod status;
+mod swarm;
 
 pub use served::About;
 pub use service::{Answering, Service};

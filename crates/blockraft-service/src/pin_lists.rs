@@ -74,11 +74,11 @@ fn named_pin(pin: &PinInfo) -> NamedPin {
     }
 }
 
-const fn stored_id(PinId { opened, number }: PinId) -> catalog::PinId {
+pub(crate) const fn stored_id(PinId { opened, number }: PinId) -> catalog::PinId {
     catalog::PinId { opened, number }
 }
 
-const fn told_id(catalog::PinId { opened, number }: catalog::PinId) -> PinId {
+pub(crate) const fn told_id(catalog::PinId { opened, number }: catalog::PinId) -> PinId {
     PinId { opened, number }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use blockraft_node::Node;
 use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
+use blockraft_wire::client::swarm::SwarmOperation;
 use blockraft_wire::client::{
     BucketOperation, DumpOperation, GiveUpReason, GraphRequest, Inspection, PutProgress, PutProgressRequest,
     PutTimesRequest, Refusal, Request, Response,
@@ -22,6 +23,7 @@ use crate::graphs;
 use crate::inspections;
 use crate::operations;
 use crate::served::{About, Served};
+use crate::swarm;
 
 /// Serves the clients of a node.
 #[derive(Clone, Debug)]
@@ -114,6 +116,9 @@ impl Service {
                     }
                     if let Ok(operation) = BucketOperation::decode_parts(head.clone(), tail.clone()) {
                         return Answering::of(buckets::answer(&self.served, client, operation).await, share);
+                    }
+                    if let Ok(operation) = SwarmOperation::decode_parts(head.clone(), tail.clone()) {
+                        return Answering::of(Box::pin(swarm::answer(&self.served, client, operation)).await, share);
                     }
                     if let Ok(request) = PutProgressRequest::decode_parts(head, tail) {
                         let delivered_bytes = self.served.node.put_progress(&request.multihashes);

@@ -4,6 +4,7 @@ mod batches;
 mod graphs;
 mod outcomes;
 mod references;
+mod swarm;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

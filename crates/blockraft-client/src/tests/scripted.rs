@@ -13,6 +13,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_transport_quic::RequestError;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
+use blockraft_wire::client::swarm::{SwarmAnswer, SwarmOperation};
 use blockraft_wire::client::{
     Answer, BucketAnswer, BucketOperation, Connection, Found, GiveUpReason, GroupStatus, MemberKind, MemberStatus,
     NodeStatus, Operation, PutOutcome, PutProgress, PutProgressRequest, Refusal, Request, Response,
@@ -68,6 +69,9 @@ pub(super) type Delivery = fn(u64) -> Option<u64>;
 /// The answer of a node to a request about the bucket, and the seconds that it takes.
 pub(super) type BucketScript = fn(NodeId) -> (BucketAnswer, u64);
 
+/// The answer of a node to a request about the IPFS network; `None` for a node of an older release.
+pub(super) type SwarmScript = Arc<dyn Fn(u64, SwarmOperation) -> Option<SwarmAnswer> + Send + Sync>;
+
 struct Node {
     life: Life,
     script: Script,
@@ -89,6 +93,7 @@ pub(super) struct Cluster {
     pub(super) progress_questions: Arc<AtomicU64>,
     /// `None` for nodes of a release without buckets.
     pub(super) bucket: Option<BucketScript>,
+    pub(super) swarm: Option<SwarmScript>,
 }
 
 impl Cluster {
@@ -106,6 +111,7 @@ impl Cluster {
             stall: Range::default(),
             delivery: None,
             bucket: None,
+            swarm: None,
             progress_questions: Arc::default(),
         }
     }
@@ -221,6 +227,16 @@ impl Link for Scripted {
             let (answer, seconds) = script(self.node);
             sleep(Duration::from_secs(seconds)).await;
             return Ok(answer.encode().unwrap().into_parts());
+        }
+        if let Some(script) = &self.cluster.swarm
+            && let Ok(operation) = SwarmOperation::decode_parts(header.clone(), body.clone())
+        {
+            if !self.cluster.life(self.node).answers() {
+                std::future::pending::<()>().await;
+            }
+            if let Some(answer) = script(self.node.0, operation) {
+                return Ok(answer.encode(Position::ZERO).unwrap().into_parts());
+            }
         }
         let Ok(request) = Request::decode_parts(header, body) else {
             // A node of the first release knows no other requests.

@@ -1,0 +1,133 @@
+//! Pins that fetch their blocks from the IPFS network.
+
+use std::time::Duration;
+
+use blockraft_blocks::Cid;
+use blockraft_wire::client::graph::PinId;
+use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, SwarmAnswer, SwarmOperation};
+use blockraft_wire::client::{PinOptions, PinOutcome};
+use tokio::time::sleep;
+
+use crate::pin_set::PinSet;
+use crate::pins::GraphError;
+use crate::pool::Answered;
+use crate::swarm::{SwarmError, unexpected};
+
+/// A pin that is complete, or whose blocks are being fetched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FetchOrder {
+    /// All blocks were present.
+    Needless(PinOutcome),
+    /// A member fetches for this pin.
+    Placed(PinId),
+}
+
+impl PinSet {
+    /// Pins `root` like [`add`](Self::add), and has a member with `swarm_fetch` fetch the missing blocks.
+    ///
+    /// `origins` are up to 20 multiaddresses with peer ids. The fetch goes on without the client, until the pin is
+    /// complete, [removed](Self::remove), or has failed. A repeated call joins the fetch, or begins a failed one again.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`]; [`NoMember`](SwarmError::NoMember) if no member fetches.
+    ///
+    /// # Examples
+    /// ```
+    /// use blockraft_client::{Cid, Client, FetchOrder, PinOptions, SwarmError};
+    ///
+    /// async fn mirror(client: &Client, root: &Cid, origin: String) -> Result<(), SwarmError> {
+    ///     let pins = client.pin_set();
+    ///     if let FetchOrder::Placed(pin) = pins.add_or_fetch(root, &PinOptions::default(), &[origin]).await? {
+    ///         pins.until_fetched(pin, |status| println!("{:?}", status.progress)).await?;
+    ///     }
+    ///     Ok(())
+    /// }
+    /// ```
+    pub async fn add_or_fetch(
+        &self,
+        root: &Cid,
+        options: &PinOptions,
+        origins: &[String],
+    ) -> Result<FetchOrder, SwarmError> {
+        match Box::pin(self.add(root, options)).await {
+            Err(GraphError::Incomplete { .. }) => {
+                self.order_fetch(root, options, origins).await.map(FetchOrder::Placed)
+            }
+            added => Ok(FetchOrder::Needless(added?)),
+        }
+    }
+
+    /// Waits until a pin is complete, and shows each status to `watch`. Any member tells the status, so the wait outlasts
+    /// the fetching member and the leader.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError::Unfetched`] if the fetch has failed, or the pin was removed. After other errors the fetch goes on.
+    pub async fn until_fetched(&self, pin: PinId, mut watch: impl FnMut(&FetchStatus)) -> Result<(), SwarmError> {
+        let mut pause = PAUSE_MIN;
+        loop {
+            let status = self.fetch_status(pin).await?;
+            watch(&status);
+            let reason = match &status.phase {
+                FetchPhase::Complete => return Ok(()),
+                FetchPhase::Running(_) => {
+                    sleep(pause).await;
+                    pause = PAUSE_MAX.min(pause * 2);
+                    continue;
+                }
+                FetchPhase::Failed(reason) if status.asked.is_empty() => reason.clone(),
+                FetchPhase::Failed(reason) => format!("{reason}; asked {}", status.asked.join("; ")),
+                FetchPhase::Gone => "the pin was removed".to_owned(),
+                _ => "nobody fetches the pin".to_owned(),
+            };
+            return Err(SwarmError::Unfetched { reason, status: Box::new(status) });
+        }
+    }
+
+    /// The status of a pin's fetch.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`].
+    pub async fn fetch_status(&self, pin: PinId) -> Result<FetchStatus, SwarmError> {
+        self.status(&SwarmOperation::Fetch(pin)).await
+    }
+
+    /// The status of the fetch for the pin with this root, and with the extent and the name of `options`.
+    ///
+    /// Without such a pin, any incomplete pin of the root counts whose name contains that name.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`].
+    pub async fn fetch_status_of(&self, root: &Cid, options: &PinOptions) -> Result<FetchStatus, SwarmError> {
+        self.status(&SwarmOperation::FetchOf(root.clone(), options.clone())).await
+    }
+
+    pub(crate) async fn order_fetch(
+        &self,
+        root: &Cid,
+        options: &PinOptions,
+        origins: &[String],
+    ) -> Result<PinId, SwarmError> {
+        let order =
+            SwarmOperation::OrderFetch { root: root.clone(), options: options.clone(), origins: origins.into() };
+        match self.client.ask_any(&order).await? {
+            Answered { answer: SwarmAnswer::Ordered(pin), .. } => Ok(pin),
+            Answered { node, .. } => Err(unexpected(node)),
+        }
+    }
+
+    async fn status(&self, question: &SwarmOperation) -> Result<FetchStatus, SwarmError> {
+        match self.client.ask_any(question).await? {
+            Answered { answer: SwarmAnswer::Fetch(status), .. } => Ok(*status),
+            Answered { node, .. } => Err(unexpected(node)),
+        }
+    }
+}
+
+/// The first and the longest pause between two looks at a fetch.
+const PAUSE_MIN: Duration = Duration::from_millis(25);
+
+const PAUSE_MAX: Duration = Duration::from_millis(500);

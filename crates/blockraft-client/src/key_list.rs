@@ -1,0 +1,106 @@
+//! The IPNS keys of all members, side by side.
+
+use std::collections::BTreeMap;
+
+use blockraft_types::NodeId;
+use blockraft_wire::client::swarm::{IpnsKey, SwarmFault};
+
+use crate::swarm::SwarmError;
+
+/// The keys of a cluster.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct KeyList {
+    /// The keys, by name. A name occurs more than once if members hold different keys under it.
+    pub keys: Vec<ClusterKey>,
+    /// The members that have listed their keys.
+    pub asked: Vec<NodeId>,
+    /// The other members: away, too old, or without a swarm.
+    pub unasked: BTreeMap<NodeId, SwarmError>,
+}
+
+/// A key, and the members that hold it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClusterKey {
+    /// The name; `None` for a published key that no asked member holds.
+    pub name: Option<String>,
+    /// The IPNS name, in base 36.
+    pub id: String,
+    /// The reference that is published under the key.
+    pub reference: Option<String>,
+    /// The members with the key.
+    pub holders: Vec<NodeId>,
+    /// The asked members without the key. Empty for [`SELF_KEY`].
+    pub lacking: Vec<NodeId>,
+}
+
+impl KeyList {
+    pub(crate) fn of(answers: BTreeMap<NodeId, Result<Vec<IpnsKey>, SwarmError>>) -> Self {
+        let (mut found, mut asked, mut unasked) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
+        for (node, answer) in answers {
+            let keys = match answer {
+                Ok(keys) => keys,
+                Err(error) => {
+                    unasked.insert(node, error);
+                    continue;
+                }
+            };
+            asked.push(node);
+            for IpnsKey { name, id, reference, .. } in keys {
+                let (known, holders): &mut (Option<String>, Vec<NodeId>) = found.entry((name.clone(), id)).or_default();
+                *known = known.take().or(reference);
+                holders.extend(name.map(|_| node));
+            }
+        }
+        let held: Vec<String> = found.keys().filter(|(name, _)| name.is_some()).map(|(_, id)| id.clone()).collect();
+        found.retain(|(name, id), _| name.is_some() || !held.contains(id));
+        let keys = found.into_iter().map(|((name, id), (reference, holders))| {
+            let is_shared = name.as_deref() != Some(SELF_KEY);
+            let lacking = asked.iter().copied().filter(|node| is_shared && !holders.contains(node)).collect();
+            ClusterKey { name, id, reference, holders, lacking }
+        });
+        Self { keys: keys.collect(), asked, unasked }
+    }
+
+    /// The names of the keys that belong on all members, each once.
+    #[must_use]
+    pub fn names(&self) -> Vec<&str> {
+        let mut names: Vec<&str> = self.keys.iter().filter_map(|key| key.name.as_deref()).collect();
+        names.retain(|name| *name != SELF_KEY);
+        names.dedup();
+        names
+    }
+
+    /// The one key with this name; with `holder`, the key of that member.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError::NoKey`] or [`SwarmError::Conflict`].
+    pub fn find(&self, name: &str, holder: Option<NodeId>) -> Result<&ClusterKey, SwarmError> {
+        if let Some(error) = holder.and_then(|node| self.unasked.get(&node)) {
+            return Err(error.clone());
+        }
+        let named = self.keys.iter().filter(|key| key.name.as_deref() == Some(name));
+        let found: Vec<_> = named.filter(|key| holder.is_none_or(|node| key.holders.contains(&node))).collect();
+        match (found.as_slice(), holder) {
+            ([key], _) => Ok(key),
+            ([], Some(node)) => {
+                Err(SwarmError::Failed { node, fault: SwarmFault::Absent, cause: format!("there is no key {name:?}") })
+            }
+            ([], None) => {
+                Err(SwarmError::NoKey { name: name.to_owned(), unasked: self.unasked.keys().copied().collect() })
+            }
+            (keys, _) => {
+                let place = |key: &&ClusterKey| {
+                    let nodes: Vec<String> = key.holders.iter().map(NodeId::to_string).collect();
+                    format!("{} at node {}", key.id, nodes.join(", "))
+                };
+                Err(SwarmError::Conflict { name: name.to_owned(), keys: keys.iter().map(place).collect() })
+            }
+        }
+    }
+}
+
+/// The name of the key of a member's peer id. Each member has another.
+pub const SELF_KEY: &str = "self";

@@ -1,0 +1,281 @@
+//! The IPNS keys of a cluster. Keys aren't replicated, so the client carries them to each member.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use blockraft_types::NodeId;
+use blockraft_wire::client::swarm::{IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
+use futures::future::join_all;
+
+use crate::client::Client;
+use crate::key_list::{ClusterKey, KeyList, SELF_KEY};
+use crate::pins::GraphError;
+use crate::status::{StatusError, furthest};
+use crate::swarm::{SwarmError, unexpected};
+
+/// The IPNS keys of the members, as they were when [`Client::key_set`] asked. Ask again after a change.
+///
+/// No call replaces a key. Only the client `admin` may store, export and remove keys.
+///
+/// # Examples
+/// ```
+/// use blockraft_client::{Client, RecordTimes, SwarmError};
+///
+/// async fn publish(client: &Client) -> Result<String, SwarmError> {
+///     client.key_set().await?.generate("site").await?;
+///     Ok(client.key_set().await?.publish("site", "www", RecordTimes::default()).await?.id)
+/// }
+/// ```
+#[derive(Clone, Debug)]
+pub struct KeySet {
+    client: Client,
+    list: KeyList,
+    holder: Option<NodeId>,
+}
+
+/// The result of a change at several members.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct KeyChange {
+    /// The IPNS name of the key.
+    pub id: String,
+    /// The members that have stored, or removed, the key.
+    pub changed: Vec<NodeId>,
+    /// The members where the change is still to be made.
+    pub left: BTreeMap<NodeId, SwarmError>,
+}
+
+/// The times in the records of an IPNS name, in whole seconds. `None` leaves a time to the node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RecordTimes {
+    /// How long a record is valid.
+    pub lifetime: Option<Duration>,
+    /// How long readers may cache a record.
+    pub ttl: Option<Duration>,
+}
+
+impl Client {
+    /// Asks all members for their keys.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError::NoMember`] if no member tells its keys.
+    pub async fn key_set(&self) -> Result<KeySet, SwarmError> {
+        let statuses = self.status_all().await;
+        let group = furthest(&statuses).and_then(|status| status.groups.first());
+        let mut members: BTreeMap<_, _> =
+            group.iter().flat_map(|group| &group.members).map(|member| (member.node, None)).collect();
+        members.extend(statuses.into_iter().map(|(member, status)| (member.node, status.err())));
+        let ask = async |(node, error)| match error {
+            Some(StatusError::Unreachable(away)) => (node, Err(SwarmError::Away { node, trouble: away.trouble })),
+            _ => (node, self.keys_of(node).await),
+        };
+        let list = KeyList::of(join_all(members.into_iter().map(ask)).await.into_iter().collect());
+        if list.asked.is_empty() {
+            return Err(SwarmError::NoMember { reasons: list.unasked.values().map(ToString::to_string).collect() });
+        }
+        Ok(KeySet { client: self.clone(), list, holder: None })
+    }
+
+    async fn keys_of(&self, node: NodeId) -> Result<Vec<IpnsKey>, SwarmError> {
+        let mut keys: Vec<IpnsKey> = Vec::new();
+        for _ in 0..PAGES_MAX {
+            let answer = self.ask_member(node, &SwarmOperation::Keys(keys.last().cloned())).await?;
+            let SwarmAnswer::Keys(page) = answer else { break };
+            let is_last = page.len() < KEYS_MAX;
+            keys.extend(page);
+            if is_last {
+                return Ok(keys);
+            }
+        }
+        Err(unexpected(node))
+    }
+}
+
+impl KeySet {
+    /// The keys, and the members that weren't asked.
+    #[must_use]
+    pub const fn list(&self) -> &KeyList {
+        &self.list
+    }
+
+    /// Lets each name stand for the key that this member holds, where members hold different keys.
+    #[must_use]
+    pub fn of_member(self, node: NodeId) -> Self {
+        Self { holder: Some(node), ..self }
+    }
+
+    /// The key with this name.
+    ///
+    /// # Errors
+    ///
+    /// See [`KeyList::find`].
+    pub fn get(&self, name: &str) -> Result<&ClusterKey, SwarmError> {
+        self.list.find(name, self.holder)
+    }
+
+    /// Makes an Ed25519 key under a new name, and stores it on all members.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`]. After an unknown outcome one member may have the key: [`copy`](Self::copy) it.
+    pub async fn generate(&self, name: &str) -> Result<KeyChange, SwarmError> {
+        if let Some(taken) = self.list.keys.iter().find(|key| key.name.as_deref() == Some(name)) {
+            return Err(SwarmError::Invalid { reason: format!("the key {name:?} exists, as {}", taken.id) });
+        }
+        let (node, key) = self.at_first(&self.list.asked, &SwarmOperation::AddKey(name.to_owned(), None)).await?;
+        let others: Vec<_> = self.list.asked.iter().copied().filter(|other| *other != node).collect();
+        let mut change = match self.export_from(&[node], name).await {
+            Ok(private) => self.at_all(key.id, &others, &SwarmOperation::AddKey(name.to_owned(), Some(private))).await,
+            Err(error) => {
+                let left = others.iter().map(|other| (*other, error.clone())).chain(self.list.unasked.clone());
+                KeyChange { id: key.id, changed: Vec::new(), left: left.collect() }
+            }
+        };
+        change.changed.push(node);
+        change.changed.sort();
+        Ok(change)
+    }
+
+    /// Stores a key on all members. May be repeated.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`]: the bytes are no key, or a member has another key under the name.
+    pub async fn import(&self, name: &str, key: PrivateKey) -> Result<KeyChange, SwarmError> {
+        // A holder of the name refuses another key before any member has stored it.
+        let first = match self.list.find(shared(name)?, None) {
+            Ok(known) => &known.holders,
+            Err(SwarmError::NoKey { .. }) => &self.list.asked,
+            Err(error) => return Err(error),
+        };
+        let storing = SwarmOperation::AddKey(name.to_owned(), Some(key));
+        let (_, key) = self.at_first(first, &storing).await?;
+        Ok(self.at_all(key.id, &self.list.asked, &storing).await)
+    }
+
+    /// Brings a key to the members that lack it. May be repeated.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`].
+    pub async fn copy(&self, name: &str) -> Result<KeyChange, SwarmError> {
+        let key = self.list.find(shared(name)?, None)?;
+        if key.lacking.is_empty() {
+            return Ok(KeyChange { id: key.id.clone(), changed: Vec::new(), left: self.list.unasked.clone() });
+        }
+        let storing = SwarmOperation::AddKey(name.to_owned(), Some(self.export_from(&key.holders, name).await?));
+        Ok(self.at_all(key.id.clone(), &key.lacking, &storing).await)
+    }
+
+    /// The private key.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`].
+    pub async fn export(&self, name: &str) -> Result<PrivateKey, SwarmError> {
+        self.export_from(&self.get(name)?.holders, name).await
+    }
+
+    /// Deletes a key from all members that hold it. The key must not be published.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`], if no member is known to have deleted the key.
+    pub async fn remove(&self, name: &str) -> Result<KeyChange, SwarmError> {
+        let key = self.get(shared(name)?)?;
+        if let Some(reference) = &key.reference {
+            let reason = format!("the key {name:?} publishes the reference {reference:?}: unpublish the name first");
+            return Err(SwarmError::Invalid { reason });
+        }
+        let change = self.at_all(key.id.clone(), &key.holders, &SwarmOperation::RemoveKey(name.to_owned())).await;
+        match key.holders.iter().find_map(|node| change.left.get(node)) {
+            Some(error) if change.changed.is_empty() => Err(error.clone()),
+            _ => Ok(change),
+        }
+    }
+
+    /// Publishes a reference under a key from now on, at a member with the key, and waits for the first record in the DHT.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`]. After [`SwarmFault::Unreachable`] the reference is published, and the record follows later.
+    pub async fn publish(&self, key: &str, reference: &str, times: RecordTimes) -> Result<IpnsKey, SwarmError> {
+        let publishing = SwarmOperation::Publish {
+            key: key.to_owned(),
+            reference: reference.to_owned(),
+            lifetime_seconds: times.lifetime.map(|time| time.as_secs()),
+            ttl_seconds: times.ttl.map(|time| time.as_secs()),
+        };
+        Ok(self.at_first(&self.get(key)?.holders, &publishing).await?.1)
+    }
+
+    /// Ends the publishing under a key. A key that no member holds is given by its IPNS name.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`].
+    pub async fn unpublish(&self, key: &str) -> Result<IpnsKey, SwarmError> {
+        let is_lost = self.list.keys.iter().any(|known| known.name.is_none() && known.id == key);
+        let members = if is_lost { &self.list.asked } else { &self.get(key)?.holders };
+        Ok(self.at_first(members, &SwarmOperation::Unpublish(key.to_owned())).await?.1)
+    }
+
+    async fn export_from(&self, holders: &[NodeId], name: &str) -> Result<PrivateKey, SwarmError> {
+        match self.ask_first(holders, &SwarmOperation::ExportKey(name.to_owned())).await? {
+            (_, SwarmAnswer::PrivateKey(key)) => Ok(key),
+            (node, _) => Err(unexpected(node)),
+        }
+    }
+
+    async fn at_first(&self, members: &[NodeId], change: &SwarmOperation) -> Result<(NodeId, IpnsKey), SwarmError> {
+        match self.ask_first(members, change).await? {
+            (node, SwarmAnswer::Key(key)) => Ok((node, key)),
+            (node, _) => Err(unexpected(node)),
+        }
+    }
+
+    /// Asks one of `members` after the other, beginning with the client's own, until one takes the request.
+    async fn ask_first(
+        &self,
+        members: &[NodeId],
+        request: &SwarmOperation,
+    ) -> Result<(NodeId, SwarmAnswer), SwarmError> {
+        let (mut members, mut reasons, mut unknown) = (members.to_vec(), Vec::new(), None);
+        members.sort_by_key(|node| *node != self.client.pool.current());
+        // A second member would make another key.
+        let is_repeatable = !matches!(request, SwarmOperation::AddKey(_, None));
+        for node in members {
+            match self.client.ask_member(node, request).await {
+                Err(error @ (SwarmError::Away { .. } | SwarmError::Failed { fault: SwarmFault::Off, .. })) => {
+                    reasons.push(error.to_string());
+                }
+                Err(error @ SwarmError::Cluster(GraphError::Unknown { .. })) if is_repeatable => unknown = Some(error),
+                answer => return Ok((node, answer?)),
+            }
+        }
+        Err(unknown.unwrap_or(SwarmError::NoMember { reasons }))
+    }
+
+    async fn at_all(&self, id: String, members: &[NodeId], request: &SwarmOperation) -> KeyChange {
+        let mut change = KeyChange { id, changed: Vec::new(), left: self.list.unasked.clone() };
+        let ask = async |node: NodeId| (node, self.client.ask_member(node, request).await);
+        for (node, answer) in join_all(members.iter().copied().map(ask)).await {
+            match answer {
+                Ok(SwarmAnswer::Key(_)) => change.changed.push(node),
+                other => drop(change.left.insert(node, other.err().unwrap_or(unexpected(node)))),
+            }
+        }
+        change
+    }
+}
+
+/// The name, unless it is that of each member's own key.
+fn shared(name: &str) -> Result<&str, SwarmError> {
+    let reason = || format!("the key {SELF_KEY:?} is a member's peer id, and stays with that member");
+    if name == SELF_KEY { Err(SwarmError::Invalid { reason: reason() }) } else { Ok(name) }
+}
+
+/// Far more pages than the keys of a node fill.
+const PAGES_MAX: usize = 1_000;

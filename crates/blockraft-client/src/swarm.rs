@@ -1,0 +1,233 @@
+//! Requests about the IPFS network, at one member or at any that takes them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use blockraft_types::{NodeId, Position};
+use blockraft_wire::EncodeError;
+use blockraft_wire::client::swarm::{FetchStatus, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_wire::client::{GiveUpReason, Response};
+use blockraft_wire::frame::Frame;
+use bytes::Bytes;
+use thiserror::Error;
+use tokio::time::Instant;
+
+use crate::attempts::Attempts;
+use crate::client::Client;
+use crate::pins::{GraphError, failure};
+use crate::pool::{Answered, AskError, AttemptError, RequestKind, TOO_OLD};
+use crate::question::{Question, Reply};
+use crate::unavailable::{Trouble, Unavailable};
+
+/// Why a request about fetches, IPNS keys or names failed.
+#[derive(Clone, Debug, Error)]
+#[non_exhaustive]
+pub enum SwarmError {
+    /// The cluster didn't answer, refuses, or runs an older release; or the pin can't be set.
+    #[error(transparent)]
+    Cluster(#[from] GraphError),
+    /// The member that has to do it can't be asked.
+    #[error("node {node} is away: {trouble}")]
+    Away {
+        /// The member.
+        node: NodeId,
+        /// What happened.
+        trouble: Trouble,
+    },
+    /// Each member is away, too old, or lacks a setting.
+    #[error("no member can do this ({})", reasons.join("; "))]
+    NoMember {
+        /// A sentence for each member.
+        reasons: Vec<String>,
+    },
+    /// The member tried and failed.
+    #[error("node {node}: {cause}")]
+    Failed {
+        /// The member.
+        node: NodeId,
+        /// What the caller can do.
+        fault: SwarmFault,
+        /// The reason, in the node's words.
+        cause: String,
+    },
+    /// The request can't be carried out as it is.
+    #[error("{reason}")]
+    Invalid {
+        /// What is wrong.
+        reason: String,
+    },
+    /// The fetch has ended without all blocks.
+    #[error("the fetch has ended: {reason}")]
+    Unfetched {
+        /// The reason, and who was asked.
+        reason: String,
+        /// The last status.
+        status: Box<FetchStatus>,
+    },
+    /// No member that answers has the key.
+    #[error("there is no key {name:?}{}", if unasked.is_empty() { "" } else { " at the members that answer" })]
+    NoKey {
+        /// The name of the key.
+        name: String,
+        /// Members that may have the key.
+        unasked: Vec<NodeId>,
+    },
+    /// Members hold different keys under one name; see [`KeySet::of_member`](crate::KeySet::of_member).
+    #[error("members hold different keys under the name {name:?} ({})", keys.join("; "))]
+    Conflict {
+        /// The name of the keys.
+        name: String,
+        /// Each IPNS name with its members, as a sentence.
+        keys: Vec<String>,
+    },
+}
+
+/// The value of an IPNS name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ResolvedName {
+    /// `/ipfs/CID`, perhaps with a path behind.
+    pub path: String,
+    /// How long the value may be cached.
+    pub ttl: Duration,
+}
+
+impl Client {
+    /// Follows an IPNS name or a DNSLink domain, with or without `/ipns/`, at any member with a swarm.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`], at the latest 90 seconds after [`request_time_max`](crate::ClientOptions::request_time_max).
+    pub async fn resolve_name(&self, name: &str, may_be_cached: bool) -> Result<ResolvedName, SwarmError> {
+        let name = ["/ipns/", "ipns://"].iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
+        let (name, below) = name.split_at(name.find('/').unwrap_or(name.len()));
+        match self.ask_any(&SwarmOperation::Resolve { name: name.to_owned(), may_be_cached }).await? {
+            Answered { answer: SwarmAnswer::Resolved { path, ttl_seconds }, .. } => {
+                let start = if below.is_empty() { &path } else { path.trim_end_matches('/') };
+                Ok(ResolvedName { path: format!("{start}{below}"), ttl: Duration::from_secs(ttl_seconds) })
+            }
+            Answered { node, .. } => Err(unexpected(node)),
+        }
+    }
+
+    /// Asks one member after the other, until the settings of one allow the request.
+    pub(crate) async fn ask_any(&self, operation: &SwarmOperation) -> Result<Answered<SwarmAnswer>, SwarmError> {
+        let (kind, time_max) = self.manner(operation);
+        let (mut attempts, mut declined, begun) = (Attempts::new(time_max), BTreeSet::new(), Instant::now());
+        loop {
+            let (node, cause) = match self.pool.ask(operation, kind, &mut attempts).await {
+                Ok(Answered { node, answer: SwarmAnswer::Failed(SwarmFault::Off, cause) }) => (node, cause),
+                Ok(Answered { node, answer }) => return Ok(Answered { node, answer: succeeded(node, answer)? }),
+                Err(AskError::TooLarge(error)) => return Err(SwarmError::Invalid { reason: error.to_string() }),
+                Err(error) => return Err(failure(error).into()),
+            };
+            attempts.failed(node, Trouble::Declined { cause: cause.into() });
+            if declined.insert(node) {
+                // The member that fetches may be missing in the configuration.
+                self.status_of(node).await.iter().for_each(|status| self.pool.learn(status));
+                continue;
+            }
+            // A second answer: all members were asked. Go on only for one that may yet take the request.
+            let mut others = attempts.unavailable(&self.pool.roster.slots()).members;
+            let reasons = others.iter().map(|member| format!("node {}: {}", member.node, reason(&member.trouble)));
+            let reasons = reasons.collect();
+            others.retain(|member| !matches!(member.trouble, Trouble::Declined { .. } | Trouble::Refused(TOO_OLD)));
+            let is_dialled = begun.elapsed() < self.pool.options.connect_time_max
+                && others.iter().any(|member| matches!(member.trouble, Trouble::Connecting));
+            if !is_dialled && (Unavailable { members: others }).is_unreachable() {
+                return Err(SwarmError::NoMember { reasons });
+            }
+        }
+    }
+
+    /// Asks one member, once.
+    pub(crate) async fn ask_member(&self, node: NodeId, operation: &SwarmOperation) -> Result<SwarmAnswer, SwarmError> {
+        let slot = self.pool.roster.slot(node).ok_or(SwarmError::Away { node, trouble: Trouble::NoAnswer })?;
+        let ((kind, time_max), begun) = (self.manner(operation), Instant::now());
+        loop {
+            return Err(match self.pool.attempt(&slot, operation, kind, begun + time_max).await {
+                Ok(answer) => return succeeded(node, answer),
+                // The dial goes on.
+                Err(AttemptError::Elsewhere(Trouble::Connecting))
+                    if begun.elapsed() < self.pool.options.connect_time_max.min(time_max) =>
+                {
+                    continue;
+                }
+                Err(
+                    AttemptError::Elsewhere(Trouble::Refused(TOO_OLD)) | AttemptError::Refused(GiveUpReason::Malformed),
+                ) => GraphError::TooOld { node }.into(),
+                Err(AttemptError::Refused(reason)) => GraphError::Refused { node, reason }.into(),
+                Err(AttemptError::Unknown(_)) if kind != RequestKind::Read => GraphError::Unknown { node }.into(),
+                Err(
+                    AttemptError::Elsewhere(trouble) | AttemptError::Later(trouble) | AttemptError::Unknown(trouble),
+                ) => SwarmError::Away { node, trouble },
+                Err(AttemptError::TooLarge(error)) => SwarmError::Invalid { reason: error.to_string() },
+            });
+        }
+    }
+
+    /// Whether a request changes something, and how long it may take.
+    fn manner(&self, operation: &SwarmOperation) -> (RequestKind, Duration) {
+        let time_max = self.pool.options.request_time_max;
+        match operation {
+            SwarmOperation::Resolve { .. } => (RequestKind::Read, time_max.saturating_add(DHT_TIME)),
+            SwarmOperation::Publish { .. } => (RequestKind::Repeatable, time_max.saturating_add(DHT_TIME)),
+            SwarmOperation::Fetch(_)
+            | SwarmOperation::FetchOf(..)
+            | SwarmOperation::Keys(_)
+            | SwarmOperation::ExportKey(_) => (RequestKind::Read, time_max),
+            _ => (RequestKind::Repeatable, time_max),
+        }
+    }
+}
+
+pub(crate) const fn unexpected(node: NodeId) -> SwarmError {
+    SwarmError::Cluster(GraphError::Unexpected { node })
+}
+
+fn succeeded(node: NodeId, answer: SwarmAnswer) -> Result<SwarmAnswer, SwarmError> {
+    match answer {
+        SwarmAnswer::Failed(fault, cause) => Err(SwarmError::Failed { node, fault, cause }),
+        answer => Ok(answer),
+    }
+}
+
+fn reason(trouble: &Trouble) -> String {
+    match trouble {
+        Trouble::Refused(TOO_OLD) => "the node runs an older release".to_owned(),
+        trouble => trouble.to_string(),
+    }
+}
+
+impl Question for SwarmOperation {
+    type Answer = SwarmAnswer;
+
+    fn encode(&self, _position: Position) -> Result<Frame, EncodeError> {
+        self.encode()
+    }
+
+    fn answer_bytes(&self) -> u64 {
+        0
+    }
+
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<SwarmAnswer>> {
+        if let Ok((position, answer)) = SwarmAnswer::decode_parts(head.clone(), tail.clone()) {
+            return Some(Reply::Answered { position, answer });
+        }
+        let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
+        Some(Reply::Refused(refusal))
+    }
+
+    /// Most answers have no position.
+    fn is_status(&self) -> bool {
+        true
+    }
+
+    fn is_recent(&self) -> bool {
+        // Listings ask this on the side. The search for a newer node would last while any member is down.
+        !matches!(self, Self::FetchOf(..))
+    }
+}
+
+/// Longer than a node works on a record in the DHT.
+const DHT_TIME: Duration = Duration::from_secs(90);

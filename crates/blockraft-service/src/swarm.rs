@@ -1,0 +1,173 @@
+//! Requests about the IPFS network: fetches, IPNS keys and names.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{PinId, PinRoot};
+use blockraft_node::swarm::{FetchError, FetchRequest, Publishing, Swarm, SwarmError, SwarmErrorKind, SwarmKey};
+use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadError, WriteError};
+use blockraft_transport_quic::ClientName;
+use blockraft_types::Position;
+use blockraft_wire::client::swarm::{
+    ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
+};
+use blockraft_wire::client::{GiveUpReason, Refusal, Response};
+use blockraft_wire::frame::{EncodeError, Frame};
+
+use crate::operations::{ADMINISTRATOR, unread, unwritten};
+use crate::pin_lists::{stored_id, told_id};
+use crate::served::Served;
+
+/// The frame of the answer, or of a refusal. Only the administrator may store, read and delete private keys.
+pub(crate) async fn answer(
+    served: &Served,
+    client: &ClientName,
+    operation: SwarmOperation,
+) -> Result<Frame, EncodeError> {
+    let is_secret =
+        matches!(operation, SwarmOperation::AddKey(..) | SwarmOperation::ExportKey(_) | SwarmOperation::RemoveKey(_));
+    let unread = |error| unread(served, &error);
+    let answered = match operation {
+        _ if is_secret && client.as_str() != ADMINISTRATOR => Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
+        SwarmOperation::OrderFetch { root, options, origins } => order(served, &root, &options, &origins).await,
+        SwarmOperation::Fetch(pin) => status(served, stored_id(pin)).await.map_err(unread),
+        SwarmOperation::FetchOf(root, options) => status_of(served, &root, &options).await.map_err(unread),
+        operation => {
+            let answer = match served.node.swarm() {
+                Some(swarm) => of_swarm(swarm, operation).await.unwrap_or_else(|error| failed(&error)),
+                None => SwarmAnswer::failed(SwarmFault::Off, NO_SWARM),
+            };
+            Ok((Position::ZERO, answer))
+        }
+    };
+    match answered {
+        Ok((position, answer)) => answer.encode(position),
+        Err(refusal) => Response::Refused(refusal).encode(),
+    }
+}
+
+type Answered = (Position, SwarmAnswer);
+
+async fn order(served: &Served, root: &Cid, options: &PinOptions, origins: &[String]) -> Result<Answered, Refusal> {
+    let ordering = async {
+        let request = FetchRequest::default().with_origins(&served.node, origins)?;
+        served.node.pin_set().order_fetch(root, options, request).await
+    };
+    let answer = match ordering.await {
+        Ok(pin) => SwarmAnswer::Ordered(told_id(pin)),
+        Err(error @ FetchError::Off) => failed(&SwarmErrorKind::Off.from_error(&error)),
+        Err(FetchError::Pin(PinError::Write(error))) if !matches!(error, WriteError::MemberTooOld { .. }) => {
+            return Err(unwritten(served, &error));
+        }
+        // The pin is open by then.
+        Err(FetchError::Pin(PinError::Read(_))) => return Err(Refusal::OutcomeUnknown),
+        Err(error) => failed(&SwarmErrorKind::Invalid.from_error(&error)),
+    };
+    Ok((Position::ZERO, answer))
+}
+
+/// The status of a root's pin, in either spelling. Pins with a fetch take precedence.
+///
+/// A pin covers nothing while the root is absent, so clients can't look up the name. A part of the name is enough then.
+async fn status_of(served: &Served, root: &Cid, options: &PinOptions) -> Result<Answered, ReadError> {
+    let (pins, mut chosen) = (served.node.pin_set(), None);
+    let stored = root.multihash().copied();
+    let mut found = pins.of(&stored.map_or_else(|| root.clone(), |name| Cid::v1(root.codec(), name))).await?;
+    if let Some(v0) = stored.and_then(|name| Cid::v0(name).ok()).filter(|v0| v0.codec() == root.codec()) {
+        found.extend(pins.of(&v0).await?);
+    }
+    let is_meant = |pin: &PinInfo| pin.extent == options.extent && pin.name.as_str() == options.name;
+    if found.iter().any(is_meant) {
+        found.retain(is_meant);
+    } else {
+        found.retain(|pin| !pin.is_complete && pin.name.as_str().contains(&options.name));
+    }
+    for id in found.into_iter().filter_map(|pin| pin.id) {
+        if chosen.is_none() || pins.fetch_state(id, Consistency::Local).await?.is_some() {
+            chosen = Some(id);
+        }
+    }
+    match chosen {
+        Some(id) => status(served, id).await,
+        None => Ok((Position::ZERO, SwarmAnswer::Fetch(Box::default()))),
+    }
+}
+
+async fn status(served: &Served, id: PinId) -> Result<Answered, ReadError> {
+    let (pins, mut status) = (served.node.pin_set(), FetchStatus::default());
+    // After a linearizable read the replica has every acknowledged order.
+    let fetch = pins.fetch_state(id, Consistency::Linearizable).await?;
+    status.progress = pins.get(id, Consistency::Local).await?.and_then(|pin| pin.progress);
+    let state = pins.state(id).await?;
+    if let PinState::Lacks(missing) = &state {
+        status.missing = missing.first().map(|vertex| PinRoot::any(*vertex).cid());
+    }
+    status.phase = match (state, fetch) {
+        (PinState::Gone, _) => FetchPhase::Gone,
+        (PinState::Complete, _) => FetchPhase::Complete,
+        (_, None) => FetchPhase::Unordered,
+        (_, Some(fetch)) => {
+            status.asked = fetch.asked.into_iter().take(ASKED_MAX).collect();
+            fetch.node.map_or_else(|| FetchPhase::Failed(fetch.failure.unwrap_or_default()), FetchPhase::Running)
+        }
+    };
+    let position = served.node.gradual_pin(id, Consistency::Local).await?.position;
+    Ok((position, SwarmAnswer::Fetch(Box::new(status))))
+}
+
+async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<SwarmAnswer, SwarmError> {
+    let changed = match operation {
+        SwarmOperation::Keys(after) => {
+            let mut keys: Vec<IpnsKey> = swarm.keys().await?.into_iter().map(told).collect();
+            keys.retain(|key| after.as_ref().is_none_or(|after| after < key));
+            keys.sort();
+            keys.truncate(KEYS_MAX);
+            return Ok(SwarmAnswer::Keys(keys));
+        }
+        SwarmOperation::ExportKey(name) => {
+            let key = PrivateKey::new(swarm.export_key(&name).await?).map(SwarmAnswer::PrivateKey);
+            return key.ok_or_else(|| SwarmErrorKind::Failed.because("the key is too long to be sent"));
+        }
+        SwarmOperation::Resolve { name, may_be_cached } => {
+            let resolved = swarm.resolve(&name, may_be_cached).await?;
+            if PATH_BYTES_MAX < resolved.path.len() {
+                return Err(SwarmErrorKind::Invalid.because(format!("the value has more than {PATH_BYTES_MAX} bytes")));
+            }
+            return Ok(SwarmAnswer::Resolved { path: resolved.path, ttl_seconds: resolved.ttl.as_secs() });
+        }
+        SwarmOperation::AddKey(name, key) => swarm.add_key(&name, key.map(|key| key.expose().to_vec())).await,
+        SwarmOperation::RemoveKey(name) => swarm.remove_key(&name).await,
+        SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds } => {
+            let mut publishing = Publishing::default();
+            publishing.lifetime = lifetime_seconds.map_or(publishing.lifetime, Duration::from_secs);
+            publishing.ttl = ttl_seconds.map_or(publishing.ttl, Duration::from_secs);
+            swarm.publish(&key, &reference, publishing).await
+        }
+        SwarmOperation::Unpublish(key) => swarm.unpublish(&key).await,
+        _ => Err(SwarmErrorKind::Invalid.because("this release doesn't know the request")),
+    };
+    changed.map(told).map(SwarmAnswer::Key)
+}
+
+fn told(key: SwarmKey) -> IpnsKey {
+    let mut told = IpnsKey::default();
+    (told.name, told.id, told.reference) = (key.name, key.id, key.reference);
+    told
+}
+
+fn failed(error: &SwarmError) -> SwarmAnswer {
+    let fault = match error.kind {
+        SwarmErrorKind::Invalid => SwarmFault::Invalid,
+        SwarmErrorKind::Off => SwarmFault::Off,
+        SwarmErrorKind::Absent => SwarmFault::Absent,
+        SwarmErrorKind::Unreachable => SwarmFault::Unreachable,
+        _ => SwarmFault::Failed,
+    };
+    SwarmAnswer::failed(fault, &error.message)
+}
+
+const NO_SWARM: &str = "this node has no swarm: set swarm_bootstrap in its blockraft.toml";
+
+/// Well within the header limit of a connection.
+const PATH_BYTES_MAX: usize = 32 << 10;

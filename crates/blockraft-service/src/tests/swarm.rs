@@ -1,0 +1,214 @@
+//! Fetches, keys and names over a swarm in memory.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
+use blockraft_log::MemoryDisk;
+use blockraft_node::PinOptions;
+use blockraft_node::swarm::{
+    BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmPeer,
+    SwarmStatus,
+};
+use blockraft_transport::Network;
+use blockraft_types::NodeId;
+use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, KEYS_MAX, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_wire::client::{GiveUpReason, Refusal, Response};
+use tokio::sync::watch;
+use tokio::time::{Duration, interval, timeout};
+
+use crate::service::{Answering, Service};
+use crate::tests::{client, config, service, service_of, start};
+
+/// A swarm with 100 keys, whose peer sends a block once the test has given it one.
+#[derive(Clone, Debug)]
+struct Fake(watch::Sender<Option<Block>>);
+
+#[async_trait]
+impl Swarm for Fake {
+    fn status(&self) -> SwarmStatus {
+        SwarmStatus::default()
+    }
+
+    fn peers(&self) -> Vec<SwarmPeer> {
+        Vec::new()
+    }
+
+    async fn connect(&self, _: &str) -> Result<String, SwarmError> {
+        unreachable!("clients have no such request")
+    }
+
+    async fn disconnect(&self, _: &str) -> Result<String, SwarmError> {
+        unreachable!("clients have no such request")
+    }
+
+    async fn shares(&self, _: Multihash) -> bool {
+        false
+    }
+
+    fn usable_origin(&self, origin: &str) -> Result<String, SwarmError> {
+        origin.starts_with('/').then(|| origin.to_owned()).ok_or(SwarmErrorKind::Invalid.because("no address"))
+    }
+
+    fn source(&self, _: &Cid) -> Box<dyn BlockSource> {
+        Box::new(self.clone())
+    }
+
+    async fn keys(&self) -> Result<Vec<SwarmKey>, SwarmError> {
+        Ok((0..100).rev().map(|number| key(format!("{number:02}"))).collect())
+    }
+
+    async fn add_key(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<SwarmKey, SwarmError> {
+        Ok(key(format!("{name} {bytes:?}")))
+    }
+
+    async fn export_key(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
+        Ok(name.into())
+    }
+
+    async fn remove_key(&self, name: &str) -> Result<SwarmKey, SwarmError> {
+        Ok(key(name.to_owned()))
+    }
+
+    async fn publish(&self, name: &str, reference: &str, times: Publishing) -> Result<SwarmKey, SwarmError> {
+        Ok(key(format!("{name} {reference} {:?} {:?}", times.lifetime, times.ttl)))
+    }
+
+    async fn unpublish(&self, _: &str) -> Result<SwarmKey, SwarmError> {
+        Err(SwarmErrorKind::Absent.because("unpublished"))
+    }
+
+    async fn resolve(&self, name: &str, _: bool) -> Result<Resolved, SwarmError> {
+        Ok(Resolved::new(name.repeat(20_000), Duration::ZERO))
+    }
+}
+
+#[async_trait]
+impl BlockSource for Fake {
+    fn add_origins(&self, _: &[String]) {}
+
+    async fn get(&self, _: &Cid) -> Fetched {
+        Fetched::new(self.0.subscribe().wait_for(Option::is_some).await.unwrap().clone().unwrap(), ())
+    }
+
+    fn asked(&self) -> Vec<String> {
+        vec!["a peer".to_owned()]
+    }
+}
+
+fn key(id: String) -> SwarmKey {
+    let mut key = SwarmKey::default();
+    key.id = id;
+    key
+}
+
+/// A service whose node fetches, for as long as the swarm is kept.
+async fn with_swarm() -> (Service, Arc<Fake>) {
+    let node = start(config(1, 1), &Network::new(), &MemoryDisk::new()).await;
+    let (fake, mut settings) = (Arc::new(Fake(watch::Sender::new(None))), SwarmConfig::new("unused"));
+    settings.fetch = true;
+    let swarm: Arc<dyn Swarm> = fake.clone();
+    tokio::spawn(node.attach_swarm(&swarm, &settings));
+    (service_of(node), fake)
+}
+
+async fn ask_as(service: &Service, name: &str, operation: SwarmOperation) -> Result<SwarmAnswer, Response> {
+    let (head, tail) = operation.encode().unwrap().into_parts();
+    let Answering { head, tail, .. } = service.answer(&client(name), head, tail).await;
+    let answered = SwarmAnswer::decode_parts(head.clone(), tail.clone());
+    answered.map(|(_, answer)| answer).map_err(|_| Response::decode_parts(head, tail).unwrap())
+}
+
+async fn ask(service: &Service, operation: SwarmOperation) -> SwarmAnswer {
+    ask_as(service, "alice", operation).await.unwrap()
+}
+
+async fn status_when(service: &Service, question: SwarmOperation, holds: fn(&FetchStatus) -> bool) -> FetchStatus {
+    let mut looks = interval(Duration::from_millis(20));
+    let looking = async {
+        loop {
+            looks.tick().await;
+            let SwarmAnswer::Fetch(status) = ask(service, question.clone()).await else { panic!("no status") };
+            if holds(&status) {
+                return *status;
+            }
+        }
+    };
+    timeout(Duration::from_secs(60), looking).await.unwrap()
+}
+
+fn order(root: &Cid, origin: &str) -> SwarmOperation {
+    let options = PinOptions::default().named("photos");
+    SwarmOperation::OrderFetch { root: root.clone(), options, origins: vec![origin.to_owned()] }
+}
+
+#[tokio::test]
+async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
+    let ((service, swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "far away"));
+    let root = block.cid(Codec::RAW);
+    assert_eq!(ask(&service, order(&root, "x")).await, SwarmAnswer::failed(SwarmFault::Invalid, "no address"));
+    let SwarmAnswer::Ordered(pin) = ask(&service, order(&root, "/peer")).await else { panic!("no order") };
+    let by_name = |name| SwarmOperation::FetchOf(root.clone(), PinOptions::default().named(name));
+    let stuck = status_when(&service, by_name("photos"), |status| !status.asked.is_empty()).await;
+    assert_eq!((stuck.phase, stuck.missing), (FetchPhase::Running(NodeId(1)), Some(root.clone())));
+    assert_eq!(status_when(&service, by_name(""), |_| true).await.phase, FetchPhase::Running(NodeId(1)));
+    assert_eq!(ask(&service, by_name("other")).await, SwarmAnswer::Fetch(Box::default()));
+    swarm.0.send_replace(Some(block));
+    status_when(&service, SwarmOperation::Fetch(pin), |status| status.phase == FetchPhase::Complete).await;
+}
+
+#[tokio::test]
+async fn a_fetch_is_found_by_the_other_spelling_of_its_root() {
+    let ((service, _swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "a"));
+    let v0 = Cid::v0(*block.multihash()).unwrap();
+    assert!(matches!(ask(&service, order(&v0, "/peer")).await, SwarmAnswer::Ordered(_)));
+    let question = SwarmOperation::FetchOf(block.cid(v0.codec()), PinOptions::default().named("photos"));
+    assert_eq!(status_when(&service, question, |_| true).await.phase, FetchPhase::Running(NodeId(1)));
+}
+
+#[tokio::test]
+async fn a_node_without_a_swarm_names_the_setting() {
+    let (service, root) = (service(100).await, Block::hash(HashCode::Sha2_256, "a").cid(Codec::RAW));
+    for (request, setting) in [(order(&root, "/peer"), "swarm_fetch"), (SwarmOperation::Keys(None), "swarm_bootstrap")]
+    {
+        let answer = ask(&service, request).await;
+        assert!(
+            matches!(&answer, SwarmAnswer::Failed(SwarmFault::Off, cause) if cause.contains(setting)),
+            "{answer:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn only_the_administrator_touches_private_keys() {
+    let ((service, _swarm), name) = (with_swarm().await, || "site".to_owned());
+    let forbidden = Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
+    for request in
+        [SwarmOperation::AddKey(name(), None), SwarmOperation::ExportKey(name()), SwarmOperation::RemoveKey(name())]
+    {
+        assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(forbidden.clone()));
+        let answer = ask_as(&service, "admin", request).await;
+        assert!(matches!(answer, Ok(SwarmAnswer::Key(_) | SwarmAnswer::PrivateKey(_))), "{answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn keys_come_in_ordered_pages() {
+    let (service, _swarm) = with_swarm().await;
+    let SwarmAnswer::Keys(first) = ask(&service, SwarmOperation::Keys(None)).await else { panic!("no keys") };
+    let SwarmAnswer::Keys(rest) = ask(&service, SwarmOperation::Keys(first.last().cloned())).await else { panic!() };
+    assert_eq!(first.len(), KEYS_MAX);
+    assert!([first, rest].concat().into_iter().map(|key| key.id).eq((0..100).map(|number| format!("{number:02}"))));
+}
+
+#[tokio::test]
+async fn names_get_their_times_and_keep_the_kinds_of_their_errors() {
+    let ((service, _swarm), key, reference) = (with_swarm().await, "site".to_owned(), "www".to_owned());
+    let publish = SwarmOperation::Publish { key, reference, lifetime_seconds: Some(9), ttl_seconds: None };
+    assert!(matches!(ask(&service, publish).await, SwarmAnswer::Key(key) if key.id == "site www 9s 300s"));
+    let unpublished = ask(&service, SwarmOperation::Unpublish("site".into())).await;
+    assert_eq!(unpublished, SwarmAnswer::failed(SwarmFault::Absent, "unpublished"));
+    let resolve = |name: &str| SwarmOperation::Resolve { name: name.to_owned(), may_be_cached: true };
+    assert!(matches!(ask(&service, resolve("a")).await, SwarmAnswer::Resolved { .. }));
+    assert!(matches!(ask(&service, resolve("long")).await, SwarmAnswer::Failed(SwarmFault::Invalid, _)));
+}
