@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use blockraft_node::swarm::SwarmError;
@@ -99,6 +99,12 @@ impl Keys {
 
     fn read(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
         let (path, mut bytes) = (self.path(name)?, Vec::new());
+        // The volumes of containers may open files to a group.
+        if fs::metadata(&path).is_ok_and(|file| file.mode() & 0o007 != 0) {
+            return Err(
+                Failed.because(format!("other users may read the key {0}: run `chmod 600 {0}`", path.display()))
+            );
+        }
         match File::open(&path).and_then(|file| file.take(KEY_BYTES_MAX).read_to_end(&mut bytes)) {
             Ok(_) => Ok(bytes),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {

@@ -10,7 +10,7 @@ use blockraft_graph::value::Value;
 use blockraft_log::MemoryDisk;
 use blockraft_node::swarm::{FetchError, FetchRequest, Sharing, Swarm, SwarmConfig, SwarmOpener};
 use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts, PinOptions};
-use blockraft_transport::{Network, Peer};
+use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use tempfile::TempDir;
 use tokio::time::{interval, timeout};
@@ -100,9 +100,13 @@ pub(super) async fn cluster(size: u8) -> Vec<Node> {
     let (network, boot, mut nodes) = (Network::new(), BootNonce(1), Vec::new());
     for (node, incarnation) in members() {
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
+        let transport = network.endpoint(Peer { node, incarnation, boot });
+        members()
+            .filter(|(peer, _)| *peer != node)
+            .for_each(|(peer, _)| transport.set_peer(peer, Some(network.address())));
         let parts = Parts {
             log: Box::new(MemoryDisk::new().open()),
-            transport: Arc::new(network.endpoint(Peer { node, incarnation, boot })),
+            transport: Arc::new(transport),
             blocks: Arc::new(MemoryStore::new()),
             table: Arc::new(MemoryTable::new()),
         };

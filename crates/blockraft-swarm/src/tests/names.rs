@@ -84,7 +84,7 @@ async fn dns_server(links: Vec<String>) -> SocketAddr {
             let mut message = Message::from_vec(&bytes[..length]).unwrap().into_response();
             let name = message.queries[0].name().clone();
             if name.to_ascii().eq_ignore_ascii_case("_dnslink.site.example.") {
-                let text = |link: &String| RData::TXT(TXT::try_new(vec![link.as_bytes().into()].into()).unwrap());
+                let text = |link: &String| RData::TXT(TXT::try_new([link.as_bytes()].into_iter()).unwrap());
                 message.add_answers(links.iter().map(|link| rr::Record::from_rdata(name.clone(), 60, text(link))));
             } else {
                 message.metadata.response_code = ResponseCode::NXDomain;

@@ -63,7 +63,11 @@ async fn the_peer_id_lasts_and_a_taken_port_fails_the_start() {
     assert!(error.message.contains("in use"), "{error}");
     member.reopen().await;
     assert_eq!(member.swarm.status().id, before.id);
-    assert_eq!(fs::metadata(member.config.folder.join("keys/self")).unwrap().permissions().mode() & 0o777, 0o600);
+    let key = member.config.folder.join("keys/self");
+    assert_eq!(fs::metadata(&key).unwrap().permissions().mode() & 0o777, 0o600);
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).unwrap();
+    let error = Libp2p.open(member.node.clone(), member.config.clone()).await.unwrap_err();
+    assert!(error.message.contains("chmod 600"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
