@@ -25,9 +25,11 @@ use crate::commands::import::ImportArguments;
 use crate::commands::imports::ImportsCommand;
 use crate::commands::init::InitArguments;
 use crate::commands::join::JoinArguments;
+use crate::commands::key::KeyCommand;
 use crate::commands::lost_key::LostKeyCommand;
 use crate::commands::ls::LsArguments;
 use crate::commands::members::MembersCommand;
+use crate::commands::name::NameCommand;
 use crate::commands::pin::PinCommand;
 use crate::commands::put::PutArguments;
 use crate::commands::recover::RecoverArguments;
@@ -84,6 +86,12 @@ pub(crate) enum Command {
     /// Give CIDs names that stay while the CIDs change
     #[command(subcommand)]
     Ref(RefCommand),
+    /// Publish references as IPNS names, and resolve names
+    #[command(subcommand)]
+    Name(NameCommand),
+    /// Make, copy and list the keys of IPNS names
+    #[command(subcommand)]
+    Key(KeyCommand),
     /// Count the blocks that no pin covers, or remove them
     Gc(GcArguments),
     /// List or end the open imports, which keep the blocks of uploads from `gc`

@@ -141,7 +141,9 @@ pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
             source: source @ (ParseCidError::Text | ParseCidError::Varint | ParseCidError::Version { .. }),
             ..
         } => format!("{source}; {REFERENCE_HINT}"),
-        ParsePathError::Mutable => format!("{error}; {REFERENCE_HINT}"),
+        ParsePathError::Mutable => {
+            format!("{error}; `blockraft name resolve NAME` prints the path behind a name; {REFERENCE_HINT}")
+        }
         ParsePathError::Cid { source, .. } => causes(&source),
         error => causes(&error),
     })

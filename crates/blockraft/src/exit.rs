@@ -5,7 +5,7 @@ use std::fmt;
 use std::process::ExitCode;
 
 use blockraft::certificates::CertificateError;
-use blockraft_client::{ConnectError, LoadError, Unavailable};
+use blockraft_client::{ConnectError, GraphError, LoadError, Unavailable};
 use blockraft_transport_quic::pki::authority::IssueError;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 
@@ -110,6 +110,16 @@ impl Failure {
 /// The exit code for a request that the cluster didn't carry out in time.
 pub(crate) fn of_unavailable(unavailable: &Unavailable) -> Exit {
     if unavailable.is_unreachable() { Exit::Unreachable } else { Exit::Failed }
+}
+
+/// The exit code for a failed request about pins.
+pub(crate) fn of_graph(error: &GraphError) -> Exit {
+    match error {
+        GraphError::Unavailable(unavailable) => of_unavailable(unavailable),
+        GraphError::Unknown { .. } => Exit::Unknown,
+        GraphError::Incomplete { .. } => Exit::Absent,
+        _ => Exit::Failed,
+    }
 }
 
 /// An error with all its causes, in one line.

@@ -34,6 +34,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Files and graphs", &["add", "get", "cat", "files", "import", "export", "dag"]),
     ("Single blocks", &["put", "has", "stat", "ls", "rm"]),
     ("Keep and collect", &["pin", "ref", "gc", "imports"]),
+    ("IPNS names", &["name", "key"]),
     ("Operate a cluster", &["status", "members", "scrub", "backup", "bucket", "bench", "recover"]),
     ("Access and certificates", &["client", "token", "lost-key", "authority"]),
 ];

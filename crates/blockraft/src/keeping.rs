@@ -4,10 +4,10 @@ use blockraft_blocks::Cid;
 use blockraft_client::{Client, GraphError, Import, PinOptions, PinSet};
 use futures::StreamExt;
 
-use crate::commands::pin::{exit_of, failure, open_import};
+use crate::commands::pin::{failure, open_import};
 use crate::commands::reference;
 use crate::escaped::escaped;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::Output;
 use crate::tally::Tally;
 
@@ -67,9 +67,9 @@ impl Keeping {
                         "If the import was ended or expired meanwhile, `gc` took these blocks: repeat the command.",
                     );
                 }
-                exit = exit.max(exit_of(&error));
+                exit = exit.max(of_graph(&error));
                 let left = roots.len() - place - 1;
-                if exit_of(&error) == Exit::Unreachable && 0 < left {
+                if of_graph(&error) == Exit::Unreachable && 0 < left {
                     output.complain(format_args!("no member can be reached: the last {left} roots may have no pin"));
                     break;
                 }

@@ -19,6 +19,7 @@ mod reach;
 mod size;
 mod span;
 mod stage_times;
+mod swarm_failure;
 mod tally;
 mod threads;
 mod validity;
@@ -89,6 +90,8 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
             Command::Ls(arguments) => commands::ls::run(arguments, output).await,
             Command::Pin(command) => commands::pin::run(command, output).await,
             Command::Ref(command) => interruptible(commands::reference::run(command, output)).await,
+            Command::Key(command) => commands::key::run(command, output).await,
+            Command::Name(command) => commands::name::run(command, output).await,
             Command::Gc(arguments) => commands::gc::run(arguments, output).await,
             Command::Imports(command) => commands::imports::run(command, output).await,
             Command::Add(arguments) => interruptible(commands::add::run(arguments, output)).await,

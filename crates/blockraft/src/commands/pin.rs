@@ -1,5 +1,7 @@
 //! `blockraft pin`.
 
+mod fetch;
+pub(crate) mod outcome;
 mod root_list;
 
 use blockraft_blocks::Cid;
@@ -8,16 +10,18 @@ use blockraft_client::{
 };
 use blockraft_files::{Keeping, resolve};
 use blockraft_graph::path::ContentPath;
+use blockraft_wire::client::swarm::ORIGINS_MAX;
 use clap::{Args, Subcommand};
 use futures::StreamExt;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::commands::bucket;
+use crate::commands::pin::outcome::{extent_name, print_outcome, word_of};
 use crate::connection::{ConnectionArguments, parse_path};
 use crate::escaped::escaped;
-use crate::exit::{Exit, Failure, causes, of_unavailable};
+use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::file_failure::file_failure;
-use crate::interrupt::await_imports_of;
+use crate::interrupt::{await_imports_of, interruptible};
 use crate::output::{Format, Output};
 use crate::reach::Reach;
 use crate::tally::Tally;
@@ -26,7 +30,7 @@ use crate::tally::Tally;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum PinCommand {
-    /// Pin blocks with everything below them; all of it has to be in the cluster
+    /// Pin blocks with everything below them; without --fetch, all of it has to be in the cluster
     Add(PinAddArguments),
     /// Remove pins, under both versions of each CID; the blocks stay until they are deleted or collected
     Rm(PinArguments),
@@ -39,6 +43,12 @@ pub(crate) struct PinAddArguments {
     /// Metadata for the pins, up to 8 times; `pin ls CID` shows it
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_meta)]
     meta: Vec<(String, String)>,
+    /// Fetch missing blocks from the IPFS network; needs a member with swarm_fetch
+    #[arg(long)]
+    fetch: bool,
+    /// A peer to fetch from, as a multiaddress with /p2p/ID; up to 20 times. Implies --fetch
+    #[arg(long = "origin", value_name = "ADDRESS", value_parser = fetch::parse_origin)]
+    origins: Vec<String>,
     #[command(flatten)]
     pins: PinArguments,
 }
@@ -75,7 +85,7 @@ pub(crate) struct PinLsArguments {
 
 pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit, Failure> {
     match command {
-        PinCommand::Add(PinAddArguments { meta, pins }) => {
+        PinCommand::Add(PinAddArguments { meta, fetch, origins, pins }) => {
             for (key, value) in &meta {
                 if meta.iter().rfind(|(later, _)| later == key).is_some_and(|(_, last)| last != value) {
                     output.warn(escaped(format_args!("--meta {key}={value} is dropped: a key keeps its last value")));
@@ -83,7 +93,16 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             }
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             let options = meta.into_iter().fold(options, |options, (key, value)| options.with_meta(key, value));
-            change(pins, Change::Add(options), output).await
+            if !fetch && origins.is_empty() {
+                return change(pins, Change::Add(options), output).await;
+            }
+            if ORIGINS_MAX < origins.len() {
+                return Err(Failure::usage(format!("a fetch has at most {ORIGINS_MAX} origins")));
+            }
+            let (client, roots) = roots_of(&pins).await?;
+            let exit = interruptible(fetch::add(&client, &roots, &options, &origins, output)).await;
+            client.close().await;
+            exit
         }
         PinCommand::Rm(pins) => {
             let extents = if pins.direct { UnpinExtents::Only(PinExtent::Direct) } else { UnpinExtents::Widest };
@@ -107,16 +126,20 @@ enum Change {
     Remove(UnpinOptions),
 }
 
-async fn change(mut arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
-    if arguments.cids.is_empty() {
-        arguments.cids = root_list::read().await?;
-    }
+/// The client, and the CIDs of the roots.
+async fn roots_of(arguments: &PinArguments) -> Result<(Client, Vec<Cid>), Failure> {
+    let paths = if arguments.cids.is_empty() { root_list::read().await? } else { arguments.cids.clone() };
     let client = arguments.connection.connect().await?;
     let mut roots = Vec::new();
-    for path in &arguments.cids {
-        roots.push(resolved(&client, path.clone()).await?);
+    for path in paths {
+        roots.push(resolved(&client, path).await?);
     }
-    let mut exit = Exit::Done;
+    Ok((client, roots))
+}
+
+async fn change(arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
+    let (client, roots) = roots_of(&arguments).await?;
+    let (mut exit, mut is_incomplete) = (Exit::Done, false);
     let (pins, reach) = (client.pin_set(), Reach::default());
     let mut cids = core::pin::pin!(reach.while_there(&roots));
     while let Some(cid) = cids.next().await {
@@ -134,36 +157,22 @@ async fn change(mut arguments: PinArguments, change: Change, output: &mut Output
                         "{cid} holds its bytes itself, so no pin keeps the name or the metadata until all members run 0.2.0"
                     ));
                 }
-                pinned.map(|outcome| match outcome {
-                    PinOutcome::Pinned => "pinned",
-                    PinOutcome::AlreadyPinned => "already pinned",
-                })
+                pinned.map(word_of)
             }
             Change::Remove(options) => pins.remove(cid, options).await.map(|widest| {
                 extent = widest.unwrap_or(extent);
                 if widest.is_some() { "unpinned" } else { "not pinned" }
             }),
         };
-        let (word, error) = match changed {
-            Ok(word) => (word, None),
-            Err(error) => {
-                exit = exit.max(exit_of(&error));
-                reach.heard(exit_of(&error));
-                (if exit_of(&error) == Exit::Unknown { "unknown" } else { "failed" }, Some(causes(&error)))
-            }
-        };
-        if let Some(error) = &error {
-            output.complain(format_args!("{cid}: {error}"));
-            if output.format() == Format::Text {
-                continue;
-            }
-        }
-        output.line(
-            format_args!("{cid}  {word}"),
-            || json!({ "cid": cid.to_string(), "type": extent_name(extent), "outcome": word, "error": error }),
-        )?;
+        is_incomplete |= matches!(changed, Err(GraphError::Incomplete { .. }));
+        let ended = print_outcome(cid, extent, changed.map_err(|error| (of_graph(&error), causes(&error))), output)?;
+        reach.heard(ended);
+        exit = exit.max(ended);
     }
-    reach.report(arguments.cids.len(), output);
+    reach.report(roots.len(), output);
+    if is_incomplete {
+        output.remark("hint: with --fetch, a member fetches missing blocks from the IPFS network");
+    }
     // A pin reads the links of its blocks, perhaps from the bucket.
     if exit == Exit::Unknown && matches!(change, Change::Add(_)) {
         bucket::warn_of_troubles(&client, output).await;
@@ -233,6 +242,11 @@ async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<E
         if !list_cover(&client, &cid, &arguments, output).await? {
             let under = if arguments.name.is_some() { " under such a name" } else { "" };
             output.complain(format_args!("{cid} is not pinned{under}"));
+            // A pin covers nothing until its root has come.
+            let name = arguments.name.as_deref().unwrap_or_default();
+            if let Some((sentence, _)) = fetch::describe(&client, &cid, PinExtent::Recursive, name).await {
+                output.warn(escaped(format_args!("a pin waits for {cid}: {sentence}")));
+            }
             exit = Exit::Absent;
         }
     }
@@ -254,14 +268,22 @@ async fn list_cover(
             if arguments.name.as_ref().is_some_and(|part| !found.pin.name.contains(part.as_str())) {
                 continue;
             }
-            print_cover(cid, Some(found), arguments.quiet, output)?;
+            let is_plain = found.pin.is_complete || arguments.quiet && output.format() == Format::Text;
+            let NamedPin { root, extent, name, .. } = &found.pin;
+            let (sentence, fetch) =
+                if is_plain { None } else { fetch::describe(client, root, *extent, name).await }.unzip();
+            print_cover(cid, Some(found), fetch, arguments.quiet, output)?;
+            if let Some(sentence) = sentence {
+                output.flush()?;
+                output.remark(escaped(format_args!("{root}: {sentence}")));
+            }
             if arguments.quiet {
                 return Ok(true);
             }
             is_found = true;
         }
         if !is_found && 0 < page.untraced && arguments.name.is_none() {
-            print_cover(cid, None, arguments.quiet, output)?;
+            print_cover(cid, None, None, arguments.quiet, output)?;
             is_found = true;
         }
         after = page.next;
@@ -272,7 +294,13 @@ async fn list_cover(
 }
 
 /// Prints a pin that covers a block; `None` stands for a pin with an unknown root.
-fn print_cover(cid: &Cid, found: Option<&CoveringPin>, quiet: bool, output: &mut Output) -> Result<(), Failure> {
+fn print_cover(
+    cid: &Cid,
+    found: Option<&CoveringPin>,
+    fetch: Option<Value>,
+    quiet: bool,
+    output: &mut Output,
+) -> Result<(), Failure> {
     let pin = found.map(|found| &found.pin);
     let (word, via) = match pin {
         Some(pin) if pin.root.multihash() == cid.multihash() && pin.root.codec() == cid.codec() => {
@@ -291,8 +319,14 @@ fn print_cover(cid: &Cid, found: Option<&CoveringPin>, quiet: bool, output: &mut
         parts.extend((!is_complete).then(|| "incomplete".to_owned()));
     }
     let cid = cid.to_string();
-    let object =
-        || json!({ "cid": cid, "type": word, "via": via, "name": name, "meta": meta, "complete": is_complete });
+    let object = || {
+        let mut pin =
+            json!({ "cid": cid, "type": word, "via": via, "name": name, "meta": meta, "complete": is_complete });
+        if let Some(fetch) = fetch {
+            pin["fetch"] = fetch;
+        }
+        pin
+    };
     output.line(escaped(parts.join("  ")), object)
 }
 
@@ -315,23 +349,6 @@ fn parse_name(text: &str) -> Result<String, String> {
     }
 }
 
-pub(crate) const fn extent_name(extent: PinExtent) -> &'static str {
-    match extent {
-        PinExtent::Direct => "direct",
-        PinExtent::Recursive => "recursive",
-    }
-}
-
-/// The exit code for a failed request about pins.
-pub(crate) fn exit_of(error: &GraphError) -> Exit {
-    match error {
-        GraphError::Unavailable(unavailable) => of_unavailable(unavailable),
-        GraphError::Unknown { .. } => Exit::Unknown,
-        GraphError::Incomplete { .. } => Exit::Absent,
-        _ => Exit::Failed,
-    }
-}
-
 /// Opens an import, which also ends at a signal.
 pub(crate) async fn open_import(client: &Client) -> Result<Keeping<PinSet>, GraphError> {
     await_imports_of(client);
@@ -340,7 +357,7 @@ pub(crate) async fn open_import(client: &Client) -> Result<Keeping<PinSet>, Grap
 
 /// A failed request about pins that ends the command.
 pub(crate) fn failure(error: &GraphError) -> Failure {
-    Failure { exit: exit_of(error), message: causes(error), hint: None }
+    Failure { exit: of_graph(error), message: causes(error), hint: None }
 }
 
 /// The longest name of a pin or a reference, in bytes.
@@ -351,6 +368,7 @@ Examples:
   blockraft pin add bafybei…
   blockraft pin add --name backup bafybei…
   blockraft pin add < roots.txt              one CID or path a line
+  blockraft pin add --fetch bafybei…         missing blocks come from the IPFS network
   blockraft pin ls
   blockraft pin ls --name backup
   blockraft pin ls bafkrei…                  the pins that cover this block; exit code 3 without any
@@ -361,4 +379,8 @@ pin `CID  recursive` or `CID  direct`, and the name, if any. `incomplete` marks 
 doesn't cover them yet: they may still be collected. JSON: {\"cid\", \"type\", \"outcome\", \"error\"};
 ls: {\"cid\", \"type\", \"name\": null without a name, \"complete\"}
 `ls CID` prints `CID  indirect through ROOT` for a block below a pin, and has \"via\" and \"meta\" in JSON.
-`rm` removes the direct pins of a CID that has no recursive pin.";
+`rm` removes the direct pins of a CID that has no recursive pin.
+
+With --fetch, results come in the order of their completion. A fetch goes on after an interrupt, until
+`pin rm`. After a failed fetch the incomplete pin stays, and the exit code is 3. `ls CID` tells the state of a
+fetch on standard error; once the root has come, JSON has \"fetch\": {\"node\", \"failure\", \"missing\", \"asked\"}";

@@ -6,10 +6,10 @@ use blockraft_graph::path::ContentPath;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::commands::pin::{NAME_BYTES_MAX, exit_of, failure, open_import, resolved};
+use crate::commands::pin::{NAME_BYTES_MAX, failure, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::escaped::escaped;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::Output;
 use crate::tally::Tally;
 
@@ -154,7 +154,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
         let pin = async { client.pin_set().add(&cid, &PinOptions::default()).await };
         Tally::new(output.format()).of_pin(&client, &cid, pin).await.map_err(|error| Failure {
             message: format!("{} wasn't set: pinning {cid}: {}", escaped(&name), causes(&error)),
-            hint: (exit_of(&error) == Exit::Absent)
+            hint: (of_graph(&error) == Exit::Absent)
                 .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),
             ..failure(&error)
         })?;
@@ -276,7 +276,7 @@ async fn differs(client: &Client, name: &str) -> Result<Failure, Failure> {
 }
 
 fn failed(name: &str, error: &GraphError) -> Failure {
-    let hint = (exit_of(error) == Exit::Unknown).then(|| format!("`blockraft ref get {}` tells", escaped(name)));
+    let hint = (of_graph(error) == Exit::Unknown).then(|| format!("`blockraft ref get {}` tells", escaped(name)));
     Failure { message: format!("{}: {}", escaped(name), causes(error)), hint, ..failure(error) }
 }
 

@@ -31,10 +31,15 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ),
     ("filestore", NO_FILESTORE),
     ("id, diag, ping, stats, repo stat", "use `blockraft status`"),
-    ("key", "there is no IPNS, and references need no key: `blockraft ref set NAME CID`"),
-    ("name", "there is no IPNS; references are names within the cluster: `blockraft ref ls`"),
-    ("name publish, name put", "there is no IPNS; for a name within the cluster, use `blockraft ref set NAME CID`"),
-    ("name resolve, name get", "there is no IPNS; for a name within the cluster, use `blockraft ref get NAME`"),
+    (
+        "key rename",
+        "use `blockraft key export NAME --output FILE`, then `blockraft key import NAME FILE` with the new name",
+    ),
+    ("key rotate", "a node keeps its peer id; for a new IPNS name, use `blockraft key gen NAME`"),
+    ("key sign, key verify", "keys only sign IPNS records; `blockraft key export NAME` gives a key to other programs"),
+    ("name get, name inspect", "records aren't shown; `blockraft name resolve NAME` prints the value of a name"),
+    ("name put", "members sign their own records: `blockraft name publish --key NAME REFERENCE`"),
+    ("name pubsub", "names travel through the DHT alone: `blockraft name publish --key NAME REFERENCE`"),
     ("log", "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
     ("mount", "nothing can be mounted; `blockraft get CID/` writes a file or folder to the disk"),
     ("object", "use `blockraft dag get CID` or `blockraft dag put FILE`"),
@@ -51,12 +56,17 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("repo migrate, update", "install the new release, and restart `blockraft serve` on one member after the other"),
     ("repo verify", "use `blockraft scrub`"),
     ("version, repo version", "use `blockraft --version`"),
-    ("bootstrap, swarm", "the peers of a node are the members of its cluster: `blockraft members list`"),
+    ("bootstrap", "set swarm_bootstrap in blockraft.toml; `blockraft members list` shows the members of the cluster"),
+    (
+        "swarm",
+        "set swarm_peers in blockraft.toml, or give a node's http_api to Kubo's own command line, with --api; \
+         `blockraft members list` shows the members of the cluster",
+    ),
     (
         "bitswap, dht, provide, routing",
-        "nodes don't join the public IPFS network; `blockraft has CID` asks the cluster for a block",
+        "`blockraft pin add --fetch CID` fetches from the IPFS network; swarm_share and swarm_announce in blockraft.toml offer blocks",
     ),
-    ("p2p, pubsub", "there is no counterpart: nodes don't speak libp2p"),
+    ("p2p, pubsub", "there is no counterpart: nodes speak only Bitswap and the DHT with IPFS peers"),
 ];
 
 /// A command of both programs (empty for any), options of `ipfs` separated by spaces, and the advice.
@@ -72,7 +82,11 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("add", "--dereference-args --dereference-symlinks", "there is no counterpart; add a copy made with cp -RL"),
     ("add", "--empty-dirs -E", "empty folders are always added; leave the option out"),
     ("add", "--nocopy --fscache", NO_FILESTORE),
-    ("add", "--fast-provide-root --fast-provide-wait", NO_NETWORK),
+    (
+        "add",
+        "--fast-provide-root --fast-provide-wait",
+        "with swarm_announce, nodes announce shared pins; leave the option out",
+    ),
     ("add", "--silent", "`blockraft add --quiet FILE` prints only the last CID"),
     ("add", "--stdin-name", "save the input under that name, then use `blockraft add --wrap-with-directory FILE`"),
     ("add", "--progress -p", PROGRESS),
@@ -103,8 +117,25 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
         "--profile -p",
         "there are no profiles; edit blockraft.toml in each data directory after `blockraft init`",
     ),
+    ("key export", "--format -f", KEY_FORMAT),
+    ("key gen", "--size -s --type -t", "new keys are Ed25519; for RSA, use `blockraft key import NAME FILE`"),
+    ("key import", "--allow-any-key-type --format -f", KEY_FORMAT),
+    ("key list", "-l", KEY_LIST),
+    ("key ls", "-l", KEY_LIST),
+    ("key rm", "-l", KEY_LIST),
     ("ls", SURPLUS, FOLDER),
     ("ls", "--headers --long -l --resolve-type --size --stream -s", FOLDER),
+    (
+        "name publish",
+        "--allow-delegated --allow-offline --resolve --sequence --v1compat",
+        "the members make and renew the records; leave the option out",
+    ),
+    ("name publish", "--quieter -Q", "for scripts, use `blockraft name publish --json --key NAME REFERENCE`"),
+    (
+        "name resolve",
+        "--dht-record-count --dhtrc --dht-timeout --dhtt --recursive -r --stream -s",
+        "`blockraft name resolve NAME` follows a name to its end; leave the option out",
+    ),
     ("pin add", "--recursive -r", "`blockraft pin add CID` is recursive; `blockraft pin add --direct CID` is not"),
     ("pin add", "-n", "use `blockraft pin add --name NAME CID`"),
     ("pin add", "--progress", "leave the option out: `blockraft pin add CID`"),
@@ -124,8 +155,9 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("", "--config-file", "only a node has a settings file: `blockraft serve --config FILE`"),
     ("", "--encoding --enc", "for JSON, use --json, as in `blockraft status --json`"),
     ("", "--debug -D", "use --verbose, as in `blockraft status --verbose`"),
-    ("", "--offline --local -L", NO_NETWORK),
+    ("", "--offline --local -L", "reads never ask the IPFS network; leave the option out"),
     ("", "--cid-base --upgrade-cidv0-in-output", "a CIDv1 is always printed in base32, and a CIDv0 in base58btc"),
+    ("", "--ipns-base", "IPNS names are always printed in base36"),
     ("", "--timeout", "commands that ask the cluster take seconds after their name: `blockraft status --timeout 30`"),
 ];
 
@@ -134,5 +166,6 @@ pub(super) const SURPLUS: &str = "ARGUMENT";
 
 const FOLDER: &str = "`blockraft files CID` lists a folder; `blockraft ls` lists all blocks";
 const NO_FILESTORE: &str = "there is no filestore: `blockraft add FILE` copies the bytes to every member";
-const NO_NETWORK: &str = "nodes don't join the public IPFS network; leave the option out";
+const KEY_FORMAT: &str = "key files have the default format of ipfs, with Ed25519 or RSA; leave the option out";
+const KEY_LIST: &str = "the IPNS names are always printed; leave the option out";
 const PROGRESS: &str = "a terminal shows the progress of files and folders by default; leave the option out";

@@ -10,9 +10,10 @@ use blockraft_graph::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use serde_json::json;
 
-use crate::commands::pin::{exit_of, extent_name, failure, open_import};
+use crate::commands::pin::outcome::extent_name;
+use crate::commands::pin::{failure, open_import};
 use crate::escaped::escaped;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::migration::carrier::{BATCH, Carrier};
 use crate::migration::folders::{Merged, is_barring, merge};
 use crate::migration::pin_list::{KuboPin, PinList};
@@ -180,7 +181,7 @@ impl Move<'_> {
                 Ok(outcome) => return Ok(Ok(outcome)),
                 Err(GraphError::Incomplete { missing, .. }) => missing,
                 Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })) => return Err(failure(&error)),
-                Err(error) if exit_of(&error) == Exit::Failed => return Ok(Err(causes(&error))),
+                Err(error) if of_graph(&error) == Exit::Failed => return Ok(Err(causes(&error))),
                 Err(error) => return Err(failure(&error)),
             };
             let is_wanted = |cid: &Cid| cid.multihash().is_some_and(|name| !self.carrier.is_left_out(name));

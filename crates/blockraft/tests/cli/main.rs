@@ -44,6 +44,8 @@ mod sessions;
 mod spellings;
 mod split_cars;
 mod stale_copies;
+mod swarm;
+mod swarm_start;
 mod threads;
 mod tokens;
 mod trio;

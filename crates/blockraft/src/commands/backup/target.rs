@@ -6,8 +6,7 @@ use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_wire::client::GiveUpReason;
 use clap::Args;
 
-use crate::commands::pin::exit_of;
-use crate::exit::Failure;
+use crate::exit::{Failure, of_graph};
 use crate::output::Output;
 use crate::progress::Progress;
 
@@ -65,7 +64,7 @@ impl TargetArgument {
                 Some(GraphError::Refused { reason: GiveUpReason::Forbidden, .. }) => {
                     failure.hint("only the client `admin` may make backups; name its folder with --client")
                 }
-                Some(cause) => Failure { exit: exit_of(cause), ..failure },
+                Some(cause) => Failure { exit: of_graph(cause), ..failure },
                 None => failure.hint("`blockraft scrub` lists the blocks without a good copy, and the cure"),
             },
             BackupError::Unknown { .. } | BackupError::Ambiguous => {

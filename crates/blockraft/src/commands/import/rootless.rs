@@ -8,9 +8,9 @@ use blockraft_client::{Client, PinOptions};
 use blockraft_graph::car::{CarDecoder, CarItem, CarOptions};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::commands::pin::{exit_of, is_kept_whole};
+use crate::commands::pin::is_kept_whole;
 use crate::escaped::escaped;
-use crate::exit::Exit;
+use crate::exit::{Exit, of_graph};
 use crate::output::Output;
 
 /// The first stored block, if the file has no roots. The bytes that were read go to `front`.
@@ -48,7 +48,7 @@ pub(super) async fn check(client: &Client, files: &[(&Path, Option<&Cid>)], root
     for root in roots {
         // The command pins all roots again, and then reports failures.
         let pinned = client.pin_set().add(root, &PinOptions::default()).await;
-        if pinned.is_err_and(|error| exit_of(&error) == Exit::Unreachable) {
+        if pinned.is_err_and(|error| of_graph(&error) == Exit::Unreachable) {
             return Exit::Unreachable;
         }
     }

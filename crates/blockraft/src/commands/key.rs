@@ -1,0 +1,244 @@
+//! `blockraft key`.
+
+mod file;
+
+use std::path::PathBuf;
+
+use blockraft_client::{ClusterKey, KeyChange, KeySet, NodeId, SwarmError, SwarmFault};
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::connection::ConnectionArguments;
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure, causes};
+use crate::output::Output;
+use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
+
+/// Keys for IPNS names. Each member with a swarm keeps them as files; they enter neither the log nor a backup.
+#[derive(Debug, Subcommand)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) enum KeyCommand {
+    /// Make an Ed25519 key, and store it on all members
+    Gen(GenArguments),
+    /// Store the output of `ipfs key export` on all members
+    Import(ImportArguments),
+    /// Write a private key to a file or a pipe
+    Export(ExportArguments),
+    /// List the keys, their references, and the members that lack them
+    #[command(visible_alias = "ls")]
+    List(ConnectionArguments),
+    /// Bring keys to the members that lack them
+    Copy(CopyArguments),
+    /// Delete a key from all members
+    Rm(RmArguments),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct GenArguments {
+    /// The name of the key
+    name: String,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ImportArguments {
+    /// The name of the key
+    name: String,
+    /// The file with an Ed25519 or RSA key; - for standard input
+    file: PathBuf,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ExportArguments {
+    /// The name of the key
+    name: String,
+    /// The new file, readable by its owner only; instead of standard output
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+    #[command(flatten)]
+    keys: KeysArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CopyArguments {
+    /// The name of the key; without one, all keys
+    name: Option<String>,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RmArguments {
+    /// The name of the key
+    name: String,
+    #[command(flatten)]
+    keys: KeysArguments,
+}
+
+/// The cluster, and the member whose key a name stands for.
+#[derive(Debug, Args)]
+pub(crate) struct KeysArguments {
+    /// The member whose key is meant, if members hold different keys under the name, as with `self`
+    #[arg(long, value_name = "ID")]
+    of: Option<u64>,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+impl KeysArguments {
+    /// Runs `work` with the keys of all members.
+    pub(crate) async fn with<T>(&self, work: impl AsyncFnOnce(KeySet) -> Result<T, Failure>) -> Result<T, Failure> {
+        with_keys(&self.connection, async |keys| {
+            work(self.of.map(NodeId).into_iter().fold(keys, KeySet::of_member)).await
+        })
+        .await
+    }
+}
+
+pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit, Failure> {
+    let failure = |error| swarm_failure(&error);
+    match command {
+        KeyCommand::Gen(GenArguments { name, connection }) => {
+            let made = with_keys(&connection, async |keys| keys.generate(&name).await.map_err(failure)).await?;
+            report(&name, "stored", &made, "copy", output)
+        }
+        KeyCommand::Import(ImportArguments { name, file, connection }) => {
+            let key = file::read(&file)?;
+            let stored = with_keys(&connection, async |keys| keys.import(&name, key).await.map_err(failure)).await?;
+            report(&name, "stored", &stored, "copy", output)
+        }
+        KeyCommand::Export(arguments) => export(arguments, output).await,
+        KeyCommand::List(connection) => with_keys(&connection, async |keys| list(&keys, output)).await,
+        KeyCommand::Copy(CopyArguments { name, connection }) => {
+            with_keys(&connection, async |keys| copy(&keys, name.as_deref(), output).await).await
+        }
+        KeyCommand::Rm(RmArguments { name, keys }) => {
+            let removed = keys.with(async |keys| keys.remove(&name).await.map_err(failure)).await?;
+            report(&name, "removed", &removed, "rm", output)
+        }
+    }
+}
+
+async fn with_keys<T>(
+    connection: &ConnectionArguments,
+    work: impl AsyncFnOnce(KeySet) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let client = connection.connect().await?;
+    let done = work(client.key_set().await.map_err(|error| swarm_failure(&error))?).await;
+    client.close().await;
+    done
+}
+
+async fn export(arguments: ExportArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let ExportArguments { name, output: path, keys } = arguments;
+    if path.is_none() {
+        file::check_stdout(output.format())?;
+    }
+    let exporting = async |keys: KeySet| Ok((keys.get(&name)?.id.clone(), keys.export(&name).await?));
+    let (id, key) = keys.with(async |keys| exporting(keys).await.map_err(|error| swarm_failure(&error))).await?;
+    match path {
+        None => file::print(&key, output)?,
+        Some(path) => {
+            file::write(&key, &path)?;
+            let file = path.display().to_string();
+            output.line(
+                escaped(format_args!("{id}  {name}  written to {file}")),
+                || json!({ "name": name, "id": id, "file": file }),
+            )?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, Failure> {
+    let list = keys.list();
+    for ClusterKey { name, id, reference, holders, lacking, .. } in &list.keys {
+        let mut parts = vec![id.clone(), name.clone().unwrap_or_else(|| "(no key)".to_owned())];
+        parts.extend(reference.iter().map(|reference| format!("publishes {reference}")));
+        parts.extend((!holders.is_empty()).then(|| format!("at {}", nodes(holders))));
+        parts.extend((!lacking.is_empty()).then(|| format!("missing at {}", nodes(lacking))));
+        output.line(escaped(parts.join("  ")), || {
+            json!({ "name": name, "id": id, "reference": reference, "nodes": ids(holders), "missing": ids(lacking) })
+        })?;
+    }
+    output.flush()?;
+    for error in list.unasked.values() {
+        output.warn(escaped(format_args!("a member's keys aren't listed: {}", causes(error))));
+    }
+    for conflict in list.names().into_iter().filter_map(|name| keys.get(name).err()) {
+        output.warn(escaped(format_args!("{conflict}: {CONFLICT_HINT}")));
+    }
+    if list.names().into_iter().any(|name| keys.get(name).is_ok_and(|key| !key.lacking.is_empty())) {
+        output.remark("`blockraft key copy` brings the keys to the members that lack them");
+    }
+    Ok(Exit::Done)
+}
+
+async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<Exit, Failure> {
+    let (list, mut exit) = (keys.list(), Exit::Done);
+    for name in only.map_or_else(|| list.names(), |name| vec![name]) {
+        match keys.copy(name).await {
+            Ok(mut copied) => {
+                print(name, "copied", &copied, output)?;
+                copied.left.retain(|node, _| !list.unasked.contains_key(node));
+                exit = exit.max(warn_of_members(copied.left.values(), &format!("copy {name}"), output));
+            }
+            Err(error) => {
+                exit = exit.max(exit_of(&error));
+                output.report(&swarm_failure(&error));
+            }
+        }
+    }
+    Ok(exit.max(warn_of_members(list.unasked.values(), "copy", output)))
+}
+
+/// Prints a change, and the command that finishes it at the other members.
+fn report(name: &str, outcome: &str, change: &KeyChange, later: &str, output: &mut Output) -> Result<Exit, Failure> {
+    print(name, outcome, change, output)?;
+    Ok(warn_of_members(change.left.values(), &format!("{later} {name}"), output))
+}
+
+fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<(), Failure> {
+    let KeyChange { id, changed, left, .. } = change;
+    let place = if changed.is_empty() { "unchanged".to_owned() } else { format!("{outcome} at {}", nodes(changed)) };
+    let left: Vec<NodeId> = left.keys().copied().collect();
+    output.line(
+        escaped(format_args!("{id}  {name}  {place}")),
+        || json!({ "name": name, "id": id, "nodes": ids(changed), "left": ids(&left) }),
+    )?;
+    output.flush()
+}
+
+/// Names the members that a change hasn't reached. A member without a swarm needs no key, and is no failure.
+fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, later: &str, output: &Output) -> Exit {
+    let mut exit = Exit::Done;
+    for error in errors {
+        output.warn(escaped(format_args!("{}; afterwards, run `blockraft key {later}`", causes(error))));
+        if !matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. }) {
+            exit = exit.max(exit_of(error)).max(Exit::Failed);
+        }
+    }
+    exit
+}
+
+fn ids(nodes: &[NodeId]) -> Vec<u64> {
+    nodes.iter().map(|node| node.0).collect()
+}
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft key gen site
+  blockraft key export site --output site.key      keep a copy: no backup has the key
+  blockraft key import site site.key               also takes the file of `ipfs key export`
+  blockraft key copy                               after a join, and after `ipfs key gen`
+  blockraft key list
+
+Only the client `admin` may do more than list. No command replaces a key. The exit code is 1 if a member
+with a swarm may have been left out; a warning names the member, and the command to run later.
+
+JSON: {\"name\", \"id\": the IPNS name, \"nodes\": the changed members, \"left\": the members left out};
+list: {\"name\": null for a published key that no member holds, \"id\", \"reference\", \"nodes\", \"missing\"};
+export --output: {\"name\", \"id\", \"file\"}";

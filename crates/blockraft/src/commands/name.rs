@@ -1,0 +1,132 @@
+//! `blockraft name`.
+
+use std::time::Duration;
+
+use blockraft_client::{IpnsKey, KeySet, RecordTimes, SELF_KEY, SwarmError, SwarmFault};
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::commands::key::KeysArguments;
+use crate::connection::ConnectionArguments;
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure, causes};
+use crate::output::Output;
+use crate::span;
+use crate::swarm_failure::{nodes, swarm_failure};
+
+/// An IPNS name follows a reference: each `ref set` reaches the IPFS network within seconds.
+#[derive(Debug, Subcommand)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) enum NameCommand {
+    /// Publish a reference under a key from now on, and wait for the first record in the DHT
+    Publish(PublishArguments),
+    /// End the publishing under a key; the last record stays valid until its end
+    Unpublish(KeyArguments),
+    /// Print the path that an IPNS name or a DNSLink domain leads to
+    Resolve(ResolveArguments),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PublishArguments {
+    /// The name of the reference, as in `blockraft ref set`
+    reference: String,
+    /// How long each record is valid; 48h by default
+    #[arg(short = 't', long, value_name = "TIME", value_parser = span::parse)]
+    lifetime: Option<Duration>,
+    /// How long readers may cache a record; 5m by default
+    #[arg(long, value_name = "TIME", value_parser = span::parse)]
+    ttl: Option<Duration>,
+    #[command(flatten)]
+    key: KeyArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct KeyArguments {
+    /// The name of the key, as in `blockraft key list`
+    #[arg(short, long, value_name = "NAME")]
+    key: String,
+    #[command(flatten)]
+    keys: KeysArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ResolveArguments {
+    /// The name or domain, with or without /ipns/; a path may follow
+    name: String,
+    /// Ask the network even if the node has a cached answer
+    #[arg(short, long)]
+    nocache: bool,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<Exit, Failure> {
+    match command {
+        NameCommand::Publish(arguments) => {
+            arguments.key.keys.with(async |keys| publish(&keys, &arguments, output).await).await?;
+        }
+        NameCommand::Unpublish(KeyArguments { key, keys }) => {
+            let ended = keys.with(async |keys| keys.unpublish(&key).await.map_err(|error| swarm_failure(&error)));
+            let IpnsKey { id, .. } = ended.await?;
+            output.line(
+                escaped(format_args!("{id}  unpublished")),
+                || json!({ "id": id, "key": key, "reference": null }),
+            )?;
+        }
+        NameCommand::Resolve(ResolveArguments { name, nocache, connection }) => {
+            let client = connection.connect().await?;
+            let name = name.trim_start_matches('\u{feff}').trim();
+            let resolved = client.resolve_name(name, !nocache).await.map_err(|error| swarm_failure(&error))?;
+            output.line(
+                escaped(&resolved.path),
+                || json!({ "name": name, "path": resolved.path, "ttl": resolved.ttl.as_secs() }),
+            )?;
+            client.close().await;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Output) -> Result<(), Failure> {
+    let PublishArguments { reference, lifetime, ttl, key: KeyArguments { key, .. } } = arguments;
+    let lacking = &keys.get(key).map_err(|error| swarm_failure(&error))?.lacking;
+    if key != SELF_KEY {
+        let unasked = keys.list().unasked.values().map(|error| format!("a member may lack the key: {}", causes(error)));
+        let lack = (!lacking.is_empty()).then(|| format!("the key is missing at {}", nodes(lacking)));
+        for warning in lack.into_iter().chain(unasked) {
+            output.warn(escaped(format_args!(
+                "{warning}; only members with the key publish: `blockraft key copy {key}`"
+            )));
+        }
+    }
+    let mut times = RecordTimes::default();
+    (times.lifetime, times.ttl) = (*lifetime, *ttl);
+    let IpnsKey { id, .. } = keys.publish(key, reference, times).await.map_err(|error| match &error {
+        SwarmError::Failed { fault: SwarmFault::Unreachable, .. } => {
+            Failure { exit: Exit::Unknown, ..swarm_failure(&error) }
+                .hint("the reference is published: its record follows when peers of the DHT answer")
+        }
+        SwarmError::Failed { fault: SwarmFault::Absent, .. } => swarm_failure(&error)
+            .hint("a name follows a reference, and not a CID: `blockraft ref set NAME CID` sets one"),
+        _ => swarm_failure(&error),
+    })?;
+    output.line(
+        escaped(format_args!("{id}  publishes {reference}")),
+        || json!({ "id": id, "key": key, "reference": reference }),
+    )
+}
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft key gen site
+  blockraft ref set www bafybei…
+  blockraft name publish --key site www
+  blockraft name publish --key site --lifetime 7d --ttl 1m www
+  blockraft name resolve k51…
+  blockraft name unpublish --key site
+
+Publishing needs swarm_bootstrap. In a large DHT, `publish` and `resolve` may take a minute beyond --timeout.
+A name shares no content: see swarm_share.
+
+JSON: {\"id\": the IPNS name, \"key\", \"reference\": null after unpublish};
+resolve: {\"name\", \"path\", \"ttl\": in seconds}";

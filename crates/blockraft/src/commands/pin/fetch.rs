@@ -1,0 +1,161 @@
+//! `blockraft pin add --fetch`, and the fetches in `pin ls CID`.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use blockraft_blocks::Cid;
+use blockraft_client::{
+    Client, FetchOrder, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, SwarmError,
+};
+use futures::{StreamExt, stream};
+use serde_json::{Value, json};
+
+use crate::commands::pin::outcome::{print_outcome, word_of};
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure, causes};
+use crate::output::Output;
+use crate::reach::Reach;
+use crate::swarm_failure::exit_of;
+use crate::tally::Tally;
+
+/// Orders all fetches, and then follows them. Each result is printed when it is known.
+pub(super) async fn add(
+    client: &Client,
+    roots: &[Cid],
+    options: &PinOptions,
+    origins: &[String],
+    output: &mut Output,
+) -> Result<Exit, Failure> {
+    let (pins, reach, mut placed, mut exit) = (client.pin_set(), Reach::default(), Vec::new(), Exit::Done);
+    let notice = Notice { options, unfinished: Cell::new(0), output: Output::new(output.format()) };
+    let mut cids = core::pin::pin!(reach.while_there(roots));
+    while let Some(cid) = cids.next().await {
+        // An order without an answer may have been placed.
+        notice.unfinished.set(placed.len() + 1);
+        let ordered = Tally::new(output.format()).of_pin(client, cid, pins.add_or_fetch(cid, options, origins)).await;
+        let result = match ordered {
+            Ok(FetchOrder::Placed(pin)) => {
+                placed.push((cid, pin));
+                continue;
+            }
+            Ok(FetchOrder::Needless(outcome)) => Ok(word_of(outcome)),
+            Err(error) => {
+                reach.heard(exit_of(&error));
+                Err((exit_of(&error), causes(&error)))
+            }
+        };
+        notice.unfinished.set(placed.len());
+        exit = exit.max(print_outcome(cid, options.extent, result, output)?);
+        output.flush()?;
+    }
+    reach.report(roots.len(), output);
+    let watch = Watch { tally: Tally::new(output.format()), totals: Cell::default(), notice };
+    let mut ends = stream::iter(placed).map(|(cid, pin)| watch.follow(client, cid, pin)).buffer_unordered(FOLLOWED_MAX);
+    while let Some((cid, ended)) = ends.next().await {
+        let is_lost = ended.as_ref().is_err_and(|error| exit_of(error) == Exit::Unreachable);
+        let result = ended.map(|()| word_of(PinOutcome::Pinned)).map_err(|error| match error {
+            SwarmError::Unfetched { .. } => (exit_of(&error), causes(&error)),
+            error => (Exit::Unknown, format!("the fetch goes on, but can't be followed: {}", causes(&error))),
+        });
+        watch.notice.unfinished.set(watch.notice.unfinished.get().saturating_sub(1));
+        let mut printed = Ok(Exit::Done);
+        watch.tally.suspend(|| printed = print_outcome(cid, options.extent, result, output));
+        exit = exit.max(printed?);
+        output.flush()?;
+        if is_lost {
+            break;
+        }
+    }
+    Ok(exit)
+}
+
+/// What the user sees of the fetches.
+struct Watch<'a> {
+    tally: Tally,
+    /// The blocks and bytes of all followed pins.
+    totals: Cell<(u64, u64)>,
+    notice: Notice<'a>,
+}
+
+impl Watch<'_> {
+    async fn follow<'a>(&self, client: &Client, cid: &'a Cid, pin: PinId) -> (&'a Cid, Result<(), SwarmError>) {
+        let (mut counted, mut moved, mut said) = ((0, 0), Instant::now(), None);
+        let look = |status: &FetchStatus| {
+            let now = status.progress.map_or(counted, |progress| (progress.blocks, progress.bytes));
+            let (blocks, bytes) = self.totals.get();
+            let (blocks, bytes) = (blocks - counted.0 + now.0, bytes - counted.1 + now.1);
+            self.totals.set((blocks, bytes));
+            self.tally.show(&format!("fetching {} pins; pinned", self.notice.unfinished.get()), blocks, bytes);
+            if core::mem::replace(&mut counted, now) != now {
+                moved = Instant::now();
+            }
+            let is_stuck = !status.asked.is_empty() || SILENCE_MAX <= moved.elapsed();
+            if is_stuck && matches!(status.phase, FetchPhase::Running(_)) && said != sentence(status) {
+                said = sentence(status);
+                let text = said.as_deref().unwrap_or_default();
+                self.tally.suspend(|| self.notice.output.warn(escaped(format_args!("{cid}: {text}"))));
+            }
+        };
+        (cid, client.pin_set().until_fetched(pin, look).await)
+    }
+}
+
+/// Tells, when the command ends early, that its fetches go on.
+struct Notice<'a> {
+    options: &'a PinOptions,
+    unfinished: Cell<usize>,
+    /// For standard error alone.
+    output: Output,
+}
+
+impl Drop for Notice<'_> {
+    fn drop(&mut self) {
+        let direct = if self.options.extent == PinExtent::Direct { " --direct" } else { "" };
+        let name =
+            if self.options.name.is_empty() { String::new() } else { format!(" --name {:?}", self.options.name) };
+        if 0 < self.unfinished.get() {
+            self.output.warn(format_args!(
+                "fetching goes on in the cluster: `blockraft pin ls CID` shows a fetch, and `blockraft pin rm{direct}{name} CID` ends it"
+            ));
+        }
+    }
+}
+
+/// The fetch of an incomplete pin, as a sentence and as JSON. `None` without a fetch, and if the node can't tell.
+pub(super) async fn describe(client: &Client, root: &Cid, extent: PinExtent, name: &str) -> Option<(String, Value)> {
+    let options = PinOptions::new(extent).named(name);
+    let status = client.pin_set().fetch_status_of(root, &options).await.ok()?;
+    let (node, failure) = match &status.phase {
+        FetchPhase::Running(node) => (Some(node.0), None),
+        FetchPhase::Failed(reason) => (None, Some(reason)),
+        _ => return None,
+    };
+    let missing = status.missing.as_ref().map(Cid::to_string);
+    Some((sentence(&status)?, json!({ "node": node, "failure": failure, "missing": missing, "asked": status.asked })))
+}
+
+fn sentence(status: &FetchStatus) -> Option<String> {
+    let mut parts = vec![match &status.phase {
+        FetchPhase::Running(node) => format!("node {node} fetches"),
+        FetchPhase::Failed(reason) => format!("the fetch has failed: {reason}"),
+        _ => return None,
+    }];
+    parts.extend(status.missing.iter().map(|cid| format!("block {cid} is missing")));
+    parts.extend((!status.asked.is_empty()).then(|| format!("asked {}", status.asked.join("; "))));
+    Some(parts.join("; "))
+}
+
+/// Checks the form of an origin. The node checks the rest, if it has to fetch.
+pub(super) fn parse_origin(text: &str) -> Result<String, String> {
+    let text = text.trim_start_matches('\u{feff}').trim();
+    match text.starts_with('/') && (text.contains("/p2p/") || text.contains("/ipfs/")) {
+        true => Ok(text.to_owned()),
+        false => Err("expected an address with a peer id, such as /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW…".to_owned()),
+    }
+}
+
+/// The fetches that are looked at in turn. The others go on unwatched.
+const FOLLOWED_MAX: usize = 32;
+
+/// After this time without progress, a fetch counts as stuck even if it has nobody to ask.
+const SILENCE_MAX: Duration = Duration::from_secs(10);

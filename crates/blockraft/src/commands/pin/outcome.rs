@@ -1,0 +1,47 @@
+//! The result of `pin add` or `pin rm` for one root.
+
+use blockraft_blocks::Cid;
+use blockraft_client::{PinExtent, PinOutcome};
+use serde_json::json;
+
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure};
+use crate::output::{Format, Output};
+
+/// Prints the word for a success, or the text of a failure. Returns the root's exit code.
+pub(super) fn print_outcome(
+    cid: &Cid,
+    extent: PinExtent,
+    result: Result<&str, (Exit, String)>,
+    output: &mut Output,
+) -> Result<Exit, Failure> {
+    let (word, exit, error) = match result {
+        Ok(word) => (word, Exit::Done, None),
+        Err((exit, error)) => (if exit == Exit::Unknown { "unknown" } else { "failed" }, exit, Some(error)),
+    };
+    if let Some(error) = &error {
+        output.complain(format_args!("{cid}: {}", escaped(error)));
+        if output.format() == Format::Text {
+            return Ok(exit);
+        }
+    }
+    output.line(
+        format_args!("{cid}  {word}"),
+        || json!({ "cid": cid.to_string(), "type": extent_name(extent), "outcome": word, "error": error }),
+    )?;
+    Ok(exit)
+}
+
+pub(super) const fn word_of(outcome: PinOutcome) -> &'static str {
+    match outcome {
+        PinOutcome::Pinned => "pinned",
+        PinOutcome::AlreadyPinned => "already pinned",
+    }
+}
+
+pub(crate) const fn extent_name(extent: PinExtent) -> &'static str {
+    match extent {
+        PinExtent::Direct => "direct",
+        PinExtent::Recursive => "recursive",
+    }
+}

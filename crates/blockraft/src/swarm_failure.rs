@@ -1,0 +1,42 @@
+//! Failures of commands about the IPFS network, and what to do about members that weren't reached.
+
+use blockraft_client::types::GiveUpReason;
+use blockraft_client::{GraphError, NodeId, SELF_KEY, SwarmError, SwarmFault};
+
+use crate::escaped::escaped;
+use crate::exit::{Exit, Failure, causes, of_graph};
+
+/// A failed request that ends the command.
+pub(crate) fn swarm_failure(error: &SwarmError) -> Failure {
+    let hint = match error {
+        SwarmError::NoKey { .. } => Some("`blockraft key list` shows the keys, and `blockraft key gen NAME` makes one"),
+        SwarmError::Conflict { name, .. } if name == SELF_KEY => {
+            Some("each member has its own: choose one with --of ID")
+        }
+        SwarmError::Conflict { .. } => Some(CONFLICT_HINT),
+        SwarmError::Cluster(GraphError::Refused { reason: GiveUpReason::Forbidden, .. }) => {
+            Some("only the client `admin` may store, export and remove keys")
+        }
+        _ => None,
+    };
+    Failure { exit: exit_of(error), message: escaped(causes(error)).to_string(), hint: hint.map(str::to_owned) }
+}
+
+pub(crate) fn exit_of(error: &SwarmError) -> Exit {
+    match error {
+        SwarmError::Cluster(error) => of_graph(error),
+        SwarmError::Failed { fault: SwarmFault::Absent, .. } => Exit::Absent,
+        SwarmError::NoKey { unasked, .. } if unasked.is_empty() => Exit::Absent,
+        SwarmError::Unfetched { status, .. } if status.missing.is_some() => Exit::Absent,
+        _ => Exit::Failed,
+    }
+}
+
+/// `node 1`, or `nodes 1, 2`.
+pub(crate) fn nodes(nodes: &[NodeId]) -> String {
+    let ids: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
+    format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, ids.join(", "))
+}
+
+pub(crate) const CONFLICT_HINT: &str = "save the wrong key with `blockraft key export --of ID NAME`, remove it with \
+    `blockraft key rm --of ID NAME`, then run `blockraft key copy NAME`";

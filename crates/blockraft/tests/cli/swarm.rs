@@ -1,0 +1,130 @@
+//! Fetches, IPNS keys and names, between lone nodes on loopback.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
+
+use blockraft_blocks::{Block, Codec, HashCode};
+
+use crate::harness::{LoneNode, program};
+
+fn node_with(settings: &str) -> LoneNode {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, settings).unwrap();
+    LoneNode::start_with(Stdio::null(), &["--config", file.path().to_str().unwrap()])
+}
+
+/// A node that shares all its blocks, and its address.
+fn origin() -> (LoneNode, String) {
+    let node = node_with("swarm_share = \"all\"\nswarm_listen = \"/ip4/127.0.0.1/tcp/0\"\n");
+    let address = node.announced["swarm"]["addresses"][0].as_str().unwrap().to_owned();
+    (node, address)
+}
+
+fn absent() -> String {
+    Block::hash(HashCode::Sha2_256, "nobody has this").cid(Codec::RAW).to_string()
+}
+
+const FETCHING: &str = "swarm_fetch = true\nswarm_allow = \"127.0.0.0/8\"\n";
+
+#[test]
+fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
+    let ((origin, address), node, absent) = (origin(), node_with(FETCHING), absent());
+    let bytes: Vec<u8> = (0..300_000_u32).flat_map(u32::to_le_bytes).collect();
+    fs::write(origin.folder().join("file"), &bytes).unwrap();
+    let root = origin.run(&["add", "--quiet", "file"]).text().trim().to_owned();
+
+    let mut command = program(node.folder());
+    command.args(["pin", "add", "--origin", &address, "--name", "far", "--meta", "a=b", &absent, &root]);
+    let mut adding = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let first = BufReader::new(adding.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    assert_eq!(first, format!("{root}  pinned"));
+    assert!(node.run(&["cat", &root]).stdout == bytes);
+    assert_eq!(node.done(&["pin", "ls", &root])[0]["meta"]["a"], "b");
+
+    let mut said = BufReader::new(adding.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(said.any(|line| line.contains(&format!("block {absent} is missing; asked "))));
+    assert!(Command::new("kill").args(["-INT", &adding.id().to_string()]).status().unwrap().success());
+    assert!(said.any(|line| line.contains("goes on") && line.contains("blockraft pin rm --name \"far\" CID")));
+    assert!(!adding.wait().unwrap().success());
+    let listed = node.run(&["pin", "ls", &absent]);
+    assert!(listed.code == 3 && listed.stderr.contains("node 1 fetches"), "{}", listed.stderr);
+    node.done(&["pin", "rm", &absent]);
+    assert!(!node.run(&["pin", "ls", &absent]).stderr.contains("fetches"));
+}
+
+#[test]
+fn a_failed_fetch_tells_its_reason() {
+    let (node, absent) = (node_with(&format!("{FETCHING}swarm_fetch_timeout_seconds = 1\n")), absent());
+    let failed = node.run_with(&["pin", "add", "--fetch", "--direct"], absent.as_bytes());
+    assert!(failed.code == 3 && failed.stderr.contains("no progress for 1 s"), "{}", failed.stderr);
+    assert!(!failed.stderr.contains("goes on"), "{}", failed.stderr);
+    assert_eq!(node.run(&["pin", "ls"]).text().trim(), format!("{absent}  direct  incomplete"));
+    assert!(node.run(&["pin", "ls", &absent]).stderr.contains("the fetch has failed"));
+
+    let put = node.run_with(&["put", "--quiet", "--codec", "dag-json"], format!(r#"[{{"/":"{absent}"}}]"#).as_bytes());
+    let root = put.text().trim();
+    assert_eq!(node.run(&["pin", "add", "--fetch", root]).code, 3);
+    let fetch = &node.done(&["pin", "ls", root])[0]["fetch"];
+    assert!(fetch["failure"].is_string() && fetch["missing"] == absent.as_str(), "{fetch}");
+    let wrong = node.run(&["pin", "add", "--origin", "/ip4/127.0.0.1/p2p/nobody", &absent]);
+    assert!(wrong.code == 1 && wrong.stderr.contains("nobody"), "{}", wrong.stderr);
+}
+
+#[test]
+fn a_node_without_a_swarm_names_the_settings() {
+    let (node, absent) = (LoneNode::start(), absent());
+    for (arguments, code, said) in [
+        (&["pin", "add", &absent][..], 3, "--fetch"),
+        (&["pin", "add", "--fetch", &absent], 1, "swarm_fetch = true"),
+        (&["pin", "add", "--origin", "localhost", &absent], 2, "peer id"),
+        (&["key", "gen", "site"], 1, "swarm_bootstrap"),
+        (&["key", "export", "site", "--json"], 2, "--output"),
+        (&["name", "resolve", "k51"], 1, "swarm_bootstrap"),
+    ] {
+        let run = node.run(arguments);
+        assert!(run.code == code && run.stderr.contains(said), "{arguments:?}: {} {}", run.code, run.stderr);
+    }
+    assert_eq!(node.done(&["pin", "add", "--fetch", &node.put(b"present")])[0]["outcome"], "pinned");
+    assert_eq!(node.done(&["pin", "ls"]).len(), 1);
+}
+
+#[test]
+fn a_key_travels_in_files_that_only_their_owner_reads() {
+    let node = node_with(FETCHING);
+    let id = node.done(&["key", "gen", "site"])[0]["id"].clone();
+    assert_eq!(node.run(&["key", "gen", "site"]).code, 1);
+    node.done(&["key", "export", "site", "--output", "named"]);
+    let redirected = fs::File::create(node.folder().join("redirected")).unwrap();
+    redirected.set_permissions(fs::Permissions::from_mode(0o644)).unwrap();
+    assert!(program(node.folder()).args(["key", "export", "site"]).stdout(redirected).status().unwrap().success());
+    for file in ["named", "redirected"] {
+        assert_eq!(fs::metadata(node.folder().join(file)).unwrap().permissions().mode() & 0o777, 0o600);
+        node.done(&["key", "rm", "site"]);
+        assert_eq!(node.run(&["key", "export", "site"]).code, 3);
+        assert_eq!(node.done(&["key", "import", "site", file])[0]["id"], id);
+    }
+    for no_key in ["", "-----BEGIN PRIVATE KEY-----", "other bytes"] {
+        assert_eq!(node.run_with(&["key", "import", "other", "-"], no_key.as_bytes()).code, 1);
+    }
+    let names: Vec<_> = node.done(&["key", "list"]).into_iter().map(|key| key["name"].clone()).collect();
+    assert_eq!(names, ["self", "site"]);
+}
+
+/// The only peer keeps no records, so the name is published without one.
+#[test]
+fn a_published_name_resolves_and_keeps_its_key() {
+    let (_peer, address) = origin();
+    let node = node_with(&format!("{FETCHING}swarm_bootstrap = \"{address}\"\n"));
+    let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
+    assert_eq!(node.run(&["name", "publish", "--key", "other", "www"]).code, 3);
+    assert_eq!(node.run(&["name", "publish", "--key", "site", "www"]).code, 3);
+    node.done(&["ref", "set", "www", &cid]);
+    let published = node.run(&["name", "publish", "--key", "site", "--lifetime", "2d", "--ttl", "1m30s", "www"]);
+    assert!(published.code == 4 && published.stderr.contains("is published"), "{}", published.stderr);
+    assert_eq!(node.done(&["name", "resolve", &format!("/ipns/{id}/a")])[0]["path"], format!("/ipfs/{cid}/a"));
+    assert!(node.run(&["key", "rm", "site"]).stderr.contains("unpublish"));
+    node.done(&["name", "unpublish", "--key", "site"]);
+    node.done(&["key", "rm", "site"]);
+}
