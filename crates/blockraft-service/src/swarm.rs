@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{PinId, PinRoot};
+use blockraft_catalog::PinId;
 use blockraft_node::swarm::{FetchError, FetchRequest, Publishing, Swarm, SwarmError, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadError, WriteError};
 use blockraft_transport_quic::ClientName;
@@ -101,7 +101,7 @@ async fn status(served: &Served, id: PinId) -> Result<Answered, ReadError> {
     status.progress = pins.get(id, Consistency::Local).await?.and_then(|pin| pin.progress);
     let state = pins.state(id).await?;
     if let PinState::Lacks(missing) = &state {
-        status.missing = missing.first().map(|vertex| PinRoot::any(*vertex).cid());
+        status.missing = missing.first().map(|vertex| Cid::v1(vertex.codec, vertex.multihash));
     }
     status.phase = match (state, fetch) {
         (PinState::Gone, _) => FetchPhase::Gone,

@@ -18,7 +18,7 @@ use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum KeyCommand {
-    /// Make an Ed25519 key, and store it on all members
+    /// Make a new key, and store it on all members
     Gen(GenArguments),
     /// Store the output of `ipfs key export` on all members
     Import(ImportArguments),
@@ -45,7 +45,7 @@ pub(crate) struct GenArguments {
 pub(crate) struct ImportArguments {
     /// The name of the key
     name: String,
-    /// The file with an Ed25519 or RSA key; - for standard input
+    /// The file with the private key; - for standard input
     file: PathBuf,
     #[command(flatten)]
     connection: ConnectionArguments,
@@ -236,9 +236,10 @@ Examples:
   blockraft key copy                               after a join, and after `ipfs key gen`
   blockraft key list
 
-Only the client `admin` may do more than list. No command replaces a key. The exit code is 1 if a member
-with a swarm may have been left out; a warning names the member, and the command to run later.
+Only the client `admin` may do more than list. No command replaces a key. A warning names each
+member that was left out, and the command to run later. The exit code is 1 then, unless the member
+has no swarm.
 
 JSON: {\"name\", \"id\": the IPNS name, \"nodes\": the changed members, \"left\": the members left out};
-list: {\"name\": null for a published key that no member holds, \"id\", \"reference\", \"nodes\", \"missing\"};
-export --output: {\"name\", \"id\", \"file\"}";
+list: {\"name\": null for a published key that no member holds, \"id\", \"reference\", \"nodes\",
+\"missing\"}; export --output: {\"name\", \"id\", \"file\"}";

@@ -125,8 +125,8 @@ Examples:
   blockraft name resolve k51…
   blockraft name unpublish --key site
 
-Publishing needs swarm_bootstrap. In a large DHT, `publish` and `resolve` may take a minute beyond --timeout.
-A name shares no content: see swarm_share.
+Publishing needs swarm_bootstrap. In a large DHT, `publish` and `resolve` may take a minute beyond
+--timeout. A name shares no content: see swarm_share.
 
 JSON: {\"id\": the IPNS name, \"key\", \"reference\": null after unpublish};
 resolve: {\"name\", \"path\", \"ttl\": in seconds}";

@@ -381,6 +381,7 @@ ls: {\"cid\", \"type\", \"name\": null without a name, \"complete\"}
 `ls CID` prints `CID  indirect through ROOT` for a block below a pin, and has \"via\" and \"meta\" in JSON.
 `rm` removes the direct pins of a CID that has no recursive pin.
 
-With --fetch, results come in the order of their completion. A fetch goes on after an interrupt, until
-`pin rm`. After a failed fetch the incomplete pin stays, and the exit code is 3. `ls CID` tells the state of a
-fetch on standard error; once the root has come, JSON has \"fetch\": {\"node\", \"failure\", \"missing\", \"asked\"}";
+With --fetch, results come in the order of their completion. A fetch goes on after an interrupt,
+until `pin rm`. After a failed fetch the incomplete pin stays, and the exit code is 3. `ls CID`
+tells the state of a fetch on standard error. Once the root has come, JSON has the state as
+\"fetch\": {\"node\", \"failure\", \"missing\", \"asked\"}";
