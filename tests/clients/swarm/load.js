@@ -97,6 +97,9 @@ setTimeout(() => assert.fail(isReading ? 'the readers are still waiting' : 'the 
 await stall()
 const reading = Promise.all(Array.from({ length: READERS }, (_, place) => read(place))).finally(() => (isReading = false))
 const [blocks, wrong, bad] = await Promise.all([reading, lie(), exceed()])
-console.log(`ok ${READERS} readers got ${blocks[0]} blocks each, beside a stalled reader that wants ${cids.length}`)
+const metrics = await (await fetch(`${api}/metrics`)).text()
+const stalled = metrics.match(/^blockraft_swarm_served_blocks_total\S* (\d+)/m)[1] - READERS * blocks[0]
+assert.ok(stalled < cids.length, `the stalled reader took ${stalled} blocks`)
+console.log(`ok ${READERS} readers got ${blocks[0]} blocks each, and the stalled one at most ${stalled} of ${cids.length}`)
 console.log(`ok meanwhile, peers began to send ${wrong} wrong blocks and ${bad} oversized or malformed messages`)
 process.exit(0)

@@ -20,6 +20,7 @@ mod steps;
 use std::fs;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
+use std::thread;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
@@ -36,7 +37,8 @@ pub(crate) struct Swarm {
     pub(crate) swarm: bool,
 
     /// The number of files in the sharded folder
-    #[arg(long, value_name = "N", default_value_t = 10_000, requires = "swarm", value_parser = clap::value_parser!(u32).range(300..))]
+    #[arg(long, value_name = "N", default_value_t = 10_000, requires = "swarm")]
+    #[arg(value_parser = clap::value_parser!(u32).range(300..))]
     files: u32,
 
     /// How many shared roots have to be found after a restart
@@ -75,11 +77,26 @@ impl Swarm {
                 vec![part]
             }
             (None, Some(parts), _) => parts.to_vec(),
-            (None, None, Round::Small) => vec![Part::Pins, Part::Privacy, Part::Names],
+            (None, None, Round::Small) => return self.small_round(plan, rows),
             (None, None, Round::Whole) => {
                 vec![Part::Pins, Part::Privacy, Part::Names, Part::Roots, Part::Load, Part::Compliance]
             }
         };
+        self.run(plan, &parts, rows)
+    }
+
+    /// These parts mostly wait, so two run at a time.
+    fn small_round(&self, plan: &Plan<'_>, rows: &mut Vec<Row>) -> Result<()> {
+        let (beside, mut later) = (Plan { folder: plan.folder.with_extension("2"), ..*plan }, Vec::new());
+        let ends = thread::scope(|scope| {
+            let second = scope.spawn(|| self.run(&beside, &[Part::Privacy, Part::Names], &mut later));
+            self.run(plan, &[Part::Pins], rows).and(second.join().ok().context("a part panicked")?)
+        });
+        rows.append(&mut later);
+        ends
+    }
+
+    fn run(&self, plan: &Plan<'_>, parts: &[Part], rows: &mut Vec<Row>) -> Result<()> {
         for part in parts {
             fs::create_dir(&plan.folder).with_context(|| format!("can't create {}", plan.folder.display()))?;
             let mut steps = Steps::new(rows);

@@ -29,9 +29,10 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
         serves.push(serve);
     }
     println!(
-        "method: a random file of {mib} MiB in blocks of 256 KiB, over TCP on loopback. A new cluster of one node and a \
-         new Kubo {VERSION} go first by turns, in {pairs} pairs. The time is that of `pin/add` with one connected peer: \
-         at the contestant for fetching, and at a fresh Kubo for serving. All share this machine's cores and disk."
+        "method: a random file of {mib} MiB in blocks of 256 KiB, over TCP on loopback. A new cluster of one node \
+         and a new Kubo {VERSION} go first by turns, in {pairs} pairs. The time is that of `pin/add` with one \
+         connected peer: at the contestant for fetching, and at a fresh Kubo for serving. All processes \
+         share this machine's cores and disk."
     );
     for (scenario, pairs) in
         [("fetching at least as fast as Kubo", fetches), ("serving at least as fast as Kubo", serves)]

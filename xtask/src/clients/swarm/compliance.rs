@@ -20,7 +20,8 @@ pub(crate) fn check(plan: &Plan<'_>, specification: Option<&Path>, steps: &mut S
     let token = if plan.plants(Control::WrongToken) { "wrong" } else { token };
     command.current_dir(&plan.folder).arg(stage.api(0)?).arg(token).args(specification);
     steps.run("compliance of the pinning service", ("Shipyard's suite", 0), || {
-        println!("{}", output(command)?);
+        let printed = output(command)?;
+        println!("{}", printed.rfind("compliance: ").map_or(printed.as_str(), |score| &printed[score..]));
         Ok(())
     });
     Ok(())

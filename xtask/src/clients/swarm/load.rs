@@ -55,7 +55,7 @@ fn beside_stuck_pins(plan: &Plan<'_>, scene: &Scene, origin: &Peer) -> Result<()
     }
     let ratio = beside.div_duration_f64(alone);
     println!(
-        "a good pin took {alone:.2?} alone and {beside:.2?} beside {STUCK_PINS} stuck pins: {ratio:.2} times (medians of {GOOD_PINS})"
+        "the median good pin took {alone:.2?} alone and {beside:.2?} beside {STUCK_PINS} stuck pins: {ratio:.2} times"
     );
     ensure!(ratio <= DELAY_MAX, "the stuck pins delay a good one");
     Ok(())
