@@ -26,6 +26,12 @@ impl Deadline {
         *self.remark.lock() = remark;
     }
 
+    /// A deadline early enough for the remark to reach a client with a timer of its own, such as Kubo's command line.
+    pub(crate) fn slightly_earlier(&self) -> Self {
+        let earlier = |end: Instant| end - (end.saturating_duration_since(Instant::now()) / 10).min(LEAD_MAX);
+        Self { end: self.end.map(earlier), remark: Arc::clone(&self.remark) }
+    }
+
     /// Drops `work` at the deadline.
     pub(crate) fn bound<T, F>(self, work: F) -> impl Future<Output = Result<T, Failure>>
     where
@@ -39,5 +45,25 @@ impl Deadline {
         let remark = self.remark.lock().as_ref().map(|remark| format!(": {remark}")).unwrap_or_default();
         // The words by which clients know a timeout.
         Failure::new(format!("context deadline exceeded{remark}"))
+    }
+}
+
+const LEAD_MAX: Duration = Duration::from_millis(500);
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+    use std::time::Duration;
+
+    use tokio::time::Instant;
+
+    use super::Deadline;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_remark_comes_before_the_clients_own_timer() {
+        let (start, deadline) = (Instant::now(), Deadline::after(Some(Duration::from_secs(60))));
+        deadline.remark(Some("why".to_owned()));
+        let failure = deadline.slightly_earlier().bound::<(), _>(pending()).await.unwrap_err();
+        assert_eq!((failure.message(), start.elapsed().as_secs()), ("context deadline exceeded: why", 59));
     }
 }

@@ -7,6 +7,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
 use blockraft_node::swarm::{FetchError, FetchRequest};
 use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState};
+use futures::TryFutureExt;
 use tokio::time::sleep;
 
 use crate::fetching::{awaited, request_of};
@@ -35,10 +36,11 @@ impl PinAdder {
     pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), Failure> {
         let mut added = self.set.add(root, options).await;
         if let (Err(PinError::Incomplete { .. }), Some(request)) = (&added, &self.request) {
-            Box::pin(self.fetch(root, options, request.clone())).await.map_err(|error| match error {
+            let fetched = Box::pin(self.fetch(root, options, request.clone())).map_err(|error| match error {
                 FetchError::Pin(error) => failure(root, error),
                 error => Failure::from(error).about(&format!("fetching {root}")),
-            })?;
+            });
+            self.deadline.slightly_earlier().bound(fetched).await?;
             // Kubo's rules for the other pins of the root apply once the pin is complete.
             added = self.set.add(root, options).await;
         }
