@@ -22,7 +22,7 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
     let cid = content::file(&origin, &plan.folder, mib, &[])?;
     let (mut fetches, mut serves) = (Vec::new(), Vec::new());
     for round in 0..pairs {
-        let order = if round % 2 == 0 { [0, 1] } else { [1, 0] };
+        let order = if round.is_multiple_of(2) { [0, 1] } else { [1, 0] };
         let [fetch, serve] = one_round(plan, &origin, &cid, order)?;
         println!("pair {}, seconds of the node and of Kubo: fetching {fetch:.2?}, serving {serve:.2?}", round + 1);
         fetches.push(fetch);

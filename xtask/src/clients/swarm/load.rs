@@ -73,7 +73,6 @@ fn under_load(plan: &Plan<'_>, scene: &mut Scene, origin: &Peer) -> Result<()> {
     fs::write(&list, leaves.join("\n"))?;
 
     // Memory that the fetch has left to the allocator would hide growth.
-    scene.stage.gather()?;
     (0..scene.nodes.len()).for_each(|place| scene.stage.members.kill(place));
     scene.stage.gather()?;
     let leader = scene.stage.cast()?.leader;

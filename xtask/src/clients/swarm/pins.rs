@@ -46,7 +46,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 fn from_origin(plan: &Plan<'_>, scene: &Scene, origin: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) -> Result<()> {
     let limit = format!("--timeout={}s", plan.patience().as_secs());
     let loose = content::block(scene.nodes[0], 100)?;
-    let is_stored = || Ok(String::from_utf8(scene.nodes[0].call("refs/local", &[])?)?.contains(&loose));
+    let is_stored = || anyhow::Ok(String::from_utf8(scene.nodes[0].call("refs/local", &[])?)?.contains(&loose));
     ensure!(is_stored()?, "the listing lacks a new block");
     steps.run("remote pin of a file", ("Kubo", 0), || {
         let cid = content::file(origin, &plan.folder, plan.sizes.file_mib, &[])?;
@@ -65,10 +65,10 @@ fn from_origin(plan: &Plan<'_>, scene: &Scene, origin: &Peer, shelf: &mut Shelf,
         shelf.keep(origin, &cid)
     });
     steps.run("collection beside the fetches", ("RPC", 0), || {
-        let is_gone = || is_stored().is_ok_and(|is_stored: bool| !is_stored).then_some(());
+        let is_gone = || is_stored().is_ok_and(|is_stored| !is_stored).then_some(());
         wait::until(PATIENCE, is_gone).context("a block without a pin stays")
     });
-    is_stored().map(drop)
+    Ok(())
 }
 
 /// Kills `victim` after a third of the blocks, and follows the pin at `witness`. The origin lacks the last block until

@@ -16,7 +16,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let mut scene = Scene::open(plan, LOOPBACK, "")?;
     let (mut shared, mut private) = (Vec::new(), Vec::new());
     for number in 0..plan.sizes.roots {
-        if number % 10 == 0 {
+        if number.is_multiple_of(10) {
             private.push(pin(scene.nodes[0], &format!("private/{number}"))?);
         }
         shared.push(pin(scene.nodes[0], &format!("public/{number}"))?);

@@ -16,7 +16,9 @@ pub(crate) enum Socket {
 /// The sockets that stay open while the tables are read, except those of the Unix domain.
 pub(crate) fn of(process: u32) -> Result<Vec<Socket>> {
     let before = inodes(process)?;
-    let table = |name: &str| fs::read_to_string(format!("/proc/{process}/net/{name}")).unwrap_or_default();
+    let read = |name: &str| fs::read_to_string(format!("/proc/{process}/net/{name}")).unwrap_or_default();
+    // Linux may skip a line while other sockets come and go.
+    let table = |name: &str| read(name) + &read(name);
     let (tcp, udp, unix) = (table("tcp") + &table("tcp6"), table("udp") + &table("udp6"), table("unix"));
     let is_unix = |inode: &str| unix.lines().any(|line| line.split_whitespace().nth(6) == Some(inode));
     let lasting = inodes(process)?.into_iter().filter(|inode| before.contains(inode) && !is_unix(inode));
