@@ -107,6 +107,14 @@ impl Account {
         Ok(written)
     }
 
+    /// Returns the bytes that were charged ahead, so that other calls can use them.
+    pub(crate) async fn give_back_unused(&self) {
+        let left = core::mem::take(&mut self.balance.lock().await.left);
+        if 0 < left {
+            self.ledger.subtract(left).await;
+        }
+    }
+
     /// Takes bytes from the quota. Each charge is a write of the cluster, so a long upload charges ahead.
     async fn charge(&self, bytes: u64) -> Result<(), ChargeError> {
         let mut balance = self.balance.lock().await;
@@ -128,11 +136,7 @@ impl Drop for Account {
             && 0 < left
         {
             // A call may end by a disconnect, without time to wait.
-            runtime.spawn(async move {
-                if let Err(error) = ledger.subtract(left).await {
-                    tracing::debug!(error = &error as &dyn std::error::Error, "quota_not_given_back");
-                }
-            });
+            runtime.spawn(async move { ledger.subtract(left).await });
         }
     }
 }
@@ -150,8 +154,10 @@ impl Ledger {
         Ok(added)
     }
 
-    async fn subtract(&self, bytes: u64) -> Result<(), ChargeError> {
-        self.change(|used| Ok(used.saturating_sub(bytes))).await
+    async fn subtract(&self, bytes: u64) {
+        if let Err(error) = self.change(|used| Ok(used.saturating_sub(bytes))).await {
+            tracing::debug!(error = &error as &dyn std::error::Error, "quota_not_given_back");
+        }
     }
 
     async fn change(&self, mut after: impl FnMut(u64) -> Result<u64, ChargeError>) -> Result<(), ChargeError> {

@@ -39,6 +39,7 @@
 //! - one measures the replication lag of the members
 //! - one ends abandoned imports, and every open import has one to keep it alive
 //! - one finishes the release of gradual pins, and one finishes gradual pins that nobody fills any more
+//! - one ends the fetches that no member runs
 //! - one gives the transport the addresses of the members
 //! - one traces how long puts took
 //! - one notes the age of log entries, and removes old blocks if told to

@@ -24,7 +24,7 @@ use blockraft_member::write_batch;
 use blockraft_transport::Transport;
 use blockraft_types::{GroupId, Membership};
 use futures::FutureExt;
-use futures::future::join;
+use futures::future::join3;
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 use tokio::task::JoinHandle;
@@ -67,6 +67,7 @@ use crate::scrub::background::scrub;
 use crate::scrub::copies::Copies;
 use crate::scrub::state::State as ScrubState;
 use crate::swarm::attachment::Attachment;
+use crate::swarm::janitor::tidy_fetches;
 use crate::waiting::Waiting;
 use crate::work_tracker::{WorkToken, WorkTracker};
 use crate::write::distance::Distance;
@@ -406,7 +407,8 @@ impl Wiring {
             closed: OnceCell::new(),
         };
         let shared = Arc::new(shared);
-        let pins = join(finish_pins(Arc::downgrade(&shared)), do_chores(Arc::downgrade(&shared)));
+        let weak = || Arc::downgrade(&shared);
+        let pins = join3(finish_pins(weak()), do_chores(weak()), tidy_fetches(weak()));
         let finished = tokio::spawn(work_token.at(pins.map(drop)));
         shared.tasks.lock().push(finished);
         Node { shared }

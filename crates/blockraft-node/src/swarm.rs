@@ -8,9 +8,11 @@ mod fetch;
 mod fetch_orders;
 mod fetch_records;
 mod fetches;
+pub(crate) mod janitor;
 mod marks;
 mod opener;
 mod seam;
+mod silence;
 mod status;
 
 pub use config::{SHARED_PREFIX, Sharing, SwarmConfig};
@@ -18,6 +20,3 @@ pub use fetch_orders::{FetchError, FetchRequest, FetchState};
 pub use opener::SwarmOpener;
 pub use seam::{BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmError, SwarmErrorKind};
 pub use status::{FetchCounts, SwarmKey, SwarmPeer, SwarmStatus};
-
-#[cfg(test)]
-mod tests;

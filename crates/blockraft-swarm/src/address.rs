@@ -60,7 +60,7 @@ fn unsupported(text: &str) -> String {
     format!("{text:?} is no TCP address: write /ip4/…/tcp/PORT, /ip6/…/tcp/PORT or /dns/…/tcp/PORT")
 }
 
-fn is_supported(address: &Multiaddr) -> bool {
+pub(crate) fn is_supported(address: &Multiaddr) -> bool {
     use Protocol::{Dns, Dns4, Dns6, Dnsaddr, Ip4, Ip6, Tcp};
     matches!(
         address.iter().collect::<Vec<_>>()[..],
@@ -68,7 +68,7 @@ fn is_supported(address: &Multiaddr) -> bool {
     )
 }
 
-/// The socket of exactly `/ip4|ip6/…/tcp/…[/p2p/…]`. With two IP addresses, a check and a dial could mean different ones.
+/// The socket of exactly `/ip4|ip6/…/tcp/…[/p2p/…]`.
 pub(crate) fn socket_of(address: &Multiaddr) -> Option<SocketAddr> {
     let (ip, port) = match &address.iter().collect::<Vec<_>>()[..] {
         [ip, Protocol::Tcp(port)] | [ip, Protocol::Tcp(port), Protocol::P2p(_)] => (ip.clone(), *port),

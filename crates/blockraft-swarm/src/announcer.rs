@@ -10,8 +10,7 @@ use blockraft_graph::links::{LinksLimits, links, stored};
 use blockraft_graph::node::UnixFsNode;
 use blockraft_graph::unixfs::UnixFsKind;
 use blockraft_node::{Consistency, PinExtent, PinInfo, ReadError};
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use crate::backlog::{Backlog, Key, Rank};
@@ -19,6 +18,7 @@ use crate::counters::Counters;
 use crate::host::Host;
 use crate::share::Share;
 
+#[derive(Clone)]
 pub(crate) struct Announcer {
     pub(crate) host: Host,
     pub(crate) share: Share,
@@ -35,40 +35,46 @@ struct Round {
     newest_old: Option<PinId>,
     /// The newest pin that was looked at.
     newest: Option<PinId>,
-    /// Shared pins that lack blocks. A later round finds those that have no place here.
+    /// The newest shared pins that lack blocks. A later round finds older ones, whose fetch has probably failed.
     incomplete: BTreeSet<PinId>,
 }
 
 impl Announcer {
     pub(crate) async fn run(self) {
         loop {
-            if let Err(error) = self.round().await {
-                self.counters.note(SUBJECT, Some(format!("announcing: reading the pins: {error}")));
-                sleep(FAILURE_PAUSE).await;
-            }
+            let round = self.round().await;
+            self.note_reading(round);
+            sleep(FAILURE_PAUSE).await;
         }
+    }
+
+    /// A listing that has failed goes on at the next look.
+    fn note_reading(&self, read: Result<(), ReadError>) {
+        self.counters.note("reading pins", read.err().map(|error| format!("announcing: reading the pins: {error}")));
     }
 
     /// Ends after [`ROUND_TIME`], but not before the last root. Otherwise the same roots would always be left out.
     async fn round(&self) -> Result<(), ReadError> {
         let (end, mut round) = (Instant::now() + ROUND_TIME, self.begin().await?);
-        let (mut running, mut looks, mut resume) = (FuturesUnordered::new(), interval(LOOK_PERIOD), Instant::now());
+        // Tasks, since futures that wait unpolled would keep the places for reads that the listing needs.
+        let (mut running, mut looks, mut resume) = (JoinSet::new(), interval(LOOK_PERIOD), Instant::now());
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            self.list_old(&mut round).await?;
+            self.note_reading(self.list_old(&mut round).await);
             while running.len() < SIDE_BY_SIDE_MAX
                 && resume <= Instant::now()
                 && let Some(key) = round.backlog.pop()
             {
                 let descends = key.has_graph && round.backlog.has_room(Rank::Entry);
-                running.push(async move { (key, self.announce(key, descends).await) });
+                let announcer = self.clone();
+                running.spawn(async move { (key, announcer.announce(key, descends).await) });
             }
             self.counters.change(|status| {
                 status.announce_backlog = (round.backlog.len() + running.len()) as u64 + round.unlisted;
                 status.announce_left_out = round.backlog.left_out;
             });
             tokio::select! {
-                Some((key, announced)) = running.next() => match announced {
+                Some(Ok((key, announced))) = running.join_next() => match announced {
                     Ok(below) => below.into_iter().for_each(|key| round.backlog.push(key)),
                     Err(trouble) => {
                         self.counters.note(SUBJECT, Some(trouble.to_owned()));
@@ -76,7 +82,7 @@ impl Announcer {
                         resume = Instant::now() + FAILURE_PAUSE;
                     }
                 },
-                _ = looks.tick() => self.list_new(&mut round).await?,
+                _ = looks.tick() => self.note_reading(self.list_new(&mut round).await),
             }
             if end <= Instant::now() && round.listing.is_none() && round.backlog.queue(Rank::OldRoot).is_empty() {
                 return Ok(());
@@ -118,8 +124,10 @@ impl Announcer {
 
     async fn list_new(&self, round: &mut Round) -> Result<(), ReadError> {
         let pins = self.share.node.pin_set();
-        for id in core::mem::take(&mut round.incomplete) {
-            if let Some(pin) = pins.get(id, Consistency::Local).await? {
+        for id in round.incomplete.clone() {
+            let pin = pins.get(id, Consistency::Local).await?;
+            round.incomplete.remove(&id);
+            if let Some(pin) = pin {
                 round.take(&pin, Rank::NewRoot);
             }
         }
@@ -167,7 +175,10 @@ impl Round {
     /// Takes a shared pin. An identity CID has no key.
     fn take(&mut self, pin: &PinInfo, rank: Rank) {
         if !pin.is_complete {
-            self.incomplete.extend(pin.id.filter(|_| self.incomplete.len() < INCOMPLETE_MAX));
+            self.incomplete.extend(pin.id);
+            if INCOMPLETE_MAX < self.incomplete.len() {
+                self.incomplete.pop_first();
+            }
         } else if let Some(vertex) = Vertex::of(&pin.cid) {
             self.backlog.push(Key { vertex, rank, has_graph: pin.extent == PinExtent::Recursive });
         }
@@ -192,4 +203,4 @@ const PAGE: usize = 1_000;
 const NEW_ROOTS_MAX: usize = 100_000;
 
 /// Each costs a read per look.
-const INCOMPLETE_MAX: usize = 4_096;
+const INCOMPLETE_MAX: usize = 2_048;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use futures::stream::{self, BoxStream, StreamExt};
-use libp2p::kad::{GetClosestPeersOk, GetRecordOk, PutRecordError, QueryResult, Quorum, Record, RecordKey};
+use libp2p::kad::{GetClosestPeersOk, GetRecordOk, QueryResult, Quorum, Record, RecordKey};
 use libp2p::{Multiaddr, PeerId};
 
 use crate::bitswap::peer::Peer;
@@ -25,6 +25,7 @@ impl Host {
     /// Dials a peer. The DHT is asked for the addresses if none is given.
     pub(crate) async fn reach(&self, peer: PeerId, mut addresses: Vec<Multiaddr>) -> Result<Arc<Peer>, String> {
         if addresses.is_empty() && self.exchange.peer(peer).is_none() {
+            let _place = self.peer_lookups.acquire().await;
             let mut steps = self.query(move |kademlia| Some(kademlia.get_closest_peers(peer))).await;
             if let Some(QueryResult::GetClosestPeers(Ok(GetClosestPeersOk { peers, .. }))) =
                 steps.recv().await.map(|step| step.result)
@@ -45,11 +46,13 @@ impl Host {
                 query.ok()
             })
             .await;
-        steps.recv().await.filter(|step| 0 < step.answers).map(drop).ok_or(Unanswered)
+        // A look-up that runs out of time sends no record.
+        let is_sent = |step: &Step| 0 < step.answers && matches!(step.result, QueryResult::StartProviding(Ok(_)));
+        steps.recv().await.filter(is_sent).map(drop).ok_or(Unanswered)
     }
 
-    /// Stores a record at the closest peers; whether any has taken the record.
-    pub(crate) async fn put(&self, key: Vec<u8>, value: Vec<u8>) -> bool {
+    /// Offers a record to the closest peers. Their answers prove nothing: some silently keep a better record.
+    pub(crate) async fn put(&self, key: Vec<u8>, value: Vec<u8>) {
         let mut steps = self
             .query(move |kademlia| {
                 let key = RecordKey::from(key);
@@ -58,13 +61,7 @@ impl Host {
                 query.ok()
             })
             .await;
-        match steps.recv().await.map(|step| step.result) {
-            Some(QueryResult::PutRecord(Ok(_))) => true,
-            Some(QueryResult::PutRecord(Err(
-                PutRecordError::QuorumFailed { success, .. } | PutRecordError::Timeout { success, .. },
-            ))) => !success.is_empty(),
-            _ => false,
-        }
+        steps.recv().await;
     }
 
     /// The records under a key that pass `check`, from [`RECORDS_MAX`] peers at most.

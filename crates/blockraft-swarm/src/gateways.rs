@@ -91,4 +91,4 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
 const SEARCHES_MAX: usize = 128;
 
-const REQUESTS_MAX: usize = 16;
+const REQUESTS_MAX: usize = 128;

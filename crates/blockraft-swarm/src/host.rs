@@ -1,5 +1,6 @@
 //! The task that owns libp2p's swarm: connections, and the queries of Kademlia.
 
+use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use libp2p::swarm::behaviour::toggle::Toggle;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
 use libp2p::swarm::{ConnectionId, DialError, NetworkBehaviour, SwarmEvent};
 use libp2p::{Multiaddr, PeerId, StreamProtocol, Swarm, connection_limits, identify, kad, ping};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::interval;
 
 use crate::address::socket_of;
@@ -24,13 +25,15 @@ use crate::bitswap::peer::Peer;
 use crate::bitswap::protocol::Bitswap;
 use crate::counters::Counters;
 use crate::plan::Plan;
-use crate::transport::NOT_ALLOWED;
+use crate::transport::{NOT_ALLOWED, NOT_RESOLVED};
 
 /// A handle to the task.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     pub(crate) id: PeerId,
     pub(crate) exchange: Arc<Exchange>,
+    /// Places for look-ups of addresses.
+    pub(crate) peer_lookups: Arc<Semaphore>,
     orders: mpsc::Sender<Order>,
 }
 
@@ -134,7 +137,7 @@ impl Driver {
             driver.swarm.add_external_address(address);
         }
         driver.tell_addresses();
-        (driver, Host { id, exchange, orders: sender })
+        (driver, Host { id, exchange, peer_lookups: Arc::new(Semaphore::new(PEER_LOOKUPS_MAX)), orders: sender })
     }
 
     /// Opens the listening sockets, and waits until each has told an address.
@@ -182,11 +185,15 @@ impl Driver {
     }
 
     fn dial(&mut self, peer: PeerId, addresses: Vec<Multiaddr>, done: oneshot::Sender<Result<(), String>>) {
+        if self.swarm.network_info().num_peers() + self.dials.len() < BYPASS_BELOW {
+            self.swarm.behaviour_mut().limits.bypass_peer_id(&peer);
+        }
+        self.dials.entry(peer).or_default().push(done);
         let options = DialOpts::peer_id(peer).addresses(addresses).extend_addresses_through_behaviour();
         match self.swarm.dial(options.condition(PeerCondition::DisconnectedAndNotDialing).build()) {
-            _ if self.swarm.is_connected(&peer) => drop(done.send(Ok(()))),
-            Ok(()) | Err(DialError::DialPeerConditionFalse(_)) => self.dials.entry(peer).or_default().push(done),
-            Err(error) => drop(done.send(Err(reason(&error)))),
+            _ if self.swarm.is_connected(&peer) => self.dialled(peer, &Ok(())),
+            Ok(()) | Err(DialError::DialPeerConditionFalse(_)) => {}
+            Err(error) => self.dialled(peer, &Err(reason(&error))),
         }
     }
 
@@ -234,6 +241,9 @@ impl Driver {
     }
 
     fn dialled(&mut self, peer: PeerId, result: &Result<(), String>) {
+        if self.plan.peers.iter().all(|named| named.peer != peer) {
+            self.swarm.behaviour_mut().limits.remove_peer_id(&peer);
+        }
         self.dials.remove(&peer).into_iter().flatten().for_each(|done| drop(done.send(result.clone())));
     }
 
@@ -259,8 +269,13 @@ impl Driver {
         self.counters.change(|status| status.addresses = addresses);
     }
 
-    /// Ends the queries that nobody waits for, and counts the routing table.
+    /// Disconnects stalled readers, ends the queries that nobody waits for, and counts the routing table.
     fn do_chores(&mut self) {
+        for peer in self.swarm.behaviour().bitswap.0.peers() {
+            if peer.is_stalled.load(Ordering::Relaxed) {
+                let _is_gone_already = self.swarm.disconnect_peer_id(peer.id);
+            }
+        }
         let Some(kademlia) = self.swarm.behaviour_mut().kademlia.as_mut() else { return };
         for (id, _) in self.queries.extract_if(|_, steps| steps.is_closed()) {
             if let Some(mut query) = kademlia.query_mut(&id) {
@@ -287,7 +302,7 @@ fn limits() -> connection_limits::ConnectionLimits {
     connection_limits::ConnectionLimits::default()
         .with_max_pending_incoming(Some(64))
         .with_max_established_incoming(Some(256))
-        .with_max_pending_outgoing(Some(512))
+        .with_max_pending_outgoing(Some(1_024))
         .with_max_established_outgoing(Some(1_024))
         .with_max_established_per_peer(Some(3))
 }
@@ -303,7 +318,7 @@ fn reason(error: &DialError) -> String {
         _ if has("ConnectionRefused") => "refused the connection",
         _ if has("Timeout") => "didn't answer the dial",
         _ if has(NOT_ALLOWED) => NOT_ALLOWED,
-        _ if has("ResolveError") => "its name can't be resolved",
+        _ if has(NOT_RESOLVED) => NOT_RESOLVED,
         _ => "can't be reached over TCP with Noise and Yamux",
     };
     reason.to_owned()
@@ -311,7 +326,8 @@ fn reason(error: &DialError) -> String {
 
 const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 
-const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
+/// Each look-up in the public DHT meets dozens of new peers. Bitswap keeps its connections longer.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
 
@@ -319,6 +335,11 @@ const CHORES_PERIOD: Duration = Duration::from_millis(500);
 
 /// Streams beyond this number wait in the muxer.
 const NEGOTIATIONS_MAX: usize = 128;
+
+/// With fewer peers and dials, the dials of fetches pass the limits, which the DHT may have used up.
+const BYPASS_BELOW: usize = 2_048;
+
+const PEER_LOOKUPS_MAX: usize = 32;
 
 const ORDERS_MAX: usize = 256;
 

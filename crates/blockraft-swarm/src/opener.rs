@@ -6,8 +6,6 @@ use async_trait::async_trait;
 use blockraft_node::Node;
 use blockraft_node::swarm::SwarmErrorKind::{Failed, Invalid};
 use blockraft_node::swarm::{Swarm, SwarmConfig, SwarmError, SwarmOpener};
-use hickory_resolver::TokioResolver;
-use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use libp2p::identity::Keypair;
 use libp2p::{identify, ping};
 use tokio::task::spawn_blocking;
@@ -17,6 +15,7 @@ use crate::announcer::Announcer;
 use crate::bitswap::exchange::Exchange;
 use crate::bitswap::protocol::PROTOCOL;
 use crate::counters::Counters;
+use crate::dns::Dns;
 use crate::gateways::Gateway;
 use crate::host::{Driver, Host};
 use crate::names::keys::Keys;
@@ -28,7 +27,7 @@ use crate::running::Running;
 use crate::share::Share;
 use crate::source::Candidates;
 use crate::tasks::Tasks;
-use crate::transport::{Dns, dns, transport};
+use crate::transport::transport;
 
 /// Opens swarms that speak libp2p over TCP.
 ///
@@ -43,7 +42,7 @@ impl SwarmOpener for Libp2p {
     }
 
     async fn open(&self, node: Node, config: SwarmConfig) -> Result<Arc<dyn Swarm>, SwarmError> {
-        let running = assemble(Share { node: node.clone(), config: config.clone() }).await?;
+        let running = assemble(Share::new(node.clone(), config.clone())).await?;
         let tasks = running.tasks.clone();
         let swarm: Arc<dyn Swarm> = Arc::new(running);
         let (fetches, end) = (node.attach_swarm(&swarm, &config), tasks.end.clone());
@@ -57,23 +56,21 @@ impl SwarmOpener for Libp2p {
     }
 }
 
-pub(crate) async fn assemble(share: Share) -> Result<Running, SwarmError> {
-    let Share { node, config } = share.clone();
+async fn assemble(share: Share) -> Result<Running, SwarmError> {
+    let Share { node, config, .. } = share.clone();
     let plan = Plan::of(&config).map_err(|reason| Invalid.because(reason))?;
     let (tasks, counters) = (Tasks::new(), Arc::<Counters>::default());
     let _ends_tasks = tasks.end.clone().drop_guard();
     let (folder, server) = (config.folder.clone(), config.dns_server);
-    let files = spawn_blocking(move || Ok::<_, SwarmError>((Keys::open(&folder)?, dns(server))));
+    let files = spawn_blocking(move || {
+        Ok::<_, SwarmError>((Keys::open(&folder)?, Dns::new(server).map_err(|error| Failed.from_error(&error))?))
+    });
     let ((keys, key), dns) = files.await.map_err(|error| Failed.from_error(&error))??;
     let host = start_host(&key, &plan, &dns, &share, &counters, &tasks).await?;
     let (has_dht, block_bytes_max) = (plan.dht.is_some(), node.block_limits().block_bytes_max() as usize);
     let gateways = Gateway::all(&plan.gateways, block_bytes_max, &host.exchange.inbox.blocks_room);
     let gateways =
         gateways.map_err(|error| Failed.because(format!("swarm_gateways: {}", Failed.from_error(&error))))?;
-    let dnslink = config.dnslink.then(|| {
-        TokioResolver::builder_with_config(dns.0, TokioRuntimeProvider::default()).with_options(dns.1).build()
-    });
-    let dnslink = dnslink.transpose().map_err(|error| Failed.from_error(&error))?;
     let publisher = Publisher {
         node: node.clone(),
         host: host.clone(),
@@ -93,7 +90,7 @@ pub(crate) async fn assemble(share: Share) -> Result<Running, SwarmError> {
         tasks.spawn(keep_connected(host.clone(), Arc::clone(&counters), named.clone()));
     }
     let candidates = Candidates::new(host.clone(), peers, gateways, has_dht);
-    let resolver = Arc::new(Resolver::new(node, has_dht.then(|| host.clone()), dnslink));
+    let resolver = Arc::new(Resolver::new(node, has_dht.then(|| host.clone()), config.dnslink.then_some(dns)));
     Ok(Running { host, share, counters, candidates, publisher, resolver, tasks, _ends_tasks })
 }
 

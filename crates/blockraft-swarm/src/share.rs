@@ -1,8 +1,11 @@
 //! The one decision whether a block is shared.
 
+use std::sync::Arc;
+
 use blockraft_blocks::Multihash;
 use blockraft_node::swarm::{SHARED_PREFIX, Sharing, SwarmConfig};
 use blockraft_node::{Consistency, Node, PinInfo, ReadError};
+use tokio::sync::Semaphore;
 
 use crate::bitswap::message::BLOCK_BYTES_MAX;
 
@@ -10,9 +13,15 @@ use crate::bitswap::message::BLOCK_BYTES_MAX;
 pub(crate) struct Share {
     pub(crate) node: Node,
     pub(crate) config: SwarmConfig,
+    /// Places for walks up to the pins of a block. The node's other places for such reads stay free for its clients.
+    walks: Arc<Semaphore>,
 }
 
 impl Share {
+    pub(crate) fn new(node: Node, config: SwarmConfig) -> Self {
+        Self { node, config, walks: Arc::new(Semaphore::new(WALKS_MAX)) }
+    }
+
     /// The length of a shared block. Only the node's own replica is asked, so strangers cause no work for the leader.
     pub(crate) async fn length(&self, name: Multihash) -> Result<Option<usize>, ReadError> {
         if self.config.share == Sharing::Off || (self.config.is_denied)(&name) {
@@ -20,7 +29,11 @@ impl Share {
         }
         let length = self.node.stat(name, Consistency::Local).await?.value.map(|row| row.length as usize);
         let Some(length) = length.filter(|length| *length <= BLOCK_BYTES_MAX) else { return Ok(None) };
-        Ok((self.config.share == Sharing::All || self.node.is_marked_shared(name).await?).then_some(length))
+        if self.config.share == Sharing::All {
+            return Ok(Some(length));
+        }
+        let _place = self.walks.acquire().await;
+        Ok(self.node.is_marked_shared(name).await?.then_some(length))
     }
 
     /// Whether a pin makes its blocks known in the DHT, once it is complete.
@@ -28,3 +41,5 @@ impl Share {
         self.config.share == Sharing::All || pin.name.as_str().starts_with(SHARED_PREFIX)
     }
 }
+
+const WALKS_MAX: usize = 2;

@@ -1,12 +1,12 @@
 //! Finds the blocks of one fetch.
 //!
 //! A block is asked of the *suppliers*, which have sent blocks before. If none has the block, a *search* asks all
-//! candidates side by side, so that a silent one delays nothing. A fetch has one search at a time, and its winner becomes a
+//! candidates side by side, so that a silent candidate delays nothing. A fetch has one search at a time, whose winner becomes a
 //! supplier.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -47,6 +47,10 @@ pub(crate) struct Source {
     /// The newest first, with the number of searches that have ended.
     suppliers: Mutex<(u64, Vec<Supplier>)>,
     searching: tokio::sync::Mutex<()>,
+    /// The last peers that were suppliers. A later search asks them again.
+    former: Mutex<VecDeque<PeerAddress>>,
+    /// The block of the last search that hasn't succeeded.
+    sought: Mutex<Option<Cid>>,
     /// The candidates of the last search that hasn't succeeded, with their answers.
     asked: Mutex<Vec<(String, String)>>,
 }
@@ -54,7 +58,8 @@ pub(crate) struct Source {
 #[derive(Clone, Debug)]
 enum Supplier {
     Peer(Arc<Peer>),
-    Gateway(Arc<Gateway>),
+    /// With this fetch's places for requests, so that blocks which the gateway searches in vain hold up no other fetch.
+    Gateway(Arc<Gateway>, Arc<Semaphore>),
 }
 
 type Found = (Supplier, Received);
@@ -92,12 +97,16 @@ impl BlockSource for Source {
     fn asked(&self) -> Vec<String> {
         self.asked.lock().iter().map(|(candidate, answer)| format!("{candidate}: {answer}")).collect()
     }
+
+    fn sought(&self) -> Option<Cid> {
+        self.sought.lock().clone()
+    }
 }
 
 impl Source {
     pub(crate) fn new(candidates: Arc<Candidates>, root: &Cid) -> Self {
-        let (origins, suppliers, searching, asked) = Default::default();
-        Self { candidates, root: root.multihash().copied(), origins, suppliers, searching, asked }
+        let (origins, suppliers, searching, former, sought, asked) = Default::default();
+        Self { candidates, root: root.multihash().copied(), origins, suppliers, searching, former, sought, asked }
     }
 
     async fn receive(&self, cid: &Cid) -> Received {
@@ -112,8 +121,10 @@ impl Source {
             }
             let _turn = self.searching.lock().await;
             if self.suppliers.lock().0 == searches {
+                *self.sought.lock() = Some(cid.clone());
                 let (supplier, received) = Box::pin(self.search(cid)).await;
-                self.asked.lock().clear();
+                (*self.sought.lock(), *self.asked.lock()) = (None, Vec::new());
+                self.remember(&supplier);
                 let (searches, suppliers) = &mut *self.suppliers.lock();
                 *searches += 1;
                 suppliers.retain(|other| !other.is(&supplier));
@@ -124,12 +135,20 @@ impl Source {
         }
     }
 
+    fn remember(&self, supplier: &Supplier) {
+        let Supplier::Peer(peer) = supplier else { return };
+        let mut former = self.former.lock();
+        former.retain(|known| known.peer != peer.id);
+        former.push_front(PeerAddress { peer: peer.id, address: (!peer.is_inbound).then(|| peer.address.clone()) });
+        former.truncate(SUPPLIERS_MAX);
+    }
+
     /// Asks until a candidate sends the block. New origins begin the search anew.
     async fn search(&self, cid: &Cid) -> Found {
         let mut origins = self.origins.subscribe();
         loop {
             let mut peers = origins.borrow_and_update().clone();
-            for named in &self.candidates.named {
+            for named in self.candidates.named.iter().chain(&*self.former.lock()) {
                 peers.entry(named.peer).or_default().extend(named.address.clone());
             }
             self.asked.lock().clear();
@@ -156,7 +175,7 @@ impl Source {
         }
     }
 
-    /// Asks a peer again and again, and at once when it connects: a client behind NAT can only dial.
+    /// Asks a peer again and again, and at once after a new connection: a client behind NAT can only dial.
     async fn ask_peer(&self, cid: &Cid, id: PeerId, addresses: Vec<Multiaddr>) -> Found {
         let (exchange, mut pause) = (&self.candidates.host.exchange, PAUSE_MIN);
         loop {
@@ -171,7 +190,7 @@ impl Source {
         }
     }
 
-    /// Asks the peers of `swarm connect`, also later ones.
+    /// Asks the peers of `swarm connect`, also later peers.
     async fn ask_chosen(&self, cid: &Cid, others: HashSet<PeerId>) -> Found {
         let mut pause = PAUSE_MIN;
         loop {
@@ -188,7 +207,14 @@ impl Source {
     async fn ask_gateway(&self, cid: &Cid, gateway: &Arc<Gateway>) -> Found {
         let mut pause = PAUSE_MIN;
         loop {
-            if let Some(found) = self.try_supplier(cid, &gateway.name(), Supplier::Gateway(Arc::clone(gateway))).await {
+            if let Some(found) = self
+                .try_supplier(
+                    cid,
+                    &gateway.name(),
+                    Supplier::Gateway(Arc::clone(gateway), Arc::new(Semaphore::new(REQUESTS_MAX))),
+                )
+                .await
+            {
                 return found;
             }
             sleep(pause).await;
@@ -263,14 +289,22 @@ impl Supplier {
     async fn ask(&self, cid: &Cid, first: Wanted) -> Result<Received, Miss> {
         match self {
             Self::Peer(peer) => ask(peer, cid, first).await,
-            Self::Gateway(gateway) => Box::pin(gateway.ask(cid, first)).await,
+            Self::Gateway(gateway, places) => {
+                let _place =
+                    places.acquire().await.map_err(|_| Miss::Failed("has failed for another block".to_owned()))?;
+                let received = Box::pin(gateway.ask(cid, first)).await;
+                if matches!(received, Err(Miss::Failed(_))) {
+                    places.close();
+                }
+                received
+            }
         }
     }
 
     fn is(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Peer(one), Self::Peer(other)) => Arc::ptr_eq(one, other),
-            (Self::Gateway(one), Self::Gateway(other)) => Arc::ptr_eq(one, other),
+            (Self::Gateway(_, one), Self::Gateway(_, other)) => Arc::ptr_eq(one, other),
             _ => false,
         }
     }
@@ -298,9 +332,12 @@ const PROVIDERS_MAX: usize = 32;
 
 const SIDE_BY_SIDE_MAX: usize = 8;
 
+/// The requests of one fetch to one gateway.
+const REQUESTS_MAX: usize = 8;
+
 const SUPPLIERS_MAX: usize = 4;
 
 const ORIGINS_MAX: usize = 64;
 
-/// The lines that the record of a fetch has.
-const ASKED_MAX: usize = 10;
+/// The record of a fetch has one more line.
+const ASKED_MAX: usize = 9;

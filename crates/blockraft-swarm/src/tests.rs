@@ -2,6 +2,7 @@
 
 mod announcing;
 mod dht_server;
+mod dns_server;
 mod fetching;
 mod filter;
 mod member;

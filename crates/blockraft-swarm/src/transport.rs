@@ -6,95 +6,96 @@ use core::time::Duration;
 use std::io;
 use std::net::SocketAddr;
 
-use hickory_resolver::config::{NameServerConfig, ResolverConfig, ResolverOpts};
-use hickory_resolver::system_conf::read_system_conf;
+use futures::FutureExt;
+use futures::future::{BoxFuture, select_ok};
 use libp2p::core::muxing::StreamMuxerBox;
 use libp2p::core::transport::{Boxed, DialOpts, ListenerId, PortUse, TransportEvent};
 use libp2p::core::upgrade::Version;
 use libp2p::identity::Keypair;
-use libp2p::{Multiaddr, PeerId, Transport, TransportError, dns, noise, tcp, yamux};
-use tracing::info;
+use libp2p::multiaddr::Protocol;
+use libp2p::{Multiaddr, PeerId, Transport, TransportError, noise, tcp};
 
-use crate::address::socket_of;
+use crate::address::{is_supported, without_id};
+use crate::dns::Dns;
 use crate::filter::DialFilter;
-
-/// The DNS servers, and how to ask them.
-pub(crate) type Dns = (ResolverConfig, ResolverOpts);
-
-pub(crate) fn dns(server: Option<SocketAddr>) -> Dns {
-    let servers = match server {
-        Some(server) => {
-            let mut config = NameServerConfig::udp_and_tcp(server.ip());
-            config.connections.iter_mut().for_each(|connection| connection.port = server.port());
-            vec![config]
-        }
-        None => match read_system_conf() {
-            Ok(system) => return system,
-            Err(error) => {
-                info!(%error, "swarm_has_no_dns");
-                Vec::new()
-            }
-        },
-    };
-    (ResolverConfig::from_parts(None, Vec::new(), servers), ResolverOpts::default())
-}
+use crate::muxer::Yamux;
 
 pub(crate) fn transport(
     key: &Keypair,
     filter: DialFilter,
-    (servers, options): Dns,
+    dns: Dns,
 ) -> Result<Boxed<(PeerId, StreamMuxerBox)>, noise::Error> {
-    let tcp = Filtered { tcp: tcp::tokio::Transport::new(tcp::Config::default().nodelay(true)), filter };
-    let mut streams = yamux::Config::default();
-    streams.set_max_num_streams(STREAMS_MAX);
-    let resolving = dns::tokio::Transport::custom(tcp, servers, options);
-    let upgraded = resolving.upgrade(Version::V1Lazy).authenticate(noise::Config::new(key)?).multiplex(streams);
+    let filtered = Filtered { listening: new_tcp(), filter, dns };
+    let upgraded = filtered.upgrade(Version::V1Lazy).authenticate(noise::Config::new(key)?).multiplex(Yamux);
     Ok(upgraded.timeout(HANDSHAKE_TIME_MAX).boxed())
 }
 
-/// Every dial passes here, with its name resolved.
+/// Every dial passes here. The socket that the filter has seen is the one that is dialled.
 struct Filtered {
-    tcp: tcp::tokio::Transport,
+    listening: Tcp,
     filter: DialFilter,
+    dns: Dns,
 }
 
+type Tcp = tcp::tokio::Transport;
+
+type Socket = <Tcp as Transport>::Output;
+
 impl Transport for Filtered {
-    type Output = <tcp::tokio::Transport as Transport>::Output;
+    type Output = Socket;
     type Error = io::Error;
-    type ListenerUpgrade = <tcp::tokio::Transport as Transport>::ListenerUpgrade;
-    type Dial = <tcp::tokio::Transport as Transport>::Dial;
+    type ListenerUpgrade = <Tcp as Transport>::ListenerUpgrade;
+    type Dial = BoxFuture<'static, io::Result<Socket>>;
 
     fn listen_on(&mut self, id: ListenerId, address: Multiaddr) -> Result<(), TransportError<io::Error>> {
-        self.tcp.listen_on(id, address)
+        self.listening.listen_on(id, address)
     }
 
     fn remove_listener(&mut self, id: ListenerId) -> bool {
-        self.tcp.remove_listener(id)
+        self.listening.remove_listener(id)
     }
 
     fn dial(&mut self, address: Multiaddr, options: DialOpts) -> Result<Self::Dial, TransportError<io::Error>> {
-        match socket_of(&address) {
-            None => Err(TransportError::MultiaddrNotSupported(address)),
-            // From the listening port, a new connection would collide with a closed one.
-            Some(socket) if self.filter.allows(socket.ip()) => {
-                self.tcp.dial(address, DialOpts { port_use: PortUse::New, ..options })
-            }
-            Some(_) => Err(TransportError::Other(io::Error::new(io::ErrorKind::PermissionDenied, NOT_ALLOWED))),
+        if !is_supported(&without_id(&address)) {
+            return Err(TransportError::MultiaddrNotSupported(address));
         }
+        let (filter, dns) = (self.filter.clone(), self.dns.clone());
+        Ok(Box::pin(async move {
+            let mut sockets = dns.sockets(&address).await;
+            let lack = if sockets.is_empty() { NOT_RESOLVED } else { NOT_ALLOWED };
+            sockets.retain(|socket| filter.allows(socket.ip()));
+            if sockets.is_empty() {
+                return Err(io::Error::other(lack));
+            }
+            let dials = sockets.into_iter().take(SOCKETS_MAX).map(|socket| connect(socket, options).boxed());
+            Ok(select_ok(dials).await?.0)
+        }))
     }
 
     fn poll(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<TransportEvent<Self::ListenerUpgrade, io::Error>> {
-        Pin::new(&mut self.tcp).poll(context)
+        Pin::new(&mut self.listening).poll(context)
     }
+}
+
+/// Dials from a new port. From the listening port, a new connection would collide with a closed one.
+async fn connect(socket: SocketAddr, options: DialOpts) -> io::Result<Socket> {
+    let address = Multiaddr::from(socket.ip()).with(Protocol::Tcp(socket.port()));
+    let dial = new_tcp().dial(address, DialOpts { port_use: PortUse::New, ..options }).map_err(io::Error::other)?;
+    dial.await
+}
+
+fn new_tcp() -> Tcp {
+    Tcp::new(tcp::Config::default().nodelay(true))
 }
 
 pub(crate) const NOT_ALLOWED: &str = "its address is neither public nor in swarm_allow";
 
-/// One more stream ends the connection. Kubo opens a stream for each answer, so the limit exceeds the blocks asked of a
-/// peer at once, with the 32 streams of the DHT.
-const STREAMS_MAX: usize = 256;
+pub(crate) const NOT_RESOLVED: &str = "its name has no address in DNS";
+
+/// The sockets of one name that are dialled, side by side.
+const SOCKETS_MAX: usize = 4;
 
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);

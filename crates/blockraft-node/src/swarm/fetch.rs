@@ -15,11 +15,11 @@ use blockraft_graph::links::{LinksLimits, links, stored};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_wire::client::graph::PinExtent;
-use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use futures::{StreamExt, TryFutureExt};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
-use tracing::{info, warn};
+use tracing::info;
 
 use crate::account::{Account, ChargeError};
 use crate::node::Node;
@@ -28,7 +28,7 @@ use crate::pins::graph::PinError;
 use crate::pins::orders::PinState;
 use crate::read::read_error::ReadError;
 use crate::swarm::config::SwarmConfig;
-use crate::swarm::fetch_records::{Job, Notes, Text, parts};
+use crate::swarm::fetch_records::{Job, Notes, Text};
 use crate::swarm::seam::{BlockSource, SwarmErrorKind};
 use crate::token::{Token, TokenName};
 
@@ -39,11 +39,10 @@ pub(super) async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
     if job.node != node.shared.identity.node {
         return;
     }
-    let (end, asked) = match Fetch::begin(node, config, pin, &job).await {
-        Ok(fetch) => (fetch.run(&job).await, fetch.source.asked()),
-        Err(end) => (end, Vec::new()),
+    let (end, asked, job) = match Fetch::begin(node, config, pin, &job).await {
+        Ok(fetch) => (fetch.run().await, fetch.asked(), fetch.job.lock().clone()),
+        Err(end) => (end, Vec::new(), job),
     };
-    let Ok(notes) = Notes::read(node, pin, Consistency::Local).await else { return };
     match end {
         End::Interrupted => {}
         End::Complete | End::Gone => {
@@ -51,18 +50,11 @@ pub(super) async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
                 node.shared.swarm.counts.lock().completed += 1;
                 info!(%pin, "fetched_pin");
             }
-            let _sweep_follows = notes.clear(node).await;
-        }
-        End::Failed(reason) => {
-            // The reason is there before the job goes.
-            if notes.set_lines(node, Text::Asked, &asked).await.is_ok()
-                && notes.set_lines(node, Text::Failure, &parts(&reason)).await.is_ok()
-                && Job::change(node, pin, Some(&job), None).await.is_ok()
-            {
-                node.shared.swarm.counts.lock().failed += 1;
-                warn!(%pin, reason, "fetch_failed");
+            if let Ok(notes) = Notes::read(node, pin, Consistency::Local).await {
+                let _sweep_follows = notes.clear(node).await;
             }
         }
+        End::Failed(reason) => job.fail(node, pin, &reason, &asked).await,
     }
 }
 
@@ -80,6 +72,8 @@ struct Fetch<'a> {
     node: &'a Node,
     config: &'a SwarmConfig,
     pin: PinId,
+    /// The record as last seen.
+    job: Mutex<Job>,
     extent: PinExtent,
     source: Box<dyn BlockSource>,
     account: Option<Arc<Account>>,
@@ -92,6 +86,10 @@ struct Progress {
     /// When and why the cluster has last failed since.
     obstacle: Option<(Instant, String)>,
     is_stuck: bool,
+    /// Whether blocks were stored since the watch last moved the pin.
+    has_stored: bool,
+    /// The missing blocks at the last look.
+    missing: Vec<Vertex>,
 }
 
 impl<'a> Fetch<'a> {
@@ -109,14 +107,20 @@ impl<'a> Fetch<'a> {
             }
             None => None,
         };
-        let progress = Mutex::new(Progress { at: Instant::now(), obstacle: None, is_stuck: false });
-        Ok(Self { node, config, pin, extent: found.extent, source, account, progress })
+        let progress = Mutex::new(Progress {
+            at: Instant::now(),
+            obstacle: None,
+            is_stuck: false,
+            has_stored: false,
+            missing: Vec::new(),
+        });
+        Ok(Self { node, config, pin, job: Mutex::new(job.clone()), extent: found.extent, source, account, progress })
     }
 
-    async fn run(&self, job: &Job) -> End {
+    async fn run(&self) -> End {
         tokio::select! {
             end = self.work() => end,
-            end = self.watch(job) => end,
+            end = self.watch() => end,
         }
     }
 
@@ -125,7 +129,8 @@ impl<'a> Fetch<'a> {
         loop {
             let worked = match self.advance().await {
                 Ok(missing) if missing.is_empty() => continue,
-                Ok(missing) => self.descend(missing).await,
+                // In the order of the pin, whose state shows only the first ones.
+                Ok(missing) => self.descend(missing.into_iter().rev().collect()).await,
                 Err(end) => Err(end),
             };
             if let Err(end) = worked {
@@ -211,15 +216,20 @@ impl<'a> Fetch<'a> {
         if let Err(error) = self.node.block_limits().check(length) {
             return Err(End::Failed(format!("block {cid}: {error}; raise block_bytes_max")));
         }
+        let mut account = self.account.as_ref();
         loop {
-            let written = match &self.account {
+            let written = match account {
                 Some(account) => account.put_many(vec![block.clone()]).await,
                 None => Ok(self.node.put_many_once(vec![block.clone()]).await),
             };
             match written.map(|written| written.into_iter().find_map(Result::err)) {
                 Ok(None) => break,
                 Ok(Some(WriteError::Stopping)) | Err(ChargeError::Stopping) => return Err(End::Interrupted),
-                Ok(Some(error)) => self.hindered(&error).await,
+                Ok(Some(error)) => {
+                    // A put with an unknown outcome stays charged.
+                    account = account.filter(|_| !matches!(error, WriteError::Unknown { .. }));
+                    self.hindered(&error).await;
+                }
                 Err(error @ (ChargeError::Read(_) | ChargeError::Write(_) | ChargeError::Contended)) => {
                     self.hindered(&error).await;
                 }
@@ -227,6 +237,7 @@ impl<'a> Fetch<'a> {
             }
         }
         self.moved();
+        self.progress.lock().has_stored = true;
         let mut counts = self.node.shared.swarm.counts.lock();
         counts.blocks += 1;
         counts.bytes += length;
@@ -244,48 +255,75 @@ impl<'a> Fetch<'a> {
     }
 
     /// Lets the pin follow a long descent, reports a standstill, and ends the fetch when its time is over.
-    async fn watch(&self, job: &Job) -> End {
-        let (mut held, mut reported) = (None, None::<Instant>);
+    async fn watch(&self) -> End {
+        let (mut held, mut reported) = (None, None);
         loop {
             sleep(WATCH_PERIOD).await;
-            if Job::read(self.node, self.pin, Consistency::Local).await.is_ok_and(|now| now.as_ref() != Some(job)) {
-                return End::Interrupted;
-            }
-            let missing = match self.node.pin_set().state(self.pin).await {
-                Ok(PinState::Complete) => return End::Complete,
-                Ok(PinState::Gone) => return End::Gone,
-                Ok(PinState::Lacks(missing)) => missing.first().map(|vertex| PinRoot::any(*vertex).cid()),
-                Ok(PinState::Queued | PinState::Pinning) => match self.advance().await {
-                    Ok(_) => None,
-                    Err(end) => return end,
-                },
-                Err(_) => None,
-            };
-            let pin = self.node.pin_set().get(self.pin, Consistency::Local).await.ok().flatten();
-            if let Some(blocks) = pin.and_then(|pin| pin.progress).map(|progress| progress.blocks)
-                && held.replace(blocks).is_some_and(|before| before != blocks)
-            {
-                self.moved();
+            if let Err(end) = self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
+                return end;
             }
             let (still, obstacle) = self.standstill();
             if self.config.fetch_timeout <= still {
-                let absent = missing.map(|cid| format!("nobody sent block {cid}"));
+                let first = || self.progress.lock().missing.first().map(|vertex| PinRoot::any(*vertex).cid());
+                let absent = self.source.sought().or_else(first).map(|cid| format!("nobody sent block {cid}"));
                 let cause = obstacle.or(absent).unwrap_or_else(|| "blocks are missing".to_owned());
                 return End::Failed(format!("no progress for {} s: {cause}", self.config.fetch_timeout.as_secs()));
             }
-            let Ok(notes) = Notes::read(self.node, self.pin, Consistency::Local).await else { continue };
-            self.source.add_origins(&notes.origins());
+            if let Some(account) = self.account.as_ref().filter(|_| STUCK_AFTER <= still) {
+                account.give_back_unused().await;
+            }
             let lines = match obstacle {
                 _ if still < STUCK_AFTER => Vec::new(),
                 Some(obstacle) => vec![format!("the cluster: {obstacle}")],
-                None => self.source.asked(),
+                None => self.asked(),
             };
-            // Each report is a write of the cluster.
-            if lines != notes.lines(Text::Asked) && reported.is_none_or(|then| REPORT_PAUSE <= then.elapsed()) {
-                reported = Some(Instant::now());
-                let _next_report_follows = notes.set_lines(self.node, Text::Asked, &lines).await;
-            }
+            self.report(&lines, &mut reported).await;
         }
+    }
+
+    /// Ends the fetch if the job is another member's. A repeated order gives the fetch its whole time again.
+    async fn follow_job(&self) -> Result<(), End> {
+        let Ok(job) = Job::read(self.node, self.pin, Consistency::Local).await else { return Ok(()) };
+        let job = job.filter(|job| job.node == self.node.shared.identity.node).ok_or(End::Interrupted)?;
+        if core::mem::replace(&mut *self.job.lock(), job.clone()) != job {
+            self.moved();
+        }
+        Ok(())
+    }
+
+    /// Takes steps if the pin can go on. `held` is the number of the pin's blocks at the last call.
+    async fn move_pin(&self, held: &mut Option<u64>) -> Result<(), End> {
+        let (pins, has_stored) = (self.node.pin_set(), core::mem::take(&mut self.progress.lock().has_stored));
+        match pins.state(self.pin).await {
+            Ok(PinState::Complete) => return Err(End::Complete),
+            Ok(PinState::Gone) => return Err(End::Gone),
+            Ok(PinState::Lacks(missing)) if !has_stored => self.progress.lock().missing = missing,
+            Ok(_) => drop(self.advance().await?),
+            Err(_) => {}
+        }
+        let pin = pins.get(self.pin, Consistency::Local).await.ok().flatten();
+        if let Some(blocks) = pin.and_then(|pin| pin.progress).map(|progress| progress.blocks)
+            && held.replace(blocks).is_some_and(|before| before != blocks)
+        {
+            self.moved();
+        }
+        Ok(())
+    }
+
+    /// Takes new origins, and records changed lines. Each report is a write of the cluster, so reports keep a distance.
+    async fn report(&self, lines: &[String], reported: &mut Option<Instant>) {
+        let Ok(notes) = Notes::read(self.node, self.pin, Consistency::Local).await else { return };
+        self.source.add_origins(&notes.origins());
+        if !notes.has_lines(Text::Asked, lines) && reported.is_none_or(|then| REPORT_PAUSE <= then.elapsed()) {
+            *reported = Some(Instant::now());
+            let _next_report_follows = notes.set_lines(self.node, Text::Asked, lines).await;
+        }
+    }
+
+    /// Who was asked, and for which of several missing blocks.
+    fn asked(&self) -> Vec<String> {
+        let sought = self.source.sought().filter(|_| 1 < self.progress.lock().missing.len());
+        sought.map(|cid| format!("for {cid}")).into_iter().chain(self.source.asked()).collect()
     }
 
     fn moved(&self) {

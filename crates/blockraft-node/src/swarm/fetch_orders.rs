@@ -148,7 +148,8 @@ impl PinSet {
 
     /// Has this node fetch the missing blocks of an [order](Self::order). Another member goes on if this one dies.
     ///
-    /// A fetch that is under way gets the origins, and keeps its payer.
+    /// A fetch that is under way moves to this node, since the client may dial only this one. The fetch gets the origins and
+    /// its whole time again, and keeps its payer.
     ///
     /// # Errors
     /// See [`FetchError`]. The call may be repeated after any error.
@@ -159,11 +160,7 @@ impl PinSet {
         }
         let notes = Notes::read(node, pin, Consistency::Linearizable).await.map_err(PinError::from)?;
         notes.add_origins(node, &request.origins).await.map_err(unwritten)?;
-        let job = Job { node: node.shared.identity.node, payer: request.payer };
-        match Job::change(node, pin, None, Some(&job)).await {
-            Ok(()) | Err(ReferenceError::Differs { .. }) => {}
-            Err(error) => return Err(unwritten(error).into()),
-        }
+        take_job(node, pin, request.payer).await?;
         let mut ordered = node.shared.swarm.ordered.lock();
         if ordered.len() < ORDERED_MAX {
             ordered.insert(pin);
@@ -216,12 +213,30 @@ impl PinSet {
     }
 }
 
+async fn take_job(node: &Node, pin: PinId, payer: Option<(String, Usage)>) -> Result<(), PinError> {
+    let (me, mut known) = (node.shared.identity.node, None::<Job>);
+    for _ in 0..ATTEMPTS_MAX {
+        let job = match known.clone() {
+            Some(job) => Job { node: me, repeats: job.repeats.wrapping_add(1), ..job },
+            None => Job { node: me, payer: payer.clone(), repeats: 0 },
+        };
+        match Job::change(node, pin, known.as_ref(), Some(&job)).await {
+            Err(ReferenceError::Differs { .. }) => known = Job::read(node, pin, Consistency::Linearizable).await?,
+            changed => return changed.map_err(unwritten),
+        }
+    }
+    // Other orders have just renewed the job.
+    Ok(())
+}
+
 fn unwritten(error: ReferenceError) -> PinError {
     match error {
         ReferenceError::Write(error) => error.into(),
         _ => WriteError::Unknown { reason: "the fetch wasn't recorded" }.into(),
     }
 }
+
+const ATTEMPTS_MAX: usize = 8;
 
 const ORDERED_MAX: usize = 1_024;
 

@@ -16,6 +16,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_types::{LogIndex, NodeId};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use crate::node::Node;
 use crate::pins::references::ReferenceError;
@@ -29,6 +30,8 @@ pub(super) struct Job {
     pub(super) node: NodeId,
     /// The name of the token that pays, and its usage of no bytes, which tells the token from a later one of that name.
     pub(super) payer: Option<(String, Usage)>,
+    /// The number of repeated orders. A repeated order changes the record, so a fetch that is about to fail can't end the job.
+    pub(super) repeats: u32,
 }
 
 /// The notes of a fetch, by their names behind the pin.
@@ -51,8 +54,32 @@ impl Job {
         Ok(node.reference(label(format!("{JOBS}{pin}")), consistency).await?.value.as_ref().and_then(Self::of))
     }
 
-    pub(super) fn of(reference: &Reference) -> Option<Self> {
+    fn of(reference: &Reference) -> Option<Self> {
         reference.target.record().ok()
+    }
+
+    /// The next page of this node's replica, each job with the index of its last change. After the last page comes the first.
+    pub(super) async fn page(node: &Node, after: &mut Option<Label>) -> Vec<(PinId, Self, LogIndex)> {
+        let Ok(page) = node.references(JOBS.to_owned(), after.take(), PAGE, Consistency::Local).await else {
+            return Vec::new();
+        };
+        *after = page.value.next;
+        let references = page.value.references.into_iter();
+        references
+            .filter_map(|(name, found)| Some((pin_of(&name, JOBS)?, Self::of(&found)?, found.set.index)))
+            .collect()
+    }
+
+    /// Ends the job with a reason, which is there before the job goes.
+    pub(super) async fn fail(&self, node: &Node, pin: PinId, reason: &str, asked: &[String]) {
+        let Ok(notes) = Notes::read(node, pin, Consistency::Linearizable).await else { return };
+        if notes.set_lines(node, Text::Asked, asked).await.is_ok()
+            && notes.set_lines(node, Text::Failure, &parts(reason)).await.is_ok()
+            && Self::change(node, pin, Some(self), None).await.is_ok()
+        {
+            node.shared.swarm.counts.lock().failed += 1;
+            warn!(%pin, reason, "fetch_failed");
+        }
     }
 
     /// Creates, changes or ends the job of a pin, if the job is as expected.
@@ -84,6 +111,11 @@ impl Notes {
     pub(super) fn lines(&self, text: Text) -> Vec<String> {
         let own = self.records.iter().filter(|(name, _)| name.starts_with(text.prefix()));
         own.filter_map(|(_, target)| target.record().ok()).collect()
+    }
+
+    /// Whether [`set_lines`](Self::set_lines) would change nothing.
+    pub(super) fn has_lines(&self, text: Text, lines: &[String]) -> bool {
+        self.lines(text).iter().eq(lines.iter().take(LINES_MAX).map(|line| beginning(line)))
     }
 
     /// Adds origins. Earlier origins go as far as the room demands.
@@ -129,7 +161,7 @@ impl Text {
 }
 
 /// Cuts a text into lines that fit into records.
-pub(super) fn parts(mut text: &str) -> Vec<String> {
+fn parts(mut text: &str) -> Vec<String> {
     let mut parts = Vec::new();
     while !text.is_empty() {
         let part = beginning(text);
@@ -162,7 +194,9 @@ fn label(name: String) -> Label {
     Label::new(name).expect("a prefix and two numbers fit into a label")
 }
 
-pub(super) const JOBS: &str = "blockraft/fetch/";
+pub(super) const PAGE: usize = 1_000;
+
+const JOBS: &str = "blockraft/fetch/";
 
 pub(super) const NOTES: &str = "blockraft/fetch-note/";
 

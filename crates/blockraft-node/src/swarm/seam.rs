@@ -76,6 +76,11 @@ pub trait BlockSource: Debug + Send + Sync {
 
     /// Who was asked for a block that hasn't come, each with the answer.
     fn asked(&self) -> Vec<String>;
+
+    /// The block that [`asked`](Self::asked) is about, if the source knows.
+    fn sought(&self) -> Option<Cid> {
+        None
+    }
 }
 
 /// A block from the network.

@@ -1,15 +1,20 @@
-//! Answers the wants of one peer. Each peer has a task of its own, so a stalled reader delays nobody else.
+//! Answers the wants of one peer. Each peer has a task of its own, and a slow reader is dropped when others need its room.
 
+use core::sync::atomic::Ordering;
+use core::time::Duration;
+use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_node::{Consistency, ReadError};
 use bytes::Bytes;
-use futures::future::{join, join_all};
+use futures::future::join_all;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::coop::consume_budget;
+use tokio::time::sleep;
 use tracing::debug;
 
+use crate::bitswap::ledger::Want;
 use crate::bitswap::message::{Message, Payload, Presence};
 use crate::bitswap::outlet::Outlet;
 use crate::bitswap::peer::Peer;
@@ -61,20 +66,36 @@ impl Answers {
         let sending = async {
             let mut outlet = Outlet::to(peer);
             while let Some(message) = outlet.idle(outgoing.recv()).await {
-                match outlet.send(&message.frame).await {
-                    Ok(()) => self.counters.change(|status| {
-                        status.served_blocks += message.blocks;
-                        status.served_bytes += message.block_bytes;
-                    }),
-                    Err(error) => {
-                        debug!(peer = %peer.id, %error, "answer_not_sent");
-                        peer.ledger.clear();
-                        drop(outgoing.try_recv());
-                    }
+                let sent = tokio::select! {
+                    sent = outlet.send(&message.frame) => sent,
+                    () = self.crowded() => Err(io::ErrorKind::TimedOut.into()),
+                };
+                if let Err(error) = sent {
+                    debug!(peer = %peer.id, %error, "answer_not_sent");
+                    // On a new connection, a peer sends its wants again.
+                    return peer.is_stalled.store(true, Ordering::Relaxed);
+                }
+                self.counters.change(|status| {
+                    status.served_blocks += message.blocks;
+                    status.served_bytes += message.block_bytes;
+                });
+                if 0 < message.blocks {
+                    peer.note_use();
                 }
             }
         };
-        join(reading, sending).await;
+        tokio::select! {
+            () = reading => {}
+            () = sending => {}
+        }
+    }
+
+    /// Resolves when a message has been on its way for a while, and other readers wait for room.
+    async fn crowded(&self) {
+        sleep(CROWDED_TIME_MAX).await;
+        while 0 < self.room.available_permits() {
+            sleep(CROWD_LOOK_PERIOD).await;
+        }
     }
 
     /// Waits for wants, and answers as many as fit. `next` keeps the want that didn't fit.
@@ -92,21 +113,23 @@ impl Answers {
                 match (peer.ledger.finish(&found.cid), found.shared) {
                     (Some(want), Some(shared)) if want.wants_block || length <= SMALL_BYTES_MAX => {
                         bytes += length;
-                        blocks.push(shared);
+                        blocks.push((found.cid, want, shared));
                     }
                     (Some(_), Some(_)) => presences.push(Presence { cid: found.cid, is_absent: false }),
-                    (Some(want), None) if want.wants_absence => {
-                        presences.push(Presence { cid: found.cid, is_absent: true });
+                    (Some(want), None) => {
+                        presences
+                            .extend(want.wants_absence.then(|| Presence { cid: found.cid.clone(), is_absent: true }));
+                        peer.ledger.defer(found.cid, want);
                     }
-                    _ => {}
+                    (None, _) => {}
                 }
             }
             if presences.is_empty() && blocks.is_empty() {
-                peer.ledger.changed.notified().await;
+                peer.ledger.news().await;
                 continue;
             }
             let _room = Arc::clone(&self.room).acquire_many_owned(bytes as u32).await.ok(); // less than a message
-            let blocks = self.read(&blocks).await.unwrap_or_else(|error| unread(&error));
+            let blocks = self.read(peer, blocks).await;
             let (count, block_bytes) = (blocks.len() as u64, blocks.iter().map(|block| block.data.len() as u64).sum());
             let frame = Message { wantlist: None, blocks, presences }.frame();
             return Outgoing { frame, blocks: count, block_bytes, _room };
@@ -128,34 +151,41 @@ impl Answers {
                     return Some(Found { cid, shared: length.map(|length| Shared { cid: parsed, name, length }) });
                 }
                 Err(error) => {
-                    peer.ledger.finish(&cid);
-                    unread::<()>(&error);
+                    if let Some(want) = peer.ledger.finish(&cid) {
+                        unread(peer, cid, want, &error);
+                    }
                 }
             }
         }
     }
 
     /// The store checks its checksums, and a peer names a block by hashing it.
-    async fn read(&self, blocks: &[Shared]) -> Result<Vec<Payload>, ReadError> {
-        let batch = self.share.node.batch(blocks.iter().map(|block| block.name).collect(), Consistency::Local).await?;
-        let read = join_all((0..blocks.len()).map(|place| batch.read_vouched(place))).await;
-        let payloads = blocks.iter().zip(read).filter_map(|(block, read)| {
-            Payload::of(&block.cid, read.unwrap_or_else(|error| unread(&error))?.bytes().clone())
+    async fn read(&self, peer: &Peer, blocks: Vec<(Bytes, Want, Shared)>) -> Vec<Payload> {
+        let batch =
+            self.share.node.batch(blocks.iter().map(|(.., block)| block.name).collect(), Consistency::Local).await;
+        let read = async |place| batch.as_ref().map_err(Clone::clone)?.read_vouched(place).await;
+        let read = join_all((0..blocks.len()).map(read)).await;
+        let payloads = blocks.into_iter().zip(read).filter_map(|((cid, want, block), read)| {
+            Payload::of(&block.cid, read.map_err(|error| unread(peer, cid, want, &error)).ok()??.bytes().clone())
         });
-        Ok(payloads.collect())
+        payloads.collect()
     }
 }
 
-/// A block that can't be read gets no answer, since DONT_HAVE would be false.
-fn unread<T: Default>(error: &ReadError) -> T {
+/// A block that can't be read gets no answer for now, since DONT_HAVE would be false.
+fn unread(peer: &Peer, cid: Bytes, want: Want, error: &ReadError) {
     debug!(error = error as &dyn core::error::Error, "wanted_block_unread");
-    T::default()
+    peer.ledger.defer(cid, want);
 }
+
+const CROWDED_TIME_MAX: Duration = Duration::from_secs(10);
+
+const CROWD_LOOK_PERIOD: Duration = Duration::from_millis(500);
 
 const ROOM_BYTES: usize = 64 << 20;
 
-/// The bytes of blocks in a message. A longer block has a message of its own.
-const MESSAGE_BYTES: usize = 512 << 10;
+/// The bytes of blocks in a message. A longer block has a message of its own. Helia waits only 5 s for a whole message.
+const MESSAGE_BYTES: usize = 128 << 10;
 
 const ANSWERS_MAX: usize = 256;
 

@@ -1,6 +1,7 @@
 //! Asks a peer for blocks.
 
 use core::fmt;
+use core::sync::atomic::Ordering;
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
@@ -35,6 +36,7 @@ async fn want(peer: &Peer, cid: &Cid, wanted: Wanted) -> Result<Reply, Miss> {
     let failed = |reason: &str| Miss::Failed(reason.to_owned());
     let asking = async {
         let _place = if wanted == Wanted::Block { &peer.blocks } else { &peer.presences }.acquire().await;
+        peer.note_use();
         let (_ticket, reply) = peer.wants.add(cid, wanted);
         tokio::select! {
             biased;
@@ -45,11 +47,12 @@ async fn want(peer: &Peer, cid: &Cid, wanted: Wanted) -> Result<Reply, Miss> {
     peer.gone.run_until_cancelled(asking).await.unwrap_or_else(|| Err(failed("closed the connection")))
 }
 
-/// Resolves when an answer is overdue. Other blocks may come first, so any bytes of the peer extend the time.
+/// Resolves when an answer is overdue. Other blocks may come first, so their bytes extend the time.
 async fn silence(peer: &Peer) {
     let begun = Instant::now();
     loop {
-        let end = (begun.max(*peer.heard.lock()) + SILENCE_MAX).min(begun + ANSWER_TIME_MAX);
+        let heard = if peer.held_up.load(Ordering::Relaxed) == 0 { *peer.heard.lock() } else { Instant::now() };
+        let end = (begun.max(heard) + SILENCE_MAX).min(begun.max(*peer.delivered.lock()) + ANSWER_TIME_MAX);
         if end <= Instant::now() {
             return;
         }

@@ -81,7 +81,9 @@ impl Exchange {
 
 impl Link {
     /// Reads a stream of the peer, or resets a stream too many. Answers to this node's wants may come on any number.
-    pub(crate) fn accept(&self, stream: Stream) {
+    pub(crate) fn accept(&self, mut stream: Stream) {
+        // Kubo keeps a stream of wants open to every peer.
+        stream.ignore_for_keep_alive();
         let place = Arc::clone(&self.peer.streams).try_acquire_owned();
         if place.is_ok() || !self.peer.wants.is_empty() {
             let (exchange, peer) = (Arc::clone(&self.exchange), Arc::clone(&self.peer));

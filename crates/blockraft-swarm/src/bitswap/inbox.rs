@@ -1,5 +1,6 @@
 //! Reads the streams of peers, within bounds that no peer can move.
 
+use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::io;
 use std::sync::Arc;
@@ -47,25 +48,32 @@ impl Inbox {
 
     async fn next(&self, peer: &Peer, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         let length = timeout(IDLE_TIME_MAX, read_length(stream)).await??;
-        let permits = length as u32; // at most a message
         let (mut _reading, mut room) = (None, None);
-        if SHORT_BYTES_MAX < length {
-            _reading = Some(peer.reading.acquire_many(permits).await);
-            room = if peer.wants.is_empty() {
-                // A wait would keep the stream's window in memory.
-                Some(Arc::clone(&self.strangers_room).try_acquire_many_owned(permits).map_err(io::Error::other)?)
-            } else {
-                Arc::clone(&self.blocks_room).acquire_many_owned(permits).await.ok()
-            };
+        if SHORT_BYTES_MAX < length && peer.wants.is_empty() {
+            // A wait would keep the stream's window in memory.
+            _reading = Some(peer.reading.try_acquire_many(permits(length)).map_err(io::Error::other)?);
+            let strangers_room = Arc::clone(&self.strangers_room);
+            room = Some(strangers_room.try_acquire_many_owned(permits(length)).map_err(io::Error::other)?);
+        } else if SHORT_BYTES_MAX < length {
+            _reading = peer.reading.acquire_many(permits(length)).await.ok();
+            room = self.room_for_blocks(peer, length).await;
         }
-        let mut bytes = vec![0; length];
-        for part in bytes.chunks_mut(PART_BYTES) {
-            timeout(PART_TIME_MAX, stream.read_exact(part)).await??;
-            *peer.heard.lock() = Instant::now();
-        }
+        let bytes = timeout(MESSAGE_TIME_MAX, read_body(peer, stream, length)).await??;
         let message = Message::read(bytes.into()).ok_or_else(|| invalid("the message is malformed"))?;
+        if room.is_none() && !message.blocks.is_empty() && !peer.wants.is_empty() {
+            room = self.room_for_blocks(peer, length).await;
+        }
         self.take(peer, message, room.map(Arc::new));
         Ok(())
+    }
+
+    /// The wait doesn't count as the peer's silence. Only the peer's end cancels the wait.
+    async fn room_for_blocks(&self, peer: &Peer, length: usize) -> Option<OwnedSemaphorePermit> {
+        peer.held_up.fetch_add(1, Ordering::Relaxed);
+        let room = Arc::clone(&self.blocks_room).acquire_many_owned(permits(length)).await;
+        *peer.heard.lock() = Instant::now();
+        peer.held_up.fetch_sub(1, Ordering::Relaxed);
+        room.ok()
     }
 
     fn take(&self, peer: &Peer, message: Message, room: Option<Arc<OwnedSemaphorePermit>>) {
@@ -79,7 +87,11 @@ impl Inbox {
                 if payload.data.len() < COPIED_BELOW { Bytes::copy_from_slice(&payload.data) } else { payload.data };
             peer.wants.deliver(Received { block: Block::hash(code, data), room: room.clone() })
         };
+        let count = message.blocks.len();
         let dropped = message.blocks.into_iter().map(is_wanted).filter(|is_wanted| !is_wanted).count();
+        if dropped < count {
+            *peer.delivered.lock() = Instant::now();
+        }
         if 0 < dropped {
             self.counters.change(|status| status.dropped_blocks += dropped as u64);
         }
@@ -108,6 +120,19 @@ async fn read_length(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<usize>
     Err(invalid("the message is too long"))
 }
 
+async fn read_body(peer: &Peer, stream: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; length];
+    for part in bytes.chunks_mut(PART_BYTES) {
+        timeout(PART_TIME_MAX, stream.read_exact(part)).await??;
+        *peer.heard.lock() = Instant::now();
+    }
+    Ok(bytes)
+}
+
+const fn permits(length: usize) -> u32 {
+    length as u32 // at most a message
+}
+
 fn invalid(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
@@ -116,8 +141,8 @@ pub(crate) const BLOCKS_ROOM_BYTES: usize = 64 << 20;
 
 const STRANGERS_ROOM_BYTES: usize = 16 << 20;
 
-/// A message up to this length needs no room, so that wants and presences pass under any load.
-const SHORT_BYTES_MAX: usize = 4 << 10;
+/// A message up to this length is read without room, so that a whole ledger of wants passes under any load.
+const SHORT_BYTES_MAX: usize = 64 << 10;
 
 const COPIED_BELOW: usize = 64 << 10;
 
@@ -125,6 +150,8 @@ const COPIED_BELOW: usize = 64 << 10;
 const PART_BYTES: usize = 64 << 10;
 
 const PART_TIME_MAX: Duration = Duration::from_secs(10);
+
+const MESSAGE_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Kubo keeps its stream of wants open, and opens a new one when needed.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(300);

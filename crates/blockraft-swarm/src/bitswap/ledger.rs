@@ -1,12 +1,14 @@
 //! The blocks that one peer wants from this node.
 
 use core::cmp::Reverse;
+use core::time::Duration;
 use std::collections::{BTreeMap, HashMap};
 
 use blockraft_blocks::cid::CID_BYTES_MAX;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
 
 use crate::bitswap::message::Wantlist;
 
@@ -14,46 +16,49 @@ use crate::bitswap::message::Wantlist;
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     state: Mutex<State>,
-    /// Notified when there are wants to [take](Self::take).
-    pub(crate) changed: Notify,
+    changed: Notify,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    wants: HashMap<Bytes, (u64, Want)>,
-    /// The wants that weren't taken yet, in order.
-    queue: BTreeMap<u64, Bytes>,
+    wants: HashMap<Bytes, (Place, Want)>,
+    /// The wants that weren't taken yet.
+    queue: BTreeMap<Place, Bytes>,
     next: u64,
 }
+
+/// When a want is due, and a number for the order.
+type Place = (Instant, u64);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Want {
     pub(crate) wants_block: bool,
     pub(crate) wants_absence: bool,
+    /// How often the block was looked for in vain.
+    misses: u32,
 }
 
 impl Ledger {
-    /// Wants beyond [`WANTS_MAX`] are dropped, as Kubo does. Peers repeat their wants.
+    /// Wants beyond [`WANTS_MAX`] are dropped, as in Kubo and Helia.
     pub(crate) fn update(&self, Wantlist { mut entries, is_full }: Wantlist) {
         entries.sort_by_key(|entry| (!entry.cancels, Reverse(entry.priority)));
-        let State { wants, queue, next } = &mut *self.state.lock();
+        let (mut state, now) = (self.state.lock(), Instant::now());
         if is_full {
-            wants.clear();
-            queue.clear();
+            *state = State::default();
         }
         for entry in entries.into_iter().filter(|entry| entry.cid.len() <= CID_BYTES_MAX) {
+            if entry.cancels || state.wants.get(&entry.cid).is_some_and(|(_, want)| 0 < want.misses) {
+                state.remove(&entry.cid);
+            }
             if entry.cancels {
-                wants.remove(&entry.cid).and_then(|(place, _)| queue.remove(&place));
                 continue;
             }
-            if !wants.contains_key(&entry.cid) && wants.len() < WANTS_MAX {
+            if !state.wants.contains_key(&entry.cid) {
+                state.make_room(now);
                 // A slice would keep the whole message in memory.
-                let cid = Bytes::copy_from_slice(&entry.cid);
-                *next += 1;
-                queue.insert(*next, cid.clone());
-                wants.insert(cid, (*next, Want::default()));
+                state.insert(Bytes::copy_from_slice(&entry.cid), Want::default(), now);
             }
-            if let Some((_, want)) = wants.get_mut(&entry.cid) {
+            if let Some((_, want)) = state.wants.get_mut(&entry.cid) {
                 want.wants_block |= !entry.wants_presence;
                 want.wants_absence |= entry.wants_absence;
             }
@@ -61,22 +66,68 @@ impl Ledger {
         self.changed.notify_one();
     }
 
-    /// The CID of the next want.
+    /// The CID of the next want that is due.
     pub(crate) fn take(&self) -> Option<Bytes> {
-        self.state.lock().queue.pop_first().map(|(_, cid)| cid)
+        self.state
+            .lock()
+            .queue
+            .first_entry()
+            .filter(|first| first.key().0 <= Instant::now())
+            .map(|first| first.remove())
+    }
+
+    /// Waits until a want may be due.
+    pub(crate) async fn news(&self) {
+        let due = self.state.lock().queue.first_key_value().map(|((due, _), _)| *due);
+        match due {
+            Some(due) => drop(timeout_at(due, self.changed.notified()).await),
+            None => self.changed.notified().await,
+        }
     }
 
     /// Removes a want in order to answer it; `None` after a cancel.
     pub(crate) fn finish(&self, cid: &Bytes) -> Option<Want> {
+        self.state.lock().remove(cid)
+    }
+
+    /// Keeps the want of a block that wasn't sent, for further looks at growing distances. Helia sends a want only once.
+    pub(crate) fn defer(&self, cid: Bytes, want: Want) {
         let mut state = self.state.lock();
-        let (place, want) = state.wants.remove(cid)?;
-        state.queue.remove(&place);
+        if want.wants_block && want.misses < MISSES_MAX && !state.wants.contains_key(&cid) {
+            let due = Instant::now() + FIRST_PAUSE * (1 << want.misses);
+            state.insert(cid, Want { wants_absence: false, misses: want.misses + 1, ..want }, due);
+        }
+    }
+}
+
+impl State {
+    fn insert(&mut self, cid: Bytes, want: Want, due: Instant) {
+        if self.wants.len() < WANTS_MAX {
+            self.next += 1;
+            self.queue.insert((due, self.next), cid.clone());
+            self.wants.insert(cid, ((due, self.next), want));
+        }
+    }
+
+    fn remove(&mut self, cid: &Bytes) -> Option<Want> {
+        let (place, want) = self.wants.remove(cid)?;
+        self.queue.remove(&place);
         Some(want)
     }
 
-    pub(crate) fn clear(&self) {
-        *self.state.lock() = State::default();
+    /// A deferred want gives way to a new one.
+    fn make_room(&mut self, now: Instant) {
+        if WANTS_MAX <= self.wants.len()
+            && let Some(last) = self.queue.last_entry().filter(|last| now < last.key().0)
+        {
+            self.wants.remove(&last.remove());
+        }
     }
 }
 
 pub(crate) const WANTS_MAX: usize = 1_024;
+
+/// The looks end after about two minutes.
+const MISSES_MAX: u32 = 7;
+
+const FIRST_PAUSE: Duration = Duration::from_secs(1);

@@ -1,6 +1,7 @@
 //! A connected peer.
 
-use core::sync::atomic::AtomicBool;
+use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use core::time::Duration;
 use std::sync::Arc;
 
 use libp2p::swarm::ConnectionId;
@@ -21,6 +22,10 @@ pub(crate) struct Peer {
     pub(crate) is_inbound: bool,
     /// Whether the operator has named the peer. Its connections don't end when idle, and every fetch asks it.
     pub(crate) is_chosen: AtomicBool,
+    /// Set when the peer has stopped reading. Its connections are closed then.
+    pub(crate) is_stalled: AtomicBool,
+    /// When the peer dialled, was last asked, or last got a block.
+    used: Mutex<Option<Instant>>,
     pub(crate) connections: Mutex<Vec<(ConnectionId, mpsc::Sender<StreamRequest>)>>,
     /// Cancelled with the end of the last connection.
     pub(crate) gone: CancellationToken,
@@ -28,6 +33,10 @@ pub(crate) struct Peer {
     pub(crate) ledger: Ledger,
     /// When bytes last came.
     pub(crate) heard: Mutex<Instant>,
+    /// When a wanted block last came.
+    pub(crate) delivered: Mutex<Instant>,
+    /// The messages of the peer that wait for room in this node.
+    pub(crate) held_up: AtomicUsize,
     /// Places for this node's questions about presence, which fetches that find nothing may fill.
     pub(crate) presences: Semaphore,
     /// Places for this node's wants of blocks.
@@ -48,16 +57,30 @@ impl Peer {
             address,
             is_inbound,
             is_chosen: AtomicBool::new(false),
+            is_stalled: AtomicBool::new(false),
+            used: Mutex::new(is_inbound.then(Instant::now)),
             connections: Mutex::default(),
             gone: CancellationToken::new(),
             wants: Wants::default(),
             ledger: Ledger::default(),
             heard: Mutex::new(Instant::now()),
+            delivered: Mutex::new(Instant::now()),
+            held_up: AtomicUsize::new(0),
             presences: Semaphore::new(PRESENCES_MAX),
             blocks: Semaphore::new(BLOCKS_MAX),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
             reading: Semaphore::new(READING_BYTES_MAX),
         }
+    }
+
+    pub(crate) fn note_use(&self) {
+        *self.used.lock() = Some(Instant::now());
+    }
+
+    /// Whether the connections stay without a stream.
+    pub(crate) fn is_kept(&self) -> bool {
+        let is_recent = self.used.lock().is_some_and(|used| used.elapsed() < KEPT_AFTER_USE);
+        is_recent || self.is_chosen.load(Ordering::Relaxed) || !self.wants.is_empty()
     }
 
     /// Opens a Bitswap stream on the newest connection: an older one may be left from the peer's last process.
@@ -74,6 +97,10 @@ const PRESENCES_MAX: usize = 256;
 
 const BLOCKS_MAX: usize = 128;
 
-const STREAMS_MAX: usize = 32;
+/// Helia sends 50 wants at once, each on a stream of its own.
+const STREAMS_MAX: usize = 128;
+
+/// Longer than the pause between two questions of a fetch.
+const KEPT_AFTER_USE: Duration = Duration::from_secs(60);
 
 const READING_BYTES_MAX: usize = 8 << 20;

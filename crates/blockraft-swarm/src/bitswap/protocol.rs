@@ -1,7 +1,6 @@
 //! Bitswap's place in libp2p: a handler that hands every stream over to the exchange.
 
 use core::convert::Infallible;
-use core::sync::atomic::Ordering;
 use core::task::{Context, Poll};
 use std::sync::Arc;
 
@@ -73,7 +72,7 @@ impl ConnectionHandler for Handler {
     }
 
     fn connection_keep_alive(&self) -> bool {
-        self.0.peer.is_chosen.load(Ordering::Relaxed) || !self.0.peer.wants.is_empty()
+        self.0.peer.is_kept()
     }
 
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<ConnectionHandlerEvent<Upgrade, StreamRequest, Infallible>> {

@@ -22,6 +22,8 @@ struct State {
     /// The blocks whose want or cancel is yet to be sent, in order. The waiters at that moment decide between the two.
     unsent: Vec<Cid>,
     next_id: u64,
+    /// The number of entries sent.
+    sent: u32,
 }
 
 #[derive(Debug)]
@@ -108,17 +110,20 @@ impl Wants {
         (state.waiters, state.unsent) = Default::default();
     }
 
-    /// The entries to send, the oldest with the highest priority.
+    /// The entries to send. Priorities fall, since Kubo serves the highest first.
     pub(crate) fn changes(&self) -> Vec<Entry> {
         let mut state = self.state.lock();
         let unsent = core::mem::take(&mut state.unsent);
-        let entry = |(cid, priority): (Cid, i32)| {
+        let first = state.sent;
+        state.sent = first.wrapping_add(unsent.len() as u32); // the places for wants bound the length
+        let entry = |(number, cid): (u32, Cid)| {
+            let priority = i32::MAX - (first.wrapping_add(number) % (1 << 30)).cast_signed();
             let waiters = cid.multihash().and_then(|name| state.waiters.get(name));
             let wants_presence = waiters.is_some_and(|all| all.iter().all(|waiter| waiter.wanted == Wanted::Presence));
             let (cancels, wants_absence) = (waiters.is_none(), waiters.is_some());
             Entry { cid: cid.to_bytes().into(), priority, cancels, wants_presence, wants_absence }
         };
-        unsent.into_iter().zip((1..=i32::MAX).rev()).map(entry).collect()
+        (0..).zip(unsent).map(entry).collect()
     }
 }
 

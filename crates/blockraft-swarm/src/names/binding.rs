@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Binding {
     /// At most [`REFERENCE_BYTES_MAX`].
     pub(crate) reference: String,
-    /// Added to a log index to give the sequence of a record. It only grows.
+    /// Added to a log index to give the sequence of a record. The offset grows while the name is published.
     pub(crate) offset: u64,
     pub(crate) lifetime_seconds: u32,
     pub(crate) ttl_seconds: u32,

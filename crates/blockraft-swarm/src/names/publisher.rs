@@ -9,13 +9,11 @@ use std::sync::Arc;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid, Off, Unreachable};
 use blockraft_node::swarm::{Publishing, SwarmError, SwarmKey};
 use blockraft_node::{Consistency, Node};
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use time::OffsetDateTime;
-use tokio::task::spawn_blocking;
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tracing::info;
 
 use crate::address::ipns_name;
@@ -92,7 +90,9 @@ impl Publisher {
         binding.read_reference(&self.node, Consistency::Linearizable).await?;
         self.rebind(id, |before| Some(Binding { offset: before.map_or(0, |before| before.offset), ..binding.clone() }))
             .await?;
-        self.sign_and_put(&key).await?;
+        timeout(FIRST_RECORD_PATIENCE, self.sign_and_put(&key))
+            .await
+            .map_err(|_| Unreachable.because(NOT_STORED))??;
         Ok(describe(Some(name), id, Some(core::mem::take(&mut binding.reference))))
     }
 
@@ -127,13 +127,11 @@ impl Publisher {
             let record =
                 Record { sequence, end: OffsetDateTime::now_utc() + binding.lifetime(), value, ttl: binding.ttl() };
             let signed = record.sign(key).ok_or_else(|| Failed.because("the key can't sign"))?;
-            let is_stored = self.host.put(dht_key(id), signed).await;
-            // Peers ignore a record below the one that they have, some of them silently.
+            self.host.put(dht_key(id), signed).await;
             let found =
                 self.host.get(dht_key(id), |bytes| Record::validate(id, bytes, OffsetDateTime::now_utc())).await;
             let found = found.unwrap_or_default();
-            // Peers also refuse a record that ends before the equal record of another member.
-            let is_there = found.iter().any(|found| (found.sequence, &found.value) == (sequence, &record.value));
+            let is_there = found.iter().any(|found| sequence <= found.sequence);
             let Some((binding, now)) = self.current(id).await? else { return Ok(()) };
             let outranks = |found: &&Record| {
                 now.sequence < found.sequence || (now.sequence == found.sequence && now.value != found.value)
@@ -148,7 +146,7 @@ impl Publisher {
                 {
                     info!(name = ipns_name(id), above = highest, "raised_ipns_sequence");
                 }
-            } else if is_stored || is_there {
+            } else if is_there {
                 self.counters.change(|status| status.published += 1);
                 return Ok(());
             } else if now.sequence == sequence {
@@ -166,13 +164,13 @@ impl Publisher {
 
     /// Follows the published references.
     pub(crate) async fn run(self) {
-        let (mut attempts, mut running) = (HashMap::<PeerId, Attempt>::new(), FuturesUnordered::new());
+        let (mut attempts, mut running) = (HashMap::<PeerId, Attempt>::new(), JoinSet::new());
         let (mut keys, mut keys_read) = (BTreeMap::new(), None::<(Instant, usize)>);
         let mut looks = interval(LOOK_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                Some((id, pause)) = running.next() => {
+                Some(Ok((id, pause))) = running.join_next() => {
                     attempts.entry(id).and_modify(|attempt| attempt.due = Some(Instant::now() + pause));
                     continue;
                 }
@@ -198,14 +196,14 @@ impl Publisher {
                     |last: &Attempt| last.due.is_some_and(|due| last.sequence != sequence || due <= Instant::now());
                 if attempts.get(&id).is_none_or(is_due) {
                     attempts.insert(id, Attempt { sequence, due: None });
-                    running.push(self.renew(key.clone(), bound.binding));
+                    running.spawn(self.clone().renew(key.clone(), bound.binding));
                 }
             }
         }
     }
 
     /// Returns the name, and the time until its next record.
-    async fn renew(&self, key: Keypair, binding: Binding) -> (PeerId, Duration) {
+    async fn renew(self, key: Keypair, binding: Binding) -> (PeerId, Duration) {
         let (id, failure) = (key.public().to_peer_id(), self.sign_and_put(&key).await.err());
         let pause = if failure.is_some() { FAILURE_PAUSE } else { RENEWAL_PERIOD.min(binding.lifetime() / 4) };
         let name = ipns_name(id);
@@ -225,6 +223,9 @@ const NOT_STORED: &str =
     "no peer of the DHT has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_dht";
 
 const RENEWAL_PERIOD: Duration = Duration::from_secs(4 * 3_600);
+
+/// Less than a native client waits.
+const FIRST_RECORD_PATIENCE: Duration = Duration::from_secs(80);
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
 

@@ -6,8 +6,6 @@ use std::collections::HashMap;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Invalid, Off, Unreachable};
 use blockraft_node::swarm::{Resolved, SwarmError};
 use blockraft_node::{Consistency, Node};
-use hickory_resolver::TokioResolver;
-use hickory_resolver::proto::rr::{RData, RecordType};
 use libp2p::PeerId;
 use parking_lot::Mutex;
 use time::OffsetDateTime;
@@ -15,6 +13,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use crate::address::{ipns_name, parse_id};
+use crate::dns::Dns;
 use crate::host::Host;
 use crate::names::binding::Bound;
 use crate::names::record::{Record, dht_key};
@@ -25,14 +24,14 @@ pub(crate) struct Resolver {
     /// `None` without a DHT.
     host: Option<Host>,
     /// `None` without DNSLink.
-    dns: Option<TokioResolver>,
+    dns: Option<Dns>,
     /// The values of foreign names, each with the end of its use.
     cache: Mutex<HashMap<PeerId, (String, Instant)>>,
     lookups: Semaphore,
 }
 
 impl Resolver {
-    pub(crate) fn new(node: Node, host: Option<Host>, dns: Option<TokioResolver>) -> Self {
+    pub(crate) fn new(node: Node, host: Option<Host>, dns: Option<Dns>) -> Self {
         Self { node, host, dns, cache: Mutex::default(), lookups: Semaphore::new(LOOKUPS_MAX) }
     }
 
@@ -98,24 +97,22 @@ impl Resolver {
         let absent =
             || Absent.because(format!("could not resolve name: {name} has no TXT record with dnslink=/ipfs/…"));
         if !may_be_cached {
-            dns.clear_lookup_cache(name.as_str(), RecordType::TXT);
+            dns.forget_texts(&name);
         }
-        let found = self.in_turn(dns.txt_lookup(name.as_str())).await?.map_err(|error| {
+        let (links, end) = self.in_turn(dns.texts(&name, "dnslink=")).await?.map_err(|error| {
             if error.is_no_records_found() {
                 absent()
             } else {
                 Unreachable.because(format!("asking DNS for {name}: {error}"))
             }
         })?;
-        let texts = found.answers().iter().filter_map(|record| match &record.data {
-            RData::TXT(text) => String::from_utf8(text.txt_data.concat()).ok(),
-            _ => None,
-        });
-        let links = texts.filter_map(|text| Some(text.strip_prefix("dnslink=")?.trim().to_owned()));
         // Of several links, the specification takes the first in the order of their texts.
-        let link =
-            links.filter(|link| link.starts_with("/ipfs/") || link.starts_with("/ipns/")).min().ok_or_else(absent)?;
-        Ok(Resolved::new(link, found.valid_until().saturating_duration_since(std::time::Instant::now())))
+        let link = links
+            .into_iter()
+            .filter(|link| link.starts_with("/ipfs/") || link.starts_with("/ipns/"))
+            .min()
+            .ok_or_else(absent)?;
+        Ok(Resolved::new(link, end.saturating_duration_since(std::time::Instant::now())))
     }
 
     async fn in_turn<T>(&self, lookup: impl Future<Output = T>) -> Result<T, SwarmError> {

@@ -45,6 +45,21 @@ async fn old_new_and_late_shared_pins_are_announced_and_no_other_block() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn many_marked_pins_are_announced_once_without_a_trouble() {
+    let (dht, mut origin) = (DhtServer::start().await, Member::new(|_| {}).await);
+    join_all((0..100).map(async |number| origin.pin(&origin.leaf(format!("{number}")).await, "public/root").await))
+        .await;
+    announcing(&dht)(&mut origin.config);
+    origin.reopen().await;
+    until(async || {
+        let status = origin.swarm.status();
+        assert_eq!(status.troubles, [""; 0]);
+        (status.announced, status.announce_backlog) == (100, 0)
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_finds_the_provider_of_its_root_for_a_block_that_is_not_announced() {
     let dht = DhtServer::start().await;
     let origin = Member::new(|config| {

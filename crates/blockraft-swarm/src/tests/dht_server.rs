@@ -11,9 +11,10 @@ use libp2p::{PeerId, StreamProtocol, Swarm};
 use time::OffsetDateTime;
 use tokio::sync::{mpsc, oneshot};
 
+use crate::dns::Dns;
 use crate::filter::DialFilter;
 use crate::names::record::Record;
-use crate::transport::{dns, transport};
+use crate::transport::transport;
 
 pub(super) struct DhtServer {
     address: String,
@@ -30,7 +31,7 @@ impl DhtServer {
         config.set_record_filtering(kad::StoreInserts::FilterBoth);
         let mut kademlia = kad::Behaviour::with_config(id, MemoryStore::new(id), config);
         kademlia.set_mode(Some(kad::Mode::Server));
-        let transport = transport(&key, DialFilter::default(), dns(None)).unwrap();
+        let transport = transport(&key, DialFilter::default(), Dns::new(None).unwrap()).unwrap();
         let mut swarm = Swarm::new(transport, kademlia, id, libp2p::swarm::Config::with_tokio_executor());
         swarm.listen_on("/ip4/127.0.0.1/tcp/0".parse().unwrap()).unwrap();
         let SwarmEvent::NewListenAddr { address, .. } = swarm.select_next_some().await else { panic!("no address") };

@@ -159,6 +159,35 @@ async fn another_member_takes_over_only_the_fetch_of_a_dead_one() {
     assert_eq!(living.node, Some(members[1].node.status().identity.node));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_order_moves_the_fetch_to_the_member_that_the_origin_dials() {
+    let join = |node| Member::of(node, |config| config.allow.clear());
+    let (members, origin) = (join_all(cluster(3).await.into_iter().map(join)).await, Member::sharing().await);
+    let (root, origins) = (origin.leaf("behind NAT").await, [origin.address()]);
+    members[0].stuck(&root, &origins, "swarm_allow").await;
+    origin.swarm.connect(&members[1].address()).await.unwrap();
+    members[1].fetch(&root, &origins).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fetch_that_no_member_runs_fails_and_its_notes_go_with_the_pin() {
+    let (member, root) = (Member::new(|_| {}).await, unknown(1));
+    let (node, pin) = (member.node.clone(), member.order(&root, &[member.address()]).await);
+    drop(member);
+    let reason = in_time(node.pin_set().until_fetched(pin)).await.unwrap_err().to_string();
+    assert!(reason.starts_with("no member fetches"), "{reason}");
+    node.pin_set().remove(&root, &UnpinOptions::default()).await.unwrap();
+    let notes = async || node.references("blockraft/fetch-".into(), None, 1, Consistency::Local).await.unwrap().value;
+    until(async || notes().await.references.is_empty()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_names_the_block_that_was_sought_among_several() {
+    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    let root = origin.list(&[unknown(1), unknown(2)]).await;
+    member.stuck(&root, &[origin.address()], "asked for bafk").await;
+}
+
 /// A gateway with one answer for all requests.
 async fn gateway(head: String, body: &'static [u8]) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -6,6 +6,7 @@ use tokio::net::TcpListener;
 
 use crate::address::socket_of;
 use crate::filter::DialFilter;
+use crate::tests::dns_server::dns_server;
 use crate::tests::member::{Member, in_time};
 
 #[test]
@@ -53,4 +54,19 @@ async fn a_listener_gets_a_connection_only_if_its_range_is_allowed() {
     let (dialled, ()) =
         tokio::join!(allowed.swarm.connect(&addresses[3]), async { drop(in_time(listener.accept()).await) });
     assert!(!dialled.unwrap_err().message.contains("swarm_allow"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn names_lead_to_filtered_addresses_and_an_odd_answer_leads_nowhere() {
+    let (origin, other) = (Member::new(|_| {}).await, PeerId::random());
+    let id = origin.swarm.status().id;
+    let texts = vec![format!("dnsaddr=/dnsaddr/peers.example/p2p/{other}"), format!("dnsaddr={}", origin.address())];
+    let server = Some(dns_server("_dnsaddr.peers.example.", texts).await);
+    let strict = Member::new(|config| (config.dns_server, config.allow) = (server, Vec::new())).await;
+    let listed = format!("/dnsaddr/peers.example/p2p/{id}");
+    assert!(strict.swarm.connect(&listed).await.unwrap_err().message.contains("swarm_allow"));
+    for nowhere in [format!("/dnsaddr/peers.example/p2p/{other}"), format!("/dns4/aside.example/tcp/1/p2p/{other}")] {
+        assert!(strict.swarm.connect(&nowhere).await.unwrap_err().message.contains("no address in DNS"), "{nowhere}");
+    }
+    assert_eq!(Member::new(|config| config.dns_server = server).await.swarm.connect(&listed).await, Ok(id));
 }

@@ -1,5 +1,6 @@
 //! Bitswap messages, also of peers that break the rules.
 
+use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
@@ -7,6 +8,7 @@ use bytes::Bytes;
 use futures::io::Cursor;
 use libp2p::{Multiaddr, PeerId};
 use prost::Message as _;
+use tokio::time::{Instant, timeout};
 
 use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, Inbox};
 use crate::bitswap::ledger::{Ledger, WANTS_MAX};
@@ -96,4 +98,38 @@ fn a_want_is_cancelled_after_its_last_waiter_and_after_dont_have() {
     wants.tell(&cid, true);
     assert!(matches!(reply.try_recv(), Ok(Reply::DontHave)));
     assert_eq!(sent(), [(true, false)]);
+}
+
+#[test]
+fn a_later_want_has_a_lower_priority_than_all_earlier_ones() {
+    let wants = Wants::default();
+    let _early = [1, 2].map(|number| wants.add(&unknown(number), Wanted::Block));
+    let early = wants.changes();
+    let _late = wants.add(&unknown(3), Wanted::Block);
+    let priorities = early.iter().chain(&wants.changes()).map(|entry| entry.priority).collect::<Vec<_>>();
+    assert_eq!(priorities, [i32::MAX, i32::MAX - 1, i32::MAX - 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_want_of_an_absent_block_is_looked_at_again_for_a_while_and_gives_way_to_new_wants() {
+    let entry = |number| Entry { cid: unknown(number).to_bytes().into(), wants_absence: true, ..Entry::default() };
+    let (ledger, begun, mut looks) = (Ledger::default(), Instant::now(), Vec::new());
+    let miss = |looks: &mut Vec<_>| {
+        while let Some(cid) = ledger.take() {
+            let want = ledger.finish(&cid).unwrap();
+            looks.push((begun.elapsed().as_secs(), want.wants_absence));
+            ledger.defer(cid, want);
+        }
+    };
+    ledger.update(Wantlist { entries: vec![entry(0)], is_full: false });
+    while timeout(Duration::from_secs(3_600), ledger.news()).await.is_ok() {
+        miss(&mut looks);
+    }
+    assert_eq!(looks, [0, 1, 3, 7, 15, 31, 63, 127].map(|second| (second, second == 0)));
+    for numbers in [0..1_024, 1_000..2_024] {
+        ledger.update(Wantlist { entries: numbers.map(entry).collect(), is_full: false });
+        looks.clear();
+        miss(&mut looks);
+        assert_eq!(looks.len(), WANTS_MAX);
+    }
 }

@@ -1,25 +1,21 @@
 //! Names that follow references, and the names of others.
 
 use core::time::Duration;
-use std::net::SocketAddr;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_node::swarm::{Publishing, SwarmErrorKind};
 use blockraft_node::{Consistency, Node};
 use futures::future::join_all;
-use hickory_resolver::proto::op::{Message, ResponseCode};
-use hickory_resolver::proto::rr::rdata::TXT;
-use hickory_resolver::proto::rr::{self, RData};
 use libp2p::identity::Keypair;
 use libp2p::kad;
 use libp2p::kad::store::RecordStore;
 use time::OffsetDateTime;
-use tokio::net::UdpSocket;
 
 use crate::address::ipns_name;
 use crate::names::record::{Record, dht_key};
 use crate::tests::dht_server::DhtServer;
+use crate::tests::dns_server::dns_server;
 use crate::tests::member::{Member, cluster, unknown, until};
 
 async fn set(node: &Node, cid: Cid) -> String {
@@ -74,27 +70,6 @@ async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
     assert_eq!(reader.swarm.resolve(&ipns_name(key.public().to_peer_id()), false).await.unwrap().path, path);
 }
 
-/// A DNS server with links for `site.example`, and without other names.
-async fn dns_server(links: Vec<String>) -> SocketAddr {
-    let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let address = socket.local_addr().unwrap();
-    tokio::spawn(async move {
-        let mut bytes = [0; 512];
-        while let Ok((length, from)) = socket.recv_from(&mut bytes).await {
-            let mut message = Message::from_vec(&bytes[..length]).unwrap().into_response();
-            let name = message.queries[0].name().clone();
-            if name.to_ascii().eq_ignore_ascii_case("_dnslink.site.example.") {
-                let text = |link: &String| RData::TXT(TXT::try_new([link.as_bytes()].into_iter()).unwrap());
-                message.add_answers(links.iter().map(|link| rr::Record::from_rdata(name.clone(), 60, text(link))));
-            } else {
-                message.metadata.response_code = ResponseCode::NXDomain;
-            }
-            socket.send_to(&message.to_vec().unwrap(), from).await.unwrap();
-        }
-    });
-    address
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn domains_and_names_chain_and_forged_or_circular_records_resolve_to_nothing() {
     let (dht, [key, forged, circle]) = (DhtServer::start().await, [(); 3].map(|()| Keypair::generate_ed25519()));
@@ -102,7 +77,9 @@ async fn domains_and_names_chain_and_forged_or_circular_records_resolve_to_nothi
     plant(&dht, &key, &key, 1, "/ipfs/bafkqaaa/a/").await;
     plant(&dht, &forged, &key, 1, "/ipfs/bafkqaaa").await;
     plant(&dht, &circle, &circle, 1, &format!("/ipns/{}", name(&circle))).await;
-    let server = dns_server(vec!["v=spf1".to_owned(), format!("dnslink=/ipns/{}/b", name(&key))]).await;
+    let server =
+        dns_server("_dnslink.site.example.", vec!["v=spf1".to_owned(), format!("dnslink=/ipns/{}/b", name(&key))])
+            .await;
     let member = Member::new(|config| {
         dht.join(config);
         (config.dnslink, config.dns_server) = (true, Some(server));

@@ -1,0 +1,50 @@
+//! Finds the jobs whose member has fallen silent.
+
+use core::time::Duration;
+use std::collections::{BTreeSet, VecDeque};
+
+use blockraft_catalog::{Label, PinId};
+use blockraft_member::consistency::Consistency;
+use blockraft_types::{LogIndex, NodeId};
+use tokio::time::Instant;
+
+use crate::node::Node;
+use crate::swarm::fetch_records::{Job, beat_label};
+
+#[derive(Debug)]
+pub(super) struct Silence {
+    time: Duration,
+    /// The applied index at each recent look.
+    applied: VecDeque<(Instant, LogIndex)>,
+    after: Option<Label>,
+}
+
+impl Silence {
+    pub(super) const fn of(time: Duration) -> Self {
+        Self { time, applied: VecDeque::new(), after: None }
+    }
+
+    /// The jobs on the next page that have stayed unchanged for the time, like the counter of their member.
+    pub(super) async fn look(&mut self, node: &Node) -> Vec<(PinId, Job)> {
+        if node.current_leader().is_none() {
+            // No member can raise its counter meanwhile.
+            self.applied.clear();
+            return Vec::new();
+        }
+        self.applied.push_back((Instant::now(), node.shared.rows.state().position.index));
+        let Some((_, long_ago)) = self.applied.pop_front_if(|(then, _)| self.time <= then.elapsed()) else {
+            return Vec::new();
+        };
+        let mut old = Job::page(node, &mut self.after).await;
+        old.retain(|(.., set)| *set <= long_ago);
+        let mut silent = BTreeSet::new();
+        for member in old.iter().map(|(_, job, _)| job.node).collect::<BTreeSet<NodeId>>() {
+            // In a replica that lags, every member looks silent.
+            let beat = node.reference(beat_label(member), Consistency::Linearizable).await;
+            if beat.is_ok_and(|beat| beat.value.is_none_or(|beat| beat.set.index <= long_ago)) {
+                silent.insert(member);
+            }
+        }
+        old.into_iter().filter(|(_, job, _)| silent.contains(&job.node)).map(|(pin, job, _)| (pin, job)).collect()
+    }
+}

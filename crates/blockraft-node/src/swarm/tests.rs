@@ -1,1 +1,0 @@
-//! Fetches on running nodes.

@@ -1,0 +1,105 @@
+//! Yamux as a muxer of libp2p, with a bound on the windows of a connection.
+
+use core::convert::Infallible;
+use core::future::{Ready, ready};
+use core::pin::Pin;
+use core::task::{Context, Poll};
+use std::collections::VecDeque;
+
+use futures::{AsyncRead, AsyncWrite};
+use libp2p::core::UpgradeInfo;
+use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
+use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade};
+use yamux::{Config, Connection, ConnectionError, DEFAULT_CREDIT, Mode, Stream};
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Yamux;
+
+pub(crate) struct Muxer<C> {
+    connection: Connection<C>,
+    /// Streams of the peer that libp2p hasn't taken yet. They count among the connection's streams.
+    inbound: VecDeque<Stream>,
+}
+
+impl UpgradeInfo for Yamux {
+    type Info = &'static str;
+    type InfoIter = [&'static str; 1];
+
+    fn protocol_info(&self) -> Self::InfoIter {
+        ["/yamux/1.0.0"]
+    }
+}
+
+impl<C: AsyncRead + AsyncWrite + Unpin> InboundConnectionUpgrade<C> for Yamux {
+    type Output = Muxer<C>;
+    type Error = Infallible;
+    type Future = Ready<Result<Muxer<C>, Infallible>>;
+
+    fn upgrade_inbound(self, socket: C, _: &'static str) -> Self::Future {
+        ready(Ok(Muxer::new(socket, Mode::Server)))
+    }
+}
+
+impl<C: AsyncRead + AsyncWrite + Unpin> OutboundConnectionUpgrade<C> for Yamux {
+    type Output = Muxer<C>;
+    type Error = Infallible;
+    type Future = Ready<Result<Muxer<C>, Infallible>>;
+
+    fn upgrade_outbound(self, socket: C, _: &'static str) -> Self::Future {
+        ready(Ok(Muxer::new(socket, Mode::Client)))
+    }
+}
+
+impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
+    fn new(socket: C, mode: Mode) -> Self {
+        let mut config = Config::default();
+        config.set_max_num_streams(STREAMS_MAX).set_split_send_size(FRAME_BYTES);
+        config.set_max_connection_receive_window(Some(STREAMS_MAX * DEFAULT_CREDIT as usize + GROWTH_BYTES_MAX));
+        Self { connection: Connection::new(socket, config, mode), inbound: VecDeque::new() }
+    }
+
+    /// Moves all bytes of the connection: Yamux reads and writes only while it is asked for a stream.
+    fn drive(&mut self, context: &mut Context<'_>) -> Result<(), ConnectionError> {
+        while let Poll::Ready(stream) = self.connection.poll_next_inbound(context) {
+            let stream = stream.ok_or(ConnectionError::Closed)??;
+            if STREAMS_MAX <= self.inbound.len() {
+                return Err(ConnectionError::TooManyStreams);
+            }
+            self.inbound.push_back(stream);
+        }
+        Ok(())
+    }
+}
+
+impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
+    type Substream = Stream;
+    type Error = ConnectionError;
+
+    /// One task calls all methods, this one after [`poll`](Self::poll), which has registered the waker.
+    fn poll_inbound(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Result<Stream, ConnectionError>> {
+        self.get_mut().inbound.pop_front().map_or(Poll::Pending, |stream| Poll::Ready(Ok(stream)))
+    }
+
+    fn poll_outbound(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<Stream, ConnectionError>> {
+        self.get_mut().connection.poll_new_outbound(context)
+    }
+
+    fn poll_close(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
+        self.get_mut().connection.poll_close(context)
+    }
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<StreamMuxerEvent, ConnectionError>> {
+        self.get_mut().drive(context)?;
+        Poll::Pending
+    }
+}
+
+/// One more stream ends the connection. Kubo opens a stream for each answer, so the limit exceeds the blocks asked of a
+/// peer at once, with the 32 streams of the DHT.
+const STREAMS_MAX: usize = 256;
+
+/// How much the windows of all streams together may grow beyond their first 256 KiB.
+const GROWTH_BYTES_MAX: usize = 16 << 20;
+
+/// With its header, a frame fits into one message of Noise.
+const FRAME_BYTES: usize = 62 << 10;
