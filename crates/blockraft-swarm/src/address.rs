@@ -1,4 +1,4 @@
-//! Multiaddresses as people and peers write them.
+//! The text forms of multiaddresses and peer ids.
 
 use core::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -15,7 +15,7 @@ pub(crate) struct PeerAddress {
 }
 
 impl PeerAddress {
-    /// Reads `ADDRESS/p2p/ID`. The address of another transport, even of an unknown one, leaves the id alone.
+    /// Reads `ADDRESS/p2p/ID`. The address of another or an unknown transport leaves the id alone.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || format!("{text:?} is no address with a peer id, such as /ip4/192.0.2.1/tcp/4001/p2p/12D3KooW…");
         let whole = text.trim().trim_end_matches('/');

@@ -1,4 +1,4 @@
-//! Announces shared pins in the DHT, in rounds. A round pages through the pins, and then follows new ones.
+//! Announces shared pins in the DHT, in rounds. A round pages through the pins, and then follows new pins.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -27,7 +27,7 @@ pub(crate) struct Announcer {
 
 struct Round {
     backlog: Backlog,
-    /// Where the listing of the older pins goes on; `None` after its end.
+    /// Where the listing of the older pins goes on; `None` after the end.
     listing: Option<Option<Multihash>>,
     /// About the shared roots that the listing has yet to reach.
     unlisted: u64,
@@ -35,7 +35,7 @@ struct Round {
     newest_old: Option<PinId>,
     /// The newest pin that was looked at.
     newest: Option<PinId>,
-    /// The newest shared pins that lack blocks. A later round finds older ones, whose fetch has probably failed.
+    /// The newest shared pins that lack blocks. A later round finds older pins, whose fetch has probably failed.
     incomplete: BTreeSet<PinId>,
 }
 
@@ -144,7 +144,7 @@ impl Announcer {
         Ok(())
     }
 
-    /// Announces a block if it is still shared, and returns the blocks below.
+    /// Announces a block that is still shared, and returns the blocks below.
     async fn announce(&self, key: Key, descends: bool) -> Result<Vec<Key>, &'static str> {
         let name = key.vertex.multihash;
         if self.share.length(name).await.map_err(|_| "announcing: the catalog can't be read")?.is_none() {
@@ -189,7 +189,7 @@ const SUBJECT: &str = "announcing";
 
 const FOLDERS: [UnixFsKind; 2] = [UnixFsKind::Directory, UnixFsKind::HamtShard];
 
-/// Records last 48 hours, so each key is renewed in time wherever it falls in a round.
+/// Records last 48 hours, so each key is renewed in time from any place in a round.
 const ROUND_TIME: Duration = Duration::from_secs(22 * 3_600);
 
 const LOOK_PERIOD: Duration = Duration::from_secs(1);

@@ -12,7 +12,7 @@ pub(crate) struct Backlog {
     /// Hashes of the blocks below roots that this round has taken.
     taken: HashSet<u64>,
     hasher: RandomState,
-    /// How many of them have [`Rank::Other`].
+    /// How many taken blocks have [`Rank::Other`].
     others: usize,
     budget: usize,
     pub(crate) left_out: u64,
@@ -37,7 +37,7 @@ pub(crate) enum Rank {
 }
 
 impl Backlog {
-    /// `budget` limits the blocks below roots. Other blocks leave half of it to the files and folders of later pins.
+    /// `budget` limits the blocks below roots. Other blocks leave half to the files and folders of later pins.
     pub(crate) fn new(budget: usize) -> Self {
         let (queues, taken, hasher) = Default::default();
         Self { queues, taken, hasher, others: 0, budget, left_out: 0 }

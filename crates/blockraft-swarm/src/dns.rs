@@ -40,7 +40,7 @@ impl Dns {
             .map(Self)
     }
 
-    /// The texts that begin with `prefix`, without the prefix, and until when they hold.
+    /// The texts that begin with `prefix`, without the prefix, with the end of the TTL.
     pub(crate) async fn texts(&self, name: &str, prefix: &str) -> Result<(Vec<String>, Instant), NetError> {
         let found = self.0.txt_lookup(name).await?;
         let texts = found.answers().iter().filter_map(|record| match &record.data {

@@ -144,7 +144,7 @@ impl Driver {
     pub(crate) async fn listen(&mut self) -> Result<(), String> {
         for address in self.plan.listen.clone() {
             let failed = |error: &dyn core::fmt::Display| format!("swarm_listen: listening at {address}: {error}");
-            // libp2p shares its port, so a second node on the port would silently get half of the connections.
+            // libp2p shares ports, so a second node on the port would silently get half of the connections.
             if let Some(socket) = socket_of(&address).filter(|socket| socket.port() != 0) {
                 let twin = self.swarm.listeners().filter_map(socket_of).any(|own| own.port() == socket.port());
                 if !twin {
@@ -326,7 +326,7 @@ fn reason(error: &DialError) -> String {
 
 const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 
-/// Each look-up in the public DHT meets dozens of new peers. Bitswap keeps its connections longer.
+/// Each look-up in the public DHT meets dozens of new peers. Bitswap keeps connections longer.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);

@@ -17,7 +17,7 @@ pub(crate) struct Yamux;
 
 pub(crate) struct Muxer<C> {
     connection: Connection<C>,
-    /// Streams of the peer that libp2p hasn't taken yet. They count among the connection's streams.
+    /// Inbound streams, until libp2p asks for a stream.
     inbound: VecDeque<Stream>,
 }
 
@@ -58,7 +58,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
         Self { connection: Connection::new(socket, config, mode), inbound: VecDeque::new() }
     }
 
-    /// Moves all bytes of the connection: Yamux reads and writes only while it is asked for a stream.
+    /// Moves all bytes of the connection: Yamux reads and writes only inside `poll_next_inbound`.
     fn drive(&mut self, context: &mut Context<'_>) -> Result<(), ConnectionError> {
         while let Poll::Ready(stream) = self.connection.poll_next_inbound(context) {
             let stream = stream.ok_or(ConnectionError::Closed)??;
@@ -75,7 +75,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
     type Substream = Stream;
     type Error = ConnectionError;
 
-    /// One task calls all methods, this one after [`poll`](Self::poll), which has registered the waker.
+    /// The same task has called [`poll`](Self::poll) before, and so registered the waker.
     fn poll_inbound(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Result<Stream, ConnectionError>> {
         self.get_mut().inbound.pop_front().map_or(Poll::Pending, |stream| Poll::Ready(Ok(stream)))
     }
@@ -101,5 +101,5 @@ const STREAMS_MAX: usize = 256;
 /// How much the windows of all streams together may grow beyond their first 256 KiB.
 const GROWTH_BYTES_MAX: usize = 16 << 20;
 
-/// With its header, a frame fits into one message of Noise.
+/// Frame and header fit into one message of Noise.
 const FRAME_BYTES: usize = 62 << 10;

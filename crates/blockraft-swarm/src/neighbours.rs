@@ -1,4 +1,4 @@
-//! The peers that the operator names, and those of the DHT that are remembered over restarts.
+//! Configured peers, and the remembered peers of the DHT.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -33,7 +33,7 @@ pub(crate) async fn keep_connected(host: Host, counters: Arc<Counters>, named: P
     }
 }
 
-/// The file of remembered peers. Its first line has the settings of the DHT, so that the peers of one DHT never lead
+/// The file of remembered peers. The first line has the settings of the DHT, so that the peers of one DHT never lead
 /// into another.
 pub(crate) struct Remembered {
     path: PathBuf,

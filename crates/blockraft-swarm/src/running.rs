@@ -1,4 +1,4 @@
-//! A running swarm, as the node's front ends see it.
+//! The seam's methods on a running swarm.
 
 use core::sync::atomic::Ordering;
 use std::sync::Arc;

@@ -13,7 +13,7 @@ use crate::bitswap::message::BLOCK_BYTES_MAX;
 pub(crate) struct Share {
     pub(crate) node: Node,
     pub(crate) config: SwarmConfig,
-    /// Places for walks up to the pins of a block. The node's other places for such reads stay free for its clients.
+    /// Places for walks up to the pins of a block. The node's other places for such reads stay free for clients.
     walks: Arc<Semaphore>,
 }
 
@@ -36,7 +36,7 @@ impl Share {
         Ok(self.node.is_marked_shared(name).await?.then_some(length))
     }
 
-    /// Whether a pin makes its blocks known in the DHT, once it is complete.
+    /// Whether a pin's blocks are announced after completion.
     pub(crate) fn includes(&self, pin: &PinInfo) -> bool {
         self.config.share == Sharing::All || pin.name.as_str().starts_with(SHARED_PREFIX)
     }

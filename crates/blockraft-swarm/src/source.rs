@@ -47,7 +47,7 @@ pub(crate) struct Source {
     /// The newest first, with the number of searches that have ended.
     suppliers: Mutex<(u64, Vec<Supplier>)>,
     searching: tokio::sync::Mutex<()>,
-    /// The last peers that were suppliers. A later search asks them again.
+    /// The last peers among the suppliers, as candidates for later searches.
     former: Mutex<VecDeque<PeerAddress>>,
     /// The block of the last search that hasn't succeeded.
     sought: Mutex<Option<Cid>>,
@@ -268,7 +268,7 @@ impl Source {
         Some((supplier, received.ok()?))
     }
 
-    /// Lists a candidate, and keeps its earlier answer.
+    /// Lists a candidate, and keeps an earlier answer.
     fn note_first(&self, candidate: &str) {
         if !self.asked.lock().iter().any(|(known, _)| known == candidate) {
             self.note(candidate, "no answer yet");
@@ -327,7 +327,7 @@ const FIRST_LOOKUPS_MAX: usize = 128;
 
 const LATER_LOOKUPS_MAX: usize = 16;
 
-/// The providers that one look-up tries, and how many of them at once.
+/// The providers tried per look-up, and at once.
 const PROVIDERS_MAX: usize = 32;
 
 const SIDE_BY_SIDE_MAX: usize = 8;

@@ -16,7 +16,7 @@ impl Tasks {
         Self { runtime: Handle::current(), end: CancellationToken::new() }
     }
 
-    /// Runs a task until it or the swarm ends. Any thread may call this method.
+    /// Runs a task until the swarm's end at most. Any thread may call this method.
     pub(crate) fn spawn<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,

@@ -30,7 +30,7 @@ pub(crate) fn transport(
     Ok(upgraded.timeout(HANDSHAKE_TIME_MAX).boxed())
 }
 
-/// Every dial passes here. The socket that the filter has seen is the one that is dialled.
+/// Every dial passes here. Filter and dial see the same socket.
 struct Filtered {
     listening: Tcp,
     filter: DialFilter,
@@ -80,7 +80,7 @@ impl Transport for Filtered {
     }
 }
 
-/// Dials from a new port. From the listening port, a new connection would collide with a closed one.
+/// Dials from a new port. From the listening port, a new connection would collide with a closed connection.
 async fn connect(socket: SocketAddr, options: DialOpts) -> io::Result<Socket> {
     let address = Multiaddr::from(socket.ip()).with(Protocol::Tcp(socket.port()));
     let dial = new_tcp().dial(address, DialOpts { port_use: PortUse::New, ..options }).map_err(io::Error::other)?;

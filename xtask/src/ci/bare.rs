@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use crate::process;
 use crate::workspace::Workspace;
 
-/// Fails if a crate of the list below depends on storage, network or a runtime.
+/// Fails if a crate of the list below depends on storage, network or a runtime, or another library on libp2p.
 pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let members = workspace.members()?;
     for name in BARE.iter().filter(|name| members.iter().any(|member| member.name == **name)) {
@@ -24,7 +24,18 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
         let packages: BTreeSet<&str> = tree.lines().filter_map(|line| line.split_whitespace().next()).collect();
         println!("{name}: {} packages with itself, none of them heavy", packages.len());
     }
+    let mut cargo = workspace.cargo();
+    cargo.args(["tree", "--locked", "--workspace", "--invert", "libp2p", "--edges", "normal", "--prefix", "none"]);
+    let tree = process::capture(&mut cargo)?;
+    if let [user, ..] = further_users_of_libp2p(&tree)[..] {
+        bail!("{user} pulls in libp2p\n  Fix: use the seam `Swarm` of blockraft-node.");
+    }
     Ok(())
+}
+
+fn further_users_of_libp2p(inverted_tree: &str) -> Vec<&str> {
+    let packages = inverted_tree.lines().filter_map(|line| line.split_whitespace().next());
+    packages.filter(|package| !["libp2p", "blockraft-swarm", "blockraft"].contains(package)).collect()
 }
 
 /// Lines of `cargo tree` that name storage, network or a runtime. Of tokio, `sync` and the I/O traits are allowed.
@@ -61,7 +72,13 @@ const BARE: &[&str] = &[
 
 #[cfg(test)]
 mod tests {
-    use super::heavy;
+    use super::{further_users_of_libp2p, heavy};
+
+    #[test]
+    fn only_the_swarm_and_the_program_may_use_libp2p() {
+        let tree = "libp2p v0.57.1\nblockraft-swarm v0.2.0 (/w)\nblockraft v0.2.0 (/w)\nblockraft-server v0.2.0 (/w)";
+        assert_eq!(further_users_of_libp2p(tree), ["blockraft-server"]);
+    }
 
     #[test]
     fn storage_network_and_runtimes_are_heavy() {

@@ -1,4 +1,4 @@
-//! Answers the wants of one peer. Each peer has a task of its own, and a slow reader is dropped when others need its room.
+//! Answers the wants of one peer. Each peer has a separate task, and a slow reader is dropped when others wait for room.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -72,7 +72,7 @@ impl Answers {
                 };
                 if let Err(error) = sent {
                     debug!(peer = %peer.id, %error, "answer_not_sent");
-                    // On a new connection, a peer sends its wants again.
+                    // On a new connection, a peer sends all wants again.
                     return peer.is_stalled.store(true, Ordering::Relaxed);
                 }
                 self.counters.change(|status| {
@@ -159,7 +159,7 @@ impl Answers {
         }
     }
 
-    /// The store checks its checksums, and a peer names a block by hashing it.
+    /// The store checks checksums, and the peer hashes the bytes.
     async fn read(&self, peer: &Peer, blocks: Vec<(Bytes, Want, Shared)>) -> Vec<Payload> {
         let batch =
             self.share.node.batch(blocks.iter().map(|(.., block)| block.name).collect(), Consistency::Local).await;
@@ -184,7 +184,7 @@ const CROWD_LOOK_PERIOD: Duration = Duration::from_millis(500);
 
 const ROOM_BYTES: usize = 64 << 20;
 
-/// The bytes of blocks in a message. A longer block has a message of its own. Helia waits only 5 s for a whole message.
+/// The bytes of blocks in a message. A longer block has a separate message. Helia waits only 5 s for a whole message.
 const MESSAGE_BYTES: usize = 128 << 10;
 
 const ANSWERS_MAX: usize = 256;

@@ -20,7 +20,7 @@ pub(crate) enum Miss {
     Failed(String),
 }
 
-/// Asks for a block. With [`Wanted::Presence`], the block is asked for only after the peer has claimed to have it.
+/// Asks for a block. With [`Wanted::Presence`], the block is asked for only after a HAVE.
 pub(crate) async fn ask(peer: &Peer, cid: &Cid, first: Wanted) -> Result<Received, Miss> {
     for wanted in [first, Wanted::Block] {
         match want(peer, cid, wanted).await? {
@@ -60,7 +60,7 @@ async fn silence(peer: &Peer) {
     }
 }
 
-/// Sends wants and cancels, on a stream of their own: a peer that doesn't read its blocks still gets them.
+/// Sends wants and cancels, on a separate stream, which unread blocks can't hold up.
 pub(crate) async fn send_wants(peer: &Peer) {
     let mut outlet = Outlet::to(peer);
     loop {

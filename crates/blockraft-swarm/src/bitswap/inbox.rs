@@ -20,7 +20,7 @@ use crate::counters::Counters;
 #[derive(Debug)]
 pub(crate) struct Inbox {
     counters: Arc<Counters>,
-    /// The bytes of blocks, from their first byte until they are stored.
+    /// The bytes of blocks, from reception to storage.
     pub(crate) blocks_room: Arc<Semaphore>,
     /// The bytes of long messages from peers of which this node wants nothing.
     strangers_room: Arc<Semaphore>,
@@ -32,7 +32,7 @@ impl Inbox {
         Self { counters, blocks_room: room(BLOCKS_ROOM_BYTES), strangers_room: room(STRANGERS_ROOM_BYTES) }
     }
 
-    /// Takes the messages of a stream, until its end or its first fault.
+    /// Takes the messages of a stream, until the end or the first fault.
     pub(crate) async fn read(&self, peer: &Peer, mut stream: impl AsyncRead + Unpin) {
         loop {
             match self.next(peer, &mut stream).await {
@@ -153,5 +153,5 @@ const PART_TIME_MAX: Duration = Duration::from_secs(10);
 
 const MESSAGE_TIME_MAX: Duration = Duration::from_secs(120);
 
-/// Kubo keeps its stream of wants open, and opens a new one when needed.
+/// Kubo keeps a stream of wants open, and opens another when needed.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(300);

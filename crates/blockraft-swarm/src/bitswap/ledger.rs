@@ -85,7 +85,7 @@ impl Ledger {
         }
     }
 
-    /// Removes a want in order to answer it; `None` after a cancel.
+    /// Removes a want for the answer; `None` after a cancel.
     pub(crate) fn finish(&self, cid: &Bytes) -> Option<Want> {
         self.state.lock().remove(cid)
     }
@@ -115,7 +115,7 @@ impl State {
         Some(want)
     }
 
-    /// A deferred want gives way to a new one.
+    /// A deferred want gives way to a new want.
     fn make_room(&mut self, now: Instant) {
         if WANTS_MAX <= self.wants.len()
             && let Some(last) = self.queue.last_entry().filter(|last| now < last.key().0)

@@ -20,7 +20,7 @@ pub(crate) struct Message {
 pub(crate) struct Wantlist {
     #[prost(message, repeated, tag = "1")]
     pub(crate) entries: Vec<Entry>,
-    /// Whether the entries replace all earlier ones.
+    /// Whether the entries replace all earlier wants.
     #[prost(bool, tag = "2")]
     pub(crate) is_full: bool,
 }

@@ -20,9 +20,9 @@ pub(crate) struct Peer {
     /// The remote end of the first connection.
     pub(crate) address: Multiaddr,
     pub(crate) is_inbound: bool,
-    /// Whether the operator has named the peer. Its connections don't end when idle, and every fetch asks it.
+    /// Whether the operator has named the peer. Such a peer stays connected, and is asked by every fetch.
     pub(crate) is_chosen: AtomicBool,
-    /// Set when the peer has stopped reading. Its connections are closed then.
+    /// Set when the peer has stopped reading. The connections are closed then.
     pub(crate) is_stalled: AtomicBool,
     /// When the peer dialled, was last asked, or last got a block.
     used: Mutex<Option<Instant>>,
@@ -83,7 +83,7 @@ impl Peer {
         is_recent || self.is_chosen.load(Ordering::Relaxed) || !self.wants.is_empty()
     }
 
-    /// Opens a Bitswap stream on the newest connection: an older one may be left from the peer's last process.
+    /// Opens a Bitswap stream on the newest connection: an older connection may be left from the peer's last process.
     pub(crate) async fn open(&self) -> Option<Stream> {
         let connection = self.connections.lock().last()?.1.clone();
         let (request, opened) = oneshot::channel();
@@ -97,7 +97,7 @@ const PRESENCES_MAX: usize = 256;
 
 const BLOCKS_MAX: usize = 128;
 
-/// Helia sends 50 wants at once, each on a stream of its own.
+/// Helia sends 50 wants at once, each on a separate stream.
 const STREAMS_MAX: usize = 128;
 
 /// Longer than the pause between two questions of a fetch.

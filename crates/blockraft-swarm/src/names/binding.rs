@@ -20,7 +20,7 @@ pub(crate) struct Binding {
     pub(crate) ttl_seconds: u32,
 }
 
-/// A binding, and the index of the entry that set it.
+/// A binding, and the log index of the last change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Bound {
     pub(crate) binding: Binding,

@@ -40,7 +40,7 @@ impl Keys {
         Keypair::from_protobuf_encoding(&self.read(name)?).map_err(damaged)
     }
 
-    /// The keys by name. A damaged file is left out, and reported when its name is used.
+    /// The keys by name. A damaged file is left out, and reported at any use by name.
     pub(crate) fn all(&self) -> Result<BTreeMap<String, Keypair>, SwarmError> {
         let entries = fs::read_dir(&self.folder).map_err(|error| failed(&self.folder, &error))?;
         let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());

@@ -1,6 +1,6 @@
 //! Keeps the records of published references in the DHT.
 //!
-//! Every member with the key publishes. Members agree on the sequence of a value, so they need no leader for that.
+//! Every member with the key publishes. Members agree on the sequence of a value, so publishing needs no leader.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, HashMap};
@@ -103,7 +103,7 @@ impl Publisher {
         Ok(describe(name, id, Some(before.reference)))
     }
 
-    /// Changes the binding of a name, and returns the earlier one.
+    /// Changes the binding of a name, and returns the earlier binding.
     async fn rebind(
         &self,
         id: PeerId,
@@ -202,7 +202,7 @@ impl Publisher {
         }
     }
 
-    /// Returns the name, and the time until its next record.
+    /// Returns the name, and the time until the next record.
     async fn renew(self, key: Keypair, binding: Binding) -> (PeerId, Duration) {
         let (id, failure) = (key.public().to_peer_id(), self.sign_and_put(&key).await.err());
         let pause = if failure.is_some() { FAILURE_PAUSE } else { RENEWAL_PERIOD.min(binding.lifetime() / 4) };

@@ -19,7 +19,7 @@ pub(crate) struct Record {
     pub(crate) ttl: Duration,
 }
 
-/// The fields 1 to 6 are those of version 1. They aren't written, and have to agree with `data` where present.
+/// The fields 1 to 6 belong to version 1, aren't written, and have to agree with `data` where present.
 #[derive(Clone, PartialEq, Message)]
 struct Envelope {
     #[prost(bytes = "vec", optional, tag = "1")]

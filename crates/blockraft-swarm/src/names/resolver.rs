@@ -25,7 +25,7 @@ pub(crate) struct Resolver {
     host: Option<Host>,
     /// `None` without DNSLink.
     dns: Option<Dns>,
-    /// The values of foreign names, each with the end of its use.
+    /// The values of foreign names, each with the end of the TTL.
     cache: Mutex<HashMap<PeerId, (String, Instant)>>,
     lookups: Semaphore,
 }
