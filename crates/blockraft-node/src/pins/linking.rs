@@ -225,7 +225,7 @@ impl Node {
 }
 
 /// The stored blocks that a block links to, also through identity CIDs.
-fn links_of(vertex: Vertex, bytes: &[u8]) -> Result<Links, PinError> {
+pub(crate) fn links_of(vertex: Vertex, bytes: &[u8]) -> Result<Links, PinError> {
     let (vertex, limits) = (Vertex { codec: StandIn::unmarked(vertex.codec), ..vertex }, LinksLimits::WIDE);
     let found = links(vertex.codec, bytes, limits).and_then(|cids| stored(cids, limits));
     let found = found.map_err(|source| PinError::Links { vertex, source })?;

@@ -10,11 +10,11 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_catalog::{Lack, PinId, PinRoot, Vertex};
-use blockraft_graph::links::{LinksLimits, links, stored};
+use blockraft_catalog::{Lack, Links, PinId, PinRoot, Vertex};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_wire::client::graph::PinExtent;
+use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryFutureExt};
 use parking_lot::Mutex;
@@ -25,11 +25,12 @@ use crate::account::{Account, ChargeError};
 use crate::node::Node;
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::PinError;
+use crate::pins::linking::links_of;
 use crate::pins::orders::PinState;
 use crate::read::read_error::ReadError;
 use crate::swarm::config::SwarmConfig;
 use crate::swarm::fetch_records::{Job, Notes, Text};
-use crate::swarm::seam::{BlockSource, SwarmErrorKind};
+use crate::swarm::seam::{BlockSource, Fetched, SwarmErrorKind};
 use crate::token::{Token, TokenName};
 
 /// Works on a pin's job if the job is this node's, and records the end. After a failure of the cluster the job stays, and
@@ -78,6 +79,13 @@ struct Fetch<'a> {
     source: Box<dyn BlockSource>,
     account: Option<Arc<Account>>,
     progress: Mutex<Progress>,
+}
+
+/// A block that waits for its put.
+struct Arrival {
+    vertex: Vertex,
+    fetched: Fetched,
+    links: Option<Links>,
 }
 
 struct Progress {
@@ -154,30 +162,51 @@ impl<'a> Fetch<'a> {
         Ok(Vec::new())
     }
 
-    /// Fetches blocks and the absent blocks below them, depth first.
+    /// Fetches blocks and the absent blocks below them, depth first. Blocks that arrive during a write share the next one.
     async fn descend(&self, mut frontier: Vec<Vertex>) -> Result<(), End> {
-        let (mut getting, mut under_way, mut length) = (FuturesUnordered::new(), HashSet::new(), FIRST_LENGTH);
+        let (mut getting, mut arrived, mut storing) = (FuturesUnordered::new(), Vec::new(), FuturesUnordered::new());
+        let (mut linking, mut under_way, mut length) = (FuturesUnordered::new(), HashSet::new(), FIRST_LENGTH);
         loop {
-            while getting.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX)
+            while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX)
                 && let Some(vertex) = frontier.pop()
             {
-                if under_way.insert(vertex.multihash) {
+                if under_way.insert(vertex) {
                     getting.push(async move { (vertex, self.get(vertex).await) });
                 }
             }
-            let Some((vertex, got)) = getting.next().await else { return Ok(()) };
-            under_way.remove(&vertex.multihash);
-            if let Some(block) = got? {
-                // The next blocks are probably as long as the longest of the last ones.
-                length = block.bytes().len().max(length - length / 8);
-                let room = FRONTIER_MAX.saturating_sub(frontier.len());
-                frontier.extend(self.below(vertex, &block).into_iter().take(room).rev());
+            if !arrived.is_empty() && storing.len() < WRITES_MAX && linking.len() < WRITES_MAX {
+                storing.push(self.store(core::mem::take(&mut arrived)));
+            }
+            tokio::select! {
+                Some((vertex, got)) = getting.next() => {
+                    let Some(fetched) = got? else {
+                        under_way.remove(&vertex);
+                        continue;
+                    };
+                    // The next blocks are probably as long as the longest of the last blocks.
+                    length = fetched.block.bytes().len().max(length - length / 8);
+                    // The pin itself reports links that can't be read.
+                    let has_links = self.extent == PinExtent::Recursive && !vertex.is_raw();
+                    let links = has_links.then(|| links_of(vertex, fetched.block.bytes()).ok()).flatten();
+                    let room = FRONTIER_MAX.saturating_sub(frontier.len());
+                    frontier.extend(links.iter().flat_map(|links| links.as_slice().iter().take(room).rev()));
+                    arrived.push(Arrival { vertex, fetched, links });
+                }
+                Some(stored) = storing.next() => {
+                    let stored = stored?;
+                    for (vertex, _) in &stored {
+                        under_way.remove(vertex);
+                    }
+                    linking.push(self.record_links(stored));
+                }
+                Some(()) = linking.next() => {}
+                else => return Ok(()),
             }
         }
     }
 
-    /// Fetches and stores a block; `None` if the block is in the cluster by other means.
-    async fn get(&self, vertex: Vertex) -> Result<Option<Block>, End> {
+    /// Fetches a block; `None` if the block is in the cluster by other means.
+    async fn get(&self, vertex: Vertex) -> Result<Option<Fetched>, End> {
         let cid = Cid::v1(vertex.codec, vertex.multihash);
         let is_present = async || self.node.has(vertex.multihash, Consistency::Local).await.is_ok_and(|has| has.value);
         if is_present().await {
@@ -200,8 +229,9 @@ impl<'a> Fetch<'a> {
             () = uploaded => return Ok(None),
         };
         self.check_allowed(&cid)?;
-        Box::pin(self.store(&cid, &fetched.block)).await?;
-        Ok(Some(fetched.block))
+        let limit = self.node.block_limits().check(fetched.block.bytes().len() as u64);
+        limit.map_err(|error| End::Failed(format!("block {cid}: {error}; raise block_bytes_max")))?;
+        Ok(Some(fetched))
     }
 
     fn check_allowed(&self, cid: &Cid) -> Result<(), End> {
@@ -211,47 +241,58 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    async fn store(&self, cid: &Cid, block: &Block) -> Result<(), End> {
-        let length = block.bytes().len() as u64;
-        if let Err(error) = self.node.block_limits().check(length) {
-            return Err(End::Failed(format!("block {cid}: {error}; raise block_bytes_max")));
-        }
-        let mut account = self.account.as_ref();
-        loop {
-            let written = match account {
-                Some(account) => account.put_many(vec![block.clone()]).await,
-                None => Ok(self.node.put_many_once(vec![block.clone()]).await),
-            };
-            match written.map(|written| written.into_iter().find_map(Result::err)) {
-                Ok(None) => break,
-                Ok(Some(WriteError::Stopping)) | Err(ChargeError::Stopping) => return Err(End::Interrupted),
-                Ok(Some(error)) => {
-                    // A put with an unknown outcome stays charged.
-                    account = account.filter(|_| !matches!(error, WriteError::Unknown { .. }));
-                    self.hindered(&error).await;
-                }
-                Err(error @ (ChargeError::Read(_) | ChargeError::Write(_) | ChargeError::Contended)) => {
-                    self.hindered(&error).await;
-                }
-                Err(error) => return Err(failed(&error)),
-            }
-        }
+    async fn store(&self, arrived: Vec<Arrival>) -> Result<Vec<(Vertex, Option<Links>)>, End> {
+        let blocks: Vec<Block> = arrived.iter().map(|arrival| arrival.fetched.block.clone()).collect();
+        let bytes: u64 = blocks.iter().map(|block| block.bytes().len() as u64).sum();
+        self.put(blocks).await?;
         self.moved();
         self.progress.lock().has_stored = true;
         let mut counts = self.node.shared.swarm.counts.lock();
-        counts.blocks += 1;
-        counts.bytes += length;
-        Ok(())
+        counts.blocks += arrived.len() as u64;
+        counts.bytes += bytes;
+        Ok(arrived.into_iter().map(|arrival| (arrival.vertex, arrival.links)).collect())
     }
 
-    /// The links that the pin will follow. The pin itself reports links that can't be read.
-    fn below(&self, vertex: Vertex, block: &Block) -> Vec<Vertex> {
-        if self.extent == PinExtent::Direct {
-            return Vec::new();
+    /// Saves the pin a second read and hash of each block.
+    async fn record_links(&self, stored: Vec<(Vertex, Option<Links>)>) {
+        let linking = stored.into_iter().filter_map(|(vertex, links)| Some(self.node.link(vertex, links?)));
+        let _pin_records_the_rest = join_all(linking).await;
+    }
+
+    async fn put(&self, mut unpaid: Vec<Block>) -> Result<(), End> {
+        // A put with an unknown outcome stays charged.
+        let mut paid = Vec::new();
+        while !(unpaid.is_empty() && paid.is_empty()) {
+            let is_paid = unpaid.is_empty();
+            let blocks = core::mem::take(if is_paid { &mut paid } else { &mut unpaid });
+            let written = match self.account.as_ref().filter(|_| !is_paid) {
+                Some(account) => account.put_many(blocks.clone()).await,
+                None => Ok(self.node.put_many_once(blocks.clone()).await),
+            };
+            let written = match written {
+                Ok(written) => written,
+                Err(ChargeError::Stopping) => return Err(End::Interrupted),
+                Err(error @ (ChargeError::Read(_) | ChargeError::Write(_) | ChargeError::Contended)) => {
+                    self.hindered(&error).await;
+                    unpaid = blocks;
+                    continue;
+                }
+                Err(error) => return Err(failed(&error)),
+            };
+            let mut failure = None;
+            for (block, error) in blocks.into_iter().zip(written).filter_map(|(block, put)| Some((block, put.err()?))) {
+                let again =
+                    if is_paid || matches!(error, WriteError::Unknown { .. }) { &mut paid } else { &mut unpaid };
+                again.push(block);
+                failure = Some(error);
+            }
+            match failure {
+                Some(WriteError::Stopping) => return Err(End::Interrupted),
+                Some(error) => self.hindered(&error).await,
+                None => {}
+            }
         }
-        let limits = LinksLimits::WIDE;
-        let found = links(vertex.codec, block.bytes(), limits).and_then(|cids| stored(cids, limits));
-        found.unwrap_or_default().iter().filter_map(Vertex::of).collect()
+        Ok(())
     }
 
     /// Lets the pin follow a long descent, reports a standstill, and ends the fetch when its time is over.
@@ -259,8 +300,11 @@ impl<'a> Fetch<'a> {
         let (mut held, mut reported) = (None, None);
         loop {
             sleep(WATCH_PERIOD).await;
-            if let Err(end) = self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
-                return end;
+            match self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
+                Ok(()) => {}
+                // The descent counts its last blocks, and then finds the pin complete.
+                Err(End::Complete) => continue,
+                Err(end) => return end,
             }
             let (still, obstacle) = self.standstill();
             if self.config.fetch_timeout <= still {
@@ -372,7 +416,10 @@ fn failed(error: &(dyn Error + 'static)) -> End {
 /// The blocks that a fetch asks for and stores at once, and about their bytes.
 const WINDOW_MAX: usize = 256;
 
-const WINDOW_BYTES: usize = 24 << 20;
+const WINDOW_BYTES: usize = 32 << 20;
+
+/// The batches of a fetch that are written at once.
+const WRITES_MAX: usize = 3;
 
 /// The expected length of a block before any has come.
 const FIRST_LENGTH: usize = 1 << 20;

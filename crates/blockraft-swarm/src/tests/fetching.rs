@@ -28,6 +28,7 @@ async fn a_pin_fetches_wide_deep_and_large_blocks_once_and_leaves_no_record() {
     member.fetch(&root, &[origin.address()]).await.unwrap();
     let count = async |member: &Member| member.node.count(Consistency::Linearizable).await.unwrap().value;
     assert_eq!(count(&member).await, count(&origin).await);
+    until(async || member.node.fetch_counts().completed == 1).await;
     assert_eq!(member.node.fetch_counts().blocks, 1_523);
     until(async || {
         let own = member.node.references("blockraft/fetch".into(), None, 10, Consistency::Local).await.unwrap();
