@@ -6,16 +6,17 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_node::{Consistency, ReadError};
+use blockraft_node::{Consistency, Node, ReadError};
 use bytes::Bytes;
 use futures::future::join_all;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
 
 use crate::bitswap::ledger::Want;
-use crate::bitswap::message::{Message, Payload, Presence};
+use crate::bitswap::message::{MESSAGE_BYTES_MAX, Message, Payload, Presence};
 use crate::bitswap::outlet::Outlet;
 use crate::bitswap::peer::Peer;
 use crate::counters::Counters;
@@ -42,11 +43,21 @@ struct Shared {
     length: usize,
 }
 
+/// A message whose blocks are yet to be read.
+struct Planned {
+    presences: Vec<Presence>,
+    blocks: Vec<(Bytes, Want, Shared)>,
+    bytes: usize,
+}
+
+/// A message's share of the peer's room, and of the room for all peers.
+type Room = [Option<OwnedSemaphorePermit>; 2];
+
 struct Outgoing {
     frame: Vec<u8>,
     blocks: u64,
     block_bytes: u64,
-    _room: Option<OwnedSemaphorePermit>,
+    _room: Room,
 }
 
 impl Answers {
@@ -54,18 +65,24 @@ impl Answers {
         Self { share, counters, room: Arc::new(Semaphore::new(ROOM_BYTES)) }
     }
 
-    /// Reads the blocks of one message while the previous message is sent.
-    pub(crate) async fn serve(&self, peer: &Peer) {
-        let (ready, mut outgoing) = mpsc::channel::<Outgoing>(1);
+    /// Reads the blocks of the next messages side by side while a message is sent.
+    pub(crate) async fn serve(&self, peer: &Arc<Peer>) {
+        let ((ready, mut outgoing), own_room) =
+            (mpsc::channel(MESSAGES_AHEAD), Arc::new(Semaphore::new(MESSAGE_BYTES_MAX)));
         let reading = async {
             let mut next = None;
             while let Ok(place) = ready.reserve().await {
-                place.send(self.next_message(peer, &mut next).await);
+                let planned = self.plan(peer, &mut next).await;
+                let bytes = planned.bytes as u32; // less than a message
+                let own = Arc::clone(&own_room).acquire_many_owned(bytes).await.ok();
+                let room = [own, Arc::clone(&self.room).acquire_many_owned(bytes).await.ok()];
+                let read = planned.read(self.share.node.clone(), Arc::clone(peer), room);
+                place.send(AbortOnDropHandle::new(tokio::spawn(read)));
             }
         };
         let sending = async {
             let mut outlet = Outlet::to(peer);
-            while let Some(message) = outlet.idle(outgoing.recv()).await {
+            while let Some(Ok(message)) = outlet.idle(async { Some(outgoing.recv().await?.await) }).await {
                 let sent = tokio::select! {
                     sent = outlet.send(&message.frame) => sent,
                     () = self.crowded() => Err(io::ErrorKind::TimedOut.into()),
@@ -98,8 +115,8 @@ impl Answers {
         }
     }
 
-    /// Waits for wants, and answers as many as fit. `next` keeps the want that didn't fit.
-    async fn next_message(&self, peer: &Peer, next: &mut Option<Found>) -> Outgoing {
+    /// Waits for wants, and takes as many as fit. `next` keeps the want that didn't fit.
+    async fn plan(&self, peer: &Peer, next: &mut Option<Found>) -> Planned {
         loop {
             let (mut presences, mut blocks, mut bytes) = (Vec::new(), Vec::new(), 0);
             while presences.len() + blocks.len() < ANSWERS_MAX
@@ -124,15 +141,10 @@ impl Answers {
                     (None, _) => {}
                 }
             }
-            if presences.is_empty() && blocks.is_empty() {
-                peer.ledger.news().await;
-                continue;
+            if !(presences.is_empty() && blocks.is_empty()) {
+                return Planned { presences, blocks, bytes };
             }
-            let _room = Arc::clone(&self.room).acquire_many_owned(bytes as u32).await.ok(); // less than a message
-            let blocks = self.read(peer, blocks).await;
-            let (count, block_bytes) = (blocks.len() as u64, blocks.iter().map(|block| block.data.len() as u64).sum());
-            let frame = Message { wantlist: None, blocks, presences }.frame();
-            return Outgoing { frame, blocks: count, block_bytes, _room };
+            peer.ledger.news().await;
         }
     }
 
@@ -158,17 +170,20 @@ impl Answers {
             }
         }
     }
+}
 
+impl Planned {
     /// The store checks checksums, and the peer hashes the bytes.
-    async fn read(&self, peer: &Peer, blocks: Vec<(Bytes, Want, Shared)>) -> Vec<Payload> {
-        let batch =
-            self.share.node.batch(blocks.iter().map(|(.., block)| block.name).collect(), Consistency::Local).await;
+    async fn read(self, node: Node, peer: Arc<Peer>, _room: Room) -> Outgoing {
+        let batch = node.batch(self.blocks.iter().map(|(.., block)| block.name).collect(), Consistency::Local).await;
         let read = async |place| batch.as_ref().map_err(Clone::clone)?.read_vouched(place).await;
-        let read = join_all((0..blocks.len()).map(read)).await;
-        let payloads = blocks.into_iter().zip(read).filter_map(|((cid, want, block), read)| {
-            Payload::of(&block.cid, read.map_err(|error| unread(peer, cid, want, &error)).ok()??.bytes().clone())
+        let read = join_all((0..self.blocks.len()).map(read)).await;
+        let payloads = self.blocks.into_iter().zip(read).filter_map(|((cid, want, block), read)| {
+            Payload::of(&block.cid, read.map_err(|error| unread(&peer, cid, want, &error)).ok()??.bytes().clone())
         });
-        payloads.collect()
+        let message = Message { wantlist: None, blocks: payloads.collect(), presences: self.presences };
+        let block_bytes = message.blocks.iter().map(|block| block.data.len() as u64).sum();
+        Outgoing { frame: message.frame(), blocks: message.blocks.len() as u64, block_bytes, _room }
     }
 }
 
@@ -186,6 +201,8 @@ const ROOM_BYTES: usize = 64 << 20;
 
 /// The bytes of blocks in a message. A longer block has a separate message. Helia waits only 5 s for a whole message.
 const MESSAGE_BYTES: usize = 128 << 10;
+
+const MESSAGES_AHEAD: usize = 8;
 
 const ANSWERS_MAX: usize = 256;
 
