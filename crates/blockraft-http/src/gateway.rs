@@ -149,7 +149,15 @@ async fn serve(State(served): State<Arc<Served>>, request: Request) -> Result<Re
 /// Answers `/ipns/NAME/…`. Caches may keep content and redirects for the name's TTL.
 async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
     let mut request = request.into_parts().0;
-    let named = Named::resolve(&served.node, &request.uri).await?;
+    let named = match Named::resolve(&served.node, &request.uri).await {
+        Ok(named) => named,
+        Err(refusal) if served.node.swarm().is_some() => {
+            let mut response = refusal.into_response();
+            site::limit_age(response.headers_mut(), Duration::ZERO);
+            return Ok(response);
+        }
+        Err(refusal) => return Err(refusal),
+    };
     let host = Origin::of(&request, &served).map(|origin| origin.authority);
     let answered = if host.is_some_and(|host| served.config.hosts.find(host.host()) == Some(Host::Domain)) {
         // No content runs under the origin of such a domain.

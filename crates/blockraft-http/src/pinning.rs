@@ -90,9 +90,14 @@ async fn add(
     request: Request,
 ) -> Result<Response, Refusal> {
     let order = read(request.into_body(), &served.node, &caller).await?;
-    let id = order.open(&served.node, None).await?;
-    order.fetch_missing(&served.node, id).await?;
-    answer(&served, id, StatusCode::ACCEPTED, order.ignored).await
+    let (node, ignored) = (served.node.clone(), order.ignored.clone());
+    // In a task, so that the pin gets its fetch also after a disconnect.
+    let opening = tokio::spawn(async move {
+        let id = order.open(&node, None).await?;
+        order.fetch_missing(&node, id).await.map(|_| id)
+    });
+    let id = opening.await.map_err(|_| Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "the node is stopping"))??;
+    answer(&served, id, StatusCode::ACCEPTED, ignored).await
 }
 
 async fn tell(State(served): State<Arc<Served>>, Path(id): Path<String>) -> Result<Response, Refusal> {

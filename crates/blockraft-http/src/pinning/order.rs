@@ -112,6 +112,9 @@ impl Order {
     /// Orders a fetch for the open pin, unless the node doesn't fetch or the pin is complete in a moment; whether it did.
     pub(crate) async fn fetch_missing(&self, node: &Node, pin: PinId) -> Result<bool, Refusal> {
         let Some(request) = &self.fetch else { return Ok(false) };
+        if node.pin_set().get(pin, Consistency::Linearizable).await?.is_some_and(|pin| pin.is_complete) {
+            return Ok(false);
+        }
         // A step without the root would only make the pin look failed until the fetch is recorded.
         if has_root(node, &self.cid).await?
             && let Ok(Ok(PinProgress::Complete { .. })) = timeout(2 * MOMENT, node.advance_pin(pin, MOMENT)).await

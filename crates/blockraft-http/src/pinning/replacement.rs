@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use blockraft_catalog::{Label, PinId};
 use blockraft_files::keep;
-use blockraft_node::{Consistency, Node, PinError, PinInfo, PinOptions};
+use blockraft_node::{Consistency, Node, PinError, PinInfo, PinOptions, ReadError};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
@@ -72,6 +72,15 @@ async fn open(node: &Node, old: &Entry, order: &Order, replaces: Option<String>)
     let is_direct_successor = replaces == Some(old.id.to_string());
     let new = order.open(node, replaces).await?;
     let is_fetched = order.fetch_missing(node, new).await?;
+    if is_fetched && !old.pin.is_complete {
+        // The client goes back to an earlier pin. The completion of a later pin would release that pin.
+        let (later, leads_back) = chain(node, old.id, new).await?;
+        if leads_back {
+            for id in later.into_iter().rev() {
+                node.release_pin(id, Duration::ZERO).await?;
+            }
+        }
+    }
     // An old pin without its root protects nothing, unless it names a pin before it. Its fetch would be in vain.
     if is_fetched
         && is_direct_successor
@@ -126,6 +135,15 @@ pub(crate) async fn finish(node: &Node, pin: &PinInfo) {
 
 /// Releases `old` and the pins that `old` was to replace, up to `new`: a client may go back to an earlier pin.
 async fn release_replaced(node: &Node, old: PinId, new: PinId) -> Result<(), Failure> {
+    // The oldest first, so that the rest is found after a failure.
+    for id in chain(node, old, new).await?.0.into_iter().rev() {
+        node.pin_set().replace(id, new).await?;
+    }
+    Ok(())
+}
+
+/// `old` and the pins that `old` was to replace, the newest first and up to `new`; and whether `new` ended the chain.
+async fn chain(node: &Node, old: PinId, new: PinId) -> Result<(Vec<PinId>, bool), ReadError> {
     let (mut chain, mut next) = (Vec::new(), Some(old));
     while let Some(id) = next.filter(|id| *id != new && chain.len() < CHAIN_MAX) {
         let pin = node.pin_set().get(id, Consistency::Local).await?;
@@ -133,11 +151,7 @@ async fn release_replaced(node: &Node, old: PinId, new: PinId) -> Result<(), Fai
         chain.push(id);
         next = replaced_by(&pin);
     }
-    // The oldest first, so that the rest is found after a failure.
-    while let Some(id) = chain.pop() {
-        node.pin_set().replace(id, new).await?;
-    }
-    Ok(())
+    Ok((chain, next == Some(new)))
 }
 
 fn replaced_by(pin: &PinInfo) -> Option<PinId> {

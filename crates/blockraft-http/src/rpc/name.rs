@@ -1,7 +1,5 @@
 //! IPNS names: `name/publish` and `name/resolve`.
 
-use std::time::Duration;
-
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, ReferenceChange, Target};
@@ -23,9 +21,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
     let mut publishing = Publishing::default();
     publishing.lifetime = query.duration("lifetime")?.unwrap_or(publishing.lifetime);
     publishing.ttl = query.duration("ttl")?.unwrap_or(publishing.ttl.min(publishing.lifetime));
-    if publishing.lifetime == Duration::ZERO {
-        return Err(Failure::bad_request("option lifetime has to be longer than 0"));
-    }
+    publishing.check()?;
     let keys = swarm.keys().await?;
     let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;
     let cid = block_at(&call.access(), query.argument()?).await?;

@@ -54,7 +54,12 @@ impl PinAdder {
             never = self.explain_timeout(root, pin) => match never {},
         };
         self.deadline.remark(None);
-        fetched
+        match fetched {
+            Err(FetchError::Pin(PinError::Gone { .. })) => {
+                Err(FetchError::Failed { reason: "the pin was removed".to_owned() })
+            }
+            fetched => fetched,
+        }
     }
 
     /// Keeps the text up to date that a client gets at its timeout.

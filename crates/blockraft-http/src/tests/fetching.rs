@@ -73,7 +73,9 @@ async fn a_bad_origin_opens_no_pin_and_present_blocks_need_no_fetch() {
         assert!(refused.status == 400 && refused.text().contains("origins"), "{}", refused.text());
     }
     assert_eq!(get(&site, "/pins?status=queued,pinning,pinned,failed").await["count"], 0);
+    until(&site, &order(&site, json!({ "cid": cid })).await, |told| told["status"] == "pinned").await;
     assert_eq!(order(&site, json!({ "cid": cid, "origins": [ORIGIN] })).await["status"], "pinned");
+    assert_eq!(site.access.node.fetch_counts().blocks, 0);
     assert_eq!(swarm.origins(), [""; 0]);
 }
 
@@ -130,6 +132,21 @@ async fn a_replaced_pin_without_a_block_goes_at_once_unless_it_is_the_new_one() 
     let second = read(&send(&site, "POST", &target(&first), &two).await, 202);
     assert_eq!(send(&site, "GET", &target(&first), &Value::Null).await.status, 404);
     assert_ne!(get(&site, &target(&second)).await["status"], "failed");
+}
+
+#[tokio::test]
+async fn going_back_to_a_pin_that_still_fetches_ends_its_replacement() {
+    let site = Site::new().await;
+    let swarm = FakeSwarm::attach(&site.access.node);
+    let root = site.add_block(Codec::DAG_JSON, format!(r#"{{"/":"{}"}}"#, remote("one"))).await;
+    let (one, two) = (json!({ "cid": root.to_string() }), json!({ "cid": remote("two").to_string() }));
+    let first = order(&site, one.clone()).await;
+    let second = read(&send(&site, "POST", &target(&first), &two).await, 202);
+    assert_eq!(target(&read(&send(&site, "POST", &target(&second), &one).await, 202)), target(&first));
+    assert_eq!(send(&site, "GET", &target(&second), &Value::Null).await.status, 404);
+    swarm.supply("two");
+    swarm.supply("one");
+    until(&site, &first, |told| told["status"] == "pinned").await;
 }
 
 #[tokio::test]

@@ -230,13 +230,15 @@ impl<'a> Fetch<'a> {
         };
         self.check_allowed(&cid)?;
         let limit = self.node.block_limits().check(fetched.block.bytes().len() as u64);
-        limit.map_err(|error| End::Failed(format!("block {cid}: {error}; raise block_bytes_max")))?;
+        limit.map_err(|error| End::Failed(format!("block {}: {error}; raise block_bytes_max", usual(&cid))))?;
         Ok(Some(fetched))
     }
 
     fn check_allowed(&self, cid: &Cid) -> Result<(), End> {
         match cid.multihash() {
-            Some(name) if (self.config.is_denied)(name) => Err(End::Failed(format!("block {cid} is on the denylist"))),
+            Some(name) if (self.config.is_denied)(name) => {
+                Err(End::Failed(format!("block {} is on the denylist", usual(cid))))
+            }
             _ => Ok(()),
         }
     }
@@ -309,7 +311,8 @@ impl<'a> Fetch<'a> {
             let (still, obstacle) = self.standstill();
             if self.config.fetch_timeout <= still {
                 let first = || self.progress.lock().missing.first().map(|vertex| PinRoot::any(*vertex).cid());
-                let absent = self.source.sought().or_else(first).map(|cid| format!("nobody sent block {cid}"));
+                let absent =
+                    self.source.sought().or_else(first).map(|cid| format!("nobody sent block {}", usual(&cid)));
                 let cause = obstacle.or(absent).unwrap_or_else(|| "blocks are missing".to_owned());
                 return End::Failed(format!("no progress for {} s: {cause}", self.config.fetch_timeout.as_secs()));
             }
@@ -367,7 +370,7 @@ impl<'a> Fetch<'a> {
     /// Who was asked, and for which of several missing blocks.
     fn asked(&self) -> Vec<String> {
         let sought = self.source.sought().filter(|_| 1 < self.progress.lock().missing.len());
-        sought.map(|cid| format!("for {cid}")).into_iter().chain(self.source.asked()).collect()
+        sought.map(|cid| format!("for {}", usual(&cid))).into_iter().chain(self.source.asked()).collect()
     }
 
     fn moved(&self) {
@@ -407,6 +410,11 @@ impl From<ReadError> for End {
     fn from(_: ReadError) -> Self {
         Self::Interrupted
     }
+}
+
+/// The spelling that the front ends give a missing block.
+fn usual(cid: &Cid) -> Cid {
+    Vertex::of(cid).map_or_else(|| cid.clone(), |vertex| PinRoot::any(vertex).cid())
 }
 
 fn failed(error: &(dyn Error + 'static)) -> End {

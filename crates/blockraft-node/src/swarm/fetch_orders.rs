@@ -160,6 +160,8 @@ impl PinSet {
         }
         let notes = Notes::read(node, pin, Consistency::Linearizable).await.map_err(PinError::from)?;
         notes.add_origins(node, &request.origins).await.map_err(unwritten)?;
+        // The earlier answers may concern other origins.
+        notes.set_lines(node, Text::Asked, &[]).await.map_err(unwritten)?;
         take_job(node, pin, request.payer).await?;
         let mut ordered = node.shared.swarm.ordered.lock();
         if ordered.len() < ORDERED_MAX {

@@ -29,7 +29,7 @@ pub(crate) async fn tidy_fetches(shared: Weak<Shared>) {
             continue;
         }
         for (pin, job) in silence.look(&node).await {
-            job.fail(&node, pin, "no member fetches: set swarm_fetch = true, and order the pin again", &[]).await;
+            job.fail(&node, pin, "no member fetches: set swarm_fetch = true in blockraft.toml", &[]).await;
         }
         sweep_notes(&node, &mut after).await;
     }

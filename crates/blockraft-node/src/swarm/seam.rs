@@ -108,6 +108,21 @@ pub struct Publishing {
     pub ttl: Duration,
 }
 
+impl Publishing {
+    /// Checks the times.
+    ///
+    /// # Errors
+    /// The lifetime is below a minute, or a time is over ten years.
+    pub fn check(&self) -> Result<(), SwarmError> {
+        let (least, most) = (Duration::from_secs(60), Duration::from_secs(10 * 366 * 86_400));
+        if (least..=most).contains(&self.lifetime) && self.ttl <= most {
+            return Ok(());
+        }
+        Err(SwarmErrorKind::Invalid
+            .because("the lifetime of a record is a minute to ten years, and its TTL ten years at most"))
+    }
+}
+
 impl Default for Publishing {
     fn default() -> Self {
         Self { lifetime: Duration::from_secs(48 * 3_600), ttl: Duration::from_secs(300) }

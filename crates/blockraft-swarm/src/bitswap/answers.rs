@@ -74,6 +74,10 @@ impl Answers {
             while let Ok(place) = ready.reserve().await {
                 let planned = self.plan(peer, &mut next).await;
                 let bytes = planned.bytes as u32; // less than a message
+                if self.room.available_permits() < ROOM_BYTES / 2 {
+                    // Among many readers nobody reads ahead, or slow readers would take all room.
+                    drop(own_room.acquire_many(MESSAGE_BYTES_MAX as u32).await);
+                }
                 let own = Arc::clone(&own_room).acquire_many_owned(bytes).await.ok();
                 let room = [own, Arc::clone(&self.room).acquire_many_owned(bytes).await.ok()];
                 let read = planned.read(self.share.node.clone(), Arc::clone(peer), room);

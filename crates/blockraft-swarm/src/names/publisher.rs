@@ -74,14 +74,8 @@ impl Publisher {
             let rule = format!("at most {REFERENCE_BYTES_MAX} bytes, and doesn't begin with blockraft/");
             return Err(Invalid.because(format!("the name of a published reference has {rule}")));
         }
-        let seconds = |time: Duration| u32::try_from(time.as_secs()).ok().filter(|_| time <= TIME_MAX);
-        let (Some(lifetime_seconds), Some(ttl_seconds)) =
-            (seconds(times.lifetime).filter(|_| LIFETIME_MIN <= times.lifetime), seconds(times.ttl))
-        else {
-            return Err(
-                Invalid.because("the lifetime of a record is a minute to ten years, and its TTL ten years at most")
-            );
-        };
+        times.check()?;
+        let [lifetime_seconds, ttl_seconds] = [times.lifetime, times.ttl].map(|time| time.as_secs() as u32); // ten years at most
         let (key, mut binding) = (
             self.key(name).await?,
             Binding { reference: reference.to_owned(), offset: 0, lifetime_seconds, ttl_seconds },
@@ -232,10 +226,6 @@ const LOOK_PERIOD: Duration = Duration::from_millis(500);
 const KEYS_PERIOD: Duration = Duration::from_secs(2);
 
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
-
-const LIFETIME_MIN: Duration = Duration::from_secs(60);
-
-const TIME_MAX: Duration = Duration::from_secs(10 * 366 * 86_400);
 
 const SIDE_BY_SIDE_MAX: usize = 16;
 

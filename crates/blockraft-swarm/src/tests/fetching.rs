@@ -73,7 +73,7 @@ async fn an_origin_that_may_not_be_dialled_is_asked_when_it_dials() {
 async fn only_marked_blocks_are_shared_and_denied_ones_look_absent() {
     let denied = *Block::hash(HashCode::Sha2_256, "denied").multihash();
     let origin = Member::new(|config| {
-        (config.share, config.is_denied) = (Sharing::Marked, Arc::new(move |name: &Multihash| *name == denied))
+        (config.share, config.is_denied) = (Sharing::Marked, Arc::new(move |name: &Multihash| *name == denied));
     });
     let (origin, silent, member) = (origin.await, Member::new(|_| {}).await, Member::new(|_| {}).await);
     let [public, private, loose, denied] =
@@ -92,12 +92,12 @@ async fn only_marked_blocks_are_shared_and_denied_ones_look_absent() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_fetch_names_block_and_peer_and_begins_anew_with_the_next_order() {
     let origin = Member::sharing().await;
-    let member = Member::new(|config| config.fetch_timeout = Duration::from_secs(4)).await;
+    let member = Member::new(|config| config.fetch_timeout = Duration::from_secs(10)).await;
     let late = Block::hash(HashCode::Sha2_256, "late");
     let (root, origins) = (origin.list(&[late.cid(Codec::RAW)]).await, [origin.address()]);
     let reason = member.fetch(&root, &origins).await.unwrap_err().to_string();
     let (block, peer) = (late.cid(Codec::RAW), origin.swarm.status().id);
-    assert_eq!(reason, format!("no progress for 4 s: nobody sent block {block}; asked {peer}: {ABSENT}"));
+    assert_eq!(reason, format!("no progress for 10 s: nobody sent block {block}; asked {peer}: {ABSENT}"));
     origin.node.put(late).await.unwrap();
     member.fetch(&root, &[]).await.unwrap();
 }

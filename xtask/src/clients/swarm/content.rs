@@ -45,6 +45,11 @@ pub(crate) fn block(rpc: Rpc, bytes: usize) -> Result<String> {
     put(rpc, random(bytes)?)
 }
 
+pub(crate) fn pinned_block(rpc: Rpc, bytes: usize) -> Result<String> {
+    let put = rpc.json("block/put?pin=true", &[(String::new(), random(bytes)?)])?;
+    put["Key"].as_str().map(str::to_owned).context("block/put told no CID")
+}
+
 /// Puts a raw block, without a pin.
 pub(crate) fn put(rpc: Rpc, bytes: Vec<u8>) -> Result<String> {
     let put = rpc.json("block/put?allow-big-block=true", &[(String::new(), bytes)])?;

@@ -45,9 +45,11 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 
 fn from_origin(plan: &Plan<'_>, scene: &Scene, origin: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) -> Result<()> {
     let limit = format!("--timeout={}s", plan.patience().as_secs());
-    let loose = content::block(scene.nodes[0], 100)?;
+    // Pinned until the listing is known to show the block.
+    let loose = content::pinned_block(scene.nodes[0], 100)?;
     let is_stored = || anyhow::Ok(String::from_utf8(scene.nodes[0].call("refs/local", &[])?)?.contains(&loose));
     ensure!(is_stored()?, "the listing lacks a new block");
+    scene.nodes[0].call(&format!("pin/rm?arg={loose}"), &[])?;
     steps.run("remote pin of a file", ("Kubo", 0), || {
         let cid = content::file(origin, &plan.folder, plan.sizes.file_mib, &[])?;
         remote_add(origin, scene.nodes[0], &cid, &[&limit])?;
