@@ -24,6 +24,7 @@ pub(crate) struct Attempts {
     troubles: BTreeMap<NodeId, Trouble>,
     /// The last member with an unknown outcome.
     unknown: Option<NodeId>,
+    was_told_unknown: bool,
     pause: Duration,
 }
 
@@ -41,6 +42,7 @@ impl Attempts {
             failed: BTreeSet::new(),
             troubles: BTreeMap::new(),
             unknown: None,
+            was_told_unknown: false,
             pause: PAUSE_MIN,
         }
     }
@@ -76,6 +78,7 @@ impl Attempts {
     pub(crate) fn failed(&mut self, node: NodeId, trouble: Trouble) {
         tracing::debug!(%node, %trouble, "attempt_failed");
         self.failed.insert(node);
+        self.was_told_unknown |= matches!(trouble, Trouble::Refused(Refusal::OutcomeUnknown));
         if self.troubles.get(&node).is_none_or(|told| !told.outweighs(&trouble)) {
             self.troubles.insert(node, trouble);
         }
@@ -89,6 +92,11 @@ impl Attempts {
     /// The last member with an unknown outcome.
     pub(crate) const fn unknown(&self) -> Option<NodeId> {
         self.unknown
+    }
+
+    /// Whether a member has answered that the outcome is unknown, as for a batch of which only a part was carried out.
+    pub(crate) const fn was_told_unknown(&self) -> bool {
+        self.was_told_unknown
     }
 
     /// Whether a member has refused the operation as a node of an earlier release does.

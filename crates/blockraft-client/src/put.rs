@@ -1,6 +1,7 @@
 //! Putting blocks.
 
 pub(crate) mod error;
+mod settlement;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Multihash};
@@ -13,6 +14,7 @@ use crate::batches::{self, Weight};
 use crate::client::Client;
 use crate::gathering::Kind;
 use crate::pool::{AskError, RequestKind};
+use crate::put::settlement::settle_each;
 use crate::question::SMALL_BYTES_MAX;
 
 pub use error::PutError;
@@ -101,7 +103,19 @@ impl Client {
                 OnUnknown::Resolve => {
                     let put_in = |turn| Operation::PutInSession { turn, blocks: unverified() };
                     let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
-                    self.pool.write(&names, put_in, &mut attempts).await
+                    match self.pool.write_keeping_turns(&names, put_in, &mut attempts).await {
+                        Err((AskError::Unknown { node }, Some(begun)))
+                            if 1 < blocks.len() && attempts.was_told_unknown() =>
+                        {
+                            let each = Box::pin(settle_each(&self.pool, begun.turn(), &blocks, node)).await;
+                            pending
+                                .drain(..)
+                                .zip(each)
+                                .for_each(|(index, outcome)| settle(&mut outcomes, index, outcome));
+                            break;
+                        }
+                        written => written.map_err(|(error, _)| error),
+                    }
                 }
                 OnUnknown::Surface => {
                     self.pool.ask(&Operation::Put { blocks: unverified() }, RequestKind::Write, &mut attempts).await

@@ -10,7 +10,7 @@ use tokio::time::timeout_at;
 use crate::attempts::Attempts;
 use crate::pool::{Answered, AskError, Pool, RequestKind};
 use crate::question::Question;
-use crate::session::Session;
+use crate::session::{Begun, Session};
 
 impl Pool {
     /// Has one command per block, or one command without blocks, carried out, once. `operation` builds the request from the turn of the first command.
@@ -22,11 +22,21 @@ impl Pool {
         operation: impl Fn(Turn) -> Q,
         attempts: &mut Attempts,
     ) -> Result<Answered<Q::Answer>, AskError> {
+        self.write_keeping_turns(names, operation, attempts).await.map_err(|(error, _)| error)
+    }
+
+    /// Like [`write`](Self::write). After an error, the caller may ask about the turns until it drops them.
+    pub(crate) async fn write_keeping_turns<Q: Question>(
+        self: &Arc<Self>,
+        names: &[Multihash],
+        operation: impl Fn(Turn) -> Q,
+        attempts: &mut Attempts,
+    ) -> Result<Answered<Q::Answer>, (AskError, Option<Begun>)> {
         loop {
-            let session = self.session(attempts).await?;
+            let session = self.session(attempts).await.map_err(|error| (error, None))?;
             let begun = timeout_at(attempts.deadline(), session.begin(names.to_vec())).await;
             let Ok(begun) = begun else {
-                return Err(AskError::Unavailable(self.too_late(attempts)));
+                return Err((AskError::Unavailable(self.too_late(attempts)), None));
             };
             let turn = begun.turn();
             match self.ask(&operation(turn), RequestKind::Repeatable, attempts).await {
@@ -36,7 +46,7 @@ impl Pool {
                     begun.answered(turn);
                     return Ok(answered);
                 }
-                Err(error) => return Err(error),
+                Err(error) => return Err((error, Some(begun))),
             }
         }
     }
