@@ -8,7 +8,9 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_transport_quic::RequestError;
 use blockraft_types::{NodeId, Position};
 use blockraft_wire::EncodeError;
-use blockraft_wire::client::{Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason};
+use blockraft_wire::client::{
+    Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
+};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -46,7 +48,7 @@ pub(crate) struct Pool {
     pub(crate) deletes: Gathering<Multihash, Result<DeleteOutcome, DeleteError>>,
 }
 
-/// The positions of answers.
+/// What the answers have shown.
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
     /// The highest position of all answers.
@@ -54,6 +56,8 @@ struct Seen {
     /// The member that answered last, and the position of its answer. Answers about a node's status don't count, since
     /// the client also requests them in the background.
     last: Option<(NodeId, Position)>,
+    /// When a member last refused any request because a disk is full.
+    full: Option<Instant>,
 }
 
 /// The kind of a request, which decides whether the request may be repeated.
@@ -276,6 +280,11 @@ impl Pool {
         Err(unknown.map_or_else(|| AskError::Unavailable(self.too_late(attempts)), |node| AskError::Unknown { node }))
     }
 
+    /// Whether a member has refused any request for a full disk since `then`.
+    pub(crate) fn was_full_since(&self, then: Instant) -> bool {
+        self.seen.lock().full.is_some_and(|full| then <= full)
+    }
+
     /// The error at the deadline. If no attempt has failed, the operation spent its time behind the client's other
     /// requests, and the current member counts as busy.
     pub(crate) fn too_late(&self, attempts: &mut Attempts) -> Unavailable {
@@ -373,7 +382,12 @@ impl Pool {
                 let trouble = Box::pin(read_failure::of_bucket(slot, None)).await;
                 Err(AttemptError::Elsewhere(trouble.unwrap_or(Trouble::Refused(refusal))))
             }
-            Some(Reply::Refused(refusal)) => Err(refused(refusal)),
+            Some(Reply::Refused(refusal)) => {
+                if refusal == (Refusal::RetryLater { reason: RetryLaterReason::DiskFull }) {
+                    self.seen.lock().full = Some(Instant::now());
+                }
+                Err(refused(refusal))
+            }
             None => {
                 tracing::warn!(node = %slot.member.node, "received_malformed_answer");
                 Err(AttemptError::Unknown(Trouble::Malformed))

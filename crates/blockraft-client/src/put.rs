@@ -92,7 +92,7 @@ impl Client {
         let mut outcomes: Vec<Option<Result<PutOutcome, PutError>>> = vec![None; blocks.len()];
         let mut pending: Vec<usize> = (0..blocks.len()).collect();
         refuse_oversized(&mut blocks, &mut pending, &mut outcomes);
-        let mut attempts = Attempts::until(deadline);
+        let (mut attempts, started) = (Attempts::until(deadline), Instant::now());
         for number in self.pool.already_present(&blocks, on_unknown == OnUnknown::Resolve).await.into_iter().rev() {
             blocks.remove(number);
             settle(&mut outcomes, pending.remove(number), Ok(PutOutcome::AlreadyPresent));
@@ -105,7 +105,8 @@ impl Client {
                     let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
                     match self.pool.write_keeping_turns(&names, put_in, &mut attempts).await {
                         Err((AskError::Unknown { node }, Some(begun)))
-                            if 1 < blocks.len() && attempts.was_told_unknown() =>
+                            if (1 < blocks.len() && attempts.was_told_unknown())
+                                || self.pool.was_full_since(started) =>
                         {
                             let each = Box::pin(settle_each(&self.pool, begun.turn(), &blocks, node)).await;
                             pending

@@ -1,7 +1,8 @@
-//! The outcomes of a batch of which only a part was put, as when a disk fills up in the middle.
+//! The outcomes of a batch that was under way when a disk filled up.
 //!
-//! A node can only call the outcome of such a batch unknown. So each block is asked for alone, in its turn. If that fails
-//! too, a command without effect takes the turn: a session carries out one command per turn, so the put never happens then.
+//! A node may answer such a batch too late, or put only a part and call the whole outcome unknown. So each block is asked
+//! for alone, in its turn. If that fails too, a command without effect takes the turn: a session
+//! carries out one command per turn, so the put never happens then.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -252,6 +252,23 @@ async fn each_block_of_a_batch_that_was_put_in_part_gets_its_outcome() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_put_without_an_answer_is_ruled_out_if_other_puts_meet_a_full_disk() {
+    let full = Response::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull });
+    let mut is_first = true;
+    let nodes = Cluster::new([move |request: &Request| match request.operation {
+        Operation::PutInSession { .. } if core::mem::take(&mut is_first) => {
+            Reply::After(Duration::from_secs(60), full.clone())
+        }
+        Operation::PutInSession { .. } => Reply::Answer(full.clone()),
+        _ => honest(1, &[])(request),
+    }]);
+    let client = nodes.client();
+    for outcomes in join_all([0, 1].map(|number| client.put_many(vec![block(number)], OnUnknown::Resolve))).await {
+        assert!(matches!(outcomes[..], [Err(PutError::Unavailable(_))]), "{outcomes:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_that_wait_until_their_deadline_do_not_call_the_cluster_unreachable() {
     let full = Response::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull });
     let nodes = Cluster::new([move |request: &Request| match request.operation {
