@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use blockraft_blocks::Multihash;
 use blockraft_node::{BucketError, BucketOperation, Consistency, Node, ReadError};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{BLOCK_BYTES, block, put_all, read_all, until, until_evicted};
@@ -115,7 +116,8 @@ async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_befor
     let survivor = cluster.follower().await;
     cluster.crash(survivor).await;
     let leader = cluster.node(cluster.leader().await).clone();
-    // The others repack every pack, and delete the packs that the survivor knows.
+    let known = cluster.bucket.objects_in("/packs/");
+    // The others repack every pack with a deleted block, and delete those packs, which the survivor knows.
     let deleted = || (0..200).step_by(2);
     delete_all(&leader, deleted()).await;
     purge(&leader).await;
@@ -141,7 +143,14 @@ async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_befor
     node.bucket(BucketOperation::Adopt).await.unwrap();
     purge(node).await;
     let now = cluster.bucket.objects_in("/packs/");
-    assert!(theirs.keys().all(|key| !now.contains_key(key)));
+    // Only a pack that never had a deleted block stays, such as a pack of one block.
+    for (key, bytes) in theirs.iter().filter(|(key, _)| now.contains_key(*key)) {
+        let holds = |name: Multihash| bytes.windows(32).any(|window| window == name.digest());
+        assert!(
+            known.contains_key(key) && !deleted().map(|number| *block(number).multihash()).any(holds),
+            "{key} stays"
+        );
+    }
     read_all(node, (1..200).step_by(2).chain(200..300)).await;
     cluster.stop().await;
 }

@@ -87,8 +87,13 @@ impl Member {
     pub(super) async fn stuck(&self, root: &Cid, origins: &[String], words: &str) {
         let pin = self.order(root, origins).await;
         until(async || {
-            let state =
-                self.node.pin_set().fetch_state(pin, Consistency::Local).await.unwrap().expect("it isn't complete");
+            let state = self
+                .node
+                .pin_set()
+                .fetch_state(pin, Consistency::Linearizable)
+                .await
+                .unwrap()
+                .expect("it isn't complete");
             state.details().is_some_and(|details| details.contains(words))
         })
         .await;
