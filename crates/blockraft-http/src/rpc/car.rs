@@ -7,7 +7,7 @@ use blockraft_files::{Keeping, export as write_car, import as read_car};
 use blockraft_graph::car::CarOptions;
 use blockraft_node::{BucketPhase, PinExtent};
 use bytes::BytesMut;
-use futures::future::try_join;
+use futures::future::join;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, duplex};
 
@@ -122,8 +122,10 @@ pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
                 output.bytes(piece).await;
             }
         };
-        let write = async { write_car(access, vec![root], writer, &|_| {}).await.map_err(Failure::from) };
-        try_join(write, forward).await.map(drop)
+        // The pipe is emptied after a failure too: the client gets all blocks in front of the failure.
+        let (written, forwarded) = join(write_car(access, vec![root], writer, &|_| {}), forward).await;
+        written?;
+        forwarded
     })
     .await
 }

@@ -107,3 +107,16 @@ async fn an_import_without_all_blocks_tells_what_is_missing() {
     let unpinned = there.post("repo/gc").await.lines();
     assert_eq!(unpinned.len(), 1, "nothing holds up a collection afterwards");
 }
+
+#[tokio::test]
+async fn a_broken_export_has_all_blocks_in_front_of_the_gap() {
+    let served = serve().await;
+    let (first, last) = (put(&served, &json!("first")).await, put(&served, &json!("last")).await);
+    let root = put(&served, &json!([{ "/": first }, { "/": last }])).await;
+    let whole = served.post(&format!("dag/export?arg={root}")).await.body;
+    assert_eq!(served.post(&format!("block/rm?arg={last}")).await.status, 200);
+
+    let broken = served.post(&format!("dag/export?arg={root}")).await;
+    // The last section: a length, a CID of 36 bytes and 5 bytes of CBOR.
+    assert_eq!((broken.status, broken.is_whole, &broken.body[..]), (200, false, &whole[..whole.len() - 42]));
+}
