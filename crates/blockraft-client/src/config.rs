@@ -47,8 +47,8 @@ pub struct ClientOptions {
     /// A put of at least 64 KiB also goes on while its node reports that the blocks are moving to other members: at
     /// most a second longer for every 4 KiB, and at most ten minutes. A node reports this from 10 s after their arrival.
     /// After a refusal for lack of room or of copies, the last attempt gets up to 10 s more for its answer.
-    /// A batch that was put in part, or had no answer while disks were full, gets
-    /// some seconds more to tell the outcome of each block.
+    /// A batch that was put in part, or had no answer while disks were full, then gets up to 30 s to tell the outcome of
+    /// each block.
     pub request_time_max: Duration,
     /// How long a node may be silent, during a request or before a write, until the client checks whether the node is
     /// alive. Default: 100 ms.

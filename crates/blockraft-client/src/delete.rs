@@ -7,7 +7,7 @@ use blockraft_wire::client::{self as wire, Answer, Operation};
 use futures::{FutureExt, StreamExt, stream};
 use tokio::time::Instant;
 
-use crate::attempts::Attempts;
+use crate::attempts::{Attempts, LAST_ANSWER_PATIENCE};
 use crate::client::Client;
 use crate::gathering::Kind;
 use crate::pool::AskError;
@@ -69,6 +69,7 @@ static DELETES: Kind<Client, Multihash, Result<DeleteOutcome, DeleteError>> = Ki
     gathering: |client| &client.pool.deletes,
     name: |multihash| *multihash,
     write: |client, multihashes, deadline| async move { client.delete_batch(multihashes, deadline).await }.boxed(),
+    overtime: LAST_ANSWER_PATIENCE,
     unknown: |client| Err(DeleteError::Unknown { node: client.pool.current() }),
 };
 

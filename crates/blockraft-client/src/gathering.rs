@@ -16,8 +16,6 @@ use tokio::sync::{Notify, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::attempts::LAST_ANSWER_PATIENCE;
-
 /// Small writes of one kind, with items `T` and outcomes `O`.
 #[derive(Debug)]
 pub(crate) struct Gathering<T, O> {
@@ -33,6 +31,8 @@ pub(crate) struct Kind<C: 'static, T: 'static, O: 'static> {
     pub(crate) name: fn(&T) -> Multihash,
     /// Writes all items in one request, before the deadline. Returns an outcome per item, in the order given.
     pub(crate) write: fn(C, Vec<T>, Instant) -> BoxFuture<'static, Vec<O>>,
+    /// How long `write` may go on behind the deadline.
+    pub(crate) overtime: Duration,
     /// The outcome for a caller whose request is late, or ended with its runtime.
     pub(crate) unknown: fn(&C) -> O,
 }
@@ -138,7 +138,7 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Kind<C, T, O> {
                     tokio::spawn(Sender::new(client.clone(), self).run());
                 }
                 // The request ends at the last deadline of its callers, and then tells whether it was ever sent.
-                match timeout_at(deadline + 2 * WAIT_MAX + LAST_ANSWER_PATIENCE, outcome).await {
+                match timeout_at(deadline + 2 * WAIT_MAX + self.overtime, outcome).await {
                     Ok(outcome) => outcome,
                     Err(_elapsed) => return (self.unknown)(client),
                 }
@@ -358,6 +358,7 @@ mod tests {
         gathering: |client| client,
         name: |number| Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()),
         write: |_, numbers, _| Box::pin(async move { vec![(); numbers.len()] }),
+        overtime: std::time::Duration::ZERO,
         unknown: |_| (),
     };
 

@@ -60,6 +60,7 @@
 //!    closed, otherwise after [`silence_max`](ClientOptions::silence_max).
 //! 5. *Bounded time.* Every call, or every batch of a `…_many`, ends within
 //!    [`request_time_max`](ClientOptions::request_time_max), unless its blocks are still moving over a slow link.
+//!    A put that met full disks or was carried out in part may take up to 40 s more.
 //!
 //! Any call may be cancelled. A cancelled read has no effect. A cancelled write may still be carried out, until a later
 //! write of the same block is done.

@@ -56,8 +56,8 @@ struct Seen {
     /// The member that answered last, and the position of its answer. Answers about a node's status don't count, since
     /// the client also requests them in the background.
     last: Option<(NodeId, Position)>,
-    /// When a member last refused any request because a disk is full.
-    full: Option<Instant>,
+    /// The member that last refused any request because a disk is full, and when.
+    full: Option<(NodeId, Instant)>,
 }
 
 /// The kind of a request, which decides whether the request may be repeated.
@@ -280,9 +280,9 @@ impl Pool {
         Err(unknown.map_or_else(|| AskError::Unavailable(self.too_late(attempts)), |node| AskError::Unknown { node }))
     }
 
-    /// Whether a member has refused any request for a full disk since `then`.
-    pub(crate) fn was_full_since(&self, then: Instant) -> bool {
-        self.seen.lock().full.is_some_and(|full| then <= full)
+    /// A member that has refused any request for a full disk since `then`.
+    pub(crate) fn full_since(&self, then: Instant) -> Option<NodeId> {
+        self.seen.lock().full.and_then(|(node, when)| (then <= when).then_some(node))
     }
 
     /// The error at the deadline. If no attempt has failed, the operation spent its time behind the client's other
@@ -383,8 +383,8 @@ impl Pool {
                 Err(AttemptError::Elsewhere(trouble.unwrap_or(Trouble::Refused(refusal))))
             }
             Some(Reply::Refused(refusal)) => {
-                if refusal == (Refusal::RetryLater { reason: RetryLaterReason::DiskFull }) {
-                    self.seen.lock().full = Some(Instant::now());
+                if refusal == DISK_FULL {
+                    self.seen.lock().full = Some((slot.member.node, Instant::now()));
                 }
                 Err(refused(refusal))
             }
@@ -407,6 +407,8 @@ fn refused(refusal: Refusal) -> AttemptError {
 
 /// The refusal of a node whose release doesn't know the request.
 pub(crate) const TOO_OLD: Refusal = Refusal::GiveUp { reason: GiveUpReason::Malformed };
+
+pub(crate) const DISK_FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
 
 /// How long a caller waits for a dial before it asks another member; the dial goes on.
 const DIAL_PATIENCE: Duration = Duration::from_millis(250);

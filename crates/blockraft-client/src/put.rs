@@ -9,12 +9,12 @@ use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome};
 use futures::{FutureExt, StreamExt, stream};
 use tokio::time::Instant;
 
-use crate::attempts::Attempts;
+use crate::attempts::{Attempts, LAST_ANSWER_PATIENCE};
 use crate::batches::{self, Weight};
 use crate::client::Client;
 use crate::gathering::Kind;
 use crate::pool::{AskError, RequestKind};
-use crate::put::settlement::settle_each;
+use crate::put::settlement::{SETTLEMENT_TIME, Settlement};
 use crate::question::SMALL_BYTES_MAX;
 
 pub use error::PutError;
@@ -25,8 +25,9 @@ pub enum OnUnknown {
     /// Repeat the put in the client's session, where each block is put once, until the outcome is known or the time is
     /// over.
     ///
-    /// Then the call ends with [`PutError::Unknown`]. The put may still be carried out, until a later write of the same
-    /// block by this client is done.
+    /// After full disks or a batch that was put in part, the client then tries to learn each block's outcome or to rule
+    /// the put out. Otherwise the call ends with [`PutError::Unknown`], and the put may still be carried out, until a
+    /// later write of the same block by this client is done.
     #[default]
     Resolve,
     /// Put outside of any session, and end with [`PutError::Unknown`].
@@ -106,9 +107,10 @@ impl Client {
                     match self.pool.write_keeping_turns(&names, put_in, &mut attempts).await {
                         Err((AskError::Unknown { node }, Some(begun)))
                             if (1 < blocks.len() && attempts.was_told_unknown())
-                                || self.pool.was_full_since(started) =>
+                                || self.pool.full_since(started).is_some() =>
                         {
-                            let each = Box::pin(settle_each(&self.pool, begun.turn(), &blocks, node)).await;
+                            let each =
+                                Box::pin(Settlement::new(&self.pool, started).run(begun.turn(), &blocks, node)).await;
                             pending
                                 .drain(..)
                                 .zip(each)
@@ -166,6 +168,7 @@ static SMALL_PUTS: Kind<Client, Block, Result<PutOutcome, PutError>> = Kind {
     write: |client, blocks, deadline| {
         async move { client.put_batch(blocks, OnUnknown::Resolve, deadline).await }.boxed()
     },
+    overtime: LAST_ANSWER_PATIENCE.saturating_add(SETTLEMENT_TIME),
     unknown: |client| Err(PutError::Unknown { node: client.pool.current() }),
 };
 

@@ -14,4 +14,5 @@ mod quic;
 mod reads;
 mod references;
 mod scripted;
+mod settlement;
 mod swarm;

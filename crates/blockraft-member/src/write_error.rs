@@ -35,8 +35,8 @@ pub enum WriteError {
     #[error("the session has expired; nothing was written")]
     SessionExpired,
     /// The turn was already used for a command of another kind. This command was not carried out, and never will be in
-    /// this turn. A session records the outcomes of its turns but not their blocks, so clients must use each turn for
-    /// one command only.
+    /// this turn. A session records the outcomes of its turns but not their blocks, so a client must never use a turn for
+    /// two different commands of one kind.
     #[error("the turn was used for another command, which came to {outcome:?}; nothing was written")]
     TurnTaken {
         /// The outcome of the earlier command.

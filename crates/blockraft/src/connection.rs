@@ -22,7 +22,7 @@ pub(crate) struct ConnectionArguments {
     /// The node to ask first; any node can serve any request
     #[arg(long, value_name = "ID")]
     node: Option<u64>,
-    /// How many seconds one request may take, including all attempts; longer while blocks move over a slow link
+    /// How many seconds one request may take, including all attempts; longer over a slow link or at full disks
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     timeout: u64,
 }

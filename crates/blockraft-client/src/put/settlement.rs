@@ -1,46 +1,93 @@
-//! The outcomes of a batch that was under way when a disk filled up.
+//! The outcomes of a batch that was put in part, or was under way when a disk filled up.
 //!
-//! A node may answer such a batch too late, or put only a part and call the whole outcome unknown. So each block is asked
-//! for alone, in its turn. If that fails too, a command without effect takes the turn: a session
-//! carries out one command per turn, so the put never happens then.
+//! A node may answer such a batch too late, or call the whole outcome unknown. So each block is asked for alone, in its
+//! turn. If that fails too, a command without effect takes the turn: a session carries out one command per turn, so the
+//! put never happens then. If the turn is taken already, the session has the outcome of the put.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_types::{NodeId, Turn};
-use blockraft_wire::client::{Answer, Operation, PutOutcome};
+use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome};
 use futures::future::join_all;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
 
 use crate::attempts::Attempts;
-use crate::pool::{Pool, RequestKind};
+use crate::pool::{AskError, DISK_FULL, Pool, RequestKind};
 use crate::put::error::PutError;
+use crate::unavailable::Trouble;
 
-/// `node` has left the outcome of the batch open, whose first turn is `first`.
-pub(super) async fn settle_each(
-    pool: &Arc<Pool>,
-    first: Turn,
-    blocks: &[Block],
-    node: NodeId,
-) -> Vec<Result<PutOutcome, PutError>> {
-    let settle = async |(number, block): (u64, Block)| {
-        let (turn, mut attempts) = (first.plus(number), Attempts::new(STEP_TIME));
+pub(super) struct Settlement<'a> {
+    pool: &'a Arc<Pool>,
+    /// When the batch began.
+    started: Instant,
+    /// Whether a member refuses a command in the turn of another command.
+    guards_turns: Mutex<BTreeMap<NodeId, bool>>,
+}
+
+impl<'a> Settlement<'a> {
+    pub(super) fn new(pool: &'a Arc<Pool>, started: Instant) -> Self {
+        Self { pool, started, guards_turns: Mutex::default() }
+    }
+
+    /// `node` has left the outcome of the batch open, whose first turn is `first`.
+    pub(super) async fn run(self, first: Turn, blocks: &[Block], node: NodeId) -> Vec<Result<PutOutcome, PutError>> {
+        let settle = async |(number, block): (u64, Block)| {
+            let settled = timeout(SETTLEMENT_TIME, self.settle(first.plus(number), block)).await;
+            settled.ok().flatten().unwrap_or(Err(PutError::Unknown { node }))
+        };
+        join_all((0..).zip(blocks.iter().cloned()).map(settle)).await
+    }
+
+    async fn settle(&self, turn: Turn, block: Block) -> Option<Result<PutOutcome, PutError>> {
         let put = Operation::PutInSession { turn, blocks: vec![block.into()] };
-        if let Ok(answered) = pool.ask(&put, RequestKind::Repeatable, &mut attempts).await
-            && let Answer::Put { outcomes } = answered.answer
-            && let Some(outcome) = outcomes.first()
-        {
-            return Ok(*outcome);
+        let mut attempts = Attempts::new(STEP_TIME);
+        if let Some(outcome) = self.outcome(&put, &mut attempts).await {
+            return Some(Ok(outcome));
         }
         let nothing = Multihash::wrap(HashCode::Sha2_256, &[0; 32]).expect("SHA2-256 has 32 bytes");
         let void = Operation::DeleteInSession { turn, multihashes: vec![nothing] };
-        match pool.ask(&void, RequestKind::Repeatable, &mut Attempts::new(STEP_TIME)).await {
-            Ok(_) => Err(PutError::Unavailable(pool.too_late(&mut attempts))),
-            Err(_) => Err(PutError::Unknown { node }),
+        match self.pool.ask(&void, RequestKind::Repeatable, &mut Attempts::new(STEP_TIME)).await {
+            Ok(answered) if self.guards_turns(answered.node).await => {
+                if let Some(full) = self.pool.full_since(self.started) {
+                    attempts.failed(full, Trouble::Refused(DISK_FULL));
+                }
+                Some(Err(PutError::Unavailable(self.pool.too_late(&mut attempts))))
+            }
+            // The protocol has one refusal for a taken turn and an expired session.
+            Err(AskError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
+                self.outcome(&put, &mut Attempts::new(STEP_TIME)).await.map(Ok)
+            }
+            Ok(_) | Err(_) => None,
         }
-    };
-    join_all((0..).zip(blocks.iter().cloned()).map(settle)).await
+    }
+
+    async fn outcome(&self, put: &Operation, attempts: &mut Attempts) -> Option<PutOutcome> {
+        match self.pool.ask(put, RequestKind::Repeatable, attempts).await.ok()?.answer {
+            Answer::Put { outcomes } => outcomes.first().copied(),
+            _ => None,
+        }
+    }
+
+    /// The preview of 0.1.0 answers a delete in the turn of a put as if the turn was free, and reports the same release.
+    async fn guards_turns(&self, node: NodeId) -> bool {
+        let mut known = self.guards_turns.lock().await;
+        if !known.contains_key(&node)
+            && let Some(slot) = self.pool.roster.slots().iter().find(|slot| slot.member.node == node)
+            && let Ok(Answer::Status(status)) =
+                self.pool.attempt(slot, &Operation::Status, RequestKind::Background, Instant::now() + STEP_TIME).await
+        {
+            known.insert(node, status.release != "0.1.0");
+        }
+        known.get(&node) == Some(&true)
+    }
 }
 
-/// The time for each of the two requests, beyond the deadline of the put.
+/// The most time that a put gets beyond its last attempt.
+pub(super) const SETTLEMENT_TIME: Duration = Duration::from_secs(30);
+
+/// The time for the attempts of one request. After a refusal for lack of room, the last answer may come later.
 const STEP_TIME: Duration = Duration::from_secs(3);

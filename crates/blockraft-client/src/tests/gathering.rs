@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_wire::client::{GiveUpReason, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason};
+use blockraft_wire::client::{Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use crate::client::Client;
-use crate::put::{OnUnknown, PutError};
+use crate::put::PutError;
 use crate::tests::scripted::{Cluster, Reply, honest};
 
 fn block(number: usize) -> Block {
@@ -221,50 +221,6 @@ async fn only_after_a_lack_of_room_the_last_attempt_waits_for_its_answer() {
         for outcome in join_all((0..5).map(|number| client.put(block(number)))).await {
             assert_eq!(matches!(outcome, Err(PutError::Unavailable(_))), is_refused, "{outcome:?}");
         }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn each_block_of_a_batch_that_was_put_in_part_gets_its_outcome() {
-    for is_turn_free in [true, false] {
-        let refuse = |refusal| Reply::Answer(Response::Refused(refusal));
-        let mut refused_turn = None;
-        let nodes = Cluster::new([move |request: &Request| match &request.operation {
-            Operation::PutInSession { blocks, .. } if 1 < blocks.len() => refuse(Refusal::OutcomeUnknown),
-            Operation::PutInSession { turn, blocks } if blocks[0].multihash == *block(1).multihash() => {
-                refused_turn = Some(*turn);
-                refuse(Refusal::RetryLater { reason: RetryLaterReason::DiskFull })
-            }
-            Operation::DeleteInSession { turn, .. } if !is_turn_free || Some(*turn) != refused_turn => {
-                refuse(Refusal::GiveUp { reason: GiveUpReason::SessionExpired })
-            }
-            _ => honest(1, &[])(request),
-        }]);
-        let outcomes = nodes.client().put_many(vec![block(0), block(1)], OnUnknown::Resolve).await;
-        match &outcomes[..] {
-            [Ok(PutOutcome::Created), Err(PutError::Unavailable(reason))] if is_turn_free => {
-                assert!(reason.to_string().contains("a disk is full"), "{reason}");
-            }
-            [Ok(PutOutcome::Created), Err(PutError::Unknown { .. })] if !is_turn_free => {}
-            other => panic!("{other:?}"),
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_put_without_an_answer_is_ruled_out_if_other_puts_meet_a_full_disk() {
-    let full = Response::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull });
-    let mut is_first = true;
-    let nodes = Cluster::new([move |request: &Request| match request.operation {
-        Operation::PutInSession { .. } if core::mem::take(&mut is_first) => {
-            Reply::After(Duration::from_secs(60), full.clone())
-        }
-        Operation::PutInSession { .. } => Reply::Answer(full.clone()),
-        _ => honest(1, &[])(request),
-    }]);
-    let client = nodes.client();
-    for outcomes in join_all([0, 1].map(|number| client.put_many(vec![block(number)], OnUnknown::Resolve))).await {
-        assert!(matches!(outcomes[..], [Err(PutError::Unavailable(_))]), "{outcomes:?}");
     }
 }
 

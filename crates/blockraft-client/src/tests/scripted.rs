@@ -392,7 +392,7 @@ pub(super) fn status(commit: u64, members: &[u64]) -> Answer {
         cluster: ClusterId::from_bytes([7; 16]),
         node: NodeId(1),
         incarnation: Incarnation::from_bytes([1; 16]),
-        release: "0.1.0".to_owned(),
+        release: "0.2.0".to_owned(),
         uptime_ms: 1,
         groups: if members.is_empty() { Vec::new() } else { vec![group] },
     })

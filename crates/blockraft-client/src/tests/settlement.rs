@@ -1,0 +1,125 @@
+//! Puts whose outcome is open at the deadline.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use blockraft_blocks::{Block, HashCode};
+use blockraft_wire::client::{
+    Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason,
+};
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use crate::put::{OnUnknown, PutError};
+use crate::tests::scripted::{Cluster, Reply, answered, honest, status};
+
+const FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
+const TAKEN: Refusal = Refusal::GiveUp { reason: GiveUpReason::SessionExpired };
+
+fn block(number: usize) -> Block {
+    Block::hash(HashCode::Sha2_256, number.to_le_bytes().to_vec())
+}
+
+fn refuse(refusal: Refusal) -> Reply {
+    Reply::Answer(Response::Refused(refusal))
+}
+
+fn too_late() -> Reply {
+    Reply::After(Duration::from_secs(600), Response::Refused(FULL))
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_block_of_a_batch_that_was_put_in_part_gets_its_outcome() {
+    for is_turn_free in [true, false] {
+        let mut refused_turn = None;
+        let nodes = Cluster::new([move |request: &Request| match &request.operation {
+            Operation::PutInSession { blocks, .. } if 1 < blocks.len() => refuse(Refusal::OutcomeUnknown),
+            Operation::PutInSession { turn, blocks } if blocks[0].multihash == *block(1).multihash() => {
+                refused_turn = Some(*turn);
+                refuse(FULL)
+            }
+            Operation::DeleteInSession { turn, .. } if !is_turn_free || Some(*turn) != refused_turn => refuse(TAKEN),
+            _ => honest(1, &[])(request),
+        }]);
+        let outcomes = nodes.client().put_many(vec![block(0), block(1)], OnUnknown::Resolve).await;
+        match &outcomes[..] {
+            [Ok(PutOutcome::Created), Err(PutError::Unavailable(reason))] if is_turn_free => {
+                assert!(reason.to_string().contains("a disk is full"), "{reason}");
+            }
+            [Ok(PutOutcome::Created), Err(PutError::Unknown { .. })] if !is_turn_free => {}
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_without_an_answer_is_ruled_out_if_other_puts_meet_a_full_disk() {
+    let full = Response::Refused(FULL);
+    let mut is_first = true;
+    let nodes = Cluster::new([move |request: &Request| match request.operation {
+        Operation::PutInSession { .. } if core::mem::take(&mut is_first) => {
+            Reply::After(Duration::from_secs(60), full.clone())
+        }
+        Operation::PutInSession { .. } => Reply::Answer(full.clone()),
+        _ => honest(1, &[])(request),
+    }]);
+    let client = nodes.client();
+    for outcomes in join_all([0, 1].map(|number| client.put_many(vec![block(number)], OnUnknown::Resolve))).await {
+        assert!(matches!(outcomes[..], [Err(PutError::Unavailable(_))]), "{outcomes:?}");
+    }
+}
+
+/// The preview answers a delete in the turn of a finished put as if the turn was free.
+#[tokio::test(start_paused = true)]
+async fn a_node_of_the_first_release_rules_no_put_out() {
+    for (release, is_ruled_out) in [("0.1.0", false), ("0.2.0", true)] {
+        let nodes = Cluster::new([move |request: &Request| match &request.operation {
+            Operation::PutInSession { blocks, .. } if 1 < blocks.len() => refuse(Refusal::OutcomeUnknown),
+            Operation::PutInSession { .. } => too_late(),
+            Operation::Status => {
+                let Answer::Status(mut status) = status(1, &[]) else { unreachable!("a status") };
+                release.clone_into(&mut status.release);
+                answered(1, Answer::Status(status))
+            }
+            _ => honest(1, &[])(request),
+        }]);
+        for outcome in nodes.client().put_many(vec![block(0), block(1)], OnUnknown::Resolve).await {
+            match outcome {
+                Err(PutError::Unavailable(_)) if is_ruled_out => {}
+                Err(PutError::Unknown { .. }) if !is_ruled_out => {}
+                other => panic!("{release}: {other:?}"),
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_taken_turn_is_asked_for_the_outcome_of_its_put() {
+    let mut taken = HashSet::new();
+    let nodes = Cluster::new([move |request: &Request| match &request.operation {
+        Operation::PutInSession { blocks, .. } if 1 < blocks.len() => refuse(Refusal::OutcomeUnknown),
+        Operation::PutInSession { turn, .. } if !taken.contains(turn) => too_late(),
+        Operation::DeleteInSession { turn, .. } => {
+            taken.insert(*turn);
+            refuse(TAKEN)
+        }
+        _ => honest(1, &[])(request),
+    }]);
+    let outcomes = nodes.client().put_many((0..200).map(block).collect(), OnUnknown::Resolve).await;
+    assert!(outcomes.iter().all(|outcome| matches!(outcome, Ok(PutOutcome::Created))), "{outcomes:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn callers_of_a_shared_request_wait_for_the_settlement_and_learn_of_the_full_disk() {
+    let silent_from = Instant::now() + Duration::from_secs(1);
+    let nodes = Cluster::new([move |request: &Request| match request.operation {
+        Operation::PutInSession { .. } if Instant::now() < silent_from => refuse(FULL),
+        Operation::PutInSession { .. } => too_late(),
+        _ => honest(1, &[])(request),
+    }]);
+    let client = nodes.client();
+    for outcome in join_all((0..5).map(|number| client.put(block(number)))).await {
+        let Err(PutError::Unavailable(reason)) = outcome else { panic!("{outcome:?}") };
+        assert!(reason.to_string().contains("a disk is full"), "{reason}");
+    }
+}
