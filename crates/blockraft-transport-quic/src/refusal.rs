@@ -36,7 +36,7 @@ pub enum Refusal {
     Settled,
     /// Another connection of the same node took over. Not a fault.
     Replaced,
-    /// The node stops. Not a fault.
+    /// The node stops, or gives up a dial. Not a fault.
     Closing,
     /// More connections than the limits allow.
     TooMany,
@@ -130,6 +130,17 @@ impl Refusal {
         }
     }
 
+    /// Why the Hellos of a connection weren't exchanged, or its other lane didn't come. A dialler that was answered elsewhere
+    /// closes one lane with a reason, and drops the other.
+    pub(crate) fn of_greeting(close: Option<ConnectionError>) -> Self {
+        match close {
+            Some(ConnectionError::ApplicationClosed(close)) if close.error_code == DROPPED => Self::Closing,
+            Some(ConnectionError::LocallyClosed) => Self::Closing,
+            Some(reason @ ConnectionError::ConnectionClosed(_)) => Self::of_handshake(&reason),
+            reason => reason.as_ref().and_then(Self::of).unwrap_or(Self::MalformedHello),
+        }
+    }
+
     fn row(self) -> (Self, u32, &'static str) {
         let row = Self::TABLE.into_iter().find(|row| row.0 == self);
         row.expect("the table has a row for each reason, which a test checks")
@@ -189,6 +200,9 @@ struct State {
     second: Instant,
     traced: u32,
 }
+
+/// The number with which quinn closes a connection that is dropped.
+const DROPPED: VarInt = VarInt::from_u32(0);
 
 /// Traces of refusals per second; further refusals are only counted.
 const TRACES_PER_SECOND_MAX: u32 = 10;

@@ -99,12 +99,9 @@ impl Ourselves {
 
     /// Receives the Hello of a node that dialled us. Our own Hello is the answer once both lanes are connected.
     pub(crate) async fn accept(&self, connection: Connection) -> Result<Half, Refusal> {
-        let opened = connection.accept_bi().await;
-        let (send, mut receive) = opened.map_err(|error| Refusal::of(&error).unwrap_or(Refusal::MalformedHello))?;
-        let hello = hear(&mut receive).await.map_err(|malformed| {
-            // A peer that was answered elsewhere breaks off its Hello, and closes with a reason.
-            connection.close_reason().and_then(|reason| Refusal::of(&reason)).unwrap_or(malformed)
-        })?;
+        let (send, mut receive) =
+            connection.accept_bi().await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
+        let hello = hear(&mut receive).await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
         self.judge(&connection, &hello)?;
         Ok(Half { connection, send, receive, hello })
     }
@@ -113,9 +110,10 @@ impl Ourselves {
     pub(crate) async fn say(&self, send: &mut SendStream, lane: Lane, dial: u64) -> Result<(), Refusal> {
         let hello = Hello::new(self.cluster, self.peer, lane, dial, &self.wire_versions).encode();
         let length = u16::try_from(hello.len()).expect("a hello is far shorter than 64 KiB").to_be_bytes();
-        // A peer that was answered elsewhere has closed the connection with a reason.
+        // A peer that was answered elsewhere has closed the connection, or dropped the stream just before.
         let unsaid = |error| match error {
-            WriteError::ConnectionLost(reason) => Refusal::of(&reason).unwrap_or(Refusal::MalformedHello),
+            WriteError::ConnectionLost(reason) => Refusal::of_greeting(Some(reason)),
+            WriteError::Stopped(_) => Refusal::Closing,
             _ => Refusal::MalformedHello,
         };
         send.write_all(&length).await.map_err(unsaid)?;

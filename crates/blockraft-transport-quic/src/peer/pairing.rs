@@ -47,8 +47,9 @@ impl Pairing {
         match self.waiting.lock().remove(&dial) {
             None => Ok(None),
             Some(alone) => {
-                Refusal::MalformedHello.close(&alone.half.connection);
-                Err(Refusal::MalformedHello)
+                let refusal = Refusal::of_greeting(alone.half.connection.close_reason());
+                refusal.close(&alone.half.connection);
+                Err(refusal)
             }
         }
     }

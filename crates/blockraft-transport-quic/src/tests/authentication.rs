@@ -11,7 +11,8 @@ use crate::client::connection::{ClientConnection, ConnectError};
 use crate::endpoint::{self, Purpose, ResetKey};
 use crate::hello::{Hello, Lane};
 use crate::limits::QuicLimits;
-use crate::peer::handshake::SERVER_NAME;
+use crate::peer::handshake::{Half, SERVER_NAME};
+use crate::peer::pairing::Pairing;
 use crate::pki::authority::{Authority, Validity};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::{IdentityPolicy, IdentityRefusal};
@@ -144,6 +145,62 @@ async fn a_dialler_that_needs_its_connection_no_more_is_not_blamed() {
     Refusal::Settled.close(&connection);
     node.refuses(Refusal::Settled).await;
     assert!(!node.transport.refusals().contains_key(&Refusal::MalformedHello));
+}
+
+/// The dialler closes one lane of an overtaken dial with a reason, and drops the other.
+#[tokio::test]
+async fn a_dialler_that_drops_its_connection_is_not_blamed() {
+    let cluster = Cluster::new();
+    let node = cluster.start(peer(1, 1));
+    let (_endpoint, connection) = raw(&node, &cluster.credentials(peer(2, 1)), tls::config::PEER_ALPN).await.unwrap();
+    drop(connection);
+    node.refuses(Refusal::Closing).await;
+    assert!(!node.transport.refusals().contains_key(&Refusal::MalformedHello));
+}
+
+/// The ends of dropped streams may arrive before the close.
+#[tokio::test]
+async fn a_dialler_that_waits_for_the_answer_no_more_is_not_blamed() {
+    let cluster = Cluster::new();
+    let (node, credentials, mut lanes) = (cluster.start(peer(1, 1)), cluster.credentials(peer(2, 1)), Vec::new());
+    for _ in 0..2 {
+        lanes.push(raw(&node, &credentials, tls::config::PEER_ALPN).await.unwrap());
+    }
+    for ((_, connection), lane) in lanes.iter().zip([Lane::Control, Lane::Bulk]) {
+        let (mut send, receive) = connection.open_bi().await.unwrap();
+        drop(receive);
+        let hello = Hello::new(CLUSTER, peer(2, 1), lane, 1, &(1..=1)).encode();
+        send.write_all(&[&(hello.len() as u16).to_be_bytes(), &hello[..]].concat()).await.unwrap();
+    }
+    node.refuses(Refusal::Closing).await;
+    assert!(!node.transport.refusals().contains_key(&Refusal::MalformedHello));
+}
+
+#[tokio::test]
+async fn a_lone_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
+    let (cluster, limits) = (Cluster::new(), QuicLimits::default());
+    let bind = |server| endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), server, &limits).unwrap().0;
+    let server = tls::config::server(&cluster.credentials(peer(1, 1)), CLUSTER).unwrap();
+    let (server, dialler) = (bind(Some(endpoint::server_config(server, &limits).unwrap())), bind(None));
+    let tls = tls::config::client(&cluster.credentials(peer(2, 1)), CLUSTER, tls::config::PEER_ALPN).unwrap();
+    let config = endpoint::client_config(tls, Purpose::Bulk, &limits).unwrap();
+    let settled = Some(Refusal::Settled.code());
+    for (close, expected) in [(None, Refusal::MalformedHello), (settled, Refusal::Settled), (Some(0), Refusal::Closing)]
+    {
+        let dialling = dialler.connect_with(config.clone(), server.local_addr().unwrap(), SERVER_NAME).unwrap();
+        let accepting = async { server.accept().await.unwrap().await };
+        let (dialled, connection) =
+            soon("a connection", async { tokio::try_join!(dialling, accepting) }).await.unwrap();
+        let mut streams = dialled.open_bi().await.unwrap();
+        streams.0.write_all(&[0]).await.unwrap();
+        let (send, receive) = soon("a stream", connection.accept_bi()).await.unwrap();
+        if let Some(code) = close {
+            dialled.close(code.into(), &[]);
+            soon("a close", connection.closed()).await;
+        }
+        let half = Half { connection, send, receive, hello: Hello::new(CLUSTER, peer(2, 1), Lane::Bulk, 1, &(1..=1)) };
+        assert_eq!(Pairing::default().meet(half, Duration::ZERO).await.unwrap_err(), expected);
+    }
 }
 
 #[tokio::test]
