@@ -4,6 +4,7 @@
 
 pub(crate) mod attachment;
 mod config;
+mod descent;
 mod fetch;
 mod fetch_orders;
 mod fetch_records;
@@ -14,6 +15,7 @@ mod opener;
 mod seam;
 mod silence;
 mod status;
+mod watch;
 
 pub use config::{SHARED_PREFIX, Sharing, SwarmConfig};
 pub use fetch_orders::{FetchError, FetchRequest, FetchState};

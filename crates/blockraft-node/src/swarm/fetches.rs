@@ -13,8 +13,8 @@ use tracing::info;
 
 use crate::node::Node;
 use crate::swarm::config::SwarmConfig;
-use crate::swarm::fetch::fetch;
-use crate::swarm::fetch_records::{Job, beat_label, record};
+use crate::swarm::fetch::{End, Fetch};
+use crate::swarm::fetch_records::{Job, Notes, beat_label, record};
 use crate::swarm::seam::Swarm;
 use crate::swarm::silence::Silence;
 
@@ -67,6 +67,38 @@ async fn run_own(node: &Node, config: &SwarmConfig) {
             }
         }
         attachment.counts.lock().running = running.len() as u64;
+    }
+}
+
+/// Works on a pin's job if the job is this node's, and records the end. After a failure of the cluster the job stays, and
+/// the next look finds it again.
+async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
+    let Ok(Some(job)) = Job::read(node, pin, Consistency::Linearizable).await else { return };
+    if job.node != node.shared.identity.node {
+        return;
+    }
+    let (end, asked, job) = match Fetch::begin(node, config, pin, &job).await {
+        Ok(fetch) => {
+            let end = tokio::select! {
+                end = fetch.work() => end,
+                end = fetch.watch() => end,
+            };
+            (end, fetch.asked(), fetch.job.lock().clone())
+        }
+        Err(end) => (end, Vec::new(), job),
+    };
+    match end {
+        End::Interrupted => {}
+        End::Complete | End::Gone => {
+            if Job::change(node, pin, Some(&job), None).await.is_ok() && end == End::Complete {
+                node.shared.swarm.counts.lock().completed += 1;
+                info!(%pin, "fetched_pin");
+            }
+            if let Ok(notes) = Notes::read(node, pin, Consistency::Local).await {
+                let _sweep_follows = notes.clear(node).await;
+            }
+        }
+        End::Failed(reason) => job.fail(node, pin, &reason, &asked).await,
     }
 }
 

@@ -1,5 +1,6 @@
 //! Pins that fetch from other nodes and from gateways, and the blocks that peers get.
 
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -113,10 +114,7 @@ async fn the_denylist_and_a_quota_fail_a_fetch_by_name() {
     let reason = member.fetch(&root, &[origin.address()]).await.unwrap_err().to_string();
     assert_eq!((reason, member.has(&denied).await), (format!("block {denied} is on the denylist"), false));
 
-    let name: TokenName = "ci".parse().unwrap();
-    let (token, _) = Token::issue(&name, [1; 32], Scope::Pin, Some(1_000), None);
-    let issue = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
-    member.node.change_reference(issue).await.unwrap();
+    let (name, token) = token_with_quota(&member, 1_000).await;
     let paid = async |root| {
         let request = FetchRequest::default().with_origins(&member.node, &[origin.address()]).unwrap();
         let pins = member.node.pin_set();
@@ -127,6 +125,54 @@ async fn the_denylist_and_a_quota_fail_a_fetch_by_name() {
     let reason = paid(&large).await.unwrap_err().to_string();
     assert!(reason.starts_with("the token's quota of 1000 bytes is used up: 900 bytes"), "{reason}");
     assert!(!member.has(&large).await);
+}
+
+async fn token_with_quota(member: &Member, quota: u64) -> (TokenName, Token) {
+    let name: TokenName = "ci".parse().unwrap();
+    let (token, _) = Token::issue(&name, [1; 32], Scope::Pin, Some(quota), None);
+    let issue = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
+    member.node.change_reference(issue).await.unwrap();
+    (name, token)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stuck_fetch_charges_its_token_only_for_the_blocks_that_it_has_stored() {
+    let (origin, member) = (Member::sharing().await, Member::new(|_| {}).await);
+    // The charge for the short block is as high as that for the long root before it.
+    let short = origin.list(&[unknown(1)]).await;
+    let root = origin.list(&vec![short.clone(); 10]).await;
+    let mut stored = 0;
+    for cid in [&root, &short] {
+        let row = origin.node.stat(*cid.multihash().unwrap(), Consistency::Linearizable).await.unwrap().value;
+        stored += u64::from(row.unwrap().length);
+    }
+    let (name, token) = token_with_quota(&member, 10_000).await;
+    let request = FetchRequest::default().with_origins(&member.node, &[origin.address()]).unwrap();
+    member.node.pin_set().order_fetch(&root, &PinOptions::default(), request.paid_by(&name, &token)).await.unwrap();
+    until(async || {
+        let usage = member.node.reference(name.usage_label(), Consistency::Linearizable).await.unwrap().value;
+        token.used(usage.map(|usage| usage.target).as_ref()).unwrap() == stored
+    })
+    .await;
+    assert_eq!((member.node.fetch_counts().running, member.node.fetch_counts().failed), (1, 0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn denying_a_stored_root_ends_its_fetch_and_the_next_order_asks_nobody() {
+    let (origin, is_denied) = (Member::sharing().await, Arc::new(AtomicBool::new(false)));
+    let (root, origins) = (origin.list(&[unknown(1)]).await, [origin.address()]);
+    let (name, switch) = (*root.multihash().unwrap(), Arc::clone(&is_denied));
+    let denies = Arc::new(move |other: &Multihash| *other == name && switch.load(Ordering::Relaxed));
+    let member = Member::new(|config| config.is_denied = denies).await;
+    member.list(&[unknown(1)]).await;
+    let pin = member.order(&root, &origins).await;
+    until(async || member.node.fetch_counts().stuck == 1).await;
+    is_denied.store(true, Ordering::Relaxed);
+    let reason = in_time(member.node.pin_set().until_fetched(pin)).await.unwrap_err().to_string();
+    let denied = format!("block {root} is on the denylist");
+    assert!(reason.starts_with(&denied), "{reason}");
+    until(async || member.node.fetch_counts().running == 0).await;
+    assert_eq!(member.fetch(&root, &origins).await.unwrap_err().to_string(), denied);
 }
 
 #[tokio::test(flavor = "multi_thread")]

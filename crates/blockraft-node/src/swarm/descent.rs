@@ -1,0 +1,188 @@
+//! The descent of a fetch: gets the missing blocks of the pin, and follows links at once, ahead of the pin.
+//!
+//! A descent may forget links, since a later step of the pin names the missing blocks again.
+
+use core::time::Duration;
+use std::collections::HashSet;
+
+use blockraft_blocks::{Block, Cid};
+use blockraft_catalog::{Links, PinRoot, Vertex};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_wire::client::graph::PinExtent;
+use futures::StreamExt;
+use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use tokio::time::sleep;
+
+use crate::account::ChargeError;
+use crate::pins::linking::links_of;
+use crate::swarm::fetch::{End, Fetch, failed, usual};
+use crate::swarm::seam::Fetched;
+
+impl Fetch<'_> {
+    /// Alternates between the steps of the pin and descents.
+    pub(super) async fn work(&self) -> End {
+        loop {
+            let worked = match self.advance().await {
+                Ok(missing) if missing.is_empty() => continue,
+                // In the order of the pin, whose state shows only the first ones.
+                Ok(missing) => self.descend(missing.into_iter().rev().collect()).await,
+                Err(end) => Err(end),
+            };
+            if let Err(end) = worked {
+                return end;
+            }
+        }
+    }
+
+    /// Fetches blocks and the absent blocks below them, depth first. Blocks that arrive during a write share the next one.
+    async fn descend(&self, mut frontier: Vec<Vertex>) -> Result<(), End> {
+        let (mut getting, mut arrived, mut storing) = (FuturesUnordered::new(), Vec::new(), FuturesUnordered::new());
+        let (mut linking, mut under_way, mut length) = (FuturesUnordered::new(), HashSet::new(), FIRST_LENGTH);
+        loop {
+            while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX)
+                && let Some(vertex) = frontier.pop()
+            {
+                if under_way.insert(vertex) {
+                    getting.push(async move { (vertex, self.get(vertex).await) });
+                }
+            }
+            if !arrived.is_empty() && storing.len() < WRITES_MAX && linking.len() < WRITES_MAX {
+                storing.push(self.store(core::mem::take(&mut arrived)));
+            }
+            tokio::select! {
+                Some((vertex, got)) = getting.next() => {
+                    let Some(fetched) = got? else {
+                        under_way.remove(&vertex);
+                        continue;
+                    };
+                    // The next blocks are probably as long as the longest of the last blocks.
+                    length = fetched.block.bytes().len().max(length - length / 8);
+                    // The pin itself reports links that can't be read.
+                    let has_links = self.extent == PinExtent::Recursive && !vertex.is_raw();
+                    let links = has_links.then(|| links_of(vertex, fetched.block.bytes()).ok()).flatten();
+                    let room = FRONTIER_MAX.saturating_sub(frontier.len());
+                    frontier.extend(links.iter().flat_map(|links| links.as_slice().iter().take(room).rev()));
+                    arrived.push(Arrival { vertex, fetched, links });
+                }
+                Some(stored) = storing.next() => {
+                    let stored = stored?;
+                    for (vertex, _) in &stored {
+                        under_way.remove(vertex);
+                    }
+                    linking.push(self.record_links(stored));
+                }
+                Some(()) = linking.next() => {}
+                else => return Ok(()),
+            }
+        }
+    }
+
+    /// Fetches a block; `None` if the block is in the cluster by other means.
+    async fn get(&self, vertex: Vertex) -> Result<Option<Fetched>, End> {
+        let cid = Cid::v1(vertex.codec, vertex.multihash);
+        let is_present = async || self.node.has(vertex.multihash, Consistency::Local).await.is_ok_and(|has| has.value);
+        if is_present().await {
+            return Ok(None);
+        }
+        if PinRoot::any(vertex).is_stand_in() {
+            return Err(End::Failed("the bytes inside the root's CID were collected: order the pin again".to_owned()));
+        }
+        self.check_allowed(&cid)?;
+        let uploaded = async {
+            loop {
+                sleep(UPLOAD_LOOK_PERIOD).await;
+                if is_present().await {
+                    return;
+                }
+            }
+        };
+        let fetched = tokio::select! {
+            fetched = self.source.get(&cid) => fetched,
+            () = uploaded => return Ok(None),
+        };
+        self.check_allowed(&cid)?;
+        let limit = self.node.block_limits().check(fetched.block.bytes().len() as u64);
+        limit.map_err(|error| End::Failed(format!("block {}: {error}; raise block_bytes_max", usual(&cid))))?;
+        Ok(Some(fetched))
+    }
+
+    async fn store(&self, arrived: Vec<Arrival>) -> Result<Vec<(Vertex, Option<Links>)>, End> {
+        let blocks: Vec<Block> = arrived.iter().map(|arrival| arrival.fetched.block.clone()).collect();
+        let bytes: u64 = blocks.iter().map(|block| block.bytes().len() as u64).sum();
+        self.put(blocks).await?;
+        self.moved();
+        self.progress.lock().has_stored = true;
+        let mut counts = self.node.shared.swarm.counts.lock();
+        counts.blocks += arrived.len() as u64;
+        counts.bytes += bytes;
+        Ok(arrived.into_iter().map(|arrival| (arrival.vertex, arrival.links)).collect())
+    }
+
+    /// Saves the pin a second read and hash of each block.
+    async fn record_links(&self, stored: Vec<(Vertex, Option<Links>)>) {
+        let linking = stored.into_iter().filter_map(|(vertex, links)| Some(self.node.link(vertex, links?)));
+        let _pin_records_the_rest = join_all(linking).await;
+    }
+
+    async fn put(&self, mut unpaid: Vec<Block>) -> Result<(), End> {
+        // A put with an unknown outcome stays charged.
+        let mut paid = Vec::new();
+        while !(unpaid.is_empty() && paid.is_empty()) {
+            let is_paid = unpaid.is_empty();
+            let blocks = core::mem::take(if is_paid { &mut paid } else { &mut unpaid });
+            let written = match self.account.as_ref().filter(|_| !is_paid) {
+                Some(account) => account.put_many(blocks.clone()).await,
+                None => Ok(self.node.put_many_once(blocks.clone()).await),
+            };
+            let written = match written {
+                Ok(written) => written,
+                Err(ChargeError::Stopping) => return Err(End::Interrupted),
+                Err(error @ (ChargeError::Read(_) | ChargeError::Write(_) | ChargeError::Contended)) => {
+                    self.hindered(&error).await;
+                    unpaid = blocks;
+                    continue;
+                }
+                Err(error) => return Err(failed(&error)),
+            };
+            let mut failure = None;
+            for (block, error) in blocks.into_iter().zip(written).filter_map(|(block, put)| Some((block, put.err()?))) {
+                let again =
+                    if is_paid || matches!(error, WriteError::Unknown { .. }) { &mut paid } else { &mut unpaid };
+                again.push(block);
+                failure = Some(error);
+            }
+            match failure {
+                Some(WriteError::Stopping) => return Err(End::Interrupted),
+                Some(error) => self.hindered(&error).await,
+                None => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A block before the put.
+struct Arrival {
+    vertex: Vertex,
+    fetched: Fetched,
+    links: Option<Links>,
+}
+
+/// The blocks that a fetch asks for and stores at once, and about their bytes.
+const WINDOW_MAX: usize = 256;
+
+const WINDOW_BYTES: usize = 32 << 20;
+
+/// The batches of a fetch that are written at once.
+const WRITES_MAX: usize = 3;
+
+/// The expected length of a block before any has come.
+const FIRST_LENGTH: usize = 1 << 20;
+
+/// The links that a descent remembers.
+const FRONTIER_MAX: usize = 4_096;
+
+/// How often a fetch looks whether somebody has uploaded a block that it waits for.
+const UPLOAD_LOOK_PERIOD: Duration = Duration::from_secs(2);

@@ -1,0 +1,102 @@
+//! The watch over a fetch: moves the pin, reports a standstill, and ends a fetch that mustn't go on.
+
+use core::time::Duration;
+
+use blockraft_catalog::PinRoot;
+use blockraft_member::consistency::Consistency;
+use futures::TryFutureExt;
+use tokio::time::{Instant, sleep};
+
+use crate::pins::orders::PinState;
+use crate::swarm::fetch::{End, Fetch, usual};
+use crate::swarm::fetch_records::{Job, Notes, Text};
+
+impl Fetch<'_> {
+    /// Lets the pin follow a long descent, reports a standstill, and ends the fetch at the timeout or a denied root.
+    pub(super) async fn watch(&self) -> End {
+        let (mut held, mut reported) = (None, None);
+        loop {
+            sleep(WATCH_PERIOD).await;
+            match self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
+                Ok(()) => {}
+                // The descent counts its last blocks, and then finds the pin complete.
+                Err(End::Complete) => continue,
+                Err(end) => return end,
+            }
+            if let Err(end) = self.check_allowed(&self.root) {
+                return end;
+            }
+            let (still, obstacle) = self.standstill();
+            if self.config.fetch_timeout <= still {
+                let first = || self.progress.lock().missing.first().map(|vertex| PinRoot::any(*vertex).cid());
+                let absent =
+                    self.source.sought().or_else(first).map(|cid| format!("nobody sent block {}", usual(&cid)));
+                let cause = obstacle.or(absent).unwrap_or_else(|| "blocks are missing".to_owned());
+                return End::Failed(format!("no progress for {} s: {cause}", self.config.fetch_timeout.as_secs()));
+            }
+            if let Some(account) = self.account.as_ref().filter(|_| STUCK_AFTER <= still) {
+                account.give_back_unused().await;
+            }
+            let lines = match obstacle {
+                _ if still < STUCK_AFTER => Vec::new(),
+                Some(obstacle) => vec![format!("the cluster: {obstacle}")],
+                None => self.asked(),
+            };
+            self.report(&lines, &mut reported).await;
+        }
+    }
+
+    /// Ends the fetch if the job is another member's. A repeated order restarts the timeout.
+    async fn follow_job(&self) -> Result<(), End> {
+        let Ok(job) = Job::read(self.node, self.pin, Consistency::Local).await else { return Ok(()) };
+        let job = job.filter(|job| job.node == self.node.shared.identity.node).ok_or(End::Interrupted)?;
+        if core::mem::replace(&mut *self.job.lock(), job.clone()) != job {
+            self.moved();
+        }
+        Ok(())
+    }
+
+    /// Takes steps if the pin can go on. `held` is the number of the pin's blocks at the last call.
+    async fn move_pin(&self, held: &mut Option<u64>) -> Result<(), End> {
+        let (pins, has_stored) = (self.node.pin_set(), core::mem::take(&mut self.progress.lock().has_stored));
+        match pins.state(self.pin).await {
+            Ok(PinState::Complete) => return Err(End::Complete),
+            Ok(PinState::Gone) => return Err(End::Gone),
+            Ok(PinState::Lacks(missing)) if !has_stored => self.progress.lock().missing = missing,
+            Ok(_) => drop(self.advance().await?),
+            Err(_) => {}
+        }
+        let pin = pins.get(self.pin, Consistency::Local).await.ok().flatten();
+        if let Some(blocks) = pin.and_then(|pin| pin.progress).map(|progress| progress.blocks)
+            && held.replace(blocks).is_some_and(|before| before != blocks)
+        {
+            self.moved();
+        }
+        Ok(())
+    }
+
+    /// Takes new origins, and records changed lines. Each report is a write of the cluster, so reports keep a distance.
+    async fn report(&self, lines: &[String], reported: &mut Option<Instant>) {
+        let Ok(notes) = Notes::read(self.node, self.pin, Consistency::Local).await else { return };
+        self.source.add_origins(&notes.origins());
+        if !notes.has_lines(Text::Asked, lines) && reported.is_none_or(|then| REPORT_PAUSE <= then.elapsed()) {
+            *reported = Some(Instant::now());
+            let _next_report_follows = notes.set_lines(self.node, Text::Asked, lines).await;
+        }
+    }
+
+    /// The time without progress, and a recent failure of the cluster. Counts the fetch as stuck after [`STUCK_AFTER`].
+    fn standstill(&self) -> (Duration, Option<String>) {
+        let mut progress = self.progress.lock();
+        let still = progress.at.elapsed();
+        self.set_stuck(&mut progress, STUCK_AFTER <= still);
+        let recent = progress.obstacle.clone().filter(|(at, _)| at.elapsed() < 2 * self.node.shared.request_timeout);
+        (still, recent.map(|(_, obstacle)| obstacle))
+    }
+}
+
+const WATCH_PERIOD: Duration = Duration::from_secs(1);
+
+const STUCK_AFTER: Duration = Duration::from_secs(2);
+
+const REPORT_PAUSE: Duration = Duration::from_secs(5);
