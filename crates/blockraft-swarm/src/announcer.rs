@@ -1,7 +1,6 @@
 //! Announces shared pins in the DHT, in rounds. A round pages through the pins, and then follows new pins.
 
 use core::time::Duration;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
@@ -16,6 +15,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use crate::backlog::{Backlog, Key, Rank};
 use crate::counters::Counters;
 use crate::host::Host;
+use crate::incomplete::Incomplete;
 use crate::share::Share;
 
 #[derive(Clone)]
@@ -35,8 +35,7 @@ struct Round {
     newest_old: Option<PinId>,
     /// The newest pin that was looked at.
     newest: Option<PinId>,
-    /// The newest shared pins that lack blocks. A later round finds older pins, whose fetch has probably failed.
-    incomplete: BTreeSet<PinId>,
+    incomplete: Incomplete,
 }
 
 impl Announcer {
@@ -102,7 +101,7 @@ impl Announcer {
                 break;
             }
         }
-        let (backlog, incomplete) = (Backlog::new(self.share.config.announce_blocks), BTreeSet::new());
+        let (backlog, incomplete) = (Backlog::new(self.share.config.announce_blocks), Incomplete::default());
         Ok(Round { backlog, listing: Some(None), unlisted, newest_old: newest, newest, incomplete })
     }
 
@@ -124,9 +123,9 @@ impl Announcer {
 
     async fn list_new(&self, round: &mut Round) -> Result<(), ReadError> {
         let pins = self.share.node.pin_set();
-        for id in round.incomplete.clone() {
+        for id in round.incomplete.next_look() {
             let pin = pins.get(id, Consistency::Local).await?;
-            round.incomplete.remove(&id);
+            round.incomplete.remove(id);
             if let Some(pin) = pin {
                 round.take(&pin, Rank::NewRoot);
             }
@@ -175,9 +174,8 @@ impl Round {
     /// Takes a shared pin. An identity CID has no key.
     fn take(&mut self, pin: &PinInfo, rank: Rank) {
         if !pin.is_complete {
-            self.incomplete.extend(pin.id);
-            if INCOMPLETE_MAX < self.incomplete.len() {
-                self.incomplete.pop_first();
+            if let Some(id) = pin.id {
+                self.incomplete.insert(id);
             }
         } else if let Some(vertex) = Vertex::of(&pin.cid) {
             self.backlog.push(Key { vertex, rank, has_graph: pin.extent == PinExtent::Recursive });
@@ -201,6 +199,3 @@ const SIDE_BY_SIDE_MAX: usize = 16;
 const PAGE: usize = 1_000;
 
 const NEW_ROOTS_MAX: usize = 100_000;
-
-/// Each costs a read per look.
-const INCOMPLETE_MAX: usize = 2_048;

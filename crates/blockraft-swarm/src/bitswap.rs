@@ -9,4 +9,5 @@ pub(crate) mod message;
 pub(crate) mod outlet;
 pub(crate) mod peer;
 pub(crate) mod protocol;
+pub(crate) mod room;
 pub(crate) mod wants;

@@ -269,7 +269,7 @@ impl Driver {
         self.counters.change(|status| status.addresses = addresses);
     }
 
-    /// Disconnects stalled readers, ends the queries that nobody waits for, and counts the routing table.
+    /// Disconnects stalled peers, ends the queries that nobody waits for, and counts the routing table.
     fn do_chores(&mut self) {
         for peer in self.swarm.behaviour().bitswap.0.peers() {
             if peer.is_stalled.load(Ordering::Relaxed) {

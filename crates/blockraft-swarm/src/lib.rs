@@ -33,6 +33,7 @@ mod dns;
 mod filter;
 mod gateways;
 mod host;
+mod incomplete;
 mod muxer;
 mod names;
 mod neighbours;

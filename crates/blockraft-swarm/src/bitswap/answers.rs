@@ -1,7 +1,6 @@
 //! Answers the wants of one peer. Each peer has a separate task, and a slow reader is dropped when others wait for room.
 
 use core::sync::atomic::Ordering;
-use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
@@ -11,7 +10,6 @@ use bytes::Bytes;
 use futures::future::join_all;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::coop::consume_budget;
-use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
 
@@ -19,6 +17,7 @@ use crate::bitswap::ledger::Want;
 use crate::bitswap::message::{MESSAGE_BYTES_MAX, Message, Payload, Presence};
 use crate::bitswap::outlet::Outlet;
 use crate::bitswap::peer::Peer;
+use crate::bitswap::room::crowded;
 use crate::counters::Counters;
 use crate::share::Share;
 
@@ -89,7 +88,7 @@ impl Answers {
             while let Some(Ok(message)) = outlet.idle(async { Some(outgoing.recv().await?.await) }).await {
                 let sent = tokio::select! {
                     sent = outlet.send(&message.frame) => sent,
-                    () = self.crowded() => Err(io::ErrorKind::TimedOut.into()),
+                    () = crowded(&self.room) => Err(io::ErrorKind::TimedOut.into()),
                 };
                 if let Err(error) = sent {
                     debug!(peer = %peer.id, %error, "answer_not_sent");
@@ -108,14 +107,6 @@ impl Answers {
         tokio::select! {
             () = reading => {}
             () = sending => {}
-        }
-    }
-
-    /// Resolves when a message has been on its way for a while, and other readers wait for room.
-    async fn crowded(&self) {
-        sleep(CROWDED_TIME_MAX).await;
-        while 0 < self.room.available_permits() {
-            sleep(CROWD_LOOK_PERIOD).await;
         }
     }
 
@@ -196,10 +187,6 @@ fn unread(peer: &Peer, cid: Bytes, want: Want, error: &ReadError) {
     debug!(error = error as &dyn core::error::Error, "wanted_block_unread");
     peer.ledger.defer(cid, want);
 }
-
-const CROWDED_TIME_MAX: Duration = Duration::from_secs(10);
-
-const CROWD_LOOK_PERIOD: Duration = Duration::from_millis(500);
 
 const ROOM_BYTES: usize = 64 << 20;
 

@@ -14,6 +14,7 @@ use tracing::debug;
 
 use crate::bitswap::message::{MESSAGE_BYTES_MAX, Message, Payload};
 use crate::bitswap::peer::Peer;
+use crate::bitswap::room::crowded;
 use crate::bitswap::wants::Received;
 use crate::counters::Counters;
 
@@ -48,17 +49,26 @@ impl Inbox {
 
     async fn next(&self, peer: &Peer, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         let length = timeout(IDLE_TIME_MAX, read_length(stream)).await??;
-        let (mut _reading, mut room) = (None, None);
-        if SHORT_BYTES_MAX < length && peer.wants.is_empty() {
+        let (is_long, is_stranger) = (SHORT_BYTES_MAX < length, peer.wants.is_empty());
+        let reading = if is_long { &peer.reading_long } else { &peer.reading_short };
+        let (_reading, mut room) = if is_stranger {
             // A wait would keep the stream's window in memory.
-            _reading = Some(peer.reading.try_acquire_many(permits(length)).map_err(io::Error::other)?);
-            let strangers_room = Arc::clone(&self.strangers_room);
-            room = Some(strangers_room.try_acquire_many_owned(permits(length)).map_err(io::Error::other)?);
-        } else if SHORT_BYTES_MAX < length {
-            _reading = peer.reading.acquire_many(permits(length)).await.ok();
-            room = self.room_for_blocks(peer, length).await;
-        }
-        let bytes = timeout(MESSAGE_TIME_MAX, read_body(peer, stream, length)).await??;
+            let own = reading.try_acquire_many(permits(length)).map_err(io::Error::other)?;
+            let room = is_long.then(|| Arc::clone(&self.strangers_room).try_acquire_many_owned(permits(length)));
+            (own, room.transpose().map_err(io::Error::other)?)
+        } else {
+            let own = reading.acquire_many(permits(length)).await.map_err(io::Error::other)?;
+            (own, if is_long { self.room_for_blocks(peer, length).await } else { None })
+        };
+        let bytes = tokio::select! {
+            biased;
+            bytes = timeout(MESSAGE_TIME_MAX, read_body(peer, stream, length)) => bytes??,
+            () = crowded(&self.blocks_room), if is_long && !is_stranger => {
+                debug!(peer = %peer.id, length, "dropped_slow_sender");
+                peer.is_stalled.store(true, Ordering::Relaxed);
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+        };
         let message = Message::read(bytes.into()).ok_or_else(|| invalid("the message is malformed"))?;
         if room.is_none() && !message.blocks.is_empty() && !peer.wants.is_empty() {
             room = self.room_for_blocks(peer, length).await;
@@ -141,7 +151,8 @@ pub(crate) const BLOCKS_ROOM_BYTES: usize = 64 << 20;
 
 const STRANGERS_ROOM_BYTES: usize = 16 << 20;
 
-/// A message up to this length is read without room, so that a whole ledger of wants passes under any load.
+/// A message up to this length is read within its peer's own room, so that a whole ledger of wants passes under the load of
+/// other peers.
 const SHORT_BYTES_MAX: usize = 64 << 10;
 
 const COPIED_BELOW: usize = 64 << 10;

@@ -22,7 +22,7 @@ pub(crate) struct Peer {
     pub(crate) is_inbound: bool,
     /// Whether the operator has named the peer. Such a peer stays connected, and is asked by every fetch.
     pub(crate) is_chosen: AtomicBool,
-    /// Set when the peer has stopped reading. The connections are closed then.
+    /// Set when the peer has stopped reading, or is so slow that others wait. The connections are closed then.
     pub(crate) is_stalled: AtomicBool,
     /// When the peer dialled, was last asked, or last got a block.
     used: Mutex<Option<Instant>>,
@@ -44,7 +44,9 @@ pub(crate) struct Peer {
     /// Places for the peer's streams while this node wants nothing.
     pub(crate) streams: Arc<Semaphore>,
     /// The bytes of long messages that are read from the peer at once.
-    pub(crate) reading: Semaphore,
+    pub(crate) reading_long: Semaphore,
+    /// The same for short messages.
+    pub(crate) reading_short: Semaphore,
 }
 
 /// Dropped if no stream can be opened.
@@ -69,7 +71,8 @@ impl Peer {
             presences: Semaphore::new(PRESENCES_MAX),
             blocks: Semaphore::new(BLOCKS_MAX),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
-            reading: Semaphore::new(READING_BYTES_MAX),
+            reading_long: Semaphore::new(READING_LONG_BYTES_MAX),
+            reading_short: Semaphore::new(READING_SHORT_BYTES_MAX),
         }
     }
 
@@ -103,4 +106,6 @@ const STREAMS_MAX: usize = 128;
 /// Longer than the pause between two questions of a fetch.
 const KEPT_AFTER_USE: Duration = Duration::from_secs(60);
 
-const READING_BYTES_MAX: usize = 8 << 20;
+const READING_LONG_BYTES_MAX: usize = 8 << 20;
+
+const READING_SHORT_BYTES_MAX: usize = 256 << 10;

@@ -18,6 +18,8 @@ pub(crate) struct Binding {
     pub(crate) offset: u64,
     pub(crate) lifetime_seconds: u32,
     pub(crate) ttl_seconds: u32,
+    /// Whether the key is a member's `self`, which the other members are meant to lack.
+    pub(crate) is_of_member: bool,
 }
 
 /// A binding, and the log index of the last change.

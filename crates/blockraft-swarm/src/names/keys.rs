@@ -42,9 +42,12 @@ impl Keys {
 
     /// The keys by name. A damaged file is left out, and reported at any use by name.
     pub(crate) fn all(&self) -> Result<BTreeMap<String, Keypair>, SwarmError> {
-        let entries = fs::read_dir(&self.folder).map_err(|error| failed(&self.folder, &error))?;
-        let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-        Ok(names.filter_map(|name| self.get(&name).ok().map(|key| (name, key))).take(KEYS_MAX + 1).collect())
+        Ok(self.names()?.filter_map(|name| self.get(&name).ok().map(|key| (name, key))).take(KEYS_MAX + 1).collect())
+    }
+
+    /// Fails with the fault of a file that [`all`](Self::all) leaves out.
+    pub(crate) fn check(&self) -> Result<(), SwarmError> {
+        self.names()?.find_map(|name| self.get(&name).err().filter(|error| error.kind == Failed)).map_or(Ok(()), Err)
     }
 
     pub(crate) fn add(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
@@ -62,6 +65,11 @@ impl Keys {
             .map_err(|error| failed(&path, &error))
     }
 
+    fn names(&self) -> Result<impl Iterator<Item = String>, SwarmError> {
+        let entries = fs::read_dir(&self.folder).map_err(|error| failed(&self.folder, &error))?;
+        Ok(entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()))
+    }
+
     fn store(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
         let (path, _turn) = (self.path(name)?, self.turn.lock());
         let bytes = match bytes {
@@ -74,7 +82,10 @@ impl Keys {
         match all.iter().find(|(_, known)| known.public() == key.public()) {
             Some((known, _)) if known == name => return Ok(key),
             Some((known, _)) => return Err(Invalid.because(format!("this key is here already, as {known}"))),
-            None if path.exists() => return Err(Invalid.because(format!("key with name '{name}' already exists"))),
+            None if path.exists() => {
+                self.get(name)?;
+                return Err(Invalid.because(format!("key with name '{name}' already exists")));
+            }
             None if KEYS_MAX < all.len() => {
                 return Err(Invalid.because(format!("a node holds {KEYS_MAX} keys at most")));
             }

@@ -3,7 +3,7 @@
 //! Every member with the key publishes. Members agree on the sequence of a value, so publishing needs no leader.
 
 use core::time::Duration;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid, Off, Unreachable};
@@ -20,7 +20,7 @@ use crate::address::ipns_name;
 use crate::counters::Counters;
 use crate::host::Host;
 use crate::names::binding::{Binding, Bound, Current, REFERENCE_BYTES_MAX};
-use crate::names::keys::Keys;
+use crate::names::keys::{Keys, OWN};
 use crate::names::record::{Record, dht_key};
 
 #[derive(Clone, Debug)]
@@ -78,7 +78,13 @@ impl Publisher {
         let [lifetime_seconds, ttl_seconds] = [times.lifetime, times.ttl].map(|time| time.as_secs() as u32); // ten years at most
         let (key, mut binding) = (
             self.key(name).await?,
-            Binding { reference: reference.to_owned(), offset: 0, lifetime_seconds, ttl_seconds },
+            Binding {
+                reference: reference.to_owned(),
+                offset: 0,
+                lifetime_seconds,
+                ttl_seconds,
+                is_of_member: name == OWN,
+            },
         );
         let id = key.public().to_peer_id();
         binding.read_reference(&self.node, Consistency::Linearizable).await?;
@@ -159,7 +165,7 @@ impl Publisher {
     /// Follows the published references.
     pub(crate) async fn run(self) {
         let (mut attempts, mut running) = (HashMap::<PeerId, Attempt>::new(), JoinSet::new());
-        let (mut keys, mut keys_read) = (BTreeMap::new(), None::<(Instant, usize)>);
+        let (mut keys, mut keys_read, mut keyless) = (BTreeMap::new(), None::<(Instant, usize)>, BTreeSet::new());
         let mut looks = interval(LOOK_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -181,6 +187,13 @@ impl Publisher {
                 let read = self.with_keys(Keys::all).await.unwrap_or_default().into_values();
                 keys = read.map(|key| (key.public().to_peer_id(), key)).collect();
                 keys_read = Some((Instant::now(), all.len()));
+                let lacking = all.iter().filter(|(id, bound)| !bound.binding.is_of_member && !keys.contains_key(*id));
+                let lacking: Vec<PeerId> = lacking.map(|(id, _)| *id).collect();
+                self.note_keyless(&lacking).await;
+                keyless.extend(lacking);
+            }
+            for id in keyless.extract_if(.., |id| keys.contains_key(id) || !all.contains_key(id)) {
+                self.counters.note(&ipns_name(id), None);
             }
             keys.retain(|id, _| all.contains_key(id));
             for (id, bound) in all {
@@ -193,6 +206,17 @@ impl Publisher {
                     running.spawn(self.clone().renew(key.clone(), bound.binding));
                 }
             }
+        }
+    }
+
+    /// A name lapses once no running member has its key, as after a restore.
+    async fn note_keyless(&self, ids: &[PeerId]) {
+        if ids.is_empty() {
+            return;
+        }
+        let fault = self.with_keys(Keys::check).await.err().map(|error| format!("; {error}")).unwrap_or_default();
+        for name in ids.iter().map(|id| ipns_name(*id)) {
+            self.counters.note(&name, Some(format!("publishing {name}: {NO_KEY}{fault}")));
         }
     }
 
@@ -215,6 +239,8 @@ pub(crate) fn describe(name: Option<&str>, id: PeerId, reference: Option<String>
 
 const NOT_STORED: &str =
     "no peer of the DHT has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_dht";
+
+const NO_KEY: &str = "this node lacks the key: run `blockraft key copy`, or `blockraft key import` if no member has it";
 
 const RENEWAL_PERIOD: Duration = Duration::from_secs(4 * 3_600);
 

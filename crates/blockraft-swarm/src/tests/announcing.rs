@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Codec, HashCode, Multihash};
-use blockraft_catalog::Vertex;
+use blockraft_catalog::{PinId, Vertex};
 use blockraft_node::swarm::{Sharing, SwarmConfig};
+use blockraft_types::LogIndex;
 use futures::future::join_all;
 
 use crate::backlog::{Backlog, Key, Rank};
+use crate::incomplete::Incomplete;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::member::{Member, unknown, until};
 
@@ -100,4 +102,18 @@ fn roots_come_first_and_other_blocks_leave_half_of_the_budget_to_files() {
     assert_eq!(backlog.left_out, 2);
     let expected = [7, 6, 3, 4, 0, 1].map(|number| key(number, ranks[number as usize]));
     assert_eq!(core::iter::from_fn(|| backlog.pop()).collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn thousands_of_incomplete_pins_take_turns_and_none_is_forgotten() {
+    let pins: Vec<_> = (0..5_000).map(|index| PinId { opened: LogIndex(index), number: 0 }).collect();
+    let mut incomplete = Incomplete::default();
+    for pin in &pins {
+        incomplete.insert(*pin);
+    }
+    let looks = [(); 3].map(|()| incomplete.next_look());
+    assert_eq!(looks.each_ref().map(Vec::len), [2_048, 2_048, 904]);
+    assert_eq!(looks.concat(), pins);
+    incomplete.remove(pins[0]);
+    assert_eq!(incomplete.next_look(), pins[1..=2_048]);
 }

@@ -1,14 +1,18 @@
 //! Bitswap messages, also of peers that break the rules.
 
+use core::sync::atomic::Ordering;
 use core::time::Duration;
+use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use bytes::Bytes;
+use futures::future::{join, join_all};
 use futures::io::Cursor;
+use futures::{AsyncRead, StreamExt, TryStreamExt, stream};
 use libp2p::{Multiaddr, PeerId};
 use prost::Message as _;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, Inbox};
 use crate::bitswap::ledger::{Ledger, WANTS_MAX};
@@ -49,6 +53,72 @@ async fn a_long_or_malformed_message_ends_its_stream() {
         inbox.read(&peer, Cursor::new([fault, block_message(&cid, "x").frame()].concat())).await;
         assert_eq!((counters.status().bad_messages, counters.status().dropped_blocks), (count, 1));
     }
+}
+
+/// Sends the length of a message at once, and then 64 KiB every 5 seconds.
+fn slow(message: Vec<u8>) -> impl AsyncRead + Unpin {
+    let mut length = Vec::new();
+    prost::encode_length_delimiter(message.len(), &mut length).unwrap();
+    let message = Bytes::from(message);
+    let parts = stream::iter((0..message.len()).step_by(64 << 10)).then(move |at| {
+        let part = message.slice(at..message.len().min(at + (64 << 10)));
+        async move {
+            sleep(Duration::from_secs(5)).await;
+            part
+        }
+    });
+    Box::pin(stream::iter([Bytes::from(length)]).chain(parts).map(io::Result::Ok)).into_async_read()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_sender_is_dropped_only_when_others_wait_for_room() {
+    let (inbox, block) = (Inbox::new(Arc::default()), Block::hash(HashCode::Blake3, vec![1; 256 << 10]));
+    let [quick, others @ ..] = [(); 9].map(|()| Peer::new(PeerId::random(), Multiaddr::empty(), true));
+    let (cid, is_dropped) = (block.cid(Codec::RAW), |peer: &Peer| peer.is_stalled.load(Ordering::Relaxed));
+    let message = block_message(&cid, block.bytes().clone());
+    let (_ticket, mut reply) = quick.wants.add(&cid, Wanted::Block);
+    inbox.read(&quick, slow(message.encode_to_vec())).await;
+    assert!(matches!(reply.try_recv(), Ok(Reply::Block(_))) && !is_dropped(&quick));
+
+    let _tickets = others.each_ref().map(|peer| peer.wants.add(&cid, Wanted::Block));
+    let holding = others.iter().chain(&others).map(|peer| inbox.read(peer, slow(vec![0; MESSAGE_BYTES_MAX])));
+    let waiting = async {
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(inbox.blocks_room.available_permits(), 0);
+        let (begun, (_ticket, mut reply)) = (Instant::now(), quick.wants.add(&cid, Wanted::Block));
+        inbox.read(&quick, Cursor::new(message.frame())).await;
+        assert!(matches!(reply.try_recv(), Ok(Reply::Block(_))));
+        begun.elapsed().as_secs()
+    };
+    assert_eq!(join(join_all(holding), waiting).await.1, 9);
+    assert!(others.iter().any(is_dropped) && !is_dropped(&quick));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stranger_has_few_short_messages_in_memory_and_takes_no_room_of_others() {
+    let inbox = Inbox::new(Arc::default());
+    let [one, other] = [(); 2].map(|()| Peer::new(PeerId::random(), Multiaddr::empty(), true));
+    let is_kept =
+        async |peer| timeout(Duration::from_secs(1), inbox.read(peer, slow(vec![0; 64 << 10]))).await.is_err();
+    let kept = join_all([&one; 8].into_iter().chain([&other]).map(is_kept)).await;
+    assert_eq!(kept, [true, true, true, true, false, false, false, false, true]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn few_short_blocks_of_a_peer_are_read_while_there_is_no_room_and_none_is_lost() {
+    let (inbox, peer) = (Inbox::new(Arc::default()), Peer::new(PeerId::random(), Multiaddr::empty(), true));
+    let blocks: Vec<_> = (0..8).map(|byte| Block::hash(HashCode::Blake3, vec![byte; 60 << 10])).collect();
+    let _tickets: Vec<_> = blocks.iter().map(|block| peer.wants.add(&block.cid(Codec::RAW), Wanted::Block)).collect();
+    let stream = |block: &Block| Cursor::new(block_message(&block.cid(Codec::RAW), block.bytes().clone()).frame());
+    let all_room = inbox.blocks_room.acquire_many(BLOCKS_ROOM_BYTES as u32).await.unwrap();
+    let freeing = async {
+        sleep(Duration::from_secs(60)).await;
+        let read = peer.held_up.load(Ordering::Relaxed);
+        drop(all_room);
+        read
+    };
+    assert_eq!(join(join_all(blocks.iter().map(|block| inbox.read(&peer, stream(block)))), freeing).await.1, 4);
+    assert!(peer.wants.is_empty());
 }
 
 #[test]

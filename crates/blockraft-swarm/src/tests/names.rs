@@ -1,6 +1,8 @@
 //! Names that follow references, and the names of others.
 
 use core::time::Duration;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, ReferenceChange, Target};
@@ -68,6 +70,46 @@ async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
     member.swarm.publish("site", "www", Publishing::default()).await.unwrap();
     let reader = Member::new(|config| dht.join(config)).await;
     assert_eq!(reader.swarm.resolve(&ipns_name(key.public().to_peer_id()), false).await.unwrap().path, path);
+}
+
+/// A member that publishes under the key `site`, and the IPNS name.
+async fn publishing(dht: &DhtServer) -> (Member, String) {
+    let member = Member::new(|config| dht.join(config)).await;
+    let name = member.swarm.add_key("site", None).await.unwrap().id;
+    set(&member.node, unknown(1)).await;
+    member.swarm.publish("site", "www", Publishing::default()).await.unwrap();
+    (member, name)
+}
+
+fn troubles_with(member: &Member, words: &str) -> Vec<String> {
+    member.swarm.status().troubles.into_iter().filter(|trouble| trouble.contains(words)).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_published_name_without_its_key_is_a_trouble_until_unpublished_but_another_members_own_name_is_none() {
+    let dht = DhtServer::start().await;
+    let (first, name) = publishing(&dht).await;
+    let own = first.swarm.publish("self", "www", Publishing::default()).await.unwrap().id;
+    let restored = Member::of(first.node.clone(), |config| dht.join(config)).await;
+    until(async || troubles_with(&restored, &name).concat().contains("`blockraft key copy`")).await;
+    restored.swarm.unpublish(&name).await.unwrap();
+    until(async || troubles_with(&restored, &name).is_empty()).await;
+    assert_eq!(troubles_with(&restored, &own), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_others_may_read_is_named_with_its_cure_by_a_copy_and_by_a_trouble() {
+    let dht = DhtServer::start().await;
+    let (mut member, _) = publishing(&dht).await;
+    let (key, file) = (member.swarm.export_key("site").await.unwrap(), member.config.folder.join("keys/site"));
+    fs::set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
+    let cure = format!("`chmod 600 {}`", file.display());
+    let refusal = member.swarm.add_key("site", Some(key)).await.unwrap_err().to_string();
+    assert!(refusal.contains(&cure), "{refusal}");
+    member.reopen().await;
+    until(async || !troubles_with(&member, &cure).is_empty()).await;
+    fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
+    until(async || troubles_with(&member, "key copy").is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

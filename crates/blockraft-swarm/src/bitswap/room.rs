@@ -1,0 +1,18 @@
+//! The rule for memory that all peers share: a slow peer keeps its part only while nobody else needs it.
+
+use core::time::Duration;
+
+use tokio::sync::Semaphore;
+use tokio::time::sleep;
+
+/// Resolves when a message has been on its way for a while, and others wait for `room`. A waiter takes all free permits.
+pub(crate) async fn crowded(room: &Semaphore) {
+    sleep(CROWDED_TIME_MAX).await;
+    while 0 < room.available_permits() {
+        sleep(LOOK_PERIOD).await;
+    }
+}
+
+const CROWDED_TIME_MAX: Duration = Duration::from_secs(10);
+
+const LOOK_PERIOD: Duration = Duration::from_millis(500);

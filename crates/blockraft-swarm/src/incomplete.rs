@@ -1,0 +1,41 @@
+//! The shared pins that a round of announcements waits for, since they lack blocks.
+
+use core::ops::Bound::{Excluded, Unbounded};
+use std::collections::BTreeSet;
+
+use blockraft_catalog::PinId;
+
+#[derive(Debug, Default)]
+pub(crate) struct Incomplete {
+    pins: BTreeSet<PinId>,
+    /// Where the next look goes on; `None` for the oldest pin.
+    after: Option<PinId>,
+}
+
+impl Incomplete {
+    /// Beyond [`PINS_MAX`], the oldest pin is left to the next round: its fetch has probably failed.
+    pub(crate) fn insert(&mut self, pin: PinId) {
+        self.pins.insert(pin);
+        if PINS_MAX < self.pins.len() {
+            self.pins.pop_first();
+        }
+    }
+
+    pub(crate) fn remove(&mut self, pin: PinId) {
+        self.pins.remove(&pin);
+    }
+
+    /// The pins to read at this look. All pins take turns.
+    pub(crate) fn next_look(&mut self) -> Vec<PinId> {
+        let mut rest = self.pins.range((self.after.map_or(Unbounded, Excluded), Unbounded)).copied();
+        let look: Vec<PinId> = rest.by_ref().take(LOOK_MAX).collect();
+        self.after = rest.next().and(look.last().copied());
+        look
+    }
+}
+
+/// An id has 16 bytes.
+const PINS_MAX: usize = 1_000_000;
+
+/// Each costs a read.
+const LOOK_MAX: usize = 2_048;
