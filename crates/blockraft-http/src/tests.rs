@@ -26,7 +26,7 @@ mod quota;
 mod redirects;
 mod routing;
 mod secure;
-mod site;
+pub(crate) mod site;
 mod subdomains;
 mod swarm;
 mod tls;

@@ -10,7 +10,7 @@ use crate::pinning::offer::Offer;
 use crate::pinning::order::{Noted, name_of};
 use crate::pinning::refusal::Refusal;
 use crate::pinning::status::{MISSING_MAX, Status};
-use crate::pinning::when::When;
+use crate::pinning::when::{self, When};
 
 /// A pin with its status.
 #[derive(Clone, Debug)]
@@ -48,7 +48,7 @@ impl Entry {
     }
 
     pub(crate) async fn with_status(node: &Node, id: PinId, pin: PinInfo, noted: Noted) -> Result<Self, ReadError> {
-        let status = Status::of(node, id, &pin).await?;
+        let status = Status::of(node, id, &pin, when::now()).await?;
         Ok(Self { id, pin, noted, status })
     }
 

@@ -28,7 +28,7 @@ pub(crate) struct Order {
     meta: BTreeMap<Label, Label>,
     /// `None` on a node that doesn't fetch.
     fetch: Option<FetchRequest>,
-    /// A notice about the fields without effect, if the order has any.
+    /// A notice about the fields and origins without effect, if the order has any.
     pub(crate) ignored: Option<String>,
 }
 
@@ -79,7 +79,9 @@ impl Order {
             meta.insert(label("a key of `meta`", key)?, label("a value of `meta`", value)?);
         }
         let fetch = node.fetches().then(|| request(body.others.remove("origins"), node, caller)).transpose()?;
-        let order = Self { cid, root, name, meta, ignored: notice_of(&body.others, fetch.is_some()), fetch };
+        let notices = [notice_of(&body.others, fetch.is_some()), fetch.as_ref().and_then(notice_of_surplus)];
+        let ignored = notices.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"));
+        let order = Self { cid, root, name, meta, fetch, ignored };
         // Any order has room for the id of a replaced pin.
         order.notes(when::now(), Some("0".repeat(ID_BYTES_MAX)))?;
         Ok(order)
@@ -203,6 +205,17 @@ fn notice_of(fields: &BTreeMap<String, Value>, fetches: bool) -> Option<String> 
     (!names.is_empty()).then(|| format!("{}: {reason}", names.join(", ")))
 }
 
+/// Names the first origins that a fetch has no room for.
+fn notice_of_surplus(request: &FetchRequest) -> Option<String> {
+    let surplus = request.surplus_origins();
+    let named: Vec<&str> = surplus.iter().take(NAMED_ORIGINS_MAX).map(String::as_str).collect();
+    let more = match surplus.len() - named.len() {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    (!named.is_empty()).then(|| format!("{}{more}: a fetch has room for no more origins", named.join(", ")))
+}
+
 /// The `requestid` of a pin that will replace `pin`, apart from `leaving` and the pins that go with `leaving`.
 ///
 /// Reads all pins with ids, since only the new pin records a replacement.
@@ -237,6 +250,9 @@ const NAMELESS: &str = "blockraft.order";
 
 /// How long an order looks for its blocks in the cluster. Kubo dials the delegates only after the answer.
 const MOMENT: Duration = Duration::from_millis(250);
+
+/// The most origins that a notice names.
+const NAMED_ORIGINS_MAX: usize = 5;
 
 /// Pins that are read at once.
 const PAGE: usize = 1_000;

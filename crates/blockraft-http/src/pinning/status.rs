@@ -4,7 +4,11 @@ use blockraft_catalog::PinId;
 use blockraft_node::{Consistency, Node, PinInfo, PinState, ReadError};
 
 use crate::fetching::awaited;
+use crate::pinning::order::Noted;
 use crate::rpc::cid_text::cid_of;
+
+#[cfg(test)]
+mod tests;
 
 /// The states that the API knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,9 +24,9 @@ pub(crate) enum Status {
         /// The CIDs of missing blocks, at most [`MISSING_MAX`].
         missing: Vec<String>,
     },
-    /// A member fetches the missing blocks, and takes the steps.
+    /// A member fetches the missing blocks and takes the steps, or is about to.
     Fetching {
-        /// Whether no step has looked at the pin yet.
+        /// Whether the fetch or its first step is still to come.
         is_queued: bool,
         missing: Vec<String>,
         /// A missing block and who was asked, as far as known.
@@ -45,8 +49,8 @@ pub(crate) enum Status {
 impl Status {
     /// Reads the status of a pin. A complete pin costs nothing, and others a look at their fetch and at what is missing.
     ///
-    /// The replica is at least as new as `pin`.
-    pub(crate) async fn of(node: &Node, id: PinId, pin: &PinInfo) -> Result<Self, ReadError> {
+    /// The replica is at least as new as `pin`. `now` is in milliseconds since 1970.
+    pub(crate) async fn of(node: &Node, id: PinId, pin: &PinInfo, now: u64) -> Result<Self, ReadError> {
         if pin.is_complete {
             return Ok(Self::Pinned);
         }
@@ -60,11 +64,16 @@ impl Status {
             _ => return Ok(Self::Pinning),
         };
         let missing: Vec<String> = lacking.iter().map(|vertex| cid_of(vertex).to_string()).collect();
+        let is_new = || Noted::of(pin).milliseconds.is_some_and(|ordered| ordered.abs_diff(now) < NEW_MILLISECONDS);
         Ok(match fetch {
             Some(fetch) if fetch.node.is_some() => {
                 Self::Fetching { is_queued, missing, awaited: awaited(&fetch, &lacking) }
             }
             Some(fetch) => Self::FetchFailed { reason: fetch.details().unwrap_or_default(), missing },
+            // The fetch is recorded after the pin, and clients take `failed` as final.
+            None if !missing.is_empty() && node.fetches() && is_new() => {
+                Self::Fetching { is_queued: true, missing, awaited: None }
+            }
             None if !missing.is_empty() => Self::Failed { missing },
             None if is_queued => Self::Queued,
             None => Self::Pinning,
@@ -95,3 +104,6 @@ pub(crate) const NAMES: [&str; 4] = ["queued", "pinning", "pinned", "failed"];
 
 /// The most missing blocks that an answer names.
 pub(crate) const MISSING_MAX: usize = 100;
+
+/// How long an order may be without its fetch. The clock of the order's node may be ahead or behind.
+const NEW_MILLISECONDS: u64 = 10_000;

@@ -9,6 +9,7 @@ use blockraft_files::{
     AddedEntry, BlockAccess, BlockSink, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file_with, write,
 };
 use blockraft_graph::directory::symlink_with;
+use blockraft_node::swarm::{SHARED_PREFIX, Sharing};
 use blockraft_node::{Node, PinExtent, PinOptions};
 use bytes::Bytes;
 
@@ -26,11 +27,18 @@ use crate::rpc::part_headers::{PartKind, PartStat};
 use crate::rpc::pinned_upload::PinnedUpload;
 use crate::rpc::pins;
 use crate::rpc::upload::Upload;
+use crate::token::Scope;
 
 pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
-    let keep = call.query.flag("pin", true)?;
-    if !keep && call.query.text("pin-name").is_some_and(|name| !name.is_empty()) {
+    let (keep, pin_name) = (call.query.flag("pin", true)?, call.query.text("pin-name").unwrap_or_default());
+    if !keep && !pin_name.is_empty() {
         return Err(Failure::bad_request("option pin-name needs a pin; leave out pin=false"));
+    }
+    if pin_name.starts_with(SHARED_PREFIX) && call.node().sharing() == Sharing::Marked && !call.caller.may(Scope::Pin) {
+        return Err(Failure::forbidden(format!(
+            "a pin-name that begins with {SHARED_PREFIX} shares the upload with the IPFS network, which needs a token with the scope {}",
+            Scope::Pin
+        )));
     }
     let (access, destination) = (call.paid_access(), Destination::open(&call).await?);
     let adding = Adding {
@@ -43,7 +51,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
         progress: call.query.flag("progress", false)?,
         wrap: call.query.flag("wrap-with-directory", false)?,
         needs_names: destination.is_some(),
-        pin: pins::options(PinExtent::Recursive, call.query.text("pin-name"))?,
+        pin: pins::options(PinExtent::Recursive, Some(pin_name))?,
     };
     call.receive(|mut upload, output| async move { adding.run(access, destination, &mut upload, output).await }).await
 }

@@ -16,6 +16,11 @@ use crate::rpc::key::{NameText, OWN_KEY};
 /// Sets the key's reference, and publishes the reference.
 pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
     let (swarm, query, node) = (call.swarm()?, &call.query, call.node());
+    let path = query.argument()?;
+    if path.starts_with("/ipns/") {
+        let advice = "to publish its present value, use the output of `ipfs resolve`";
+        return Err(Failure::bad_request(format!("a name can't follow another name, such as {path:?}; {advice}")));
+    }
     let (name_text, cid_text) = (NameText::of(query)?, call.cid_text()?);
     let (allows_offline, needs_block) = (query.flag("allow-offline", false)?, query.flag("resolve", true)?);
     let mut publishing = Publishing::default();
@@ -24,7 +29,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
     publishing.check()?;
     let keys = swarm.keys().await?;
     let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;
-    let cid = block_at(&call.access(), query.argument()?).await?;
+    let cid = block_at(&call.access(), path).await?;
     if needs_block
         && let Some(name) = cid.multihash()
         && !node.has(*name, Consistency::default()).await?.value

@@ -80,6 +80,23 @@ async fn a_bad_origin_opens_no_pin_and_present_blocks_need_no_fetch() {
 }
 
 #[tokio::test]
+async fn an_order_names_the_first_origins_that_its_fetch_has_no_room_for() {
+    let site = Site::new().await;
+    let _swarm = FakeSwarm::attach(&site.access.node);
+    let origin = |port: usize| format!("/ip4/192.0.2.7/tcp/{port}/p2p/Alice");
+    let ignored = async |count: usize, other: Value| {
+        let origins: Vec<String> = (0..count).chain(0..count).map(origin).collect();
+        let pin = json!({ "cid": remote("far").to_string(), "origins": origins, "other": other });
+        order(&site, pin).await["info"]["ignored"].as_str().map(str::to_owned)
+    };
+    assert_eq!(ignored(20, Value::Null).await, None);
+    let reason = "a fetch has room for no more origins";
+    assert_eq!(ignored(21, Value::Null).await, Some(format!("{}: {reason}", origin(20))));
+    let (told, named) = (ignored(100, json!(1)).await.unwrap(), [20, 21, 22, 23, 24].map(origin).join(", "));
+    assert!(told.starts_with("other: ") && told.ends_with(&format!("; {named} and 75 more: {reason}")), "{told}");
+}
+
+#[tokio::test]
 async fn a_swarm_that_does_not_fetch_changes_no_order() {
     let site = Site::new().await;
     let _swarm = FakeSwarm::attach_with(&site.access.node, |config| config.fetch = false);

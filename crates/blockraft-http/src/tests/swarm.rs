@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_blocks::Codec;
-use blockraft_node::swarm::{Resolved, SwarmErrorKind};
+use blockraft_node::swarm::{Resolved, Sharing, SwarmErrorKind};
 use serde_json::{Value, json};
 
 use crate::tests::fake_swarm::FakeSwarm;
@@ -47,7 +47,7 @@ async fn the_gateway_follows_a_name_for_its_ttl() {
 }
 
 #[tokio::test]
-async fn the_status_tells_why_a_name_does_not_resolve() {
+async fn the_status_tells_why_a_name_does_not_resolve_and_no_cache_reuses_it() {
     use SwarmErrorKind::{Absent, Failed, Invalid, Off, Unreachable};
     let site = Site::new().await;
     let swarm = FakeSwarm::attach(&site.access.node);
@@ -55,9 +55,11 @@ async fn the_status_tells_why_a_name_does_not_resolve() {
         swarm.state.lock().names.insert("name".to_owned(), Err(kind));
         let answer = site.get("/ipns/name/a", &[]).await;
         assert_eq!((answer.status, answer.text()), (status, "no record of name\n"));
+        answer.assert_headers(&[("cache-control", "public, no-cache")]);
     }
     point(&swarm, "name", "/ipfs/nonsense".to_owned(), 1);
-    assert_eq!(site.get("/ipns/name", &[]).await.status, 502);
+    let answer = site.get("/ipns/name", &[]).await;
+    assert_eq!((answer.status, answer.header("cache-control")), (502, Some("public, no-cache")));
 }
 
 #[tokio::test]
@@ -116,6 +118,26 @@ async fn keys_connections_and_the_texts_of_troubles_need_an_administrator() {
         let told = secure.ask(secure.site.api, "GET", "/overview", &[&format!("Authorization: Bearer {token}")]).await;
         assert!(told.text().contains("trouble on the IPFS network"), "{}", told.text());
         assert_eq!(told.text().contains("No peer of the DHT"), is_told);
+    }
+}
+
+#[tokio::test]
+async fn an_upload_needs_the_scope_pin_where_the_name_of_its_pin_shares_it() {
+    let secure = Secure::new(|_| {}).await;
+    let (node, marking) = (&secure.site.access.node, "add?pin-name=public/x");
+    let (write, pin) =
+        (token(node, "a", Scope::Write, None, None).await, token(node, "b", Scope::Pin, None, None).await);
+    let swarm = FakeSwarm::attach_with(node, |config| config.share = Sharing::Marked);
+    let refused = secure.post(&write, marking, b"one").await;
+    assert!(refused.status == 403 && refused.text().contains("scope pin"), "{}", refused.text());
+    assert_eq!(secure.bytes().await, 0);
+    assert_eq!(secure.post(&write, "add?pin-name=publications/x", b"two").await.status, 200);
+    assert_eq!(secure.post(&pin, marking, b"three").await.status, 200);
+    drop(swarm);
+    assert_eq!(secure.post(&write, marking, b"four").await.status, 200);
+    for share in [Sharing::Off, Sharing::All] {
+        let _swarm = FakeSwarm::attach_with(node, |config| config.share = share);
+        assert_eq!(secure.post(&write, marking, b"five").await.status, 200, "{share:?}");
     }
 }
 

@@ -19,6 +19,7 @@ use crate::pins::options::new_pin;
 use crate::pins::pin_set::PinSet;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
+use crate::swarm::config::Sharing;
 use crate::swarm::fetch_records::{Job, Notes, ORIGIN_BYTES_MAX, ORIGINS_MAX, Text};
 use crate::swarm::seam::Swarm;
 use crate::swarm::status::FetchCounts;
@@ -28,6 +29,7 @@ use crate::token::{Token, TokenName, Usage};
 #[derive(Clone, Debug, Default)]
 pub struct FetchRequest {
     origins: Vec<String>,
+    surplus: Vec<String>,
     payer: Option<(String, Usage)>,
 }
 
@@ -62,13 +64,16 @@ pub enum FetchError {
         /// The reason, and who was asked.
         reason: String,
     },
+    /// The wait has ended, and the fetch hasn't.
+    #[error("the node is stopping; the fetch goes on at another member, or after the restart")]
+    Stopping,
     /// The pin or the order failed.
     #[error(transparent)]
     Pin(#[from] PinError),
 }
 
 impl FetchRequest {
-    /// Adds origins: multiaddresses with peer ids, of which a fetch keeps 20.
+    /// Adds origins: multiaddresses with peer ids, of which a fetch keeps 20. The rest is [surplus](Self::surplus_origins).
     ///
     /// # Errors
     /// The node doesn't fetch, or an origin is wrong.
@@ -79,11 +84,18 @@ impl FetchRequest {
             if ORIGIN_BYTES_MAX < usable.len() {
                 return Err(FetchError::Origin { reason: format!("an origin has at most {ORIGIN_BYTES_MAX} bytes") });
             }
-            if self.origins.len() < ORIGINS_MAX && !self.origins.contains(&usable) {
-                self.origins.push(usable);
+            if !self.origins.contains(&usable) && !self.surplus.contains(&usable) {
+                let list = if self.origins.len() < ORIGINS_MAX { &mut self.origins } else { &mut self.surplus };
+                list.push(usable);
             }
         }
         Ok(self)
+    }
+
+    /// The origins beyond the limit of a fetch, in [usable](Swarm::usable_origin) form.
+    #[must_use]
+    pub fn surplus_origins(&self) -> &[String] {
+        &self.surplus
     }
 
     /// Charges the fetched blocks to a token, if the token has a quota.
@@ -117,6 +129,13 @@ impl Node {
         self.shared.swarm.swarm.lock().as_ref().is_some_and(|(swarm, config)| config.fetch && 0 < swarm.strong_count())
     }
 
+    /// The blocks served to peers; none without a swarm.
+    #[must_use]
+    pub fn sharing(&self) -> Sharing {
+        let attached = self.shared.swarm.swarm.lock();
+        attached.as_ref().filter(|(swarm, _)| 0 < swarm.strong_count()).map_or(Sharing::Off, |(_, config)| config.share)
+    }
+
     /// The fetches of this node.
     #[must_use]
     pub fn fetch_counts(&self) -> FetchCounts {
@@ -129,6 +148,8 @@ impl PinSet {
     ///
     /// Call [`add`](Self::add) first: that call checks the metadata of an existing pin, and needs no fetch for present blocks.
     ///
+    /// The order outlasts a dropped future: a disconnect leaves no pin without a fetch.
+    ///
     /// # Errors
     /// See [`FetchError`]. The call may be repeated after any error.
     pub async fn order_fetch(
@@ -140,10 +161,13 @@ impl PinSet {
         if !self.node.fetches() {
             return Err(FetchError::Off);
         }
-        let root = self.prepare_root(root).await.map_err(PinError::from)?;
-        let pin = self.open_waiting(new_pin(root, options)?).await.map_err(PinError::from)?.pin;
-        self.fetch(pin, request).await?;
-        Ok(pin)
+        let (pins, root, options) = (self.node.pin_set(), root.clone(), options.clone());
+        let ordering = tokio::spawn(async move {
+            let root = pins.prepare_root(&root).await.map_err(PinError::from)?;
+            let pin = pins.open_waiting(new_pin(root, &options)?).await.map_err(PinError::from)?.pin;
+            pins.fetch(pin, request).await.map(|()| pin)
+        });
+        ordering.await.map_err(|_| PinError::from(UNRECORDED))?
     }
 
     /// Has this node fetch the missing blocks of an [order](Self::order). Another member goes on if this one dies.
@@ -189,8 +213,16 @@ impl PinSet {
     /// Waits until a pin is complete, or its fetch has failed. The wait outlasts changes of the leader.
     ///
     /// # Errors
-    /// [`FetchError::Failed`]; [`PinError::Gone`] if somebody removes the pin.
+    /// [`FetchError::Failed`]; [`PinError::Gone`] if somebody removes the pin; [`FetchError::Stopping`].
     pub async fn until_fetched(&self, id: PinId) -> Result<(), FetchError> {
+        tokio::select! {
+            biased;
+            () = self.node.shared.writer.closed() => Err(FetchError::Stopping),
+            fetched = self.watch_fetch(id) => fetched,
+        }
+    }
+
+    async fn watch_fetch(&self, id: PinId) -> Result<(), FetchError> {
         loop {
             let mut ended = pin!(self.node.shared.swarm.ended.notified());
             ended.as_mut().enable();
@@ -234,9 +266,11 @@ async fn take_job(node: &Node, pin: PinId, payer: Option<(String, Usage)>) -> Re
 fn unwritten(error: ReferenceError) -> PinError {
     match error {
         ReferenceError::Write(error) => error.into(),
-        _ => WriteError::Unknown { reason: "the fetch wasn't recorded" }.into(),
+        _ => UNRECORDED.into(),
     }
 }
+
+const UNRECORDED: WriteError = WriteError::Unknown { reason: "the fetch wasn't recorded" };
 
 const ATTEMPTS_MAX: usize = 8;
 

@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use blockraft_blocks::Cid;
 use blockraft_catalog::Label;
-use blockraft_node::Consistency;
-use blockraft_node::swarm::{Resolved, SwarmErrorKind};
+use blockraft_node::swarm::{FetchRequest, Resolved, SwarmErrorKind};
+use blockraft_node::{Consistency, PinOptions};
+use futures::FutureExt;
 use serde_json::json;
+use tokio::time::timeout;
 
 use crate::rpc::tests::client::{Served, serve};
 use crate::tests::fake_swarm::{FakeSwarm, key, remote};
@@ -13,6 +16,21 @@ use crate::tests::fake_swarm::{FakeSwarm, key, remote};
 async fn target(served: &Served, name: &str) -> Option<String> {
     let found = served.node.reference(Label::new(name).unwrap(), Consistency::Linearizable).await.unwrap();
     found.value.map(|reference| reference.target.0.to_string())
+}
+
+/// Waits until a pin of `root` has a fetch.
+async fn until_ordered(served: &Served, root: &Cid) {
+    let pins = served.node.pin_set();
+    let ordered = async {
+        loop {
+            if let Some(id) = pins.of(root).await.unwrap().first().and_then(|pin| pin.id)
+                && pins.fetch_state(id, Consistency::Linearizable).await.unwrap().is_some()
+            {
+                return;
+            }
+        }
+    };
+    timeout(Duration::from_secs(30), ordered).await.unwrap();
 }
 
 #[tokio::test]
@@ -61,6 +79,27 @@ async fn a_timeout_says_that_the_fetch_goes_on() {
     swarm.supply("far");
     let pins = served.node.pin_set();
     pins.until_fetched(pins.of(&cid).await.unwrap()[0].id.unwrap()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_dropped_order_still_gets_its_fetch() {
+    let (served, cid) = (serve().await, remote("far"));
+    let (_swarm, pins) = (FakeSwarm::attach(&served.node), served.node.pin_set());
+    assert!(pins.order_fetch(&cid, &PinOptions::default(), FetchRequest::default()).now_or_never().is_none());
+    until_ordered(&served, &cid).await;
+}
+
+#[tokio::test]
+async fn a_stopping_node_says_that_the_fetch_goes_on() {
+    let (served, cid) = (serve().await, remote("far"));
+    let (_swarm, command) = (FakeSwarm::attach(&served.node), format!("pin/add?arg={cid}"));
+    let stop = async {
+        until_ordered(&served, &cid).await;
+        served.node.finish(Duration::ZERO).await;
+    };
+    let (answer, ()) = tokio::join!(timeout(Duration::from_secs(30), served.post(&command)), stop);
+    let failure = answer.unwrap().failure();
+    assert!(failure.contains("the node is stopping; the fetch goes on"), "{failure}");
 }
 
 #[tokio::test]
@@ -121,6 +160,16 @@ async fn publishing_sets_the_keys_reference_and_a_refusal_moves_none() {
     assert!(served.post(&unchecked).await.failure().contains("--allow-offline"));
     served.post(&format!("{unchecked}&allow-offline&key=Peer-self")).await.json();
     assert_eq!(target(&served, "ipns/self").await, Some(absent));
+}
+
+#[tokio::test]
+async fn no_name_is_published_as_the_value_of_another() {
+    let served = serve().await;
+    let swarm = FakeSwarm::attach(&served.node);
+    swarm.state.lock().names.insert("other".to_owned(), Ok(Resolved::new("/ipfs/bafkqaaa".into(), Duration::ZERO)));
+    let refused = served.post("name/publish?arg=/ipns/other").await;
+    assert!(refused.status == 400 && refused.failure().contains("ipfs resolve"), "{}", refused.text());
+    assert_eq!((target(&served, "ipns/self").await, swarm.state.lock().publishing), (None, None));
 }
 
 #[tokio::test]

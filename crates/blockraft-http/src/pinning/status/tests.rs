@@ -1,0 +1,34 @@
+//! The status of an order that has no fetch yet.
+
+use blockraft_node::{Consistency, PinError};
+use serde_json::json;
+
+use crate::caller::Caller;
+use crate::pinning::filling::fill;
+use crate::pinning::order::{Noted, Order};
+use crate::pinning::status::Status;
+use crate::tests::fake_swarm::{FakeSwarm, remote};
+use crate::tests::site::Site;
+
+#[tokio::test]
+async fn a_new_order_is_queued_for_some_seconds_on_a_node_that_fetches() {
+    let (site, body) = (Site::new().await, json!({ "cid": remote("far").to_string() }).to_string());
+    let node = &site.access.node;
+    let id = Order::parse(body.as_bytes(), node, &Caller::Local).unwrap().open(node, None).await.unwrap();
+    // The step that another client's request causes.
+    assert!(matches!(fill(node, id).await, Err(PinError::Incomplete { .. })));
+    let pin = node.pin_set().get(id, Consistency::Linearizable).await.unwrap().unwrap();
+    let ordered = Noted::of(&pin).milliseconds.unwrap();
+    let at = async |now| {
+        let status = Status::of(node, id, &pin, now).await.unwrap();
+        (status.name(), status.goes_on())
+    };
+    assert_eq!(at(ordered).await, ("failed", false));
+    let _swarm = FakeSwarm::attach(node);
+    for now in [ordered - 1_000, ordered, ordered + 9_999] {
+        assert_eq!(at(now).await, ("queued", false));
+    }
+    for now in [ordered - 3_600_000, ordered + 10_000] {
+        assert_eq!(at(now).await, ("failed", false));
+    }
+}
