@@ -15,7 +15,7 @@ use crate::swarm::{SwarmError, unexpected};
 
 /// The IPNS keys of the members, as they were when [`Client::key_set`] asked. Ask again after a change.
 ///
-/// No call replaces a key. Only the client `admin` may store, export and remove keys.
+/// No call replaces a key. Only the client `admin` may store, export and remove keys, and publish and unpublish names.
 ///
 /// # Examples
 /// ```

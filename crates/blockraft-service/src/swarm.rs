@@ -19,17 +19,16 @@ use crate::operations::{ADMINISTRATOR, unread, unwritten};
 use crate::pin_lists::{stored_id, told_id};
 use crate::served::Served;
 
-/// The frame of the answer, or of a refusal. Only the administrator may store, read and delete private keys.
+/// The frame of the answer, or of a refusal. Only the administrator may touch private keys, publish and unpublish.
 pub(crate) async fn answer(
     served: &Served,
     client: &ClientName,
     operation: SwarmOperation,
 ) -> Result<Frame, EncodeError> {
-    let is_secret =
-        matches!(operation, SwarmOperation::AddKey(..) | SwarmOperation::ExportKey(_) | SwarmOperation::RemoveKey(_));
+    let is_forbidden = needs_administrator(&operation) && client.as_str() != ADMINISTRATOR;
     let unread = |error| unread(served, &error);
     let answered = match operation {
-        _ if is_secret && client.as_str() != ADMINISTRATOR => Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
+        _ if is_forbidden => Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
         SwarmOperation::OrderFetch { root, options, origins } => order(served, &root, &options, &origins).await,
         SwarmOperation::Fetch(pin) => status(served, stored_id(pin)).await.map_err(unread),
         SwarmOperation::FetchOf(root, options) => status_of(served, &root, &options).await.map_err(unread),
@@ -45,6 +44,17 @@ pub(crate) async fn answer(
         Ok((position, answer)) => answer.encode(position),
         Err(refusal) => Response::Refused(refusal).encode(),
     }
+}
+
+const fn needs_administrator(operation: &SwarmOperation) -> bool {
+    matches!(
+        operation,
+        SwarmOperation::AddKey(..)
+            | SwarmOperation::ExportKey(_)
+            | SwarmOperation::RemoveKey(_)
+            | SwarmOperation::Publish { .. }
+            | SwarmOperation::Unpublish(_)
+    )
 }
 
 type Answered = (Position, SwarmAnswer);
@@ -141,7 +151,7 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
         SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds } => {
             let mut publishing = Publishing::default();
             publishing.lifetime = lifetime_seconds.map_or(publishing.lifetime, Duration::from_secs);
-            publishing.ttl = ttl_seconds.map_or(publishing.ttl, Duration::from_secs);
+            publishing.ttl = ttl_seconds.map_or(publishing.ttl.min(publishing.lifetime), Duration::from_secs);
             swarm.publish(&key, &reference, publishing).await
         }
         SwarmOperation::Unpublish(key) => swarm.unpublish(&key).await,

@@ -15,7 +15,7 @@ pub(crate) fn swarm_failure(error: &SwarmError) -> Failure {
         }
         SwarmError::Conflict { .. } => Some(CONFLICT_HINT),
         SwarmError::Cluster(GraphError::Refused { reason: GiveUpReason::Forbidden, .. }) => {
-            Some("only the client `admin` may store, export and remove keys")
+            Some("only the client `admin` may store, export and remove keys, and publish and unpublish names")
         }
         _ => None,
     };

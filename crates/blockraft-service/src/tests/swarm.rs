@@ -193,6 +193,17 @@ async fn only_the_administrator_touches_private_keys() {
 }
 
 #[tokio::test]
+async fn only_the_administrator_publishes_and_unpublishes() {
+    let ((service, _swarm), key, reference) = (with_swarm().await, "site".to_owned(), "www".to_owned());
+    let forbidden = Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
+    let publish = SwarmOperation::Publish { key, reference, lifetime_seconds: None, ttl_seconds: None };
+    for request in [publish, SwarmOperation::Unpublish("site".into())] {
+        assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(forbidden.clone()));
+        assert!(ask_as(&service, "admin", request).await.is_ok());
+    }
+}
+
+#[tokio::test]
 async fn keys_come_in_ordered_pages() {
     let (service, _swarm) = with_swarm().await;
     let SwarmAnswer::Keys(first) = ask(&service, SwarmOperation::Keys(None)).await else { panic!("no keys") };
@@ -203,10 +214,16 @@ async fn keys_come_in_ordered_pages() {
 
 #[tokio::test]
 async fn names_get_their_times_and_keep_the_kinds_of_their_errors() {
-    let ((service, _swarm), key, reference) = (with_swarm().await, "site".to_owned(), "www".to_owned());
-    let publish = SwarmOperation::Publish { key, reference, lifetime_seconds: Some(9), ttl_seconds: None };
-    assert!(matches!(ask(&service, publish).await, SwarmAnswer::Key(key) if key.id == "site www 9s 300s"));
-    let unpublished = ask(&service, SwarmOperation::Unpublish("site".into())).await;
+    let (service, _swarm) = with_swarm().await;
+    for (lifetime_seconds, ttl_seconds, times) in
+        [(None, None, "172800s 300s"), (Some(90), None, "90s 90s"), (Some(90), Some(100), "90s 100s")]
+    {
+        let (key, reference) = ("site".to_owned(), "www".to_owned());
+        let publish = SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds };
+        let Ok(SwarmAnswer::Key(key)) = ask_as(&service, "admin", publish).await else { panic!("no key") };
+        assert_eq!(key.id, format!("site www {times}"));
+    }
+    let unpublished = ask_as(&service, "admin", SwarmOperation::Unpublish("site".into())).await.unwrap();
     assert_eq!(unpublished, SwarmAnswer::failed(SwarmFault::Absent, "unpublished"));
     let resolve = |name: &str| SwarmOperation::Resolve { name: name.to_owned(), may_be_cached: true };
     assert!(matches!(ask(&service, resolve("a")).await, SwarmAnswer::Resolved { .. }));

@@ -33,7 +33,7 @@ pub(crate) struct PublishArguments {
     /// How long each record is valid; 48h by default
     #[arg(short = 't', long, value_name = "TIME", value_parser = span::parse)]
     lifetime: Option<Duration>,
-    /// How long readers may cache a record; 5m by default
+    /// How long readers may cache a record; by default 5m, or the lifetime if that is shorter
     #[arg(long, value_name = "TIME", value_parser = span::parse)]
     ttl: Option<Duration>,
     #[command(flatten)]
@@ -125,8 +125,8 @@ Examples:
   blockraft name resolve k51…
   blockraft name unpublish --key site
 
-Publishing needs swarm_bootstrap. In a large DHT, `publish` and `resolve` may take a minute beyond
---timeout. A name shares no content: see swarm_share.
+Publishing needs swarm_bootstrap. Only the client `admin` may publish and unpublish. In a large DHT,
+`publish` and `resolve` may take a minute beyond --timeout. A name shares no content: see swarm_share.
 
 JSON: {\"id\": the IPNS name, \"key\", \"reference\": null after unpublish};
 resolve: {\"name\", \"path\", \"ttl\": in seconds}";
