@@ -187,10 +187,11 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
 
 async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
-    let mut exit = Exit::Done;
+    let (mut exit, mut deleted) = (Exit::Done, Vec::new());
     for name in &arguments.names {
         match change(&client, None, name, Expected::Anything, None).await {
             Ok(before) => {
+                deleted.extend(before.is_some().then_some(name));
                 let word = if before.is_some() { "deleted" } else { "absent" };
                 let before = before.as_ref().map(Cid::to_string);
                 output.line(
@@ -205,8 +206,32 @@ async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, 
             }
         }
     }
+    warn_of_published(&client, &deleted, output).await;
     client.close().await;
     Ok(exit)
+}
+
+/// Warns of the IPNS names that follow deleted references. A failed look-up fails no deletion.
+async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output) {
+    if deleted.is_empty() {
+        return;
+    }
+    // The list of keys needs every member, and this look only one, of any release.
+    if let Ok(bindings) = client.references(BINDINGS, None, 1, Consistency::Local).await
+        && !bindings.references.is_empty()
+        && let Ok(keys) = client.key_set().await
+    {
+        for key in &keys.list().keys {
+            if let Some(reference) = key.reference.as_ref().filter(|reference| deleted.contains(reference)) {
+                output.warn(escaped(format_args!(
+                    "{reference} is published as {}, whose last record stays valid until its end; set the reference \
+                     again, or run `blockraft name unpublish --key {}`",
+                    key.id,
+                    key.name.as_ref().unwrap_or(&key.id)
+                )));
+            }
+        }
+    }
 }
 
 /// The CID that a reference must have for a change.
@@ -304,6 +329,9 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 
 /// The beginning of the names that the program uses itself.
 const RESERVED: &str = "blockraft/";
+
+/// The beginning of the references that tell what is published under an IPNS name.
+const BINDINGS: &str = "blockraft/name/";
 
 /// How often a change is tried while others change the same reference.
 const ATTEMPTS_MAX: usize = 100;

@@ -125,6 +125,13 @@ fn a_published_name_resolves_and_keeps_its_key() {
     assert!(published.code == 4 && published.stderr.contains("is published"), "{}", published.stderr);
     assert_eq!(node.done(&["name", "resolve", &format!("/ipns/{id}/a")])[0]["path"], format!("/ipfs/{cid}/a"));
     assert!(node.run(&["key", "rm", "site"]).stderr.contains("unpublish"));
+    node.done(&["ref", "set", "other", &cid]);
+    assert_eq!(node.run(&["ref", "rm", "other"]).stderr, "");
+    let removed = node.run(&["ref", "rm", "www"]);
+    assert_eq!((removed.code, removed.text().trim()), (0, "www  deleted"));
+    assert!(removed.stderr.contains("`blockraft name unpublish --key site`"), "{}", removed.stderr);
     node.done(&["name", "unpublish", "--key", "site"]);
+    node.done(&["ref", "set", "www", &cid]);
+    assert_eq!(node.run(&["ref", "rm", "www"]).stderr, "");
     node.done(&["key", "rm", "site"]);
 }
