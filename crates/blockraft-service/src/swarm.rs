@@ -149,10 +149,8 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
         SwarmOperation::AddKey(name, key) => swarm.add_key(&name, key.map(|key| key.expose().to_vec())).await,
         SwarmOperation::RemoveKey(name) => swarm.remove_key(&name).await,
         SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds } => {
-            let mut publishing = Publishing::default();
-            publishing.lifetime = lifetime_seconds.map_or(publishing.lifetime, Duration::from_secs);
-            publishing.ttl = ttl_seconds.map_or(publishing.ttl.min(publishing.lifetime), Duration::from_secs);
-            swarm.publish(&key, &reference, publishing).await
+            let (lifetime, ttl) = (lifetime_seconds.map(Duration::from_secs), ttl_seconds.map(Duration::from_secs));
+            swarm.publish(&key, &reference, Publishing::new(lifetime, ttl)).await
         }
         SwarmOperation::Unpublish(key) => swarm.unpublish(&key).await,
         _ => Err(SwarmErrorKind::Invalid.because("this release doesn't know the request")),

@@ -23,9 +23,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
     }
     let (name_text, cid_text) = (NameText::of(query)?, call.cid_text()?);
     let (allows_offline, needs_block) = (query.flag("allow-offline", false)?, query.flag("resolve", true)?);
-    let mut publishing = Publishing::default();
-    publishing.lifetime = query.duration("lifetime")?.unwrap_or(publishing.lifetime);
-    publishing.ttl = query.duration("ttl")?.unwrap_or(publishing.ttl.min(publishing.lifetime));
+    let publishing = Publishing::new(query.duration("lifetime")?, query.duration("ttl")?);
     publishing.check()?;
     let keys = swarm.keys().await?;
     let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;

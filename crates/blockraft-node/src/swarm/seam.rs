@@ -109,6 +109,14 @@ pub struct Publishing {
 }
 
 impl Publishing {
+    /// The given times, or the defaults. The default TTL is at most the lifetime.
+    #[must_use]
+    pub fn new(lifetime: Option<Duration>, ttl: Option<Duration>) -> Self {
+        let usual = Self::default();
+        let lifetime = lifetime.unwrap_or(usual.lifetime);
+        Self { lifetime, ttl: ttl.unwrap_or(usual.ttl.min(lifetime)) }
+    }
+
     /// Checks the times.
     ///
     /// # Errors
