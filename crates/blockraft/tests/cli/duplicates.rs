@@ -34,8 +34,10 @@ async fn syncs(connection: &ClientConnection) -> u64 {
 
 #[tokio::test]
 async fn a_present_block_costs_at_most_256_bytes_and_no_sync() {
-    let nodes = Trio::start();
+    let mut nodes = Trio::start();
     let leader = nodes.done(&["status"])[0]["leader"].as_u64().unwrap();
+    // Two followers could acknowledge the first put ahead of the leader's own writes.
+    nodes.stop(leader % 3 + 1);
     let config = ClientConfig::load(&nodes.folder().join("blockraft-data/client")).unwrap();
     let address = &config.members.iter().find(|member| member.node.0 == leader).unwrap().address;
     let connection = ClientConnection::connect(address, &config.credentials, config.cluster).await.unwrap();

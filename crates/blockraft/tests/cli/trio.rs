@@ -41,7 +41,10 @@ impl Trio {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let formed = run_in(folder.path(), &arguments, b"");
         assert_eq!(formed.code, 0, "{}", formed.stderr);
-        Self::start_in(folder)
+        let trio = Self::start_in(folder);
+        // A new cluster logs its upgrade soon after the election. From then on, only the test writes.
+        trio.wait_until("the upgrade", |trio| (1..=3).any(|node| trio.traces(node).contains("all_members_upgraded")));
+        trio
     }
 
     /// Starts the nodes in `blockraft-data` of a folder.
