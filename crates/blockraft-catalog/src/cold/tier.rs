@@ -158,10 +158,11 @@ impl Tier {
         self.checkpoints.iter().filter(|checkpoint| checkpoint.state == CheckpointState::Published)
     }
 
-    /// Whether a checkpoint may need a pack that has no live block.
+    /// Whether a checkpoint may need a pack that has no live block. No checkpoint needs a pack that was never read back.
     #[must_use]
     pub fn holds(&self, pack: &Pack) -> bool {
-        self.checkpoints.iter().any(|checkpoint| pack.id <= checkpoint.through && checkpoint.begun < pack.changed)
+        let may_need = |checkpoint: &Checkpoint| pack.id <= checkpoint.through && checkpoint.begun < pack.changed;
+        pack.is_verified && self.checkpoints.iter().any(may_need)
     }
 
     /// Whether a purge waits for the removal of the pack.

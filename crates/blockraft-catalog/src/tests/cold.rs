@@ -166,6 +166,15 @@ fn a_pack_is_condemned_only_without_live_blocks_and_checkpoints() {
 }
 
 #[test]
+fn no_checkpoint_holds_the_pack_of_a_failed_upload() {
+    let mut bench = Bench::new();
+    let failed = bench.open_pack(&[1]);
+    bench.checkpoint();
+    bench.done(Seal(failed));
+    bench.done(Condemn(failed, 0));
+}
+
+#[test]
 fn a_dropped_checkpoint_is_never_completed_and_times_of_checkpoints_grow() {
     let mut bench = Bench::new();
     let begun = bench.done(BeginCheckpoint(300));
