@@ -142,9 +142,11 @@ fn an_adoption_needs_a_confirmation() {
     (1..=3).for_each(|node| trio.kill(node));
     trio.done(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);
     trio.serve(1);
-    assert!(trio.run(&["status", "--wait", "60"]).text().contains("bucket"));
+    trio.run(&["status", "--wait", "60"]);
+    // A status is a local read, and only the purge waits until the node has applied its log.
     assert_refused(&trio.run(&["bucket", "purge"]), 1, "run `blockraft bucket adopt` first");
-    assert!(trio.run(&["status"]).stderr.contains("blockraft bucket adopt"));
+    let told = trio.run(&["status"]);
+    assert!(told.text().contains("bucket") && told.stderr.contains("blockraft bucket adopt"));
 
     assert_refused(&trio.run(&["bucket", "adopt"]), 2, "add --accept-data-loss");
     assert_eq!(status(&trio)["awaits_adoption"], json!(true));
