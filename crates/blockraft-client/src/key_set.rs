@@ -10,6 +10,7 @@ use futures::future::join_all;
 use crate::client::Client;
 use crate::key_list::{ClusterKey, KeyList, SELF_KEY};
 use crate::pins::GraphError;
+use crate::pool::Answered;
 use crate::status::{StatusError, furthest};
 use crate::swarm::{SwarmError, unexpected};
 
@@ -78,16 +79,34 @@ impl Client {
         Ok(KeySet { client: self.clone(), list, holder: None })
     }
 
+    /// The keys under which a reference is published. One member with a swarm answers, so a member that is down causes no
+    /// wait. A key that this member lacks has no name.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError::NoMember`] if no member has a swarm.
+    pub async fn published_keys(&self) -> Result<Vec<IpnsKey>, SwarmError> {
+        let Answered { node, answer } = self.ask_any(&SwarmOperation::Keys(None)).await?;
+        let mut keys = self.keys_from(node, answer).await?;
+        keys.retain(|key| key.reference.is_some());
+        Ok(keys)
+    }
+
     async fn keys_of(&self, node: NodeId) -> Result<Vec<IpnsKey>, SwarmError> {
+        self.keys_from(node, self.ask_member(node, &SwarmOperation::Keys(None)).await?).await
+    }
+
+    /// All keys of a member, whose first page is `answer`.
+    async fn keys_from(&self, node: NodeId, mut answer: SwarmAnswer) -> Result<Vec<IpnsKey>, SwarmError> {
         let mut keys: Vec<IpnsKey> = Vec::new();
         for _ in 0..PAGES_MAX {
-            let answer = self.ask_member(node, &SwarmOperation::Keys(keys.last().cloned())).await?;
             let SwarmAnswer::Keys(page) = answer else { break };
             let is_last = page.len() < KEYS_MAX;
             keys.extend(page);
             if is_last {
                 return Ok(keys);
             }
+            answer = self.ask_member(node, &SwarmOperation::Keys(keys.last().cloned())).await?;
         }
         Err(unexpected(node))
     }
@@ -211,14 +230,14 @@ impl KeySet {
         Ok(self.at_first(&self.get(key)?.holders, &publishing).await?.1)
     }
 
-    /// Ends the publishing under a key. A key that no member holds is given by its IPNS name.
+    /// Ends the publishing under a key. The key is given by its name or, also if no member holds it, by its IPNS name.
     ///
     /// # Errors
     ///
     /// [`SwarmError`].
     pub async fn unpublish(&self, key: &str) -> Result<IpnsKey, SwarmError> {
-        let is_lost = self.list.keys.iter().any(|known| known.name.is_none() && known.id == key);
-        let members = if is_lost { &self.list.asked } else { &self.get(key)?.holders };
+        let is_id = self.list.keys.iter().any(|known| known.id == key);
+        let members = if is_id { &self.list.asked } else { &self.get(key)?.holders };
         Ok(self.at_first(members, &SwarmOperation::Unpublish(key.to_owned())).await?.1)
     }
 

@@ -124,6 +124,7 @@ fn key_holders(keys: &[(u64, &str, u8)]) -> (Cluster, Held) {
             SwarmOperation::ExportKey(name) => SwarmAnswer::PrivateKey(private(held[&(node, name)])),
             SwarmOperation::RemoveKey(name) => SwarmAnswer::Key(told(&name, held.remove(&(node, name.clone()))?)),
             SwarmOperation::Publish { key, .. } => SwarmAnswer::Key(told(&key, held[&(node, key.clone())])),
+            SwarmOperation::Unpublish(key) if key == "k9" => SwarmAnswer::Key(told("published", 9)),
             _ => return None,
         })
     });
@@ -201,4 +202,16 @@ async fn a_list_has_all_pages_and_names_the_members_without_keys() {
     let nodes = cluster(|node, _| if node == 1 { off() } else { None });
     let error = nodes.client().key_set().await.unwrap_err().to_string();
     assert!(error.contains("node 1: set swarm_fetch") && error.contains("node 2 runs a release"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn published_keys_are_told_without_a_wait_for_a_silent_member_and_their_ids_unpublish() {
+    let names: Vec<String> = (0..KEYS_MAX).map(|number| format!("{number:03}")).collect();
+    let held: Vec<_> = names.iter().map(|name| (1, name.as_str(), 1)).chain([(1, "published", 9)]).collect();
+    let ((nodes, _), begun) = (key_holders(&held), Instant::now());
+    nodes.becomes(3, Life::Stopped);
+    let published = nodes.client().published_keys().await.unwrap();
+    assert_eq!(published.iter().map(|key| key.id.as_str()).collect::<Vec<_>>(), ["k9"]);
+    assert!(begun.elapsed() < Duration::from_secs(1));
+    assert_eq!(keys(&nodes).await.unpublish("k9").await.unwrap().id, "k9");
 }

@@ -216,12 +216,12 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
     if deleted.is_empty() {
         return;
     }
-    // The list of keys needs every member, and this look only one, of any release.
+    // Without published names, no member with a swarm has to be found.
     if let Ok(bindings) = client.references(BINDINGS, None, 1, Consistency::Local).await
         && !bindings.references.is_empty()
-        && let Ok(keys) = client.key_set().await
+        && let Ok(keys) = client.published_keys().await
     {
-        for key in &keys.list().keys {
+        for key in &keys {
             if let Some(reference) = key.reference.as_ref().filter(|reference| deleted.contains(reference)) {
                 output.warn(escaped(format_args!(
                     "{reference} is published as {}, whose last record stays valid until its end; set the reference \
