@@ -25,11 +25,14 @@ impl Incomplete {
         self.pins.remove(&pin);
     }
 
-    /// The pins to read at this look. All pins take turns.
+    /// The pins to read at this look. The newest are read each time, since their fetches probably run; the others take turns.
     pub(crate) fn next_look(&mut self) -> Vec<PinId> {
-        let mut rest = self.pins.range((self.after.map_or(Unbounded, Excluded), Unbounded)).copied();
-        let look: Vec<PinId> = rest.by_ref().take(LOOK_MAX).collect();
-        self.after = rest.next().and(look.last().copied());
+        let Some(&first_new) = self.pins.iter().rev().take(NEWEST).min() else { return Vec::new() };
+        let rest = self.pins.range((self.after.map_or(Unbounded, Excluded), Unbounded)).copied();
+        let mut older = rest.take_while(|pin| *pin < first_new);
+        let mut look: Vec<PinId> = older.by_ref().take(LOOK_MAX - NEWEST).collect();
+        self.after = older.next().and(look.last().copied());
+        look.extend(self.pins.range(first_new..));
         look
     }
 }
@@ -39,3 +42,6 @@ const PINS_MAX: usize = 1_000_000;
 
 /// Each costs a read.
 const LOOK_MAX: usize = 2_048;
+
+/// As many as a node fetches at once.
+const NEWEST: usize = 512;

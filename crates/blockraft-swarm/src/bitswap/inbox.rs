@@ -151,8 +151,8 @@ pub(crate) const BLOCKS_ROOM_BYTES: usize = 64 << 20;
 
 const STRANGERS_ROOM_BYTES: usize = 16 << 20;
 
-/// A message up to this length is read within its peer's own room, so that a whole ledger of wants passes under the load of
-/// other peers.
+/// A message up to this length is read within its peer's own room, which a whole ledger of wants fits into. The load of
+/// other peers holds wants up only behind the same peer's short blocks.
 const SHORT_BYTES_MAX: usize = 64 << 10;
 
 const COPIED_BELOW: usize = 64 << 10;

@@ -105,15 +105,16 @@ fn roots_come_first_and_other_blocks_leave_half_of_the_budget_to_files() {
 }
 
 #[test]
-fn thousands_of_incomplete_pins_take_turns_and_none_is_forgotten() {
+fn the_newest_incomplete_pins_are_read_at_every_look_and_the_others_in_turns() {
     let pins: Vec<_> = (0..5_000).map(|index| PinId { opened: LogIndex(index), number: 0 }).collect();
     let mut incomplete = Incomplete::default();
     for pin in &pins {
         incomplete.insert(*pin);
     }
-    let looks = [(); 3].map(|()| incomplete.next_look());
-    assert_eq!(looks.each_ref().map(Vec::len), [2_048, 2_048, 904]);
-    assert_eq!(looks.concat(), pins);
+    let (older, newest) = pins.split_at(5_000 - 512);
+    for turn in older.chunks(1_536) {
+        assert!(incomplete.next_look() == [turn, newest].concat());
+    }
     incomplete.remove(pins[0]);
-    assert_eq!(incomplete.next_look(), pins[1..=2_048]);
+    assert!(incomplete.next_look() == [&older[1..=1_536], newest].concat());
 }

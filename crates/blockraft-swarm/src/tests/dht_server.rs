@@ -1,5 +1,7 @@
 //! The only server of a DHT: libp2p's Kademlia. Like Kubo, it silently keeps the better IPNS record.
 
+use std::sync::Arc;
+
 use blockraft_blocks::Cid;
 use blockraft_node::swarm::SwarmConfig;
 use futures::StreamExt;
@@ -9,7 +11,7 @@ use libp2p::kad::{self, RecordKey};
 use libp2p::swarm::SwarmEvent;
 use libp2p::{PeerId, StreamProtocol, Swarm};
 use time::OffsetDateTime;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Barrier, mpsc, oneshot};
 
 use crate::dns::Dns;
 use crate::filter::DialFilter;
@@ -25,6 +27,11 @@ type Order = Box<dyn FnOnce(&mut MemoryStore) + Send>;
 
 impl DhtServer {
     pub(super) async fn start() -> Self {
+        Self::pausing(None).await
+    }
+
+    /// A server that passes the barrier twice at the first record, and answers nothing in between.
+    pub(super) async fn pausing(mut barrier: Option<Arc<Barrier>>) -> Self {
         let key = Keypair::generate_ed25519();
         let (id, protocol) = (key.public().to_peer_id(), StreamProtocol::new("/ipfs/lan/kad/1.0.0"));
         let mut config = kad::Config::new(protocol);
@@ -41,6 +48,11 @@ impl DhtServer {
                 tokio::select! {
                     event = swarm.select_next_some() => {
                         if let SwarmEvent::Behaviour(kad::Event::InboundRequest { request }) = event {
+                            let is_record = matches!(request, kad::InboundRequest::PutRecord { .. });
+                            if let Some(barrier) = barrier.take_if(|_| is_record) {
+                                barrier.wait().await;
+                                barrier.wait().await;
+                            }
                             store(swarm.behaviour_mut().store_mut(), request);
                         }
                     }

@@ -3,18 +3,21 @@
 use core::time::Duration;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
+use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_node::swarm::{Publishing, SwarmErrorKind};
 use blockraft_node::{Consistency, Node};
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use libp2p::identity::Keypair;
 use libp2p::kad;
 use libp2p::kad::store::RecordStore;
 use time::OffsetDateTime;
+use tokio::sync::Barrier;
 
 use crate::address::ipns_name;
+use crate::names::binding::{Binding, Bound};
 use crate::names::record::{Record, dht_key};
 use crate::tests::dht_server::DhtServer;
 use crate::tests::dns_server::dns_server;
@@ -70,6 +73,25 @@ async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
     member.swarm.publish("site", "www", Publishing::default()).await.unwrap();
     let reader = Member::new(|config| dht.join(config)).await;
     assert_eq!(reader.swarm.resolve(&ipns_name(key.public().to_peer_id()), false).await.unwrap().path, path);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn publishing_waits_for_the_better_record_also_if_another_member_raises_the_sequence() {
+    let (barrier, key) = (Arc::new(Barrier::new(2)), Keypair::generate_ed25519());
+    let (dht, id) = (DhtServer::pausing(Some(Arc::clone(&barrier))).await, key.public().to_peer_id());
+    plant(&dht, &key, &key, 1_000_000, "/ipfs/bafkqaaa").await;
+    let (member, reader) = join(Member::new(|config| dht.join(config)), Member::new(|config| dht.join(config))).await;
+    member.swarm.add_key("site", Some(key.to_protobuf_encoding().unwrap())).await.unwrap();
+    let path = set(&member.node, unknown(1)).await;
+    let raising = async {
+        barrier.wait().await;
+        let low = Bound::read(&member.node, id, Consistency::Linearizable).await.unwrap().unwrap().binding;
+        let high = Binding { offset: 1_000_000, ..low.clone() };
+        assert!(Binding::change(&member.node, id, Some(&low), Some(&high)).await.unwrap());
+        barrier.wait().await;
+    };
+    join(member.swarm.publish("site", "www", Publishing::default()), raising).await.0.unwrap();
+    assert_eq!(reader.swarm.resolve(&ipns_name(id), false).await.unwrap().path, path);
 }
 
 /// A member that publishes under the key `site`, and the IPNS name.
