@@ -16,6 +16,7 @@ use crate::log_thread::LogThread;
 use crate::outbox::{Dispatch, Outbox};
 use crate::proposal::{NotProposed, ProposeError, Unknown};
 use crate::read::{Following, ReadError};
+use crate::status::RoleStatus;
 use crate::stop::{StopReason, Stopped};
 use crate::tests::cluster::{GROUP, birth, membership};
 use crate::tests::trio::{Echo, POISON, Trio, within};
@@ -207,9 +208,11 @@ async fn beyond_the_queue_callers_wait_or_are_refused_and_a_dropped_call_gives_i
 
 /// Repeats the request until `to` leads, since `to` may not be ready at first.
 async fn hand_over(trio: &Trio, from: NodeId, to: NodeId) -> Term {
-    let mut roles = trio.handle(to).roles();
+    let (mut roles, term) = (trio.handle(to).roles(), trio.handle(from).roles().borrow().term);
+    // A former leader may not have heard of its successor yet.
+    let has_succeeded = |status: RoleStatus| status.role == Role::Leader && term < status.term;
     within(async {
-        while roles.borrow_and_update().role != Role::Leader {
+        while !has_succeeded(*roles.borrow_and_update()) {
             trio.handle(from).transfer_leadership(to).unwrap();
             drop(timeout(Duration::from_millis(100), roles.changed()).await);
         }
