@@ -60,6 +60,7 @@ fn needed<'a>(members: &'a [Member], tested: &BTreeSet<&'a str>) -> BTreeSet<&'a
 }
 
 /// The arguments are a command line of `rustc`. Lints are capped, since wrong texts leave variables unused, and worse.
+/// Few tests of each binary run, so only the binaries of `opt-level = 2` repay their optimisation.
 const IN_FRONT_OF_RUSTC: &str = r#"#!/bin/sh
 sources=${0%/*}/sources
 empty=${0%/*}/empty.rs
@@ -67,9 +68,11 @@ case $CARGO_PKG_NAME in
     TESTED) empty= ;;
     NEEDED) case " $* " in *" --test "*) ;; *) empty= ;; esac ;;
 esac
+case " $* " in *" --test "*) level=0 ;; *) level=1 ;; esac
 for argument do
     shift
     case $argument in
+        opt-level=1) argument=opt-level=$level ;;
         */lib.rs)
             if [ -n "$empty" ]; then argument=$empty
             elif [ -f "$sources/$argument" ]; then argument=$sources/$argument

@@ -64,11 +64,14 @@ fn ours(shared: &Path) -> BTreeSet<PathBuf> {
 }
 
 /// The workspace's debug profile, since cargo shares only crates with equal settings. Crates that are compiled again
-/// anyway aren't optimised.
+/// anyway aren't optimised, and get no debug information.
 fn profile(manifest: &str) -> Result<String> {
     let manifest: toml::Table = toml::from_str(manifest).context("can't understand Cargo.toml")?;
     let dev = manifest.get("profile").and_then(|profiles| profiles.get("dev"));
     let mut dev = dev.context("Cargo.toml has no [profile.dev]")?.clone();
+    if let Some(debug) = dev.get_mut("debug") {
+        *debug = false.into();
+    }
     for (name, settings) in dev.get_mut("package").and_then(toml::Value::as_table_mut).into_iter().flatten() {
         if (name.starts_with("blockraft") || WITH_OTHER_FEATURES.contains(&name.as_str()))
             && let Some(level) = settings.get_mut("opt-level")
