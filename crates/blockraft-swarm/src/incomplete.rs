@@ -25,7 +25,7 @@ impl Incomplete {
         self.pins.remove(&pin);
     }
 
-    /// The pins to read at this look. The newest are read each time, since their fetches probably run; the others take turns.
+    /// The pins to read at this look. The newest are read each time, so that failed pins delay none; the others take turns.
     pub(crate) fn next_look(&mut self) -> Vec<PinId> {
         let Some(&first_new) = self.pins.iter().rev().take(NEWEST).min() else { return Vec::new() };
         let rest = self.pins.range((self.after.map_or(Unbounded, Excluded), Unbounded)).copied();

@@ -124,7 +124,6 @@ impl Publisher {
         let id = key.public().to_peer_id();
         for _ in 0..ATTEMPTS_MAX {
             let Some((binding, Current { value, sequence })) = self.current(id).await? else { return Ok(()) };
-            let signed_offset = binding.offset;
             let record =
                 Record { sequence, end: OffsetDateTime::now_utc() + binding.lifetime(), value, ttl: binding.ttl() };
             let signed = record.sign(key).ok_or_else(|| Failed.because("the key can't sign"))?;
@@ -133,9 +132,9 @@ impl Publisher {
                 self.host.get(dht_key(id), |bytes| Record::validate(id, bytes, OffsetDateTime::now_utc())).await;
             let found = found.unwrap_or_default();
             let Some((binding, now)) = self.current(id).await? else { return Ok(()) };
-            // If another attempt has raised the offset, a record below the new sequence may be the earlier publisher's.
-            let needed = if binding.offset == signed_offset { sequence } else { now.sequence };
-            let is_there = found.iter().any(|found| needed <= found.sequence);
+            // The sequence may have grown meanwhile, and a record in between may be an earlier publisher's.
+            let is_signed = |found: &Record| (found.sequence, &found.value) == (sequence, &record.value);
+            let is_there = found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence);
             let outranks = |found: &&Record| {
                 now.sequence < found.sequence || (now.sequence == found.sequence && now.value != found.value)
             };
