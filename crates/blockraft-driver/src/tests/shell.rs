@@ -250,7 +250,7 @@ async fn a_leader_that_shuts_down_hands_over_first() {
     let old = trio.leader().await;
     let handle = trio.handle(old);
     within(handle.propose(body("shared"))).await.unwrap();
-    let term = handle.status().core.hard_state.term;
+    let term = handle.roles().borrow().term;
     assert!(matches!(within(handle.shutdown()).await, StopReason::Shutdown));
     assert_ne!(handle.roles().borrow().role, Role::Leader, "it saw its successor");
     let new = trio.leader_among(trio.others(old)).await;
