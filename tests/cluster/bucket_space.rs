@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
-use blockraft_blocks::Multihash;
+use blockraft_blocks::{BlockStore, Multihash};
 use blockraft_node::{BucketError, BucketOperation, Consistency, Node, ReadError};
 use blockraft_objects::ObjectStore;
-use blockraft_tests::bucket::{BLOCK_BYTES, block, put_all, read_all, until, until_evicted};
+use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
 use blockraft_tests::{Cluster, PATIENCE, eventually};
 use blockraft_types::NodeId;
 
@@ -152,5 +152,32 @@ async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_befor
         );
     }
     read_all(node, (1..200).step_by(2).chain(200..300)).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_survivor_finds_a_dropped_block_in_a_pack_whose_upload_it_never_saw_end() {
+    let mut cluster = cold(Cluster::start(3).await, 8).await;
+    let (survivor, indexes) = (cluster.leader().await, || cluster.bucket.objects_in("/indexes/"));
+    checkpoint(cluster.node(survivor)).await;
+    cluster.bucket.set(cluster.ids(), Some(Fault::SilentPacks));
+    put_all(cluster.node(survivor), [8]).await;
+    let name = *block(8).multihash();
+    let lists_it = |index: &bytes::Bytes| index.windows(32).any(|window| window == name.digest());
+    eventually("the pack is stored", PATIENCE, || indexes().values().any(lists_it).then_some(())).await;
+    for id in cluster.ids() {
+        cluster.crash(id).await;
+    }
+    // A full follower drops the copies of blocks that a later state has in a pack.
+    cluster.member(survivor).blocks.delete(name).await.unwrap();
+    cluster.recover_alone(survivor).await;
+    cluster.restart(survivor).await;
+    let node = cluster.node(survivor);
+    until(node, "the recovery is known", |status| status.awaits_adoption).await;
+    node.bucket(BucketOperation::Adopt).await.unwrap();
+    cluster.bucket.set(cluster.ids(), None);
+    until(node, "the block is packed anew", |status| status.cold_blocks == 9).await;
+    purge(node).await;
+    read_all(node, 0..9).await;
     cluster.stop().await;
 }

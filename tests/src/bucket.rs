@@ -36,6 +36,8 @@ pub enum Fault {
     Silence,
     /// Packs are stored with a flipped bit.
     Garbling,
+    /// Reads of packs get no answer.
+    SilentPacks,
     /// Another, empty bucket answers.
     OtherServer,
 }
@@ -176,6 +178,9 @@ impl ObjectStore for Access {
     }
 
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        let is_answered =
+            |faults: &BTreeMap<_, _>| !key.ends_with(".car") || faults.get(&self.1) != Some(&Fault::SilentPacks);
+        drop(self.0.faults.subscribe().wait_for(is_answered).await);
         self.store().await?.get(key, range).await
     }
 

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{ColdChange, Epoch, Pack, Place, Stamp, Tier};
+use blockraft_catalog::cold::{ColdChange, Epoch, Pack, PackState, Place, Stamp, Tier};
 use blockraft_packs::index::Index;
 use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId};
 use blockraft_packs::manifest;
@@ -50,18 +50,28 @@ pub(crate) fn has_checkpoint(tier: &Tier) -> bool {
     tier.published().any(|checkpoint| checkpoint.epoch == tier.epoch)
 }
 
+/// Whether the pack may hold the only copy of a queued block: its upload may have ended in the history before a forced
+/// recovery, without this catalog.
+pub(crate) fn may_have_unplaced_blocks(tier: &Tier, pack: &Pack) -> bool {
+    let lacks_places = pack.state == PackState::Open || pack.dead_since == Some(pack.id);
+    lacks_places && pack.epoch != tier.epoch && !has_checkpoint(tier)
+}
+
 pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdError> {
     let folder = round.folder().await?;
     folder.check_marker().await?;
     let mut packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
     let mut indexes = folder.list(INDEXES, PackId::parse).await?;
     // The records are read after the listing, and no earlier than the state of the round.
-    let mut after = Stamp::ZERO;
+    let (mut after, mut unfinished) = (Stamp::ZERO, BTreeMap::new());
     loop {
         let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         let Some(last) = page.last() else { break };
         after = last.id;
         for pack in &page {
+            if may_have_unplaced_blocks(&round.tier, pack) {
+                unfinished.extend(indexes.get_key_value(&object_of(pack)).map(|(object, length)| (*object, *length)));
+            }
             indexes.remove(&object_of(pack));
             if packs.remove(&object_of(pack)) != Some(pack.length.into()) && 0 < pack.live.blocks && !pack.is_damaged {
                 confirm_missing(round, &folder, pack).await?;
@@ -70,6 +80,7 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
     }
     let is_recovering = !has_checkpoint(&round.tier) && 0 < round.tier.former.len() + round.tier.adopted.len();
     if is_recovering || 0 < round.tier_now()?.0.damaged_packs {
+        rescue(round, &folder, &unfinished).await?;
         rescue(round, &folder, &indexes).await?;
     }
     if round.tier.is_in_doubt {
@@ -120,8 +131,8 @@ fn is_stale(tier: &Tier, name: &str) -> bool {
     tier.owns(Epoch(epoch)) && is_begun && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)
 }
 
-/// Packs blocks anew from packs without a record: the blocks of damaged packs, and queued blocks, whose copies a full
-/// follower may have dropped before its forced recovery.
+/// Packs blocks anew from packs in which they have no place: the blocks of damaged packs, and queued blocks, whose copies a
+/// full follower may have dropped before its forced recovery.
 async fn rescue(round: &Round<'_>, folder: &Folder, indexes: &BTreeMap<PackId, u64>) -> Result<(), ColdError> {
     for (&object, length) in indexes {
         let index = folder.read(&object.index_key(), 0..*length).await?.unwrap_or_default();

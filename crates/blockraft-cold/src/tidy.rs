@@ -9,6 +9,7 @@ use tracing::debug;
 use crate::error::ColdError;
 use crate::folder::object_of;
 use crate::gather::Batches;
+use crate::sweep::may_have_unplaced_blocks;
 use crate::work::{IDLE, Pause, Round};
 
 #[derive(Debug, Default)]
@@ -60,7 +61,9 @@ async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
     let change = match pack.state {
         PackState::Open if !round.work.uploader.is_uploading(pack) => ColdChange::Seal(pack.id),
         PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => ColdChange::Condemn(pack.id, now),
-        PackState::Condemned { time } if tier.owns(pack.epoch) && !waits(time) => {
+        PackState::Condemned { time }
+            if tier.owns(pack.epoch) && !waits(time) && !may_have_unplaced_blocks(tier, pack) =>
+        {
             let (folder, object) = (round.folder().await?, object_of(pack));
             folder.delete(&object.pack_key()).await?;
             folder.delete(&object.index_key()).await?;
