@@ -165,11 +165,11 @@ async fn a_survivor_finds_a_dropped_block_in_a_pack_whose_upload_it_never_saw_en
     let name = *block(8).multihash();
     let lists_it = |index: &bytes::Bytes| index.windows(32).any(|window| window == name.digest());
     eventually("the pack is stored", PATIENCE, || indexes().values().any(lists_it).then_some(())).await;
+    // A full follower drops the copies of blocks that a later state has in a pack.
+    cluster.member(survivor).blocks.delete(name).await.unwrap();
     for id in cluster.ids() {
         cluster.crash(id).await;
     }
-    // A full follower drops the copies of blocks that a later state has in a pack.
-    cluster.member(survivor).blocks.delete(name).await.unwrap();
     cluster.recover_alone(survivor).await;
     cluster.restart(survivor).await;
     let node = cluster.node(survivor);
