@@ -6,26 +6,26 @@ use blockraft_types::{ChainDigest, Entry, EntryKind, GroupId, LogIndex, Membersh
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::applied::{Applied, ApplyError};
+use crate::callers::imports::{ImportLimits, Imports, ImportsRun};
+use crate::callers::sessions::{SessionLimits, Sessions, SessionsRun};
 use crate::cold::run::ColdRun;
 use crate::cold::tier::Tier;
-use crate::command::Request;
-use crate::dag::DagRun;
-use crate::flusher::CatalogFlusher;
-use crate::gradual::{GradualRun, StepLimits};
-use crate::graph_command::AnyRequest;
-use crate::graph_outcome::AppliedAny;
-use crate::imports::{ImportLimits, Imports, ImportsRun};
-use crate::keys::{Keys, Kind};
-use crate::pin::PinLimits;
+use crate::commands::command::Request;
+use crate::commands::graph_command::AnyRequest;
+use crate::copies::snapshot::{InstallError, Manifest, SnapshotImportError, SnapshotImporter};
+use crate::graph::dag::DagRun;
+use crate::outcomes::applied::{Applied, ApplyError};
+use crate::outcomes::graph_outcome::AppliedAny;
+use crate::pins::gradual::{GradualRun, StepLimits};
+use crate::pins::pin::PinLimits;
+use crate::pins::totals::TotalsRecord;
 use crate::reader::CatalogReader;
-use crate::record::{DecodeRecordError, LoadError, decode, encode};
-use crate::row::{CatalogState, Graphs, Slot, StateRecord};
 use crate::run::{Ran, Run};
-use crate::sessions::{SessionLimits, Sessions, SessionsRun};
-use crate::shared::Shared;
-use crate::snapshot::{InstallError, Manifest, SnapshotImportError, SnapshotImporter};
-use crate::totals::TotalsRecord;
+use crate::storage::flusher::CatalogFlusher;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
+use crate::storage::row::{CatalogState, Graphs, Slot, StateRecord};
+use crate::storage::shared::Shared;
 use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
 /// The replicated state machine of one group: the set of visible blocks.

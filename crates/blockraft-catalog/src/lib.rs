@@ -85,118 +85,88 @@
 //! - Immediate recursive pins: 65,536 vertices with 1,048,576 links. Setting or removing a pin of this size reads and writes as
 //!   much when the command is applied.
 
-pub mod answers;
-pub mod applied;
-pub mod batch;
-#[doc(hidden)]
-pub mod batch_version;
-pub mod bond;
 pub mod catalog;
-pub mod clients;
 pub mod cold;
-pub mod command;
-pub mod cover;
-pub mod dump;
-pub mod flusher;
-pub mod gradual;
-pub mod gradual_pin;
-pub mod graph_command;
-pub mod graph_outcome;
-pub mod imports;
-pub mod inline_record;
-pub mod label;
-pub mod links;
-pub mod moment;
-pub mod names;
-pub mod notes;
-pub mod outcome;
-pub mod pin;
-pub mod pin_changes;
-pub mod pin_id;
-pub mod pin_reader;
-pub mod pin_records;
-pub mod reach;
 pub mod reader;
-pub mod record;
-pub mod reference;
-pub mod reference_reader;
-pub mod root_reader;
-pub mod row;
-pub mod row_names;
-pub mod session;
-pub mod sessions;
-pub mod snapshot;
-pub mod vertex;
 
-mod dag;
-mod folders;
-mod import_holder;
-mod keys;
-mod outcome_list;
-mod overlay;
-mod pin_root;
-mod pin_rules;
-mod pin_store;
-mod request_command;
+mod callers;
+mod commands;
+mod copies;
+mod graph;
+mod outcomes;
+mod pins;
+mod references;
 mod request_run;
 mod run;
-mod shared;
 mod sharing;
-mod totals;
+mod storage;
+
+pub use callers::{clients, imports, session, sessions};
+#[doc(hidden)]
+pub use commands::batch_version;
+pub use commands::{batch, command, graph_command, names};
+pub use copies::{dump, pin_records, snapshot};
+pub use graph::{bond, cover, links, reach, vertex};
+pub use outcomes::{answers, applied, graph_outcome, outcome};
+pub use pins::{gradual, gradual_pin, label, notes, pin, pin_changes, pin_id, pin_reader, root_reader};
+pub use references::{inline_record, reference, reference_reader};
+pub use storage::{flusher, moment, record, row, row_names};
 
 pub use blockraft_table::{Change, KeyRange, MemoryTable, Table, View, WriteBatch, memory, suite, table};
 
-pub use answers::{
+pub use callers::clients::Clients;
+pub use callers::import_holder::ImportHolder;
+pub use callers::imports::{ImportLimits, Imports};
+pub use callers::session::Session;
+pub use callers::sessions::{SessionLimits, Sessions};
+pub use catalog::{Catalog, OpenError};
+pub use commands::batch::{BatchBuilder, BatchLimits};
+pub use commands::command::{Command, Request};
+pub use commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+pub use commands::names::Names;
+pub use commands::request_command::{NewPin, PinModes, PinNames, PinSelection, RequestCommand};
+pub use copies::pin_records::{PinRecord, PinRecordPage};
+pub use copies::snapshot::{
+    Export, ExportPage, ExportRow, InstallError, Manifest, SnapshotImportError, SnapshotImporter,
+};
+pub use graph::bond::{Bond, CarriedBond};
+pub use graph::cover::Cover;
+pub use graph::links::{Links, LinksError};
+pub use graph::reach::{Lack, Missing};
+pub use graph::vertex::Vertex;
+pub use outcomes::answers::{
     CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, ForeignOutcome, KeepImportOutcome,
     LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, TurnRefusal, UnpinOutcome,
 };
 #[doc(hidden)]
-pub use applied::PayloadChange as Effect;
-pub use applied::{Applied, ApplyError, PayloadChange};
-pub use batch::{BatchBuilder, BatchLimits};
-pub use bond::{Bond, CarriedBond};
-pub use catalog::{Catalog, OpenError};
-pub use clients::Clients;
-pub use command::{Command, Request};
-pub use cover::Cover;
-pub use flusher::{CatalogFlushError, CatalogFlusher};
-pub use folders::{FOLDERS_PIN, FOLDERS_REFERENCE};
-pub use gradual::StepLimits;
-pub use gradual_pin::{GradualPin, PinPhase, PinSize};
-pub use graph_command::{AnyCommand, AnyRequest, GraphCommand};
-pub use graph_outcome::{AnyOutcome, AppliedAny, GraphOutcome};
-pub use import_holder::ImportHolder;
-pub use imports::{ImportLimits, Imports};
-pub use inline_record::{ForeignRecord, RecordTooLong};
-pub use label::Label;
-pub use links::{Links, LinksError};
-pub use moment::RowError;
-pub use names::Names;
-pub use notes::Notes;
-pub use outcome::{Outcome, Settled};
-pub use pin::{PinLimits, PinMode};
-pub use pin_changes::ChangedPins;
-pub use pin_id::PinId;
-pub use pin_reader::{Hold, ListedPin, PinCursor, PinPage};
-pub use pin_records::{PinRecord, PinRecordPage};
-pub use pin_root::PinRoot;
-pub use reach::{Lack, Missing};
+pub use outcomes::applied::PayloadChange as Effect;
+pub use outcomes::applied::{Applied, ApplyError, PayloadChange};
+pub use outcomes::graph_outcome::{AnyOutcome, AppliedAny, GraphOutcome};
+pub use outcomes::outcome::{Outcome, Settled};
+pub use pins::gradual::StepLimits;
+pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
+pub use pins::label::Label;
+pub use pins::notes::Notes;
+pub use pins::pin::{PinLimits, PinMode};
+pub use pins::pin_changes::ChangedPins;
+pub use pins::pin_id::PinId;
+pub use pins::pin_reader::{Hold, ListedPin, PinCursor, PinPage};
+pub use pins::pin_root::PinRoot;
+pub use pins::root_reader::RootPage;
 pub use reader::{AsOf, CatalogReader, Completeness, RowPage};
-pub use reference::{Reference, ReferenceChange, Target};
-pub use reference_reader::ReferencePage;
-pub use request_command::{NewPin, PinModes, PinNames, PinSelection, RequestCommand};
-pub use root_reader::RootPage;
-pub use row::{CatalogState, Row};
-pub use row_names::RowNames;
-pub use session::Session;
-pub use sessions::{SessionLimits, Sessions};
-pub use snapshot::{Export, ExportPage, ExportRow, InstallError, Manifest, SnapshotImportError, SnapshotImporter};
-pub use vertex::Vertex;
+pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE};
+pub use references::inline_record::{ForeignRecord, RecordTooLong};
+pub use references::reference::{Reference, ReferenceChange, Target};
+pub use references::reference_reader::ReferencePage;
+pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
+pub use storage::moment::RowError;
+pub use storage::row::{CatalogState, Row};
+pub use storage::row_names::RowNames;
 
 /// The released name of [`SnapshotImportError`].
-pub use snapshot::SnapshotImportError as ImportError;
+pub use copies::snapshot::SnapshotImportError as ImportError;
 /// The released name of [`SnapshotImporter`].
-pub use snapshot::SnapshotImporter as Importer;
+pub use copies::snapshot::SnapshotImporter as Importer;
 
 #[cfg(test)]
 mod tests;

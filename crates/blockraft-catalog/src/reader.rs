@@ -7,19 +7,19 @@ use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_types::{LogIndex, Position};
 
-use crate::bond::Bond;
-use crate::imports::Imports;
-use crate::keys::Keys;
-use crate::links::Links;
-use crate::moment::{RowError, bond_in, bonds_in, links_in, moment_of, row_in, rows_in, rows_of, sight_in};
-use crate::pin_changes::ChangedPins;
-use crate::reach::{Extent, Missing, Reach};
-use crate::record::LoadError;
-use crate::row::{CatalogState, Row};
-use crate::row_names::RowNames;
-use crate::shared::Shared;
-use crate::snapshot::Export;
-use crate::vertex::Vertex;
+use crate::callers::imports::Imports;
+use crate::copies::snapshot::Export;
+use crate::graph::bond::Bond;
+use crate::graph::links::Links;
+use crate::graph::reach::{Extent, Missing, Reach};
+use crate::graph::vertex::Vertex;
+use crate::pins::pin_changes::ChangedPins;
+use crate::storage::keys::Keys;
+use crate::storage::moment::{RowError, bond_in, bonds_in, links_in, moment_of, row_in, rows_in, rows_of, sight_in};
+use crate::storage::record::LoadError;
+use crate::storage::row::{CatalogState, Row};
+use crate::storage::row_names::RowNames;
+use crate::storage::shared::Shared;
 use blockraft_table::table::{Table, View};
 
 /// Reads a catalog, from any thread.

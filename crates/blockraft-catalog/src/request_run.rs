@@ -2,19 +2,19 @@
 
 use blockraft_types::{Position, Turn};
 
-use crate::gradual_pin::Holding;
-use crate::graph_outcome::GraphOutcome;
-use crate::imports::ImportsRun;
-use crate::moment::RowError;
-use crate::outcome::{Outcome, Settled};
-use crate::pin::PinMode;
-use crate::pin_id::PinId;
-use crate::pin_root::PinRoot;
-use crate::pin_rules::PinRules;
-use crate::request_command::RequestCommand;
-use crate::session::Known;
-use crate::sessions::SessionsRun;
-use crate::vertex::Vertex;
+use crate::callers::imports::ImportsRun;
+use crate::callers::session::Known;
+use crate::callers::sessions::SessionsRun;
+use crate::commands::request_command::RequestCommand;
+use crate::graph::vertex::Vertex;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::outcome::{Outcome, Settled};
+use crate::pins::gradual_pin::Holding;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+use crate::pins::pin_rules::PinRules;
+use crate::storage::moment::RowError;
 
 /// One request command at its place in the log.
 pub(crate) struct RequestRun<'run, 'view> {

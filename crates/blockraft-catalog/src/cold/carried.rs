@@ -9,7 +9,7 @@
 use bytes::Bytes;
 
 use crate::cold::place::Place;
-use crate::record::{DecodeRecordError, encode_as};
+use crate::storage::record::{DecodeRecordError, encode_as};
 
 /// Whether the receiver of a row with this [bond](crate::ExportRow::bond) may do without the block's bytes.
 #[must_use]

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use crate::cold::pack::{Amount, Epoch};
 use crate::cold::stamp::Stamp;
 use crate::cold::tier::{Backfill, Report};
-use crate::label::Label;
-use crate::names::{NAMES_MAX, Names, TooManyNames};
+use crate::commands::names::{NAMES_MAX, Names, TooManyNames};
+use crate::pins::label::Label;
 
 /// A command for a bucket, in version 6 of batches. A repetition does no harm.
 ///

@@ -8,8 +8,8 @@ use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
 use crate::cold::stamp::Stamp;
-use crate::keys::{Keys, Kind};
-use crate::record::{DecodeRecordError, decode};
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::record::{DecodeRecordError, decode};
 
 /// Where a visible block is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,12 +11,12 @@ use crate::cold::pack::Pack;
 use crate::cold::place::{Place, Placed};
 use crate::cold::stamp::Stamp;
 use crate::cold::tier::Tier;
-use crate::keys::{Keys, Kind};
-use crate::moment::{RowError, cold_record_in, row_in, scan};
-use crate::overlay::{after_prefix, behind};
+use crate::copies::snapshot::{Export, ExportRow};
 use crate::reader::{AsOf, CatalogReader};
-use crate::record::decode;
-use crate::snapshot::{Export, ExportRow};
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::{RowError, cold_record_in, row_in, scan};
+use crate::storage::overlay::{after_prefix, behind};
+use crate::storage::record::decode;
 
 /// A block in a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,10 +8,10 @@ use crate::cold::place::Place;
 use crate::cold::run::ColdRun;
 use crate::cold::stamp::Stamp;
 use crate::cold::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, Phase, REPORTS_MAX, Tier};
-use crate::dag::DagRun;
-use crate::graph_outcome::GraphOutcome;
-use crate::moment::RowError;
-use crate::names::Names;
+use crate::commands::names::Names;
+use crate::graph::dag::DagRun;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::storage::moment::RowError;
 
 impl ColdRun {
     pub(crate) fn obey(&mut self, dag: &DagRun<'_>, command: ColdCommand) -> Result<GraphOutcome, RowError> {

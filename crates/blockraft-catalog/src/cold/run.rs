@@ -8,10 +8,10 @@ use crate::cold::pack::Pack;
 use crate::cold::place::Place;
 use crate::cold::stamp::Stamp;
 use crate::cold::tier::Tier;
-use crate::keys::{Keys, Kind};
-use crate::moment::RowError;
-use crate::overlay::Overlay;
-use crate::record::{decode, encode};
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::RowError;
+use crate::storage::overlay::Overlay;
+use crate::storage::record::{decode, encode};
 
 /// The records of a bucket on top of a view of the table. Every method keeps the totals right.
 pub(crate) struct ColdRun {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cold::pack::{Amount, Epoch, Pack};
 use crate::cold::stamp::Stamp;
-use crate::label::Label;
+use crate::pins::label::Label;
 
 /// The bucket of a cluster, with its totals and checkpoints.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::moment::RowError;
-use crate::pin_id::PinId;
+use crate::graph::vertex::Vertex;
+use crate::pins::pin_id::PinId;
 use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
-use crate::vertex::Vertex;
+use crate::storage::moment::RowError;
 
 /// A request for the oldest pins that cover a held vertex.
 #[derive(Clone, Copy, Debug)]

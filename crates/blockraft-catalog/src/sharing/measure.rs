@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use blockraft_blocks::Multihash;
 use blockraft_table::table::Table;
 
-use crate::gradual_pin::{GradualPin, Holding, PinPhase, PinSize};
-use crate::moment::RowError;
-use crate::pin_id::PinId;
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual_pin::{GradualPin, Holding, PinPhase, PinSize};
+use crate::pins::pin_id::PinId;
 use crate::reader::CatalogReader;
 use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
-use crate::vertex::Vertex;
+use crate::storage::moment::RowError;
 
 impl<T: Table> CatalogReader<T> {
     /// The size of a pin that [needs measuring](GradualPin::needs_measuring), for

@@ -3,12 +3,12 @@
 use blockraft_table::table::View;
 use serde::{Deserialize, Serialize};
 
-use crate::keys::{Keys, Kind};
-use crate::moment::RowError;
-use crate::pin_id::PinId;
-use crate::pin_store::PinStore;
-use crate::record::encode;
-use crate::vertex::Vertex;
+use crate::graph::vertex::Vertex;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_store::PinStore;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::RowError;
+use crate::storage::record::encode;
 
 /// The state and the referrers of a vertex.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

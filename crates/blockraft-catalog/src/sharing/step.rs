@@ -5,18 +5,18 @@
 
 use std::collections::BTreeSet;
 
-use crate::dag::DagRun;
-use crate::gradual_pin::{GradualPin, Holding, Part, PinPhase};
-use crate::keys::Kind;
-use crate::links::Links;
-use crate::moment::RowError;
-use crate::pin::{PinMode, StepLimits};
-use crate::pin_id::PinId;
-use crate::pin_store::PinStore;
-use crate::reach::Sight;
-use crate::record::{DecodeRecordError, encode};
+use crate::graph::dag::DagRun;
+use crate::graph::links::Links;
+use crate::graph::reach::Sight;
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase};
+use crate::pins::pin::{PinMode, StepLimits};
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_store::PinStore;
 use crate::sharing::share::{Referrer, Share, ShareState};
-use crate::vertex::Vertex;
+use crate::storage::keys::Kind;
+use crate::storage::moment::RowError;
+use crate::storage::record::{DecodeRecordError, encode};
 
 /// A step under way.
 pub(crate) struct Step<'run, 'view> {

@@ -5,16 +5,16 @@ use core::cell::Cell;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::View;
 
-use crate::bond::Bond;
-use crate::gradual_pin::GradualPin;
-use crate::keys::{Keys, Kind};
-use crate::links::Links;
-use crate::moment::{RowError, bond_in, links_in, pin_in, record_in, scan};
-use crate::overlay::after_prefix;
-use crate::pin_id::PinId;
-use crate::record::decode;
+use crate::graph::bond::Bond;
+use crate::graph::links::Links;
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual_pin::GradualPin;
+use crate::pins::pin_id::PinId;
 use crate::sharing::share::{Referrer, Share};
-use crate::vertex::Vertex;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::{RowError, bond_in, links_in, pin_in, record_in, scan};
+use crate::storage::overlay::after_prefix;
+use crate::storage::record::decode;
 
 /// The shared holds at one moment.
 pub(crate) struct SharesView<'a> {

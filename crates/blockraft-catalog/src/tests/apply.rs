@@ -8,12 +8,12 @@ use super::history::{
     GENESIS, GROUP, Image, Log, apply_all, choices, delete, history, image, name, open, outcomes, put, put_inline,
 };
 use super::model::model;
-use crate::applied::{ApplyError, PayloadChange};
-use crate::batch::DecodeBatchError;
 use crate::catalog::{Catalog, OpenError};
-use crate::command::Command;
-use crate::outcome::{Outcome, Settled};
-use crate::row::Row;
+use crate::commands::batch::DecodeBatchError;
+use crate::commands::command::Command;
+use crate::outcomes::applied::{ApplyError, PayloadChange};
+use crate::outcomes::outcome::{Outcome, Settled};
+use crate::storage::row::Row;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{Change, Table, WriteBatch};
 

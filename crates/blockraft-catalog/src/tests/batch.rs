@@ -7,14 +7,14 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::history::{delete, in_turn, name, put, put_inline, vertex};
-use crate::batch::{
+use crate::commands::batch::{
     BATCH_BYTES_MAX, BatchBuilder, BatchLimits, COMMANDS_MAX, DecodeBatchError, INLINE_BYTES_MAX, PushError, WALKS_MAX,
     decode, encode,
 };
-use crate::command::{Command, Request};
-use crate::links::{LINKS_BYTES_MAX, LINKS_MAX, Links, LinksError};
-use crate::outcome::{DecodeOutcomesError, Outcome, Settled};
-use crate::pin::PinMode;
+use crate::commands::command::{Command, Request};
+use crate::graph::links::{LINKS_BYTES_MAX, LINKS_MAX, Links, LinksError};
+use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, Settled};
+use crate::pins::pin::PinMode;
 
 const FORMAT: BatchLimits =
     BatchLimits { commands_max: usize::MAX, inline_bytes_max: usize::MAX, batch_bytes_max: usize::MAX };

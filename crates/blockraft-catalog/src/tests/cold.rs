@@ -7,19 +7,19 @@ use bytes::Bytes;
 use super::golden::{hex, lines, unhex};
 use super::history::{Log, delete, name, open, put};
 use super::snapshot::{exported, import};
-use crate::batch::{self, BatchBuilder, BatchLimits};
 use crate::catalog::Catalog;
 use crate::cold::ColdChange::{self, *};
 use crate::cold::{
     Amount, Backfill, ColdCommand, Epoch, Offsets, Place, Report, Stamp, Tier, is_left_in_bucket, is_safe_in_bucket,
 };
-use crate::command::Command;
-use crate::dump::DumpPage;
-use crate::graph_command::{AnyRequest, GraphCommand};
-use crate::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::label::Label;
-use crate::names::Names;
-use crate::snapshot::SnapshotImportError;
+use crate::commands::batch::{self, BatchBuilder, BatchLimits};
+use crate::commands::command::Command;
+use crate::commands::graph_command::{AnyRequest, GraphCommand};
+use crate::commands::names::Names;
+use crate::copies::dump::DumpPage;
+use crate::copies::snapshot::SnapshotImportError;
+use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
+use crate::pins::label::Label;
 
 struct Bench {
     table: MemoryTable,

@@ -11,9 +11,9 @@ use super::snapshot::take_over;
 use crate::catalog::Catalog;
 use crate::cold::ColdChange::*;
 use crate::cold::{Amount, Backfill, Pack, PackState, Placed, Stamp, Tier};
-use crate::graph_command::AnyRequest;
-use crate::label::Label;
-use crate::names::Names;
+use crate::commands::graph_command::AnyRequest;
+use crate::commands::names::Names;
+use crate::pins::label::Label;
 
 /// The entries for the choices, which refer to the state that `catalog` reaches.
 fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Entry> {

@@ -6,12 +6,12 @@ use super::gradual::{basic, graph, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, delete, image, in_turn, name, open, put};
 use super::snapshot::take_over;
 use crate::catalog::Catalog;
-use crate::command::Command;
-use crate::graph_command::GraphCommand;
-use crate::graph_outcome::GraphOutcome;
-use crate::names::{NAMES_MAX, Names};
-use crate::outcome::Outcome;
-use crate::pin::PinMode;
+use crate::commands::command::Command;
+use crate::commands::graph_command::GraphCommand;
+use crate::commands::names::{NAMES_MAX, Names};
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::outcome::Outcome;
+use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 
 /// A catalog with its log; each command gets an entry of its own.
@@ -235,7 +235,7 @@ fn imports_and_commands_of_one_entry_are_taken_in_their_order() {
         collect(2).into(),
         collect(3).into(),
         Command::EndImport { import }.into(),
-        crate::graph_command::AnyRequest::from(collect(1)),
+        crate::commands::graph_command::AnyRequest::from(collect(1)),
     ]);
     cluster.catalog.apply(&entry).unwrap();
     assert_eq!(cluster.put(2), Outcome::Created);

@@ -8,10 +8,10 @@ use proptest::prelude::*;
 use super::gradual::leaf;
 use super::history::{Log, name, open, put};
 use crate::catalog::Catalog;
-use crate::command::Command;
-use crate::graph_command::{AnyRequest, GraphCommand};
-use crate::names::Names;
-use crate::pin::PinMode;
+use crate::commands::command::Command;
+use crate::commands::graph_command::{AnyRequest, GraphCommand};
+use crate::commands::names::Names;
+use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 
 /// The newest state, and a node that is behind.

@@ -11,17 +11,17 @@ use proptest::test_runner::TestRunner;
 
 use super::history::{Log, choices, delete, history, image, in_turn, name, open, outcomes, put, vertex};
 use super::model::{Limits, Model};
-use crate::applied::PayloadChange;
-use crate::bond::Bond;
-use crate::command::Command;
-use crate::imports::ImportLimits;
-use crate::links::Links;
-use crate::outcome::Outcome;
-use crate::pin::{PinLimits, PinMode};
-use crate::reach::{Lack, Missing};
+use crate::callers::imports::ImportLimits;
+use crate::callers::sessions::SessionLimits;
+use crate::commands::command::Command;
+use crate::graph::bond::Bond;
+use crate::graph::links::Links;
+use crate::graph::reach::{Lack, Missing};
+use crate::graph::vertex::Vertex;
+use crate::outcomes::applied::PayloadChange;
+use crate::outcomes::outcome::Outcome;
+use crate::pins::pin::{PinLimits, PinMode};
 use crate::reader::Completeness;
-use crate::sessions::SessionLimits;
-use crate::vertex::Vertex;
 use blockraft_table::memory::MemoryTable;
 
 const DAG_PB: Codec = Codec::DAG_PB;

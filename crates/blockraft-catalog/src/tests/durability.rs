@@ -4,8 +4,8 @@ use blockraft_types::{LogIndex, Position, Term};
 use proptest::prelude::*;
 
 use super::history::{Log, apply_all, choices, history, image, open, put};
-use crate::applied::ApplyError;
-use crate::flusher::CatalogFlushError;
+use crate::outcomes::applied::ApplyError;
+use crate::storage::flusher::CatalogFlushError;
 use blockraft_table::memory::{Fault, MemoryTable};
 
 #[test]

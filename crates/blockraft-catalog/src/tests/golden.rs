@@ -4,15 +4,15 @@ use blockraft_blocks::Codec;
 use blockraft_types::{ImportId, Incarnation, LogIndex, Membership, NodeId, Position, Term};
 
 use super::history::{GENESIS, Log, delete, image, in_turn, name, open, put, put_inline, vertex};
-use crate::batch::{self, BatchLimits};
-use crate::bond::CarriedBond;
-use crate::clients::Clients;
-use crate::command::{Command, Request};
-use crate::links::Links;
-use crate::pin::PinMode;
-use crate::row::{Row, StateRecord};
-use crate::sessions::Sessions;
-use crate::snapshot::Manifest;
+use crate::callers::clients::Clients;
+use crate::callers::sessions::Sessions;
+use crate::commands::batch::{self, BatchLimits};
+use crate::commands::command::{Command, Request};
+use crate::copies::snapshot::Manifest;
+use crate::graph::bond::CarriedBond;
+use crate::graph::links::Links;
+use crate::pins::pin::PinMode;
+use crate::storage::row::{Row, StateRecord};
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{KeyRange, Table};
 

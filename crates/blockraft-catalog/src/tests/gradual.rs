@@ -5,21 +5,21 @@ use blockraft_types::{Entry, LogIndex, Sequence, SessionId, Turn};
 
 use super::history::{Log, delete, name, open, put, vertex};
 use crate::catalog::Catalog;
-use crate::command::Command;
-use crate::gradual::StepLimits;
-use crate::gradual_pin::PinPhase;
-use crate::graph_command::{AnyCommand, AnyRequest, GraphCommand};
-use crate::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::label::Label;
-use crate::links::Links;
-use crate::notes::Notes;
-use crate::outcome::Outcome;
-use crate::pin::PinMode;
-use crate::pin_changes::CHANGES_MAX;
-use crate::pin_id::PinId;
-use crate::pin_reader::{ListedPin, PinCursor};
-use crate::reach::{Lack, Missing};
-use crate::vertex::Vertex;
+use crate::commands::command::Command;
+use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+use crate::graph::links::Links;
+use crate::graph::reach::{Lack, Missing};
+use crate::graph::vertex::Vertex;
+use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
+use crate::outcomes::outcome::Outcome;
+use crate::pins::gradual::StepLimits;
+use crate::pins::gradual_pin::PinPhase;
+use crate::pins::label::Label;
+use crate::pins::notes::Notes;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_changes::CHANGES_MAX;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_reader::{ListedPin, PinCursor};
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::Table;
 
@@ -347,7 +347,7 @@ fn a_session_carries_a_command_for_gradual_pins_out_once() {
 fn the_released_functions_apply_an_entry_with_gradual_pins() {
     let (mut catalog, mut log) = step_by_step();
     let entry = log.any([AnyRequest::from(put(1)), open_pin(leaf(1), PinMode::Direct, "").into(), put(1).into()]);
-    assert!(crate::batch::decode(&entry.body).is_err());
+    assert!(crate::commands::batch::decode(&entry.body).is_err());
     let applied = catalog.apply(&entry).unwrap();
     let expected = [Outcome::Created, Outcome::Nothing, Outcome::AlreadyPresent];
     assert_eq!(super::history::outcomes(&applied), expected);

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{GENESIS, GROUP, Log, put};
 use crate::catalog::Catalog;
-use crate::command::Command;
-use crate::gradual::StepLimits;
-use crate::graph_command::GraphCommand;
-use crate::graph_outcome::GraphOutcome;
-use crate::pin::PinMode;
+use crate::commands::command::Command;
+use crate::commands::graph_command::GraphCommand;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::pins::gradual::StepLimits;
+use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, Table, View, WriteBatch, WriteError};
 

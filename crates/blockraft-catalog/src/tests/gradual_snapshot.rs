@@ -3,13 +3,13 @@
 use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, image, open, pin_records, put};
 use super::snapshot::{exported, import, take_over};
-use crate::bond::CarriedBond;
 use crate::catalog::Catalog;
-use crate::graph_command::GraphCommand;
-use crate::graph_outcome::GraphOutcome;
-use crate::pin::PinMode;
-use crate::pin_records::PinRecord;
-use crate::snapshot::SnapshotImportError;
+use crate::commands::graph_command::GraphCommand;
+use crate::copies::pin_records::PinRecord;
+use crate::copies::snapshot::SnapshotImportError;
+use crate::graph::bond::CarriedBond;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 
 fn pinned() -> (Catalog<MemoryTable>, Log) {

@@ -10,19 +10,19 @@ use blockraft_types::{
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use crate::applied::Applied;
-use crate::batch::{self, BatchBuilder, BatchLimits};
-use crate::bond::CarriedBond;
+use crate::callers::clients::Clients;
 use crate::catalog::Catalog;
-use crate::clients::Clients;
-use crate::command::{Command, Request};
-use crate::graph_command::AnyRequest;
-use crate::links::Links;
-use crate::outcome::Outcome;
-use crate::pin::PinMode;
-use crate::pin_records::PinRecord;
-use crate::row::{CatalogState, Row};
-use crate::vertex::Vertex;
+use crate::commands::batch::{self, BatchBuilder, BatchLimits};
+use crate::commands::command::{Command, Request};
+use crate::commands::graph_command::AnyRequest;
+use crate::copies::pin_records::PinRecord;
+use crate::graph::bond::CarriedBond;
+use crate::graph::links::Links;
+use crate::graph::vertex::Vertex;
+use crate::outcomes::applied::Applied;
+use crate::outcomes::outcome::Outcome;
+use crate::pins::pin::PinMode;
+use crate::storage::row::{CatalogState, Row};
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::Table;
 

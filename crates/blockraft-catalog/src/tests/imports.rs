@@ -3,9 +3,9 @@
 use blockraft_types::{ImportId, LogIndex};
 
 use super::history::{Log, name, open, outcomes, put};
-use crate::command::Command;
-use crate::imports::{IMPORTS_MAX, ImportLimits};
-use crate::outcome::Outcome;
+use crate::callers::imports::{IMPORTS_MAX, ImportLimits};
+use crate::commands::command::Command;
+use crate::outcomes::outcome::Outcome;
 use blockraft_table::memory::MemoryTable;
 
 const FIRST: ImportId = ImportId { opened: LogIndex(1), number: 0 };

@@ -6,14 +6,14 @@ use blockraft_blocks::Multihash;
 use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{Entry, EntryKind, ImportId, LogIndex, Position, Sequence, SessionId};
 
-use crate::batch;
-use crate::command::{Command, Request};
-use crate::imports::ImportLimits;
-use crate::outcome::{Outcome, Settled};
-use crate::pin::PinLimits;
-use crate::row::Row;
-use crate::session;
-use crate::sessions::SessionLimits;
+use crate::callers::imports::ImportLimits;
+use crate::callers::session;
+use crate::callers::sessions::SessionLimits;
+use crate::commands::batch;
+use crate::commands::command::{Command, Request};
+use crate::outcomes::outcome::{Outcome, Settled};
+use crate::pins::pin::PinLimits;
+use crate::storage::row::Row;
 use crate::tests::model_dag::ModelDag;
 
 /// The result of applying entries.

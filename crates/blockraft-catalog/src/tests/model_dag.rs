@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::{ImportId, LogIndex};
 
-use crate::bond::{Bond, CODECS_MAX, CarriedBond};
-use crate::imports::ImportLimits;
-use crate::links::Links;
-use crate::outcome::Outcome;
-use crate::pin::{PinLimits, PinMode};
-use crate::row::Row;
-use crate::vertex::Vertex;
+use crate::callers::imports::ImportLimits;
+use crate::graph::bond::{Bond, CODECS_MAX, CarriedBond};
+use crate::graph::links::Links;
+use crate::graph::vertex::Vertex;
+use crate::outcomes::outcome::Outcome;
+use crate::pins::pin::{PinLimits, PinMode};
+use crate::storage::row::Row;
 
 /// The state without rows and sessions.
 #[derive(Default)]

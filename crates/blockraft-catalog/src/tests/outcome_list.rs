@@ -3,9 +3,9 @@
 use blockraft_types::{LogIndex, Position, Term};
 
 use super::gradual::pin_id;
-use crate::batch::COMMANDS_MAX;
-use crate::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::outcome::{DecodeOutcomesError, Outcome, Settled};
+use crate::commands::batch::COMMANDS_MAX;
+use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
+use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, Settled};
 
 const HERE: Position = Position { term: Term(3), index: LogIndex(7) };
 

@@ -6,13 +6,13 @@ use blockraft_types::{ImportId, LogIndex};
 use super::gradual::{basic, graph, leaf, open_pin, pin_id, settle};
 use super::history::{Log, image, name, open, pin_records, put};
 use super::snapshot::take_over;
-use crate::command::Command;
-use crate::graph_command::GraphCommand;
-use crate::graph_outcome::GraphOutcome;
-use crate::label::{LABEL_BYTES_MAX, Label};
-use crate::outcome::Outcome;
-use crate::pin::PinMode;
-use crate::reference::{HISTORY_MAX, ReferenceChange, Target};
+use crate::commands::command::Command;
+use crate::commands::graph_command::GraphCommand;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::outcome::Outcome;
+use crate::pins::label::{LABEL_BYTES_MAX, Label};
+use crate::pins::pin::PinMode;
+use crate::references::reference::{HISTORY_MAX, ReferenceChange, Target};
 use blockraft_table::memory::MemoryTable;
 
 fn target(block: u64) -> Target {

@@ -2,9 +2,9 @@
 
 use super::gradual::{basic, graph, leaf, open_pin, pin_id};
 use super::history::{Log, open, put};
-use crate::command::Command;
-use crate::graph_command::GraphCommand;
-use crate::pin::PinMode;
+use crate::commands::command::Command;
+use crate::commands::graph_command::GraphCommand;
+use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 
 #[test]

@@ -8,11 +8,11 @@ use proptest::prelude::*;
 
 use super::history::{Log, apply_all, delete, history, in_turn, name, open, outcomes, put};
 use super::model::{Limits, Model};
-use crate::applied::Applied;
+use crate::callers::sessions::{OUTCOMES_MAX, SESSIONS_MAX, SessionLimits};
 use crate::catalog::Catalog;
-use crate::command::{Command, Request};
-use crate::outcome::{Outcome, Settled};
-use crate::sessions::{OUTCOMES_MAX, SESSIONS_MAX, SessionLimits};
+use crate::commands::command::{Command, Request};
+use crate::outcomes::applied::Applied;
+use crate::outcomes::outcome::{Outcome, Settled};
 use blockraft_table::memory::MemoryTable;
 
 fn at(index: u64) -> Position {

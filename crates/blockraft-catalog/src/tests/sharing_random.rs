@@ -11,7 +11,7 @@ use super::history::{Log, delete, image, name, open, pin_records, put, vertex};
 use super::sharing::add_pin;
 use super::snapshot::take_over;
 use crate::RequestCommand::{ConvertPin, SetPinSize};
-use crate::gradual_pin::Holding;
+use crate::pins::gradual_pin::Holding;
 use crate::sharing::ancestry::Ancestry;
 use crate::sharing::measure::{Difference, Progress};
 use crate::sharing::view::SharesView;

@@ -6,15 +6,17 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::history::{Log, apply_all, choices, delete, history, image, name, open, outcomes, pin_records, put, vertex};
-use crate::bond::CarriedBond;
+use crate::callers::clients::Clients;
 use crate::catalog::Catalog;
-use crate::clients::Clients;
-use crate::command::Command;
-use crate::links::{LINKS_MAX, Links};
-use crate::moment::RowError;
-use crate::outcome::Outcome;
-use crate::pin::PinMode;
-use crate::snapshot::{ExportRow, InstallError, Manifest, PAGE_BOND_BYTES_MAX, SnapshotImportError, SnapshotImporter};
+use crate::commands::command::Command;
+use crate::copies::snapshot::{
+    ExportRow, InstallError, Manifest, PAGE_BOND_BYTES_MAX, SnapshotImportError, SnapshotImporter,
+};
+use crate::graph::bond::CarriedBond;
+use crate::graph::links::{LINKS_MAX, Links};
+use crate::outcomes::outcome::Outcome;
+use crate::pins::pin::PinMode;
+use crate::storage::moment::RowError;
 use blockraft_table::memory::{Fault, MemoryTable};
 
 pub(super) type Rows = Vec<ExportRow>;

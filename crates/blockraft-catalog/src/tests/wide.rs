@@ -8,8 +8,8 @@ use super::gradual::{basic, graph, leaf, node, settle};
 use super::history::{Log, delete, image, open, put};
 use super::sharing::add_pin;
 use super::snapshot::take_over;
-use crate::batch::{BATCH_BYTES_MAX, BatchBuilder, BatchLimits, DecodeBatchError, decode_any};
-use crate::links::{LINKS_MAX, WIDE_LINKS_BYTES_MAX};
+use crate::commands::batch::{BATCH_BYTES_MAX, BatchBuilder, BatchLimits, DecodeBatchError, decode_any};
+use crate::graph::links::{LINKS_MAX, WIDE_LINKS_BYTES_MAX};
 use crate::{AnyRequest, Command, GraphCommand, GraphOutcome, Links, LinksError, Outcome, Vertex};
 
 /// Links of 36 bytes each.

@@ -1,0 +1,8 @@
+//! What the catalog keeps for clients at work: sessions and imports.
+
+pub mod clients;
+pub mod imports;
+pub mod session;
+pub mod sessions;
+
+pub(crate) mod import_holder;

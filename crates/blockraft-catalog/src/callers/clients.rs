@@ -1,0 +1,56 @@
+//! The sessions and imports of clients, as a snapshot carries them.
+
+use crate::callers::imports::{IMPORTS_MAX, Imports};
+use crate::callers::sessions::{self, Sessions};
+use crate::storage::record::{DecodeRecordError, decode_as, encode_as};
+
+/// The sessions and the imports at one moment.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Clients {
+    /// The sessions, with the commands that were carried out.
+    pub sessions: Sessions,
+    /// The open imports, which prevent collection.
+    pub imports: Imports,
+}
+
+impl Clients {
+    /// Whether both tables are empty.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.sessions.is_empty() && self.imports.is_empty()
+    }
+
+    /// Encodes the tables for a snapshot.
+    ///
+    /// Without an open import, older releases can read the result too.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        if self.imports.is_empty() {
+            return self.sessions.encode();
+        }
+        encode_as(IMPORTS_VERSION, &(self.sessions.records(), self.imports.list()))
+    }
+
+    /// Decodes the output of [`encode`](Self::encode).
+    ///
+    /// For any input, the call takes little more memory than the largest valid tables.
+    ///
+    /// # Errors
+    /// The bytes are not valid tables, or the tables are larger than a catalog keeps.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
+        if bytes.first() != Some(&IMPORTS_VERSION) {
+            return Ok(Self { sessions: Sessions::decode(bytes)?, imports: Imports::default() });
+        }
+        if sessions::ENCODED_BYTES_MAX + IMPORTS_MAX * IMPORT_BYTES_MAX < bytes.len() {
+            return Err(DecodeRecordError::Import);
+        }
+        let (sessions, imports) = decode_as(IMPORTS_VERSION, bytes)?;
+        Ok(Self { sessions: Sessions::of_records(sessions)?, imports: Imports::of_list(imports)? })
+    }
+}
+
+/// The version with imports after the sessions.
+const IMPORTS_VERSION: u8 = 2;
+
+/// Three integers of the maximum size.
+const IMPORT_BYTES_MAX: usize = 32;

@@ -1,0 +1,111 @@
+//! The record of one client's session, and its encoding.
+
+use std::collections::BTreeMap;
+
+use blockraft_types::session::UNANSWERED_MAX;
+use blockraft_types::{LogIndex, Position, Sequence, Turn};
+use serde::{Deserialize, Serialize};
+
+use crate::outcomes::outcome::{Outcome, Settled};
+use crate::storage::record::{DecodeRecordError, decode, encode};
+
+/// One session, with the outcomes that the client may still ask for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Session {
+    /// The last entry with a command of the session. The session with the lowest index expires first.
+    pub last_used: LogIndex,
+    /// The client needs no outcome of an earlier command.
+    pub first_unanswered: Sequence,
+    /// The outcomes from `first_unanswered` on: at most [`UNANSWERED_MAX`].
+    pub settled: BTreeMap<Sequence, Settled>,
+}
+
+/// The answer of a session about a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Known {
+    /// The command was never carried out, and may be now.
+    Nothing,
+    /// The command was carried out before, with this outcome.
+    Settled(Settled),
+    /// The command must not be carried out.
+    Refused(Outcome),
+}
+
+impl Session {
+    pub(crate) const fn opened_at(index: LogIndex) -> Self {
+        Self { last_used: index, first_unanswered: Sequence(0), settled: BTreeMap::new() }
+    }
+
+    /// Registers a command of the entry at `index`, and returns what the session knows about the command. Also returns
+    /// the number of forgotten outcomes.
+    pub(crate) fn meet(&mut self, turn: &Turn, index: LogIndex) -> (Known, usize) {
+        self.last_used = index;
+        let before = self.settled.len();
+        // `min`: a turn that contradicts itself must not remove the outcome that it asks for.
+        self.first_unanswered = self.first_unanswered.max(turn.first_unanswered.min(turn.sequence));
+        while let Some(answered) = self.settled.first_entry().filter(|first| *first.key() < self.first_unanswered) {
+            answered.remove();
+        }
+        let known = match self.settled.get(&turn.sequence) {
+            Some(settled) => Known::Settled(*settled),
+            None if turn.sequence < self.first_unanswered => Known::Refused(Outcome::Overtaken),
+            None if UNANSWERED_MAX <= self.settled.len() as u64 => Known::Refused(Outcome::SessionFull),
+            None => Known::Nothing,
+        };
+        (known, before - self.settled.len())
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut runs: Vec<Run> = Vec::new();
+        for (&sequence, &Settled { outcome, position }) in &self.settled {
+            match runs.last_mut() {
+                Some(run) if run.position == position && run.end() == Some(sequence) => run.outcomes.push(outcome),
+                _ => runs.push(Run { first: sequence, position, outcomes: vec![outcome] }),
+            }
+        }
+        encode(&Record { last_used: self.last_used, first_unanswered: self.first_unanswered, runs })
+    }
+
+    /// Decodes the output of [`encode`](Self::encode), also from an untrusted peer.
+    pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        let Record { last_used, first_unanswered, runs } = decode(record)?;
+        let mut settled = BTreeMap::new();
+        let mut first = Some(first_unanswered);
+        for run in runs {
+            let in_order = first.is_some_and(|first| first <= run.first);
+            if !in_order || UNANSWERED_MAX < settled.len() as u64 + run.outcomes.len() as u64 {
+                return Err(DecodeRecordError::Session);
+            }
+            first = run.end();
+            let position = run.position;
+            settled.extend(
+                (0..)
+                    .zip(run.outcomes)
+                    .map(|(further, outcome)| (run.first.plus(further), Settled { outcome, position })),
+            );
+        }
+        Ok(Self { last_used, first_unanswered, settled })
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Record {
+    last_used: LogIndex,
+    first_unanswered: Sequence,
+    runs: Vec<Run>,
+}
+
+/// Commands with consecutive numbers, carried out by one entry.
+#[derive(Serialize, Deserialize)]
+struct Run {
+    first: Sequence,
+    position: Position,
+    outcomes: Vec<Outcome>,
+}
+
+impl Run {
+    /// The number after the last command of the run; `None` on overflow.
+    fn end(&self) -> Option<Sequence> {
+        self.first.0.checked_add(self.outcomes.len() as u64).map(Sequence)
+    }
+}

@@ -1,0 +1,10 @@
+//! The commands of the log, and their encoding in batches.
+
+pub mod batch;
+#[doc(hidden)]
+pub mod batch_version;
+pub mod command;
+pub mod graph_command;
+pub mod names;
+
+pub(crate) mod request_command;

@@ -1,0 +1,515 @@
+//! A batch of commands as the body of a log entry.
+//!
+//! ```text
+//!  +---------+----------+----------------------+---------------+
+//!  | version | commands | commands             | inline bodies |
+//!  | u8      | varint   | postcard, one by one | raw           |
+//!  +---------+----------+----------------------+---------------+
+//! ```
+//!
+//! In version 2, a command of a session has its turn in front, and sessions can be opened. Version 3 adds imports,
+//! links, pins and the collection of blocks. Version 4 adds gradual pins, and version 5 request commands and
+//! [wide](Links::is_wide) links. Version 6 adds the commands for a bucket.
+//! A batch is written in the oldest version that has all of its commands.
+//!
+//! Two kinds of limits exist. [`BatchLimits`] apply to makers of batches and can be configured; the constants in this
+//! file belong to the format and apply to readers. A member with lower limits must still apply every batch that the
+//! cluster committed.
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::limits::BLOCK_BYTES_MAX;
+use blockraft_types::{ImportId, LogIndex, Turn};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::cold::command::{ColdChange, ColdCommand};
+use crate::commands::batch_version::BatchVersion;
+use crate::commands::command::{Command, Request};
+use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+use crate::commands::request_command::RequestCommand;
+use crate::graph::links::{Links, LinksError};
+use crate::graph::vertex::Vertex;
+use crate::pins::pin::PinMode;
+
+/// The limits for a maker of batches.
+///
+/// A value above the limit of the format has no effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BatchLimits {
+    /// The most commands in a batch.
+    pub commands_max: usize,
+    /// The most bytes of a block that is inlined in the log.
+    pub inline_bytes_max: usize,
+    /// The most bytes of an encoded batch. A batch of one command may exceed this limit.
+    pub batch_bytes_max: usize,
+}
+
+/// Collects commands for one entry.
+///
+/// # Examples
+/// ```
+/// use blockraft_blocks::{HashCode, Multihash};
+/// use blockraft_catalog::batch::{self, BatchBuilder, BatchLimits};
+/// use blockraft_catalog::Command;
+///
+/// let mut builder = BatchBuilder::new(BatchLimits::default());
+/// let delete = Command::Delete { multihash: Multihash::of(HashCode::Blake3, b"a block") };
+/// builder.push(delete.clone())?;
+/// assert_eq!(batch::decode(&builder.finish())?, [delete.into()]);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+pub struct BatchBuilder {
+    limits: BatchLimits,
+    version: u8,
+    commands: usize,
+    walks: usize,
+    /// The encoded commands, without turns (version 1) and with turns (later versions).
+    heads: Vec<u8>,
+    turns_and_heads: Vec<u8>,
+    bodies: Vec<Bytes>,
+    body_bytes: usize,
+}
+
+/// Why a command could not join a batch.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum PushError {
+    /// The batch is full: finish it and begin another with this command.
+    #[error("the batch is full")]
+    Full,
+    /// The block is too long to be inlined in the log: make the bytes durable in the block store.
+    #[error("a block of {bytes} bytes is too long for the log, which takes at most {bytes_max}")]
+    InlineTooLong {
+        /// The length of the block.
+        bytes: usize,
+        /// The most bytes that the log takes.
+        bytes_max: usize,
+    },
+    /// The block is longer than any block may be.
+    #[error("a block of {length} bytes is over the format's limit of {BLOCK_BYTES_MAX}")]
+    BlockTooLong {
+        /// The length in the command.
+        length: u32,
+    },
+    /// The length in the command differs from the length of the inlined bytes.
+    #[error("the put names a length of {length} bytes and carries {inline_bytes}")]
+    LengthMismatch {
+        /// The length in the command.
+        length: u32,
+        /// The length of the inlined bytes.
+        inline_bytes: usize,
+    },
+}
+
+/// Why bytes are no batch of commands.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum DecodeBatchError {
+    /// The bytes are empty: even the version is missing.
+    #[error("the batch is empty of bytes")]
+    Empty,
+    /// This release does not read the version of the batch.
+    #[error("version {found} of batches is not supported, only versions up to {supported} are")]
+    Version {
+        /// The version of the batch.
+        found: u8,
+        /// The newest version that this release reads.
+        supported: u8,
+    },
+    /// More bytes than a batch may have.
+    #[error("a batch of {bytes} bytes is over the format's limit of {BATCH_BYTES_MAX}")]
+    TooLong {
+        /// The length of the batch.
+        bytes: usize,
+    },
+    /// The number of commands can't be read.
+    #[error("reading the number of commands")]
+    Count {
+        /// The error of postcard.
+        #[source]
+        source: postcard::Error,
+    },
+    /// More commands than a batch may have.
+    #[error("{found} commands in one batch, at most {COMMANDS_MAX} are allowed")]
+    TooMany {
+        /// The number of commands that the batch announces.
+        found: u32,
+    },
+    /// A command can't be read.
+    #[error("reading command {number} of the batch")]
+    Command {
+        /// The index of the command, from 0.
+        number: u32,
+        /// The error of postcard.
+        #[source]
+        source: postcard::Error,
+    },
+    /// A command is of a newer version than the batch.
+    #[error("command {number} of the batch is of a newer version than the batch")]
+    Newer {
+        /// The index of the command, from 0.
+        number: u32,
+    },
+    /// More recursive pins are set or removed than a batch may have: each walks through the graph below a root.
+    #[error("more than {WALKS_MAX} recursive pins are set or taken away in one batch")]
+    TooManyWalks,
+    /// A block has more links than can be recorded.
+    #[error("command {number} of the batch has links that can't be recorded")]
+    Links {
+        /// The index of the command, from 0.
+        number: u32,
+        /// The reason.
+        #[source]
+        source: LinksError,
+    },
+    /// A put has a length above the limit for blocks, or for inlined blocks.
+    #[error("command {number} of the batch names a block of {length} bytes")]
+    Length {
+        /// The index of the command, from 0.
+        number: u32,
+        /// The length in the command.
+        length: u32,
+    },
+    /// The bytes end before the last inlined block does, or continue after its end.
+    #[error("the commands name {named} bytes of inlined blocks and the batch holds {found}")]
+    Bodies {
+        /// The total length of inlined blocks by the commands.
+        named: u64,
+        /// The number of bytes after the commands.
+        found: u64,
+    },
+}
+
+impl Default for BatchLimits {
+    /// 4,096 commands, 1 MiB, and blocks of at most 4 KiB inline.
+    fn default() -> Self {
+        Self { commands_max: COMMANDS_MAX, inline_bytes_max: 4 * KIB, batch_bytes_max: 1024 * KIB }
+    }
+}
+
+impl BatchBuilder {
+    /// An empty batch.
+    #[must_use]
+    pub const fn new(limits: BatchLimits) -> Self {
+        Self {
+            limits,
+            version: BATCH_VERSION,
+            commands: 0,
+            walks: 0,
+            heads: Vec::new(),
+            turns_and_heads: Vec::new(),
+            bodies: Vec::new(),
+            body_bytes: 0,
+        }
+    }
+
+    /// Adds one command.
+    ///
+    /// After an error the batch is unchanged.
+    ///
+    /// # Errors
+    /// [`PushError::Full`] asks for another batch; the other errors are final for this command.
+    pub fn push(&mut self, request: impl Into<Request>) -> Result<(), PushError> {
+        self.push_any(request.into())
+    }
+
+    /// Adds one command of any kind, as [`push`](Self::push) does.
+    ///
+    /// # Errors
+    /// As [`push`](Self::push).
+    pub fn push_any(&mut self, request: impl Into<AnyRequest>) -> Result<(), PushError> {
+        let request = request.into();
+        let version = BatchVersion::of(&request) as u8;
+        let AnyRequest { turn, command } = request;
+        let (command, body) = WireCommand::split(command, self.limits.inline_bytes_max.min(INLINE_BYTES_MAX))?;
+        let turn_from = self.turns_and_heads.len();
+        append(&mut self.turns_and_heads, &turn);
+        let head_from = self.turns_and_heads.len();
+        append(&mut self.turns_and_heads, &command);
+        let grown = self.encoded_bytes() + body.len();
+        let walks = self.walks + usize::from(command.walks());
+        let fits = self.commands < self.limits.commands_max.min(COMMANDS_MAX)
+            && walks <= WALKS_MAX
+            && grown <= self.limits.batch_bytes_max.min(BATCH_BYTES_MAX);
+        if !fits && 0 < self.commands {
+            self.turns_and_heads.truncate(turn_from);
+            return Err(PushError::Full);
+        }
+        self.version = self.version.max(version);
+        self.commands += 1;
+        self.walks = walks;
+        if self.version == BATCH_VERSION {
+            self.heads.extend_from_slice(self.turns_and_heads.split_at(head_from).1);
+        }
+        self.body_bytes += body.len();
+        if !body.is_empty() {
+            self.bodies.push(body);
+        }
+        Ok(())
+    }
+
+    /// The number of commands in the batch.
+    #[must_use]
+    pub const fn commands(&self) -> usize {
+        self.commands
+    }
+
+    /// The most bytes that the encoded batch takes.
+    #[must_use]
+    pub const fn encoded_bytes(&self) -> usize {
+        1 + COUNT_BYTES_MAX + self.turns_and_heads.len() + self.body_bytes
+    }
+
+    /// The batch as the body of an entry.
+    #[must_use]
+    pub fn finish(self) -> Bytes {
+        let count = self.commands as u32; // at most COMMANDS_MAX
+        let count = postcard::to_allocvec(&count).expect("postcard writes any number");
+        let mut bytes = Vec::with_capacity(self.encoded_bytes());
+        bytes.push(self.version);
+        bytes.extend_from_slice(&count);
+        bytes.extend_from_slice(if self.version == BATCH_VERSION { &self.heads } else { &self.turns_and_heads });
+        for body in &self.bodies {
+            bytes.extend_from_slice(body);
+        }
+        bytes.into()
+    }
+}
+
+fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
+    *bytes = postcard::to_extend(value, core::mem::take(bytes)).expect("a request has no value that postcard refuses");
+}
+
+/// Encodes one batch.
+///
+/// Prefer a [`BatchBuilder`] where commands come one by one.
+///
+/// # Errors
+/// [`PushError`] of the first command that did not fit.
+pub fn encode<R: Into<Request>>(
+    requests: impl IntoIterator<Item = R>,
+    limits: BatchLimits,
+) -> Result<Bytes, PushError> {
+    let mut builder = BatchBuilder::new(limits);
+    requests.into_iter().try_for_each(|request| builder.push(request))?;
+    Ok(builder.finish())
+}
+
+/// Decodes the body of an entry without commands for gradual pins; [`decode_any`] decodes every body.
+///
+/// Inlined blocks are slices of `body`. Allocates at most four times the body's bytes and 4 MiB. The hashes of inlined
+/// blocks are not checked here: the first node to receive a block checked the hash, and the leader's gate checks
+/// again.
+///
+/// # Errors
+/// The bytes are not exactly one batch of a supported version.
+pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
+    let requests = decode_until(BatchVersion::Graphs as u8, body)?;
+    let basic = |AnyRequest { turn, command }| match command {
+        AnyCommand::Basic(command) => Some(Request { turn, command }),
+        AnyCommand::Graph(_) => None,
+    };
+    let basic = requests.into_iter().map(basic).collect::<Option<_>>();
+    basic.ok_or(DecodeBatchError::Version {
+        found: BatchVersion::GradualPins as u8,
+        supported: BatchVersion::Graphs as u8,
+    })
+}
+
+/// Decodes the body of an entry with any commands, as [`decode`] does.
+///
+/// # Errors
+/// As [`decode`].
+pub fn decode_any(body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBatchError> {
+    decode_until(BatchVersion::NEWEST as u8, body)
+}
+
+fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBatchError> {
+    let (&version, _) = body.split_first().ok_or(DecodeBatchError::Empty)?;
+    if !(BATCH_VERSION..=supported).contains(&version) {
+        return Err(DecodeBatchError::Version { found: version, supported });
+    }
+    if BATCH_BYTES_MAX < body.len() {
+        return Err(DecodeBatchError::TooLong { bytes: body.len() });
+    }
+    let behind_version = body.slice(1..);
+    let (count, mut rest) =
+        postcard::take_from_bytes::<u32>(&behind_version).map_err(|source| DecodeBatchError::Count { source })?;
+    if COMMANDS_MAX < count as usize {
+        return Err(DecodeBatchError::TooMany { found: count });
+    }
+    // Each command takes at least a byte.
+    let mut heads = Vec::with_capacity(rest.len().min(count as usize));
+    let (mut named, mut walks) = (0_u64, 0);
+    for number in 0..count {
+        let taken = match version {
+            BATCH_VERSION => postcard::take_from_bytes(rest).map(|(command, behind)| ((None, command), behind)),
+            _ => postcard::take_from_bytes::<Head>(rest),
+        };
+        let ((turn, command), behind) = taken.map_err(|source| DecodeBatchError::Command { number, source })?;
+        command.check(number)?;
+        named += u64::from(command.inline_bytes());
+        walks += usize::from(command.walks());
+        if WALKS_MAX < walks {
+            return Err(DecodeBatchError::TooManyWalks);
+        }
+        heads.push((turn, command));
+        rest = behind;
+    }
+    if named != rest.len() as u64 {
+        return Err(DecodeBatchError::Bodies { named, found: rest.len() as u64 });
+    }
+    let mut bodies = body.slice_ref(rest);
+    let mut requests = Vec::with_capacity(heads.len());
+    for (number, (turn, head)) in (0..).zip(heads) {
+        let command = head.join(version, &mut bodies).map_err(|source| DecodeBatchError::Links { number, source })?;
+        let request = AnyRequest { turn, command };
+        if version < BatchVersion::of(&request) as u8 {
+            return Err(DecodeBatchError::Newer { number });
+        }
+        requests.push(request);
+    }
+    Ok(requests)
+}
+
+/// A command as encoded before the inlined bodies.
+///
+/// The order of the variants belongs to the format: it changes only with the version.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum WireCommand {
+    Noop,
+    Put { multihash: Multihash, length: u32 },
+    PutInline { multihash: Multihash, length: u32 },
+    Delete { multihash: Multihash },
+    OpenSession,
+    OpenImport,
+    KeepImport { import: ImportId },
+    EndImport { import: ImportId },
+    ExpireImport { import: ImportId, last_kept: LogIndex },
+    Link { parent: Vertex, links: Vec<Vertex> },
+    Pin { root: Vertex, mode: PinMode },
+    Unpin { root: Vertex, mode: PinMode },
+    Collect { multihash: Multihash },
+    Graph(GraphCommand),
+}
+
+/// A turn and a command, as encoded before the inlined bodies. Version 1 has the command alone.
+type Head = (Option<Turn>, WireCommand);
+
+impl WireCommand {
+    fn split(command: AnyCommand, inline_bytes_max: usize) -> Result<(Self, Bytes), PushError> {
+        let command = match command {
+            AnyCommand::Basic(command) => command,
+            AnyCommand::Graph(command) => return Ok((Self::Graph(command), Bytes::new())),
+        };
+        let head = match command {
+            Command::Put { length, .. } if BLOCK_BYTES_MAX < length => return Err(PushError::BlockTooLong { length }),
+            Command::Put { multihash, length, inline: None } => Self::Put { multihash, length },
+            Command::Put { multihash, length, inline: Some(inline) } => {
+                let inline_bytes = inline.len();
+                if inline_bytes != length as usize {
+                    return Err(PushError::LengthMismatch { length, inline_bytes });
+                }
+                if inline_bytes_max < inline_bytes {
+                    return Err(PushError::InlineTooLong { bytes: inline_bytes, bytes_max: inline_bytes_max });
+                }
+                return Ok((Self::PutInline { multihash, length }, inline));
+            }
+            Command::Delete { multihash } => Self::Delete { multihash },
+            Command::Noop => Self::Noop,
+            Command::OpenSession => Self::OpenSession,
+            Command::OpenImport => Self::OpenImport,
+            Command::KeepImport { import } => Self::KeepImport { import },
+            Command::EndImport { import } => Self::EndImport { import },
+            Command::ExpireImport { import, last_kept } => Self::ExpireImport { import, last_kept },
+            Command::Link { parent, links } => Self::Link { parent, links: links.as_slice().to_vec() },
+            Command::Pin { root, mode } => Self::Pin { root, mode },
+            Command::Unpin { root, mode } => Self::Unpin { root, mode },
+            Command::Collect { multihash } => Self::Collect { multihash },
+        };
+        Ok((head, Bytes::new()))
+    }
+
+    /// Whether applying the command may touch many blocks.
+    const fn walks(&self) -> bool {
+        matches!(
+            self,
+            Self::Pin { mode: PinMode::Recursive, .. }
+                | Self::Unpin { mode: PinMode::Recursive, .. }
+                | Self::Graph(
+                    GraphCommand::AdvancePin { .. }
+                        | GraphCommand::CollectOlder { .. }
+                        | GraphCommand::Renew { .. }
+                        | GraphCommand::Cold(ColdCommand {
+                            change: ColdChange::Enqueue(..) | ColdChange::Locate(..),
+                            ..
+                        })
+                        | GraphCommand::Request(RequestCommand::RemovePins(_) | RequestCommand::ConvertPin(_))
+                )
+        )
+    }
+
+    fn check(&self, number: u32) -> Result<(), DecodeBatchError> {
+        match *self {
+            Self::Put { length, .. } if BLOCK_BYTES_MAX < length => Err(DecodeBatchError::Length { number, length }),
+            Self::PutInline { length, .. } if INLINE_BYTES_MAX < length as usize => {
+                Err(DecodeBatchError::Length { number, length })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    const fn inline_bytes(&self) -> u32 {
+        if let Self::PutInline { length, .. } = self { *length } else { 0 }
+    }
+
+    fn join(self, version: u8, bodies: &mut Bytes) -> Result<AnyCommand, LinksError> {
+        let command = match self {
+            Self::Put { multihash, length } => Command::Put { multihash, length, inline: None },
+            Self::PutInline { multihash, length } => {
+                // The lengths of all inlined blocks add up to the remaining bytes: `decode` checked the sum.
+                let inline = bodies.split_to(length as usize);
+                Command::Put { multihash, length, inline: Some(inline) }
+            }
+            Self::Delete { multihash } => Command::Delete { multihash },
+            Self::Noop => Command::Noop,
+            Self::OpenSession => Command::OpenSession,
+            Self::OpenImport => Command::OpenImport,
+            Self::KeepImport { import } => Command::KeepImport { import },
+            Self::EndImport { import } => Command::EndImport { import },
+            Self::ExpireImport { import, last_kept } => Command::ExpireImport { import, last_kept },
+            Self::Link { parent, links } if version < BatchVersion::Requests as u8 => {
+                Command::Link { parent, links: Links::new(links)? }
+            }
+            Self::Link { parent, links } => Command::Link { parent, links: Links::wide(links)? },
+            Self::Pin { root, mode } => Command::Pin { root, mode },
+            Self::Unpin { root, mode } => Command::Unpin { root, mode },
+            Self::Collect { multihash } => Command::Collect { multihash },
+            Self::Graph(command) => return Ok(AnyCommand::Graph(command)),
+        };
+        Ok(AnyCommand::Basic(command))
+    }
+}
+
+/// The most commands that the format allows in a batch.
+pub const COMMANDS_MAX: usize = 4_096;
+
+/// The most recursive pins that the format lets a batch set or remove, steps of gradual pins, and commands with lists
+/// of blocks: each may touch many blocks.
+pub const WALKS_MAX: usize = 16;
+
+/// The longest inlined block that the format allows, in bytes.
+pub const INLINE_BYTES_MAX: usize = 64 * KIB;
+
+/// The most bytes that the format allows for a batch: the space in a control frame.
+pub const BATCH_BYTES_MAX: usize = 4 * 1024 * KIB;
+
+/// A batch without sessions.
+const BATCH_VERSION: u8 = BatchVersion::Blocks as u8;
+
+/// A count of at most [`COMMANDS_MAX`] as a varint.
+const COUNT_BYTES_MAX: usize = 2;
+
+const KIB: usize = 1024;

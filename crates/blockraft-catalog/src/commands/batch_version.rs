@@ -1,0 +1,140 @@
+//! The oldest version of batches that has each command.
+//!
+//! The module is public only for the node, and may change in any release.
+//!
+//! No match here has a default, not even for an enum inside a command. A new variant therefore compiles only with a
+//! version, and a new version only with its rule in the node's `peers/releases.rs`.
+
+#![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
+
+use blockraft_blocks::cid::CidVersion;
+
+use crate::callers::import_holder::ImportHolder;
+use crate::cold::command::ColdChange;
+use crate::cold::tier::Backfill;
+use crate::commands::command::Command;
+use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+use crate::commands::request_command::{NewPin, PinModes, PinNames, PinSelection, RequestCommand};
+use crate::pins::pin::PinMode::{Direct, Recursive};
+use crate::pins::pin_root::PinRoot;
+
+/// The first byte of a batch. A released version takes no further command: its readers would stop at that entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BatchVersion {
+    /// Puts and deletes without sessions.
+    Blocks = 1,
+    /// Commands may have turns.
+    Sessions = 2,
+    /// Imports, links, immediate pins, and the collection of single blocks.
+    Graphs = 3,
+    /// Gradual pins, references, and collections by age.
+    GradualPins = 4,
+    /// Request commands and wide links.
+    Requests = 5,
+    /// Commands for a bucket.
+    Bucket = 6,
+}
+
+impl BatchVersion {
+    /// The newest version that this release reads.
+    pub(crate) const NEWEST: Self = Self::Bucket;
+
+    /// The oldest version that has the request.
+    #[must_use]
+    pub fn of(AnyRequest { turn, command }: &AnyRequest) -> Self {
+        let version = match command {
+            AnyCommand::Basic(command) => Self::of_basic(command),
+            AnyCommand::Graph(command) => Self::of_graph(command),
+        };
+        if turn.is_some() { version.max(Self::Sessions) } else { version }
+    }
+
+    fn of_basic(command: &Command) -> Self {
+        match command {
+            Command::Put { .. } | Command::Delete { .. } | Command::Noop => Self::Blocks,
+            Command::OpenSession => Self::Sessions,
+            Command::Link { links, .. } if links.is_wide() => Self::Requests,
+            Command::OpenImport
+            | Command::KeepImport { .. }
+            | Command::EndImport { .. }
+            | Command::ExpireImport { .. }
+            | Command::Link { .. }
+            | Command::Pin { mode: Direct | Recursive, .. }
+            | Command::Unpin { mode: Direct | Recursive, .. }
+            | Command::Collect { .. } => Self::Graphs,
+        }
+    }
+
+    fn of_graph(command: &GraphCommand) -> Self {
+        match command {
+            GraphCommand::OpenPin { mode: Direct | Recursive, .. }
+            | GraphCommand::AdvancePin { .. }
+            | GraphCommand::ReleasePin { .. }
+            | GraphCommand::MoveReference(_)
+            | GraphCommand::Publish { .. }
+            | GraphCommand::CollectOlder { .. }
+            | GraphCommand::Renew { .. } => Self::GradualPins,
+            GraphCommand::Request(command) => Self::of_request(command),
+            GraphCommand::Cold(command) => Self::of_cold(&command.change),
+        }
+    }
+
+    fn of_request(command: &RequestCommand) -> Self {
+        match command {
+            RequestCommand::Enable
+            | RequestCommand::OpenImport(ImportHolder::Client | ImportHolder::Node)
+            | RequestCommand::AbandonPin { .. }
+            | RequestCommand::ReplacePin { .. }
+            | RequestCommand::ChangeReference(_)
+            | RequestCommand::Publish { .. }
+            | RequestCommand::ConvertPin(_)
+            | RequestCommand::SetPinSize { .. } => Self::Requests,
+            RequestCommand::AddPrivatePin(pin) | RequestCommand::AddPin(pin) | RequestCommand::PinLeaf(pin) => {
+                let NewPin { root, mode: Direct | Recursive, .. } = pin;
+                Self::of_root(root)
+            }
+            RequestCommand::RemovePins(PinSelection { root, modes, names, successor }) => {
+                let (PinNames::All | PinNames::Named | PinNames::Only(_)) = names;
+                let (PinModes::Only(Direct | Recursive)
+                | PinModes::Widest
+                | PinModes::Both
+                | PinModes::DirectUnlessRecursive) = modes;
+                successor.iter().map(Self::of_root).fold(Self::of_root(root), Self::max)
+            }
+        }
+    }
+
+    const fn of_root(root: &PinRoot) -> Self {
+        match root.version {
+            None | Some(CidVersion::V0 | CidVersion::V1) => Self::Requests,
+        }
+    }
+
+    const fn of_cold(change: &ColdChange) -> Self {
+        match change {
+            ColdChange::Propose(_)
+            | ColdChange::Report(..)
+            | ColdChange::Attach(_)
+            | ColdChange::BeginDetach
+            | ColdChange::Detach(_)
+            | ColdChange::Enqueue(_, Backfill::Start | Backfill::Through(_) | Backfill::Done)
+            | ColdChange::Reserve { .. }
+            | ColdChange::Locate(..)
+            | ColdChange::Seal(_)
+            | ColdChange::MarkDamaged(_)
+            | ColdChange::MarkChecked(..)
+            | ColdChange::Condemn(..)
+            | ColdChange::Forget(_)
+            | ColdChange::WantCheckpoint
+            | ColdChange::BeginCheckpoint(_)
+            | ColdChange::CompleteCheckpoint(..)
+            | ColdChange::PublishCheckpoint(_)
+            | ColdChange::DropCheckpoint(_)
+            | ColdChange::ForgetCheckpoint(_)
+            | ColdChange::WantPurge
+            | ColdChange::EndPurge(_)
+            | ColdChange::Surveyed(_)
+            | ColdChange::Adopt => Self::Bucket,
+        }
+    }
+}

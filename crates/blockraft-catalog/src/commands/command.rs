@@ -1,0 +1,100 @@
+//! The commands that the catalog accepts through the log.
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{ImportId, LogIndex, Turn};
+use bytes::Bytes;
+
+use crate::graph::links::Links;
+use crate::graph::vertex::Vertex;
+use crate::pins::pin::PinMode;
+
+/// A command as recorded in the log.
+///
+/// The body of an entry is a [batch](crate::batch) of requests.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Request {
+    /// The turn of a command that belongs to a session: the command is carried out at most once, however often the log
+    /// contains it. Without a turn, every occurrence is carried out.
+    pub turn: Option<Turn>,
+    /// The command.
+    pub command: Command,
+}
+
+/// A change of the catalog.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Command {
+    /// Make a block visible.
+    Put {
+        /// The name of the block.
+        multihash: Multihash,
+        /// The length of the block in bytes.
+        length: u32,
+        /// The block's bytes, when small enough to be inlined in the log; `None` when the bytes are durable in the
+        /// block store.
+        inline: Option<Bytes>,
+    },
+    /// Make a block invisible, unless a pin covers it.
+    Delete {
+        /// The name of the block.
+        multihash: Multihash,
+    },
+    /// Change no state.
+    Noop,
+    /// Begin a session. The name of the session follows from the position of this command: see
+    /// [`SessionId`](blockraft_types::SessionId).
+    OpenSession,
+    /// Begin an import, which [protects](crate::imports) blocks from collection. The name follows from the position
+    /// of this command: see [`ImportId`]. Open the import before looking up which blocks are already present.
+    OpenImport,
+    /// Keep an import open.
+    KeepImport {
+        /// The name of the import.
+        import: ImportId,
+    },
+    /// End an import.
+    EndImport {
+        /// The name of the import.
+        import: ImportId,
+    },
+    /// End an import that its client has stopped keeping, by the clock of the proposing node.
+    ExpireImport {
+        /// The name of the import.
+        import: ImportId,
+        /// The last entry that kept the import, as far as the node knows. If a later entry kept the import, it stays
+        /// open.
+        last_kept: LogIndex,
+    },
+    /// Record the links of a visible block.
+    Link {
+        /// The block, and the codec used to read its bytes.
+        parent: Vertex,
+        /// The links found in the block.
+        links: Links,
+    },
+    /// Keep a block, or the whole graph below it, if all blocks and links are present.
+    Pin {
+        /// The root of the pin.
+        root: Vertex,
+        /// The extent of the pin.
+        mode: PinMode,
+    },
+    /// Remove a pin.
+    Unpin {
+        /// The root of the pin.
+        root: Vertex,
+        /// The extent of the pin.
+        mode: PinMode,
+    },
+    /// Make a block invisible, unless a pin covers the block or any import is open.
+    Collect {
+        /// The name of the block.
+        multihash: Multihash,
+    },
+}
+
+impl From<Command> for Request {
+    /// A command without a session.
+    fn from(command: Command) -> Self {
+        Self { turn: None, command }
+    }
+}

@@ -1,0 +1,191 @@
+//! Commands that carry a client's whole request, so that the catalog applies its rules and records its outcome.
+
+use blockraft_types::ImportId;
+use serde::{Deserialize, Serialize};
+
+use crate::callers::import_holder::ImportHolder;
+use crate::pins::gradual_pin::PinSize;
+use crate::pins::label::Label;
+use crate::pins::notes::Notes;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+use crate::references::reference::ReferenceChange;
+
+/// A command of release 0.2.0, in version 5 of batches.
+///
+/// Each rule that depends on the state of a pin is decided when the command is applied. With a turn, a repetition has no
+/// effect and gets the outcome of the first execution; a repeated `AddPin` tells the pin as it is now.
+///
+/// The cost grows with the number of pins of one root.
+///
+/// The order of the variants belongs to the format of a batch: new variants come last.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum RequestCommand {
+    /// Record that all members know these commands. Nodes propose the other commands only after this one is committed.
+    Enable,
+    /// Open an import. Unlike with [`Command::OpenImport`](crate::Command::OpenImport), a repetition tells the id.
+    OpenImport(ImportHolder),
+    /// Like [`AddPin`](Self::AddPin), but a new pin shares no subgraph. Only stored logs have this command.
+    #[doc(hidden)]
+    AddPrivatePin(NewPin),
+    /// Release a pin whose request has failed, unless the pin is complete, waits for blocks, or has other notes.
+    AbandonPin {
+        /// The pin.
+        pin: PinId,
+        /// The notes of the failed request.
+        notes: Notes,
+    },
+    /// Remove immediate pins, and begin the release of gradual pins.
+    RemovePins(PinSelection),
+    /// Release a pin if another pin is complete.
+    ReplacePin {
+        /// The pin to release.
+        old: PinId,
+        /// The pin that must be complete.
+        new: PinId,
+    },
+    /// Set, move or delete a reference.
+    ChangeReference(ReferenceChange),
+    /// End an import and change a reference, if the new target has a complete recursive pin: both or neither.
+    Publish {
+        /// The import.
+        import: ImportId,
+        /// The change.
+        change: ReferenceChange,
+    },
+    /// Open a gradual pin, or join the pin with the same root, spelling, mode and name. The steps of a new recursive pin
+    /// skip the subgraphs of complete pins.
+    AddPin(NewPin),
+    /// Do the next step for a pin that [needs converting](crate::GradualPin::needs_converting). The outcome is
+    /// `PinGoesOn` while steps are left. Needs no turn.
+    ConvertPin(PinId),
+    /// Correct the counts of a pin that [needs measuring](crate::GradualPin::needs_measuring). Needs no turn.
+    SetPinSize {
+        /// The pin.
+        pin: PinId,
+        /// The result of [`measure_pin`](crate::CatalogReader::measure_pin).
+        size: PinSize,
+    },
+    /// Record that the root has no links, add the pin, and take its only step. The outcome is `PinComplete`, or a refusal
+    /// of [`AddPin`](Self::AddPin). For a root that is absent or has too many codecs, nothing changes, and the outcome is
+    /// `PinAbsent`. If links were recorded before, the pin may need further steps, and the outcome is `PinIncomplete`.
+    PinLeaf(NewPin),
+}
+
+/// A requested pin.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NewPin {
+    /// The root.
+    pub root: PinRoot,
+    /// The extent.
+    pub mode: PinMode,
+    /// The name; may be empty.
+    pub name: Label,
+    /// The metadata. An existing pin must have these notes, unless the request `waits`.
+    pub notes: Notes,
+    /// Whether the rules ignore pins with the other spelling of the root.
+    pub is_exact: bool,
+    /// Whether a direct pin is refused beside a complete recursive pin, and a recursive pin replaces the direct pin
+    /// without a name.
+    pub is_exclusive: bool,
+    /// Whether the pin stays while blocks are missing. Such a request also joins a pin without a recorded spelling,
+    /// since its client knows the pin by the id.
+    pub waits: bool,
+}
+
+/// The pins of a root that a removal takes.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PinSelection {
+    /// The root. Pins whose root [matches](PinRoot::matches) are selected.
+    pub root: PinRoot,
+    /// The modes.
+    pub modes: PinModes,
+    /// The names.
+    pub names: PinNames,
+    /// A root that must have a complete recursive pin outside the selection, or no pin is removed.
+    pub successor: Option<PinRoot>,
+}
+
+/// The modes of the pins to remove.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum PinModes {
+    /// Pins of this mode.
+    Only(PinMode),
+    /// The recursive pins, or the direct pins if there is no recursive pin.
+    Widest,
+    /// Pins of both modes.
+    Both,
+    /// The direct pins. The removal is refused if there is a recursive pin.
+    DirectUnlessRecursive,
+}
+
+/// The names of the pins to remove.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum PinNames {
+    /// Pins with and without a name.
+    All,
+    /// Pins with any name that isn't empty.
+    Named,
+    /// Pins with this name, which may be empty.
+    Only(Label),
+}
+
+impl NewPin {
+    /// A request without further rules.
+    #[must_use]
+    pub const fn new(root: PinRoot, mode: PinMode, name: Label, notes: Notes) -> Self {
+        Self { root, mode, name, notes, is_exact: false, is_exclusive: false, waits: false }
+    }
+
+    /// The spellings that the rules look at.
+    pub(crate) const fn scope(&self) -> PinRoot {
+        if self.is_exact { self.root } else { PinRoot::any(self.root.vertex) }
+    }
+}
+
+impl PinSelection {
+    /// A selection without a successor.
+    #[must_use]
+    pub const fn new(root: PinRoot, modes: PinModes, names: PinNames) -> Self {
+        Self { root, modes, names, successor: None }
+    }
+
+    /// Whether the removal may take a recursive pin with this root and name.
+    #[must_use]
+    pub fn may_take_recursive(&self, root: PinRoot, name: &Label) -> bool {
+        self.modes != PinModes::Only(PinMode::Direct) && self.root.matches(&root) && self.names.contains(name)
+    }
+}
+
+impl PinModes {
+    /// The modes to remove; `None` if the removal is refused. `widest` is the widest mode among the selected names.
+    #[must_use]
+    pub const fn resolve(self, widest: Option<PinMode>) -> Option<&'static [PinMode]> {
+        match (self, widest) {
+            (Self::DirectUnlessRecursive, Some(PinMode::Recursive)) => None,
+            (Self::Both, _) => Some(&[PinMode::Direct, PinMode::Recursive]),
+            (Self::Only(PinMode::Recursive), _) | (Self::Widest, Some(PinMode::Recursive)) => {
+                Some(&[PinMode::Recursive])
+            }
+            (Self::Only(PinMode::Direct) | Self::Widest | Self::DirectUnlessRecursive, _) => Some(&[PinMode::Direct]),
+        }
+    }
+}
+
+impl PinNames {
+    /// Whether a pin with this name is selected.
+    #[must_use]
+    pub fn contains(&self, name: &Label) -> bool {
+        match self {
+            Self::All => true,
+            Self::Named => !name.as_str().is_empty(),
+            Self::Only(only) => only == name,
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! A catalog as a sequence of pages, for backups.
+//!
+//! A dump has the state, then the rows, then the records of pins and references. Unlike a snapshot, a dump lacks what
+//! belongs to one cluster: members, sessions, open imports and the bucket.
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_table::table::Table;
+use blockraft_types::ChainDigest;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::copies::pin_records::PinRecord;
+use crate::copies::snapshot::{Export, ExportRow, Manifest, SnapshotImportError, SnapshotImporter};
+use crate::graph::bond::CarriedBond;
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual_pin::{GradualPin, PinPhase};
+use crate::pins::label::Label;
+use crate::pins::notes::Notes;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_root::PinRoot;
+use crate::references::reference::Reference;
+use crate::storage::keys::Kind;
+use crate::storage::moment::RowError;
+use crate::storage::record::{DecodeRecordError, decode, encode};
+use crate::storage::row::{CatalogState, Row};
+
+/// A page of a dump.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DumpPage(Content);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Content {
+    State(CatalogState),
+    Rows(Vec<ExportRow>),
+    Records(Vec<PinRecord>),
+}
+
+/// The stored form of [`Content`].
+#[derive(Serialize, Deserialize)]
+enum Stored<'a> {
+    State(CatalogState),
+    Rows(#[serde(borrow)] Vec<(Multihash, Row, &'a [u8])>),
+    Records(#[serde(borrow)] Vec<(&'a [u8], &'a [u8])>),
+}
+
+/// A pin in a dump.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DumpedPin {
+    /// The root, as it was pinned.
+    pub root: PinRoot,
+    /// Whether the pin holds the graph below the root.
+    pub mode: PinMode,
+    /// The name; empty without one.
+    pub name: Label,
+    /// The metadata.
+    pub notes: Notes,
+}
+
+/// The next page to read.
+enum Cursor {
+    State,
+    Rows(Option<Multihash>),
+    Records(Option<Bytes>),
+}
+
+impl Export<'_> {
+    /// The pages of the dump, in order. The sequence ends after the first error.
+    pub fn dump(&self) -> impl Iterator<Item = Result<DumpPage, RowError>> {
+        let mut cursor = Some(Cursor::State);
+        core::iter::from_fn(move || {
+            let read = match cursor.take()? {
+                Cursor::State => Ok((Content::State(self.manifest().state), Some(Cursor::Rows(None)))),
+                Cursor::Rows(after) => self.rows_without_places(after, LIST_LIMIT_MAX).map(|page| {
+                    let next = if page.next.is_some() { Cursor::Rows(page.next) } else { Cursor::Records(None) };
+                    (Content::Rows(page.rows), Some(next))
+                }),
+                Cursor::Records(after) => self.pins(after.as_deref(), LIST_LIMIT_MAX).map(|mut page| {
+                    // The records of a bucket come last.
+                    let tier = page.records.iter().position(|record| *record.name == [Kind::Tier.name()]);
+                    page.records.truncate(tier.unwrap_or(usize::MAX));
+                    let next = page.next.filter(|_| tier.is_none());
+                    (Content::Records(page.records), next.map(|next| Cursor::Records(Some(next))))
+                }),
+            };
+            Some(read.map(|(content, next)| {
+                cursor = next;
+                DumpPage(content)
+            }))
+        })
+    }
+}
+
+impl DumpPage {
+    /// The bytes of the page, which every later release reads.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let stored = match &self.0 {
+            Content::State(state) => Stored::State(*state),
+            Content::Rows(rows) => Stored::Rows(rows.iter().map(|row| (row.multihash, row.row, &*row.bond)).collect()),
+            Content::Records(all) => {
+                Stored::Records(all.iter().map(|record| (&*record.name, &*record.value)).collect())
+            }
+        };
+        encode(&stored).into()
+    }
+
+    /// Reads the output of [`encode`](Self::encode).
+    ///
+    /// # Errors
+    /// The bytes are no page, or a page of a newer release.
+    pub fn decode(bytes: &Bytes) -> Result<Self, DecodeRecordError> {
+        let row = |(multihash, row, bond)| ExportRow { multihash, row, bond: bytes.slice_ref(bond) };
+        let record = |(name, value)| PinRecord { name: bytes.slice_ref(name), value: bytes.slice_ref(value) };
+        Ok(Self(match decode(bytes)? {
+            Stored::State(state) => Content::State(state),
+            Stored::Rows(rows) => Content::Rows(rows.into_iter().map(row).collect()),
+            Stored::Records(records) => Content::Records(records.into_iter().map(record).collect()),
+        }))
+    }
+
+    /// The position and the totals of the dump, which the first page has.
+    #[must_use]
+    pub const fn state(&self) -> Option<CatalogState> {
+        if let Content::State(state) = self.0 { Some(state) } else { None }
+    }
+
+    /// The rows on this page. All rows of a dump are in the order of their multihashes.
+    #[must_use]
+    pub fn rows(&self) -> &[ExportRow] {
+        if let Content::Rows(rows) = &self.0 { rows } else { &[] }
+    }
+
+    /// The complete pins on this page, without those of the mutable folders.
+    ///
+    /// # Errors
+    /// A record is malformed, or of a newer release.
+    pub fn pins(&self) -> Result<Vec<DumpedPin>, DecodeRecordError> {
+        let mut pins = Vec::new();
+        for row in self.rows().iter().filter(|row| !row.bond.is_empty()) {
+            pins.extend(CarriedBond::decode(&row.bond)?.bond.pins.into_iter().map(|(codec, mode)| DumpedPin {
+                root: PinRoot::any(Vertex { multihash: row.multihash, codec }),
+                mode,
+                name: Label::default(),
+                notes: Notes::default(),
+            }));
+        }
+        for (_, value) in self.records(Kind::Pins) {
+            let pin = GradualPin::decode(value)?;
+            if pin.phase == PinPhase::Complete && !pin.is_of_folders() {
+                pins.push(DumpedPin { root: pin.spelled_root(), mode: pin.mode, name: pin.name, notes: pin.notes });
+            }
+        }
+        Ok(pins)
+    }
+
+    /// The references on this page, with their names.
+    ///
+    /// # Errors
+    /// A record is malformed, or of a newer release.
+    pub fn references(&self) -> Result<Vec<(String, Reference)>, DecodeRecordError> {
+        let named = |(name, value)| Ok((String::from_utf8_lossy(name).into_owned(), decode(value)?));
+        self.records(Kind::References).map(named).collect()
+    }
+
+    fn records(&self, kind: Kind) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let records = if let Content::Records(records) = &self.0 { records.as_slice() } else { &[] };
+        records.iter().filter_map(move |record| Some((record.name.strip_prefix(&[kind.name()])?, &*record.value)))
+    }
+}
+
+/// Builds the first snapshot of a new cluster from a dump.
+#[derive(Debug)]
+pub struct DumpImporter<T: Table> {
+    importer: SnapshotImporter<T>,
+    state: Option<CatalogState>,
+    has_all_rows: bool,
+}
+
+impl<T: Table> DumpImporter<T> {
+    /// Writes through the importer of a catalog that has applied no entry.
+    #[must_use]
+    pub const fn new(importer: SnapshotImporter<T>) -> Self {
+        Self { importer, state: None, has_all_rows: false }
+    }
+
+    /// Writes the next page.
+    ///
+    /// # Errors
+    /// See [`SnapshotImportError`].
+    pub fn put(&mut self, page: &DumpPage) -> Result<(), SnapshotImportError> {
+        match &page.0 {
+            Content::State(state) => {
+                self.state.replace(*state).map_or(Ok(()), |_| Err(SnapshotImportError::OutOfOrder))
+            }
+            Content::Rows(rows) => self.importer.put(rows, false),
+            Content::Records(records) => {
+                if !core::mem::replace(&mut self.has_all_rows, true) {
+                    self.importer.put(&[], true)?;
+                }
+                self.importer.put_pins(records)
+            }
+        }
+    }
+
+    /// Seals the snapshot under the new cluster's `chain`, without the references whose names begin with one of
+    /// `left_out`. Returns the state to [install](crate::Catalog::install).
+    ///
+    /// The position stays that of the dump, since the ages of rows and the ids of pins are log indexes.
+    ///
+    /// # Errors
+    /// Pages are missing; see [`SnapshotImportError`].
+    pub fn seal(self, chain: ChainDigest, left_out: &[&str]) -> Result<CatalogState, SnapshotImportError> {
+        let state = CatalogState { chain, ..self.state.ok_or(SnapshotImportError::OutOfOrder)? };
+        self.importer.seal(&Manifest { state, membership: None })?;
+        left_out.iter().try_for_each(|prefix| self.importer.remove_references(prefix))?;
+        Ok(state)
+    }
+}
+
+/// The reference whose [record](crate::Target::record) is the time of the last backup, in seconds since 1970.
+pub const LAST_BACKUP: &str = "blockraft/backup";

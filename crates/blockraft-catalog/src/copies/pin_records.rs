@@ -1,0 +1,152 @@
+//! The records of gradual pins, references, the bucket and its packs, as a snapshot carries them.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use bytes::Bytes;
+
+use crate::cold::pack::Pack;
+use crate::cold::tier::Tier;
+use crate::pins::gradual_pin::GradualPin;
+use crate::pins::pin_id::PinId;
+use crate::pins::totals::{Totals, TotalsRecord};
+use crate::references::reference::Reference;
+use crate::sharing::share::Share;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::RowError;
+use crate::storage::record::{DecodeRecordError, decode};
+use blockraft_table::table::{Change, KeyRange, View};
+
+/// A record of gradual pins.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PinRecord {
+    /// The name of the record: a letter for the kind, then the key.
+    pub name: Bytes,
+    /// The encoded record.
+    pub value: Bytes,
+}
+
+/// A page of the records of gradual pins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PinRecordPage {
+    /// Records in a fixed order.
+    pub records: Vec<PinRecord>,
+    /// The `after` for the next page; `None` at the end. The last page may be empty.
+    pub next: Option<Bytes>,
+}
+
+/// The records that an importer has received.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReceivedRecords {
+    after: Option<(usize, Bytes)>,
+    expected: Option<Totals>,
+    found: Totals,
+    tier: Option<Tier>,
+    packs: u64,
+}
+
+impl PinRecordPage {
+    /// At most `limit` records after the record with the name `after`.
+    pub(crate) fn read(view: &dyn View, keys: Keys, after: Option<&[u8]>, limit: usize) -> Result<Self, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let (from, mut behind) = match after {
+            None => (0, None),
+            Some(after) => {
+                let (kind, key) = place(after).map_err(|source| RowError::Pin { source })?;
+                (kind, Some([&keys.first(KINDS[kind])[..], key, &[0]].concat()))
+            }
+        };
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        for &kind in KINDS.iter().skip(from) {
+            let (start, end) = (keys.first(kind), keys.end(kind));
+            let first = behind.take().unwrap_or_else(|| start.clone());
+            let range = KeyRange { first: &first, end: &end };
+            let pairs = view.scan(range, limit - records.len()).map_err(|source| RowError::Table { source })?;
+            for (key, value) in pairs {
+                let name = [&[kind.name()], key.get(start.len()..).unwrap_or_default()].concat();
+                bytes += name.len() + value.len();
+                records.push(PinRecord { name: name.into(), value: value.into() });
+                if records.len() == limit || PAGE_BYTES_MAX <= bytes {
+                    let next = records.last().map(|record| record.name.clone());
+                    return Ok(Self { records, next });
+                }
+            }
+        }
+        Ok(Self { records, next: None })
+    }
+}
+
+impl ReceivedRecords {
+    /// Checks the next records, and returns the changes that write them.
+    pub(crate) fn take(&mut self, keys: Keys, records: &[PinRecord]) -> Result<Vec<Change>, DecodeRecordError> {
+        let mut changes = Vec::with_capacity(records.len());
+        for PinRecord { name, value } in records {
+            let (number, rest) = place(name)?;
+            let (kind, here) = (KINDS[number], Some((number, name.slice_ref(rest))));
+            if here <= self.after {
+                return Err(DecodeRecordError::Pin);
+            }
+            let key = [&keys.first(kind)[..], rest].concat();
+            match kind {
+                Kind::Totals if rest.is_empty() => self.expected = Some(TotalsRecord::decode(value)?.totals),
+                Kind::Pins => {
+                    keys.pin_id(&key)?;
+                    GradualPin::decode(value)?;
+                }
+                Kind::References => {
+                    keys.reference_name(&key)?;
+                    decode::<Reference>(value)?;
+                }
+                Kind::Roots => drop(decode::<PinId>(value)?),
+                Kind::Shares => drop(decode::<Share>(value)?),
+                Kind::Frontiers | Kind::Holds | Kind::Referrers => decode::<()>(value)?,
+                Kind::Tier if rest.is_empty() => self.tier = Some(decode(value)?),
+                Kind::Packs if key == keys.pack(decode::<Pack>(value)?.id) => self.packs += 1,
+                _ => return Err(DecodeRecordError::Pin),
+            }
+            if let Some(found) = self.found.of(kind) {
+                *found += 1;
+            }
+            changes.push(Change::Set { key, value: value.to_vec() });
+            self.after = here;
+        }
+        Ok(changes)
+    }
+
+    /// Whether the snapshot has all records that its totals count.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.expected.unwrap_or_default() == self.found && self.tier.as_ref().map_or(0, |tier| tier.packs) == self.packs
+    }
+
+    /// The number of rows that must have a place.
+    pub(crate) fn places(&self) -> u64 {
+        self.tier.as_ref().map_or(0, |tier| tier.queued.blocks.saturating_add(tier.packed.blocks))
+    }
+
+    /// Whether the snapshot has any record.
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.expected.is_none()
+    }
+}
+
+/// The kind of the record named `name`, as an index of [`KINDS`], and the key.
+fn place(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
+    let (letter, key) = name.split_first().ok_or(DecodeRecordError::Pin)?;
+    let kind = KINDS.iter().position(|kind| kind.name() == *letter).ok_or(DecodeRecordError::Pin)?;
+    Ok((kind, key))
+}
+
+/// The kinds in the order of a snapshot: the totals first.
+const KINDS: [Kind; 10] = [
+    Kind::Totals,
+    Kind::Pins,
+    Kind::Roots,
+    Kind::Frontiers,
+    Kind::Holds,
+    Kind::References,
+    Kind::Shares,
+    Kind::Referrers,
+    Kind::Tier,
+    Kind::Packs,
+];
+
+/// A page ends after this number of bytes.
+pub const PAGE_BYTES_MAX: usize = 512 * 1024;

@@ -1,0 +1,305 @@
+//! Blocks, links and pins under construction while entries are applied.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{LogIndex, Position};
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
+
+use crate::graph::bond::Bond;
+use crate::graph::links::Links;
+use crate::graph::reach::{Extent, Lack, Reach, Sight};
+use crate::graph::vertex::Vertex;
+use crate::outcomes::outcome::Outcome;
+use crate::pins::pin::{PinLimits, PinMode};
+use crate::storage::keys::Keys;
+use crate::storage::moment::{RowError, bond_in, links_in, row_in, rows_of};
+use crate::storage::row::Row;
+use blockraft_table::table::{Change, View};
+
+/// Changes on top of a view of the table. In each map, `None` stands for a removed value.
+pub(crate) struct DagRun<'a> {
+    view: Box<dyn View + 'a>,
+    keys: Keys,
+    limits: PinLimits,
+    /// The rows that were changed or looked up ahead, in order of insertion: the hasher's seed affects no result.
+    rows: IndexMap<Multihash, KnownRow, RandomState>,
+    bonds: BTreeMap<Multihash, Option<Bond>>,
+    links: BTreeMap<Vertex, Option<Links>>,
+    /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
+    /// age.
+    renewal: Option<Position>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct KnownRow {
+    row: Option<Row>,
+    is_changed: bool,
+}
+
+/// The result of removing a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Removal {
+    Removed(Row),
+    Absent,
+    /// A pin covers the block.
+    Held,
+}
+
+impl<'a> DagRun<'a> {
+    pub(crate) fn on(view: Box<dyn View + 'a>, keys: Keys, limits: PinLimits) -> Self {
+        Self {
+            view,
+            keys,
+            limits,
+            rows: IndexMap::default(),
+            bonds: BTreeMap::new(),
+            links: BTreeMap::new(),
+            renewal: None,
+        }
+    }
+
+    /// Looks up the blocks of coming puts together, which costs less than one by one.
+    pub(crate) fn look_ahead(&mut self, names: Vec<Multihash>) {
+        if names.len() < LOOKED_AHEAD_MIN {
+            return;
+        }
+        // After an error each put looks for itself, and reports the error if it needs the row.
+        let rows = rows_of(self.view.as_ref(), self.keys, &names).unwrap_or_default();
+        self.rows.reserve(rows.len());
+        for (name, row) in names.into_iter().zip(rows) {
+            self.rows.entry(name).or_insert(KnownRow { row, is_changed: false });
+        }
+    }
+
+    /// Prepares for a command; `None` before the first collection by age.
+    pub(crate) const fn begin(&mut self, renewal: Option<Position>) {
+        self.renewal = renewal;
+    }
+
+    /// Gives a visible block the age of a new one, which also protects the block for all open imports.
+    pub(crate) fn renew(&mut self, multihash: &Multihash) -> Result<(), RowError> {
+        if let Some(now) = self.renewal
+            && let Some(row) = self.row(multihash)?
+        {
+            self.set_row(*multihash, Some(Row { created: now, ..row }));
+        }
+        Ok(())
+    }
+
+    /// The entry that put or renewed a block; `None` if the block isn't visible.
+    pub(crate) fn created(&self, multihash: &Multihash) -> Result<Option<LogIndex>, RowError> {
+        Ok(self.row(multihash)?.map(|row| row.created.index))
+    }
+
+    /// Makes a block visible.
+    pub(crate) fn put(&mut self, multihash: Multihash, length: u32, created: Position) -> Result<Outcome, RowError> {
+        if self.row(&multihash)?.is_some() {
+            self.renew(&multihash)?;
+            return Ok(Outcome::AlreadyPresent);
+        }
+        self.set_row(multihash, Some(Row { length, created }));
+        Ok(Outcome::Created)
+    }
+
+    /// Makes a block invisible and removes its links, unless a pin covers the block.
+    pub(crate) fn remove(&mut self, multihash: Multihash) -> Result<Removal, RowError> {
+        let Some(row) = self.row(&multihash)? else { return Ok(Removal::Absent) };
+        let bond = self.bond(&multihash)?;
+        if bond.is_held() {
+            return Ok(Removal::Held);
+        }
+        self.set_row(multihash, None);
+        for &codec in &bond.linked {
+            self.links.insert(Vertex { multihash, codec }, None);
+        }
+        if !bond.is_empty() {
+            self.bonds.insert(multihash, None);
+        }
+        Ok(Removal::Removed(row))
+    }
+
+    /// Records the links of a visible block. The first record stands, since the bytes of the block don't change.
+    pub(crate) fn link(&mut self, parent: Vertex, links: Links) -> Result<Outcome, RowError> {
+        if self.row(&parent.multihash)?.is_none() {
+            return Ok(Outcome::Absent);
+        }
+        let mut bond = self.bond(&parent.multihash)?;
+        if parent.is_raw() || bond.linked.contains(&parent.codec) {
+            return Ok(Outcome::AlreadyPresent);
+        }
+        if !bond.has_room_for(parent.codec) {
+            return Ok(Outcome::TooManyCodecs);
+        }
+        bond.linked.insert(parent.codec);
+        self.set_bond(parent.multihash, bond);
+        self.links.insert(parent, Some(links));
+        Ok(Outcome::Linked)
+    }
+
+    /// Sets a pin and holds all covered blocks, unless a block or its links are missing.
+    pub(crate) fn pin(&mut self, root: Vertex, mode: PinMode) -> Result<Outcome, RowError> {
+        let bond = self.bond(&root.multihash)?;
+        if bond.pins.contains(&(root.codec, mode)) {
+            return Ok(Outcome::AlreadyPinned);
+        }
+        if !bond.has_room_for(root.codec) {
+            return Ok(Outcome::TooManyCodecs);
+        }
+        let reach = self.reach(root, mode)?;
+        if reach.extent == Extent::TooLarge {
+            return Ok(Outcome::TooLarge);
+        }
+        if !reach.missing.is_empty() {
+            return Ok(Outcome::Incomplete);
+        }
+        for multihash in reach.found {
+            let mut bond = self.bond(&multihash)?;
+            bond.holders += 1;
+            self.set_bond(multihash, bond);
+        }
+        let mut bond = self.bond(&root.multihash)?;
+        bond.pins.insert((root.codec, mode));
+        self.set_bond(root.multihash, bond);
+        Ok(Outcome::Pinned)
+    }
+
+    /// Removes a pin. The walk meets the same blocks as when the pin was set: neither the row nor the links of a held
+    /// block can vanish or change.
+    pub(crate) fn unpin(&mut self, root: Vertex, mode: PinMode) -> Result<Outcome, RowError> {
+        let mut bond = self.bond(&root.multihash)?;
+        if !bond.pins.remove(&(root.codec, mode)) {
+            return Ok(Outcome::NotPinned);
+        }
+        self.set_bond(root.multihash, bond);
+        for multihash in self.reach(root, mode)?.found {
+            let mut bond = self.bond(&multihash)?;
+            // Saturating, since a damaged table must not panic: the block was counted when the pin was set.
+            bond.holders = bond.holders.saturating_sub(1);
+            self.let_go(multihash, bond)?;
+        }
+        Ok(Outcome::Unpinned)
+    }
+
+    /// Whether a root has an immediate pin.
+    pub(crate) fn has_pin(&self, root: Vertex, mode: PinMode) -> Result<bool, RowError> {
+        Ok(self.bond(&root.multihash)?.pins.contains(&(root.codec, mode)))
+    }
+
+    /// Whether any pin covers a block.
+    pub(crate) fn has_holder(&self, multihash: &Multihash) -> Result<bool, RowError> {
+        Ok(self.bond(multihash)?.is_held())
+    }
+
+    /// Whether the block of a held vertex may have a shared hold under another codec too.
+    pub(crate) fn may_have_twin(&self, vertex: &Vertex) -> Result<bool, RowError> {
+        Ok(self.bond(&vertex.multihash)?.may_have_twin())
+    }
+
+    /// One more gradual pin holds a visible block. Returns the length of the block.
+    pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, RowError> {
+        let mut bond = self.bond(&multihash)?;
+        bond.holders += 1;
+        self.set_bond(multihash, bond);
+        self.length(&multihash)
+    }
+
+    /// A gradual pin gives a block back. Returns the length of the block.
+    pub(crate) fn give_back(&mut self, multihash: Multihash) -> Result<u64, RowError> {
+        let mut bond = self.bond(&multihash)?;
+        // Saturating, since a damaged table must not panic: the block was counted when the pin took hold of it.
+        bond.holders = bond.holders.saturating_sub(1);
+        self.let_go(multihash, bond)?;
+        self.length(&multihash)
+    }
+
+    /// The links that a pin follows from a vertex, or the missing part.
+    pub(crate) fn sight(&self, vertex: &Vertex, mode: PinMode) -> Result<Sight, RowError> {
+        if self.row(&vertex.multihash)?.is_none() {
+            return Ok(Sight::Lacks(Lack::Block));
+        }
+        if vertex.is_raw() || mode == PinMode::Direct {
+            return Ok(Sight::Known(Links::default()));
+        }
+        Ok(self.links(vertex)?.map_or(Sight::Lacks(Lack::Links), Sight::Known))
+    }
+
+    pub(crate) fn view(&self) -> &dyn View {
+        self.view.as_ref()
+    }
+
+    /// Whether the entries brought a link or a pin.
+    pub(crate) fn has_bonds(&self) -> bool {
+        !self.bonds.is_empty()
+    }
+
+    /// The changes to write to the table, with room for `further` changes.
+    pub(crate) fn finish(self, further: usize) -> Vec<Change> {
+        let Self { view: _, keys, limits: _, rows, bonds, links, renewal: _ } = self;
+        let changed = |key, value| match value {
+            Some(value) => Change::Set { key, value },
+            None => Change::Remove { key },
+        };
+        let mut changes = Vec::with_capacity(rows.len() + bonds.len() + links.len() + further);
+        let rows = rows.iter().filter(|(_, known)| known.is_changed);
+        let rows = rows.map(|(name, known)| changed(keys.row(name), known.row.as_ref().map(Row::encode)));
+        let bonds = bonds.iter().map(|(name, bond)| changed(keys.bond(name), bond.as_ref().map(Bond::encode)));
+        let links = links.iter().map(|(vertex, links)| changed(keys.links(vertex), links.as_ref().map(Links::encode)));
+        changes.extend(rows.chain(bonds).chain(links));
+        changes
+    }
+
+    /// The blocks that a pin of `root` covers, and the missing parts.
+    fn reach(&self, root: Vertex, mode: PinMode) -> Result<Reach, RowError> {
+        Reach::from(root, self.limits, |vertex| self.sight(vertex, mode))
+    }
+
+    fn length(&self, multihash: &Multihash) -> Result<u64, RowError> {
+        Ok(self.row(multihash)?.map_or(0, |row| u64::from(row.length)))
+    }
+
+    pub(crate) fn row(&self, multihash: &Multihash) -> Result<Option<Row>, RowError> {
+        match self.rows.get(multihash) {
+            Some(known) => Ok(known.row),
+            None => row_in(self.view.as_ref(), self.keys, multihash),
+        }
+    }
+
+    /// The bond of a block; an empty bond if none is recorded.
+    fn bond(&self, multihash: &Multihash) -> Result<Bond, RowError> {
+        let bond = match self.bonds.get(multihash) {
+            Some(bond) => bond.clone(),
+            None => bond_in(self.view.as_ref(), self.keys, multihash)?,
+        };
+        Ok(bond.unwrap_or_default())
+    }
+
+    /// Records a bond with one holder less. Without a holder, the block has the age of a new one: imports may have
+    /// found the block while a pin held it, and a user may want the pin back.
+    fn let_go(&mut self, multihash: Multihash, bond: Bond) -> Result<(), RowError> {
+        if bond.holders == 0 {
+            self.renew(&multihash)?;
+        }
+        self.set_bond(multihash, bond);
+        Ok(())
+    }
+
+    fn set_row(&mut self, multihash: Multihash, row: Option<Row>) {
+        self.rows.insert(multihash, KnownRow { row, is_changed: true });
+    }
+
+    fn set_bond(&mut self, multihash: Multihash, bond: Bond) {
+        self.bonds.insert(multihash, Some(bond).filter(|bond| !bond.is_empty()));
+    }
+
+    fn links(&self, vertex: &Vertex) -> Result<Option<Links>, RowError> {
+        match self.links.get(vertex) {
+            Some(links) => Ok(links.clone()),
+            None => links_in(self.view.as_ref(), self.keys, vertex),
+        }
+    }
+}
+
+/// Fewer blocks gain nothing from a shared look-up.
+const LOOKED_AHEAD_MIN: usize = 4;

@@ -1,0 +1,273 @@
+//! The possible outcomes of each command, as one enum per command.
+//!
+//! A replica stores and sends outcomes as the single enum [`Outcome`], since the bytes of outcomes are part of formats.
+//! The caller of a command converts the outcome into the enum of the command. A [`ForeignOutcome`] reports an outcome
+//! that belongs to another command.
+
+use thiserror::Error;
+
+use crate::commands::command::Command;
+use crate::outcomes::outcome::Outcome;
+
+/// An outcome that the requested command never has.
+///
+/// A session answers a reused turn with the outcome of the command that used the turn first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
+#[error("{outcome:?} is the outcome of another command than the one that was asked")]
+pub struct ForeignOutcome {
+    /// The outcome.
+    pub outcome: Outcome,
+}
+
+/// Why a command of a session was not carried out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum TurnRefusal {
+    /// The session has expired, or never existed.
+    SessionExpired,
+    /// The session has too many outcomes that the client hasn't acknowledged.
+    SessionFull,
+    /// A later request declared that the client no longer needs the outcome of the command.
+    Overtaken,
+}
+
+macro_rules! answers {
+    ($(#[$about:meta])* $Answer:ident { $($(#[$what:meta])* $name:ident = $outcome:ident,)+ }) => {
+        $(#[$about])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum $Answer {
+            $($(#[$what])* $name,)+
+        }
+
+        impl TryFrom<Outcome> for $Answer {
+            type Error = ForeignOutcome;
+
+            fn try_from(outcome: Outcome) -> Result<Self, ForeignOutcome> {
+                $(if outcome == Outcome::$outcome {
+                    return Ok(Self::$name);
+                })+
+                Err(ForeignOutcome { outcome })
+            }
+        }
+
+        impl From<$Answer> for Outcome {
+            fn from(answer: $Answer) -> Self {
+                match answer {
+                    $($Answer::$name => Self::$outcome,)+
+                }
+            }
+        }
+    };
+}
+
+answers! {
+    /// The outcome of a [`Put`](Command::Put).
+    PutOutcome {
+        /// The block became visible.
+        Created = Created,
+        /// The block was visible before.
+        AlreadyPresent = AlreadyPresent,
+    }
+}
+
+answers! {
+    /// The outcome of a [`Delete`](Command::Delete).
+    DeleteOutcome {
+        /// The block became invisible.
+        Deleted = Deleted,
+        /// The block was not visible before.
+        Absent = Absent,
+        /// No change: a pin covers the block.
+        HeldByPin = HeldByPin,
+    }
+}
+
+answers! {
+    /// The outcome of a [`Noop`](Command::Noop).
+    NoopOutcome {
+        /// No change.
+        Nothing = Nothing,
+    }
+}
+
+answers! {
+    /// The outcome of an [`OpenSession`](Command::OpenSession).
+    OpenSessionOutcome {
+        /// A session begins.
+        Opened = SessionOpened,
+    }
+}
+
+answers! {
+    /// The outcome of an [`OpenImport`](Command::OpenImport).
+    OpenImportOutcome {
+        /// An import is open.
+        Opened = ImportOpened,
+        /// No change: the maximum number of imports is open.
+        TooMany = ImportsFull,
+    }
+}
+
+answers! {
+    /// The outcome of a [`KeepImport`](Command::KeepImport).
+    KeepImportOutcome {
+        /// The import is still open.
+        Kept = ImportKept,
+        /// No change: the import isn't open any more.
+        Expired = ImportExpired,
+    }
+}
+
+answers! {
+    /// The outcome of an [`EndImport`](Command::EndImport).
+    EndImportOutcome {
+        /// The import isn't open any more.
+        Ended = ImportEnded,
+        /// No change: the import wasn't open any more.
+        Expired = ImportExpired,
+    }
+}
+
+answers! {
+    /// The outcome of an [`ExpireImport`](Command::ExpireImport).
+    ExpireImportOutcome {
+        /// The import isn't open any more.
+        Ended = ImportEnded,
+        /// No change: the import was kept in the meantime.
+        Kept = ImportKept,
+        /// No change: the import wasn't open any more.
+        Expired = ImportExpired,
+    }
+}
+
+answers! {
+    /// The outcome of a [`Link`](Command::Link).
+    LinkOutcome {
+        /// The links of the block are recorded.
+        Linked = Linked,
+        /// The links were recorded before, and stay unchanged.
+        AlreadyLinked = AlreadyPresent,
+        /// No change: the block isn't visible.
+        Absent = Absent,
+        /// No change: the block already has links or pins under the maximum number of other codecs.
+        TooManyCodecs = TooManyCodecs,
+    }
+}
+
+answers! {
+    /// The outcome of a [`Pin`](Command::Pin).
+    PinOutcome {
+        /// All blocks that the pin covers are held.
+        Pinned = Pinned,
+        /// The pin existed before.
+        AlreadyPinned = AlreadyPinned,
+        /// No change: blocks, or their links, are missing.
+        Incomplete = Incomplete,
+        /// No change: the pin would cover too much.
+        TooLarge = TooLarge,
+        /// No change: the root already has links or pins under the maximum number of other codecs.
+        TooManyCodecs = TooManyCodecs,
+    }
+}
+
+answers! {
+    /// The outcome of an [`Unpin`](Command::Unpin).
+    UnpinOutcome {
+        /// The pin is removed.
+        Unpinned = Unpinned,
+        /// The pin did not exist.
+        NotPinned = NotPinned,
+    }
+}
+
+answers! {
+    /// The outcome of a [`Collect`](Command::Collect).
+    CollectOutcome {
+        /// The block became invisible.
+        Collected = Collected,
+        /// The block was not visible before.
+        Absent = Absent,
+        /// No change: an import is open.
+        HeldByImport = HeldByImport,
+        /// No change: a pin covers the block.
+        HeldByPin = HeldByPin,
+    }
+}
+
+impl Command {
+    /// Whether `outcome` is a possible outcome of the command when it is carried out.
+    #[must_use]
+    pub fn may_come_to(&self, outcome: Outcome) -> bool {
+        match self {
+            Self::Put { .. } => PutOutcome::try_from(outcome).is_ok(),
+            Self::Delete { .. } => DeleteOutcome::try_from(outcome).is_ok(),
+            Self::Noop => NoopOutcome::try_from(outcome).is_ok(),
+            Self::OpenSession => OpenSessionOutcome::try_from(outcome).is_ok(),
+            Self::OpenImport => OpenImportOutcome::try_from(outcome).is_ok(),
+            Self::KeepImport { .. } => KeepImportOutcome::try_from(outcome).is_ok(),
+            Self::EndImport { .. } => EndImportOutcome::try_from(outcome).is_ok(),
+            Self::ExpireImport { .. } => ExpireImportOutcome::try_from(outcome).is_ok(),
+            Self::Link { .. } => LinkOutcome::try_from(outcome).is_ok(),
+            Self::Pin { .. } => PinOutcome::try_from(outcome).is_ok(),
+            Self::Unpin { .. } => UnpinOutcome::try_from(outcome).is_ok(),
+            Self::Collect { .. } => CollectOutcome::try_from(outcome).is_ok(),
+        }
+    }
+
+    /// Whether the command is idempotent, so that a later repetition does no harm.
+    ///
+    /// An unused session or import expires; links, and the statement that an import goes on, stay true.
+    #[must_use]
+    pub const fn is_idempotent(&self) -> bool {
+        match self {
+            Self::OpenSession
+            | Self::OpenImport
+            | Self::KeepImport { .. }
+            | Self::ExpireImport { .. }
+            | Self::Link { .. }
+            | Self::Noop => true,
+            Self::Put { .. }
+            | Self::Delete { .. }
+            | Self::EndImport { .. }
+            | Self::Pin { .. }
+            | Self::Unpin { .. }
+            | Self::Collect { .. } => false,
+        }
+    }
+}
+
+impl Outcome {
+    /// Why the command of a session was not carried out; `None` if the session let the command through.
+    #[must_use]
+    pub const fn turn_refusal(self) -> Option<TurnRefusal> {
+        match self {
+            Self::SessionExpired => Some(TurnRefusal::SessionExpired),
+            Self::SessionFull => Some(TurnRefusal::SessionFull),
+            Self::Overtaken => Some(TurnRefusal::Overtaken),
+            Self::Created
+            | Self::AlreadyPresent
+            | Self::Deleted
+            | Self::Absent
+            | Self::Nothing
+            | Self::SessionOpened
+            | Self::ImportOpened
+            | Self::ImportsFull
+            | Self::ImportKept
+            | Self::ImportEnded
+            | Self::ImportExpired
+            | Self::Linked
+            | Self::TooManyCodecs
+            | Self::Pinned
+            | Self::AlreadyPinned
+            | Self::Incomplete
+            | Self::TooLarge
+            | Self::Unpinned
+            | Self::NotPinned
+            | Self::Collected
+            | Self::HeldByImport
+            | Self::HeldByPin => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

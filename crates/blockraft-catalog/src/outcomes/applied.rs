@@ -1,0 +1,108 @@
+//! The result of applying an entry, and the errors.
+
+use blockraft_blocks::Multihash;
+use blockraft_types::Position;
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::commands::batch::DecodeBatchError;
+use crate::outcomes::outcome::Settled;
+use crate::storage::moment::RowError;
+use blockraft_table::table::WriteError;
+
+/// The result of applying one entry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Applied {
+    /// The position of the entry.
+    pub position: Position,
+    /// The outcome of each command in the body, in order; empty for an entry of consensus itself.
+    pub outcomes: Vec<Settled>,
+    /// The changes for the data plane, in order.
+    pub effects: Vec<PayloadChange>,
+}
+
+/// A change that concerns the bytes of a block.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum PayloadChange {
+    /// The block became visible: the payload must stay.
+    Live {
+        /// The name of the block.
+        multihash: Multihash,
+        /// The length of the block in bytes.
+        length: u32,
+        /// The bytes of the block, when they came in the log: they have to reach the block store before the log may be
+        /// compacted past this entry.
+        inline: Option<Bytes>,
+    },
+    /// The block became invisible: the payload may be reclaimed once the log is compacted past this entry, unless the
+    /// block is visible again by then.
+    Dead {
+        /// The name of the block.
+        multihash: Multihash,
+        /// The length of the block in bytes.
+        length: u32,
+    },
+}
+
+/// The name of [`PayloadChange`] in the first release.
+#[doc(hidden)]
+pub use self::PayloadChange as Effect;
+
+/// Why an entry was not applied.
+///
+/// Every error stops the member: skipping the entry would let replicas diverge silently. None of the call's entries was
+/// applied, except after [`Write`](Self::Write), where the state of the table is unknown.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ApplyError {
+    /// The entry does not directly follow the last applied entry.
+    #[error("entry {found} does not come after {applied}, which was applied last")]
+    OutOfOrder {
+        /// The position of the entry.
+        found: Position,
+        /// The position of the last applied entry.
+        applied: Position,
+    },
+    /// The entry continues another log than the log applied so far.
+    #[error("entry {position} continues another log than the one applied so far")]
+    Chain {
+        /// The position of the entry.
+        position: Position,
+    },
+    /// The body does not match the head.
+    #[error("the body of entry {position} is damaged")]
+    Body {
+        /// The position of the entry.
+        position: Position,
+    },
+    /// The body is not a batch of commands that this release can read.
+    #[error("the body of committed entry {position} is no batch of commands")]
+    Undecodable {
+        /// The position of the entry.
+        position: Position,
+        /// The reason.
+        #[source]
+        source: DecodeBatchError,
+    },
+    /// A row needed by the entry could not be read.
+    #[error("reading a row for entry {position}")]
+    Row {
+        /// The position of the entry.
+        position: Position,
+        /// The reason.
+        #[source]
+        source: RowError,
+    },
+    /// The entries could not be written.
+    #[error("writing what entries up to {position} changed")]
+    Write {
+        /// The last entry of the call.
+        position: Position,
+        /// The error of the table.
+        #[source]
+        source: WriteError,
+    },
+    /// A write or a flush failed before: no entry is applied until the catalog is opened anew.
+    #[error("the catalog stopped after a failed write or flush")]
+    Stopped,
+}

@@ -1,0 +1,149 @@
+//! The outcomes of commands for gradual pins, and the result of applying an entry with any commands.
+
+use blockraft_types::{ImportId, Position};
+use serde::{Deserialize, Serialize};
+
+use crate::cold::stamp::Stamp;
+use crate::outcomes::applied::{Applied, PayloadChange};
+use crate::outcomes::outcome::{Outcome, Settled};
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+
+/// The effect of one [`GraphCommand`](crate::GraphCommand), or the reason for none.
+///
+/// The order of the variants belongs to the format of outcomes: new variants come last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum GraphOutcome {
+    /// A pin is open, and holds no block yet.
+    PinOpened {
+        /// The pin.
+        pin: PinId,
+    },
+    /// No change: a pin with this root, mode and name exists.
+    PinExists {
+        /// The existing pin.
+        pin: PinId,
+    },
+    /// No change: the pin does not exist, or all its blocks were given back.
+    PinAbsent,
+    /// All blocks that the pin covers are held.
+    PinComplete,
+    /// The step is done, and further steps have work to do.
+    PinGoesOn {
+        /// The number of known vertices that the pin does not hold yet, or has yet to give back.
+        wanted: u64,
+    },
+    /// No vertex can be held until blocks or links arrive: each wanted vertex was examined without success.
+    /// [`CatalogReader::lacking`](crate::CatalogReader::lacking) names the missing parts.
+    PinStuck {
+        /// The number of vertices without a block or without links.
+        lacking: u64,
+    },
+    /// The pin is being released: further steps give its blocks back.
+    PinReleasing,
+    /// All blocks of the pin were given back, and the pin does not exist any more.
+    PinReleased,
+    /// No change: the session of the command has already carried the command out.
+    Repeated {
+        /// The entry that carried the command out.
+        position: Position,
+    },
+    /// No change: the session refuses the command, or used its turn for another command. The
+    /// [outcome](Outcome::turn_refusal) says why.
+    Refused {
+        /// The answer of the session.
+        outcome: Outcome,
+    },
+    /// The reference is set, moved or deleted.
+    ReferenceMoved,
+    /// No change: the reference is not as expected.
+    ReferenceDiffers,
+    /// The import is ended, the pin is complete, and the reference is moved.
+    Published,
+    /// No change: the import was ended before, has expired, or never existed.
+    ImportExpired,
+    /// No change: the pin does not hold all its blocks yet, or is being released.
+    PinIncomplete,
+    /// The blocks that could be collected are invisible.
+    Collected {
+        /// The number of these blocks.
+        blocks: u32,
+        /// The total length of these blocks in bytes.
+        bytes: u64,
+    },
+    /// No change: an import is open that began before the first collection of this kind, and protects all blocks.
+    CollectionHeld,
+    /// The blocks that are visible stay until all open imports have ended.
+    Renewed,
+    /// All [request commands](crate::RequestCommand) may be proposed.
+    Enabled,
+    /// An import is open.
+    ImportOpened {
+        /// The import.
+        import: ImportId,
+    },
+    /// No change: the maximum number of imports is open.
+    ImportsFull,
+    /// The root had a complete pin with this mode and name. If that pin has another spelling, `pin` needs steps.
+    AlreadyPinned {
+        /// The pin with the requested spelling.
+        pin: PinId,
+    },
+    /// No change: the pin exists with other notes.
+    OtherNotes,
+    /// No change: the request concerns direct pins, and the root has a recursive pin.
+    PinnedRecursively,
+    /// The selected pins are removed, or being released.
+    PinsRemoved {
+        /// The widest mode among the pins; `None` if there was no such pin.
+        widest: Option<PinMode>,
+    },
+    /// A command for a bucket is carried out.
+    ColdDone {
+        /// The stamp of the command.
+        stamp: Stamp,
+    },
+    /// No change: the state of the bucket doesn't allow the command.
+    ColdRefused,
+}
+
+/// The outcome of any command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum AnyOutcome {
+    /// The outcome of a [`Command`](crate::Command).
+    Basic(Settled),
+    /// The outcome of a [`GraphCommand`](crate::GraphCommand).
+    Graph(GraphOutcome),
+}
+
+/// The result of applying one entry with any commands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppliedAny {
+    /// The position of the entry.
+    pub position: Position,
+    /// The outcome of each command in the body, in order; empty for an entry of consensus itself.
+    pub outcomes: Vec<AnyOutcome>,
+    /// The changes for the data plane, in order.
+    pub effects: Vec<PayloadChange>,
+}
+
+impl AnyOutcome {
+    /// The outcome as a session records it: [`Outcome::Nothing`] for a [`GraphCommand`](crate::GraphCommand) of the
+    /// entry at `position`.
+    #[must_use]
+    pub const fn settled(self, position: Position) -> Settled {
+        match self {
+            Self::Basic(settled) => settled,
+            Self::Graph(_) => Settled { outcome: Outcome::Nothing, position },
+        }
+    }
+}
+
+impl From<AppliedAny> for Applied {
+    /// Converts each outcome as [`AnyOutcome::settled`] does.
+    fn from(AppliedAny { position, outcomes, effects }: AppliedAny) -> Self {
+        Self { position, outcomes: outcomes.into_iter().map(|outcome| outcome.settled(position)).collect(), effects }
+    }
+}

@@ -1,0 +1,247 @@
+//! Outcomes of commands, and the encoding of a list of outcomes.
+
+use blockraft_types::{LogIndex, Position, Term};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::commands::batch::COMMANDS_MAX;
+
+/// The outcome of one command, and the entry that carried the command out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Settled {
+    /// The outcome.
+    pub outcome: Outcome,
+    /// The entry that carried the command out. For a repeated command of a session, the first entry with the command.
+    pub position: Position,
+}
+
+/// The effect of one command, or the reason for none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(into = "u8", try_from = "u8")]
+pub enum Outcome {
+    /// The put made the block visible.
+    Created,
+    /// The block was visible before the put, and the row of the first put is unchanged.
+    AlreadyPresent,
+    /// The delete made the block invisible.
+    Deleted,
+    /// The block was not visible before.
+    Absent,
+    /// The command was a no-op.
+    Nothing,
+    /// A session begins.
+    SessionOpened,
+    /// No change: the session has expired, or never existed. Whether an earlier copy of the command was carried out
+    /// before the session expired is unknown.
+    SessionExpired,
+    /// No change: the session has too many outcomes that the client hasn't acknowledged.
+    SessionFull,
+    /// No change: a later request declared that the client no longer needs the outcome of the command. The earlier
+    /// outcome is forgotten.
+    /// forgotten.
+    Overtaken,
+    /// An import is open.
+    ImportOpened,
+    /// No change: the maximum number of imports is open.
+    ImportsFull,
+    /// The import is still open.
+    ImportKept,
+    /// The import isn't open any more.
+    ImportEnded,
+    /// No change: the import was ended before, has expired, or never existed.
+    ImportExpired,
+    /// The links of the block are recorded.
+    Linked,
+    /// No change: a block has links and pins under [few](crate::bond::CODECS_MAX) codecs at most.
+    TooManyCodecs,
+    /// All blocks that the pin covers are held.
+    Pinned,
+    /// The pin existed before.
+    AlreadyPinned,
+    /// No change: blocks, or their links, are missing in the graph below the root.
+    /// [`CatalogReader::reach`](crate::CatalogReader::reach) names the missing parts.
+    Incomplete,
+    /// No change: the pin would cover [too much](crate::pin::PinLimits).
+    TooLarge,
+    /// The pin is removed.
+    Unpinned,
+    /// The pin did not exist.
+    NotPinned,
+    /// The collector made the block invisible.
+    Collected,
+    /// No change: while an import is open, [`Collect`](crate::Command::Collect) removes no block.
+    HeldByImport,
+    /// No change: a pin covers the block.
+    HeldByPin,
+}
+
+/// Why bytes are not a list of outcomes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum DecodeOutcomesError {
+    /// The bytes are empty: even the version is missing.
+    #[error("the list of outcomes is empty of bytes")]
+    Empty,
+    /// This release does not read the version of the list.
+    #[error("version {found} of lists of outcomes is not supported, only versions up to {supported} are")]
+    Version {
+        /// The version of the list.
+        found: u8,
+        /// The newest version that this release reads.
+        supported: u8,
+    },
+    /// The list ends inside an outcome.
+    #[error("a list of outcomes breaks off behind {outcomes} of them")]
+    Short {
+        /// The number of complete outcomes.
+        outcomes: usize,
+    },
+    /// More outcomes than a batch has commands.
+    #[error("{found} outcomes in one list, at most {COMMANDS_MAX} are allowed")]
+    TooMany {
+        /// The number of outcomes.
+        found: usize,
+    },
+    /// A list with outcomes of gradual pins or references can't be read.
+    #[error("reading the outcomes of gradual pins or references")]
+    Malformed,
+    /// The number of no known outcome.
+    #[error("unknown outcome {found}")]
+    Unknown {
+        /// The number.
+        found: u8,
+    },
+}
+
+impl Settled {
+    /// Encodes the outcomes of the entry at `position`: a version byte, then a byte per outcome.
+    ///
+    /// If another entry carried the command out, the position of that entry follows the byte.
+    #[must_use]
+    pub fn encode_list(settled: &[Self], position: Position) -> Bytes {
+        let is_repeated = |settled: &Self| settled.position != position;
+        let version = if settled.iter().any(is_repeated) { REPEATS_VERSION } else { OUTCOMES_VERSION };
+        let mut bytes = vec![version];
+        for settled in settled {
+            let number = u8::from(settled.outcome);
+            if is_repeated(settled) {
+                bytes.push(number | REPEATED);
+                bytes.extend_from_slice(&settled.position.term.0.to_le_bytes());
+                bytes.extend_from_slice(&settled.position.index.0.to_le_bytes());
+            } else {
+                bytes.push(number);
+            }
+        }
+        bytes.into()
+    }
+
+    /// Decodes the output of [`encode_list`](Self::encode_list) for the entry at `position`.
+    ///
+    /// # Errors
+    /// The bytes are not a list of outcomes, or have another version.
+    pub fn decode_list(bytes: &[u8], position: Position) -> Result<Vec<Self>, DecodeOutcomesError> {
+        let (&version, mut rest) = bytes.split_first().ok_or(DecodeOutcomesError::Empty)?;
+        if !(OUTCOMES_VERSION..=REPEATS_VERSION).contains(&version) {
+            return Err(DecodeOutcomesError::Version { found: version, supported: REPEATS_VERSION });
+        }
+        let mut list = Vec::new();
+        while let Some((&number, behind)) = rest.split_first() {
+            if list.len() == COMMANDS_MAX {
+                return Err(DecodeOutcomesError::TooMany { found: list.len() + rest.len() });
+            }
+            rest = behind;
+            let is_repeated = version == REPEATS_VERSION && number & REPEATED != 0;
+            let (number, position) = if is_repeated {
+                let position = take_position(&mut rest).ok_or(DecodeOutcomesError::Short { outcomes: list.len() })?;
+                (number & !REPEATED, position)
+            } else {
+                (number, position)
+            };
+            list.push(Self { outcome: Outcome::try_from(number)?, position });
+        }
+        Ok(list)
+    }
+}
+
+impl From<Outcome> for u8 {
+    fn from(outcome: Outcome) -> Self {
+        match outcome {
+            Outcome::Created => 1,
+            Outcome::AlreadyPresent => 2,
+            Outcome::Deleted => 3,
+            Outcome::Absent => 4,
+            Outcome::Nothing => 5,
+            Outcome::SessionOpened => 6,
+            Outcome::SessionExpired => 7,
+            Outcome::SessionFull => 8,
+            Outcome::Overtaken => 9,
+            Outcome::ImportOpened => 10,
+            Outcome::ImportsFull => 11,
+            Outcome::ImportKept => 12,
+            Outcome::ImportEnded => 13,
+            Outcome::ImportExpired => 14,
+            Outcome::Linked => 15,
+            Outcome::TooManyCodecs => 16,
+            Outcome::Pinned => 17,
+            Outcome::AlreadyPinned => 18,
+            Outcome::Incomplete => 19,
+            Outcome::TooLarge => 20,
+            Outcome::Unpinned => 21,
+            Outcome::NotPinned => 22,
+            Outcome::Collected => 23,
+            Outcome::HeldByImport => 24,
+            Outcome::HeldByPin => 25,
+        }
+    }
+}
+
+impl TryFrom<u8> for Outcome {
+    type Error = DecodeOutcomesError;
+
+    fn try_from(number: u8) -> Result<Self, DecodeOutcomesError> {
+        Ok(match number {
+            1 => Self::Created,
+            2 => Self::AlreadyPresent,
+            3 => Self::Deleted,
+            4 => Self::Absent,
+            5 => Self::Nothing,
+            6 => Self::SessionOpened,
+            7 => Self::SessionExpired,
+            8 => Self::SessionFull,
+            9 => Self::Overtaken,
+            10 => Self::ImportOpened,
+            11 => Self::ImportsFull,
+            12 => Self::ImportKept,
+            13 => Self::ImportEnded,
+            14 => Self::ImportExpired,
+            15 => Self::Linked,
+            16 => Self::TooManyCodecs,
+            17 => Self::Pinned,
+            18 => Self::AlreadyPinned,
+            19 => Self::Incomplete,
+            20 => Self::TooLarge,
+            21 => Self::Unpinned,
+            22 => Self::NotPinned,
+            23 => Self::Collected,
+            24 => Self::HeldByImport,
+            25 => Self::HeldByPin,
+            found => return Err(DecodeOutcomesError::Unknown { found }),
+        })
+    }
+}
+
+fn take_position(rest: &mut &[u8]) -> Option<Position> {
+    let (term, behind) = rest.split_first_chunk::<8>()?;
+    let (index, behind) = behind.split_first_chunk::<8>()?;
+    *rest = behind;
+    Some(Position { term: Term(u64::from_le_bytes(*term)), index: LogIndex(u64::from_le_bytes(*index)) })
+}
+
+/// A list with outcomes of the entry itself only.
+const OUTCOMES_VERSION: u8 = 1;
+/// A list that contains outcomes of earlier entries.
+const REPEATS_VERSION: u8 = 2;
+
+/// The flag in the byte of an outcome for a position that follows.
+const REPEATED: u8 = 0x80;

@@ -1,0 +1,411 @@
+//! Gradual pins under construction while entries are applied.
+//!
+//! Each step examines a bounded part of a pin's frontier. While a pin fills, every vertex below the root is held, on
+//! the frontier, or reachable through a vertex on the frontier. While a pin is released, every held vertex is reachable
+//! from the frontier through held vertices: the links of a held block can't vanish.
+//!
+//! The steps here record a *private hold* for each pin and vertex. They serve direct pins, and the commands of release
+//! 0.1.0. Other pins have [shared holds](crate::sharing).
+
+use blockraft_types::{LogIndex, Position};
+
+use crate::graph::dag::DagRun;
+use crate::graph::reach::Sight;
+use crate::graph::vertex::Vertex;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase, PinSize};
+use crate::pins::label::Label;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+use crate::pins::pin_store::PinStore;
+use crate::pins::totals::TotalsRecord;
+use crate::references::folders::FOLDERS_REFERENCE;
+use crate::references::reference::{Reference, ReferenceChange, Target};
+use crate::sharing::step::Step;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::RowError;
+use crate::storage::overlay::{Overlay, after_prefix, behind};
+use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
+use crate::storage::row::Graphs;
+use blockraft_table::table::{Change, KeyRange};
+
+pub use crate::pins::pin::StepLimits;
+
+/// The records of gradual pins on top of a view of the table.
+pub(crate) struct GradualRun {
+    keys: Keys,
+    limits: StepLimits,
+    store: PinStore,
+    /// The pins that were opened, filled or released, once per change.
+    changed: Vec<PinId>,
+}
+
+impl GradualRun {
+    pub(crate) fn on(keys: Keys, limits: StepLimits) -> Self {
+        Self { keys, limits, store: PinStore { keys, records: Overlay::default(), totals: None }, changed: Vec::new() }
+    }
+
+    /// Prepares for a command, whatever comes of the command: an older release can't read the entry.
+    pub(crate) fn begin(&mut self, dag: &DagRun<'_>) -> Result<(), RowError> {
+        if self.store.totals.is_none() {
+            let record = TotalsRecord::load(dag.view(), self.keys).map_err(|error| match error {
+                LoadError::Table(source) => RowError::Table { source },
+                LoadError::Record(source) => RowError::Pin { source },
+            })?;
+            self.store.totals = Some(record.unwrap_or_default());
+        }
+        Ok(())
+    }
+
+    /// Records that the log has a request command.
+    pub(crate) const fn enable_requests(&mut self) {
+        if let Some(totals) = &mut self.store.totals {
+            totals.has_requests = true;
+        }
+    }
+
+    /// The format that the table needs, if the entries brought a command for gradual pins or references.
+    pub(crate) fn graphs(&self) -> Option<Graphs> {
+        self.store.totals.as_ref().map(TotalsRecord::graphs)
+    }
+
+    pub(crate) fn pin(&self, dag: &DagRun<'_>, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+        let record =
+            self.store.records.get(dag.view(), &self.keys.pin(id)).map_err(|source| RowError::Table { source })?;
+        record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+    }
+
+    /// Replaces the record of an existing pin.
+    pub(crate) fn set_pin(&mut self, id: &PinId, pin: &GradualPin) {
+        self.store.records.set(self.keys.pin(id), pin.encode());
+    }
+
+    /// The pins with this mode and name whose root matches, the pin without a recorded spelling first.
+    pub(crate) fn named(
+        &self,
+        dag: &DagRun<'_>,
+        root: PinRoot,
+        mode: PinMode,
+        name: &Label,
+    ) -> Result<Vec<(PinId, GradualPin)>, RowError> {
+        let mut pins = Vec::new();
+        for root in root.spellings() {
+            if let Some(id) = self.store.record(dag.view(), &self.keys.root(root, mode, name))? {
+                pins.extend(self.pin(dag, &id)?.map(|pin| (id, pin)));
+            }
+        }
+        Ok(pins)
+    }
+
+    /// The first `limit` pins with this mode whose root matches, and that pass a test. No pin of the mutable folders does.
+    pub(crate) fn search(
+        &self,
+        dag: &DagRun<'_>,
+        root: PinRoot,
+        mode: PinMode,
+        limit: usize,
+        passes: impl Fn(&GradualPin) -> bool,
+    ) -> Result<Vec<PinId>, RowError> {
+        let mut first = self.keys.root(PinRoot::any(root.vertex), mode, &Label::default());
+        let (end, mut found) = (after_prefix(first.clone()), Vec::new());
+        loop {
+            let pairs = self.store.records.scan(dag.view(), KeyRange { first: &first, end: &end }, SEARCH_PAGE);
+            let pairs = pairs.map_err(|source| RowError::Table { source })?;
+            let is_last = pairs.len() < SEARCH_PAGE;
+            for (key, id) in pairs {
+                let id = decode(&id).map_err(|source| RowError::Pin { source })?;
+                let pin = self.pin(dag, &id)?.filter(|pin| !pin.is_of_folders());
+                if pin.is_some_and(|pin| pin.spelled_root().matches(&root) && passes(&pin)) {
+                    found.push(id);
+                }
+                if found.len() == limit {
+                    return Ok(found);
+                }
+                first = behind(key);
+            }
+            if is_last {
+                return Ok(found);
+            }
+        }
+    }
+
+    /// The pins that the entries opened, filled or released.
+    pub(crate) fn take_changed(&mut self) -> Vec<PinId> {
+        core::mem::take(&mut self.changed)
+    }
+
+    /// The changes to write to the table.
+    pub(crate) fn finish(self, collects_since: Option<LogIndex>) -> impl Iterator<Item = Change> {
+        let totals = self.store.totals.map(|record| TotalsRecord { collects_since, ..record });
+        let totals = totals.map(|record| Change::Set { key: self.keys.totals(), value: record.encode() });
+        self.store.records.finish().chain(totals)
+    }
+
+    /// Opens a pin unless the pin exists.
+    pub(crate) fn open(
+        &mut self,
+        dag: &mut DagRun<'_>,
+        id: PinId,
+        mut pin: GradualPin,
+    ) -> Result<GraphOutcome, RowError> {
+        let by_root = self.keys.root(pin.spelled_root(), pin.mode, &pin.name);
+        if let Some(pin) = self.store.record(dag.view(), &by_root)? {
+            return Ok(GraphOutcome::PinExists { pin });
+        }
+        self.store.add(Kind::Roots, by_root, encode(&id));
+        let root = pin.root;
+        self.store.want(&id, &mut pin.frontier, Part::Ahead, &root);
+        if pin.holding != Holding::Private {
+            Step::new(&mut self.store, dag, id, &mut pin, self.limits).refer_to_root()?;
+        }
+        self.store.add(Kind::Pins, self.keys.pin(&id), pin.encode());
+        self.changed.push(id);
+        Ok(GraphOutcome::PinOpened { pin: id })
+    }
+
+    /// Begins to give back the blocks of a pin.
+    pub(crate) fn release(&mut self, dag: &DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
+        let key = self.keys.pin(id);
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+        if pin.phase == PinPhase::Releasing {
+            return Ok(GraphOutcome::PinReleasing);
+        }
+        if pin.is_of_folders() && self.has_requests() {
+            let folders = self.store.record::<Reference>(dag.view(), &self.keys.reference(FOLDERS_REFERENCE))?;
+            if self.folders_pin(dag, folders.as_ref().map(|folders| &folders.target))? == Some(*id) {
+                return Ok(GraphOutcome::PinAbsent);
+            }
+        }
+        self.changed.push(*id);
+        pin.phase = PinPhase::Releasing;
+        self.store.take(Kind::Roots, self.keys.root(pin.spelled_root(), pin.mode, &pin.name));
+        let root = pin.root;
+        // Otherwise the root is on the frontier already, or the next step begins with the root's share.
+        if pin.holding == Holding::Private && self.store.holds(dag.view(), id, &root)? {
+            self.store.want(id, &mut pin.frontier, Part::Ahead, &root);
+        }
+        self.store.records.set(key, pin.encode());
+        Ok(GraphOutcome::PinReleasing)
+    }
+
+    /// Changes a reference that is as expected.
+    pub(crate) fn move_reference(
+        &mut self,
+        dag: &DagRun<'_>,
+        position: Position,
+        ReferenceChange { name, expected, target }: ReferenceChange,
+    ) -> Result<GraphOutcome, RowError> {
+        let key = self.keys.reference(name.as_str());
+        let before = self.store.record::<Reference>(dag.view(), &key)?;
+        if before.as_ref().map(|before| &before.target) != expected.as_ref() {
+            return Ok(GraphOutcome::ReferenceDiffers);
+        }
+        let is_of_folders = name.as_str() == FOLDERS_REFERENCE && self.has_requests();
+        if is_of_folders && target.is_some() && self.folders_pin(dag, target.as_ref())?.is_none() {
+            return Ok(GraphOutcome::PinIncomplete);
+        }
+        match (before, target) {
+            (None, None) => {}
+            (Some(_), None) => self.store.take(Kind::References, key),
+            (None, Some(target)) => {
+                self.store.add(Kind::References, key, encode(&Reference::moved(None, target, position)));
+            }
+            (before, Some(target)) => self.store.records.set(key, encode(&Reference::moved(before, target, position))),
+        }
+        if is_of_folders && let Some(pin) = self.folders_pin(dag, expected.as_ref())? {
+            self.release(dag, &pin)?;
+        }
+        Ok(GraphOutcome::ReferenceMoved)
+    }
+
+    /// The complete pin that keeps `root` for the [mutable folders](crate::folders).
+    fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&Target>) -> Result<Option<PinId>, RowError> {
+        let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
+        let pins = self.named(dag, root, PinMode::Recursive, &Label::folders_pin())?;
+        let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.spelled_root() == root;
+        Ok(pins.into_iter().find(|(_, pin)| keeps(pin)).map(|(id, _)| id))
+    }
+
+    /// Whether the log has a request command. Before, members of earlier releases may apply the same entries.
+    fn has_requests(&self) -> bool {
+        self.store.totals.as_ref().is_some_and(|totals| totals.has_requests)
+    }
+
+    /// Moves a reference if the pin is complete. The caller knows that the import is open.
+    pub(crate) fn publish(
+        &mut self,
+        dag: &DagRun<'_>,
+        position: Position,
+        pin: Option<PinId>,
+        reference: Option<ReferenceChange>,
+    ) -> Result<GraphOutcome, RowError> {
+        if let Some(pin) = pin {
+            match self.pin(dag, &pin)? {
+                None => return Ok(GraphOutcome::PinAbsent),
+                Some(pin) if pin.phase != PinPhase::Complete => return Ok(GraphOutcome::PinIncomplete),
+                Some(_) => {}
+            }
+        }
+        let Some(reference) = reference else { return Ok(GraphOutcome::Published) };
+        Ok(match self.move_reference(dag, position, reference)? {
+            GraphOutcome::ReferenceMoved => GraphOutcome::Published,
+            refused => refused,
+        })
+    }
+
+    /// Does the next step of a pin.
+    pub(crate) fn advance(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
+        let key = self.keys.pin(id);
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+        if pin.phase == PinPhase::Complete {
+            return Ok(GraphOutcome::PinComplete);
+        }
+        if pin.phase == PinPhase::Filling {
+            self.changed.push(*id);
+        }
+        if pin.holding == Holding::Private {
+            self.private_step(dag, id, &mut pin)?;
+        } else {
+            Step::new(&mut self.store, dag, *id, &mut pin, self.limits).take()?;
+        }
+        let wanted = pin.wanted();
+        let is_done = wanted == 0 && pin.frontier.count(Part::Visited) == 0;
+        let outcome = match pin.phase {
+            PinPhase::Releasing if is_done => {
+                self.store.take(Kind::Pins, key);
+                return Ok(GraphOutcome::PinReleased);
+            }
+            PinPhase::Filling if is_done => {
+                pin.phase = PinPhase::Complete;
+                GraphOutcome::PinComplete
+            }
+            PinPhase::Filling if 0 < wanted && pin.frontier.ahead == 0 && pin.frontier.is_round_over() => {
+                GraphOutcome::PinStuck { lacking: wanted }
+            }
+            PinPhase::Filling | PinPhase::Complete | PinPhase::Releasing => GraphOutcome::PinGoesOn { wanted },
+        };
+        self.store.records.set(key, pin.encode());
+        Ok(outcome)
+    }
+
+    /// Does the next step of the conversion from private to shared holds, if the pin needs one.
+    pub(crate) fn convert(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+        if pin.needs_converting() {
+            if pin.holding == Holding::Private {
+                pin.holding = Holding::Converting;
+                self.store.want(id, &mut pin.frontier, Part::Ahead, &pin.root);
+                Step::new(&mut self.store, dag, *id, &mut pin, self.limits).refer_to_root()?;
+            }
+            Step::new(&mut self.store, dag, *id, &mut pin, self.limits).take()?;
+            self.set_pin(id, &pin);
+        }
+        Ok(if pin.needs_converting() { GraphOutcome::PinGoesOn { wanted: 0 } } else { completeness(&pin) })
+    }
+
+    /// Replaces the counts of a pin that needs measuring.
+    pub(crate) fn set_size(&mut self, dag: &DagRun<'_>, id: &PinId, size: PinSize) -> Result<GraphOutcome, RowError> {
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+        if pin.needs_measuring() {
+            (pin.vertices, pin.blocks, pin.bytes, pin.holding) =
+                (size.vertices, size.blocks, size.bytes, Holding::Shared);
+            self.set_pin(id, &pin);
+        }
+        Ok(completeness(&pin))
+    }
+
+    fn private_step(&mut self, dag: &mut DagRun<'_>, id: &PinId, pin: &mut GradualPin) -> Result<(), RowError> {
+        let (part, mut links) = (pin.frontier.begin_step(), 0);
+        for vertex in self.store.next(dag.view(), id, &pin.frontier, part, self.limits.vertices_max)? {
+            if self.limits.links_max <= links {
+                break;
+            }
+            pin.frontier.pass(part, vertex);
+            links += match pin.phase {
+                PinPhase::Filling | PinPhase::Complete => self.try_hold(dag, id, pin, part, &vertex)?,
+                PinPhase::Releasing => self.give_back(dag, id, pin, part, &vertex)?,
+            };
+        }
+        Ok(())
+    }
+
+    /// Holds a wanted vertex if its block and links are present. Returns the number of links.
+    fn try_hold(
+        &mut self,
+        dag: &mut DagRun<'_>,
+        id: &PinId,
+        pin: &mut GradualPin,
+        part: Part,
+        vertex: &Vertex,
+    ) -> Result<usize, RowError> {
+        let Sight::Known(links) = dag.sight(vertex, pin.mode)? else {
+            let is_round_over = pin.frontier.is_round_over();
+            if part == Part::Ahead {
+                self.store.unwant(id, &mut pin.frontier, part, vertex);
+                self.store.want(id, &mut pin.frontier, Part::Lacking, vertex);
+            }
+            if part == Part::Lacking || is_round_over {
+                pin.frontier.missed += 1;
+            }
+            return Ok(0);
+        };
+        self.store.unwant(id, &mut pin.frontier, part, vertex);
+        pin.frontier.missed = 0;
+        // A look-up is cheaper than a scan, and most blocks have no holder yet.
+        if !dag.has_holder(&vertex.multihash)? || !self.store.holds_block(dag.view(), id, &vertex.multihash)? {
+            let length = dag.hold(vertex.multihash)?;
+            pin.blocks += 1;
+            pin.bytes = pin.bytes.saturating_add(length);
+        }
+        self.store.add(Kind::Holds, self.keys.hold(vertex, id), encode(&()));
+        pin.vertices += 1;
+        for link in links.as_slice() {
+            let is_known = self.store.holds(dag.view(), id, link)?
+                || self.store.is_wanted(dag.view(), id, Part::Ahead, link)?
+                || self.store.is_wanted(dag.view(), id, Part::Lacking, link)?;
+            if !is_known {
+                self.store.want(id, &mut pin.frontier, Part::Ahead, link);
+            }
+        }
+        Ok(links.as_slice().len())
+    }
+
+    /// Gives a vertex back. Held vertices below join the frontier in the same step, while the links are still present.
+    /// Returns the number of links.
+    fn give_back(
+        &mut self,
+        dag: &mut DagRun<'_>,
+        id: &PinId,
+        pin: &mut GradualPin,
+        part: Part,
+        vertex: &Vertex,
+    ) -> Result<usize, RowError> {
+        self.store.unwant(id, &mut pin.frontier, part, vertex);
+        if !self.store.holds(dag.view(), id, vertex)? {
+            return Ok(0);
+        }
+        let links = match dag.sight(vertex, pin.mode)? {
+            Sight::Known(links) => links,
+            Sight::Lacks(_) => return Err(RowError::Pin { source: DecodeRecordError::Pin }),
+        };
+        pin.vertices = pin.vertices.saturating_sub(1);
+        if let Some(length) = self.store.drop_hold(dag, id, vertex)? {
+            pin.blocks = pin.blocks.saturating_sub(1);
+            pin.bytes = pin.bytes.saturating_sub(length);
+        }
+        for link in links.as_slice() {
+            if self.store.holds(dag.view(), id, link)? && !self.store.is_wanted(dag.view(), id, Part::Ahead, link)? {
+                self.store.want(id, &mut pin.frontier, Part::Ahead, link);
+            }
+        }
+        Ok(links.as_slice().len())
+    }
+}
+
+fn completeness(pin: &GradualPin) -> GraphOutcome {
+    if pin.phase == PinPhase::Complete { GraphOutcome::PinComplete } else { GraphOutcome::PinIncomplete }
+}
+
+/// Pins of a root that a search reads at a time.
+const SEARCH_PAGE: usize = 64;

@@ -1,0 +1,286 @@
+//! The record of a gradual pin.
+
+use blockraft_blocks::cid::CidVersion;
+use blockraft_types::Position;
+use serde::{Deserialize, Serialize};
+
+use crate::graph::vertex::Vertex;
+use crate::pins::label::Label;
+use crate::pins::notes::Notes;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_root::PinRoot;
+use crate::references::folders::FOLDERS_PIN;
+use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
+
+/// A pin that takes hold of its blocks step by step.
+///
+/// The counts omit subgraphs that other pins held before, until the pin is [measured](Self::needs_measuring).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GradualPin {
+    /// The root.
+    pub root: Vertex,
+    /// The extent.
+    pub mode: PinMode,
+    /// The name, chosen by the user.
+    pub name: Label,
+    /// Metadata, chosen by the user.
+    pub notes: Notes,
+    /// The entry that opened the pin.
+    pub opened: Position,
+    /// The phase of the pin.
+    pub phase: PinPhase,
+    /// The number of held vertices.
+    pub vertices: u64,
+    /// The number of held blocks: two vertices may share a block.
+    pub blocks: u64,
+    /// The total length of the held blocks in bytes.
+    pub bytes: u64,
+    /// The vertices on the frontier.
+    pub frontier: Frontier,
+    #[serde(skip)]
+    pub(crate) terms: Terms,
+    #[serde(skip)]
+    pub(crate) holding: Holding,
+}
+
+/// How a pin holds its blocks. The order of the variants belongs to the format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Holding {
+    /// The pin has a record at each vertex.
+    #[default]
+    Private,
+    /// Steps replace the private holds by shared holds.
+    Converting,
+    /// The pin has [shared holds](crate::sharing), and exact counts.
+    Shared,
+    /// The pin has shared holds, and its counts may omit or repeat blocks.
+    Unmeasured,
+}
+
+/// The size of a pinned graph.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PinSize {
+    /// The number of distinct vertices.
+    pub vertices: u64,
+    /// The number of distinct blocks.
+    pub blocks: u64,
+    /// The total length of these blocks in bytes.
+    pub bytes: u64,
+}
+
+impl PinSize {
+    /// A size from its parts.
+    #[must_use]
+    pub const fn new(vertices: u64, blocks: u64, bytes: u64) -> Self {
+        Self { vertices, blocks, bytes }
+    }
+}
+
+/// What a [request](crate::NewPin) adds to the record of a pin.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Terms {
+    pub(crate) version: Option<CidVersion>,
+    /// Whether the pin stays after a failed request.
+    pub(crate) waits: bool,
+    /// The root whose direct pin without a name goes when this pin is complete.
+    pub(crate) replaces_direct: Option<PinRoot>,
+}
+
+/// What a gradual pin does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum PinPhase {
+    /// The pin takes hold of its blocks.
+    Filling,
+    /// The pin holds all its blocks.
+    Complete,
+    /// The pin gives its blocks back.
+    Releasing,
+}
+
+/// The vertices that a pin knows and has yet to hold or to give back.
+///
+/// The frontier has two parts. Steps serve the vertices ahead first, so that missing blocks don't slow down the rest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Frontier {
+    /// The number of vertices that no step has examined yet.
+    pub ahead: u64,
+    /// The number of vertices without a block or without links when a step examined them.
+    pub lacking: u64,
+    /// The last steps examined so many lacking vertices in a row without success.
+    pub(crate) missed: u64,
+    /// The last vertex that a step examined in each part: the next step continues behind it.
+    pub(crate) after_ahead: Option<Vertex>,
+    pub(crate) after_lacking: Option<Vertex>,
+    #[serde(skip)]
+    visited: u64,
+    #[serde(skip)]
+    after_visited: Option<Vertex>,
+}
+
+/// The parts of a frontier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    Ahead,
+    Lacking,
+    /// Held vertices whose links a pin with shared holds has followed, and that aren't marked as whole yet.
+    Visited,
+}
+
+impl GradualPin {
+    /// A pin that holds no block yet.
+    pub(crate) fn new(root: PinRoot, mode: PinMode, name: Label, notes: Notes, opened: Position) -> Self {
+        let (phase, frontier) = (PinPhase::Filling, Frontier::default());
+        let (root, terms) = (root.vertex, Terms { version: root.version, ..Terms::default() });
+        Self {
+            root,
+            mode,
+            name,
+            notes,
+            opened,
+            phase,
+            vertices: 0,
+            blocks: 0,
+            bytes: 0,
+            frontier,
+            terms,
+            holding: Holding::Private,
+        }
+    }
+
+    /// The root with the spelling of its CID.
+    #[must_use]
+    pub const fn spelled_root(&self) -> PinRoot {
+        PinRoot { vertex: self.root, version: self.terms.version }
+    }
+
+    /// Encodes in the oldest version that can represent the record.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        if self.holding != Holding::Private {
+            let Frontier { visited, after_visited, .. } = self.frontier;
+            return encode_as(SHARED_VERSION, &(self, self.terms, self.holding, visited, after_visited));
+        }
+        if self.terms == Terms::default() { encode(self) } else { encode_as(TERMS_VERSION, &(self, self.terms)) }
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        if record.first() == Some(&SHARED_VERSION) {
+            let (pin, terms, holding, visited, after_visited): (Self, _, _, _, _) = decode_as(SHARED_VERSION, record)?;
+            return Ok(Self { terms, holding, frontier: Frontier { visited, after_visited, ..pin.frontier }, ..pin });
+        }
+        if record.first() != Some(&TERMS_VERSION) {
+            return decode(record);
+        }
+        decode_as(TERMS_VERSION, record).map(|(pin, terms): (Self, Terms)| Self { terms, ..pin })
+    }
+
+    /// The number of known vertices that the pin does not hold yet, or has yet to give back.
+    #[must_use]
+    pub const fn wanted(&self) -> u64 {
+        // The frontier of a complete pin belongs to its conversion.
+        if matches!(self.phase, PinPhase::Complete) { 0 } else { self.frontier.wanted() }
+    }
+
+    /// Whether the pin is complete, and waits for [`SetPinSize`](crate::RequestCommand::SetPinSize) to correct its counts.
+    #[must_use]
+    pub fn needs_measuring(&self) -> bool {
+        self.phase == PinPhase::Complete && self.holding == Holding::Unmeasured && !self.is_of_folders()
+    }
+
+    /// Whether the pin belongs to the [mutable folders](FOLDERS_PIN). Nobody asks for the size of such a pin.
+    #[must_use]
+    pub fn is_of_folders(&self) -> bool {
+        self.name.as_str() == FOLDERS_PIN
+    }
+
+    /// Whether the pin is complete, and shares its graph with other pins only after steps of
+    /// [`ConvertPin`](crate::RequestCommand::ConvertPin).
+    #[must_use]
+    pub fn needs_converting(&self) -> bool {
+        // A single vertex has no subgraph to share.
+        self.phase == PinPhase::Complete
+            && 1 < self.vertices
+            && matches!(self.holding, Holding::Private | Holding::Converting)
+    }
+
+    pub(crate) const fn size(&self) -> PinSize {
+        PinSize::new(self.vertices, self.blocks, self.bytes)
+    }
+}
+
+impl Frontier {
+    pub(crate) const fn wanted(&self) -> u64 {
+        self.ahead.saturating_add(self.lacking)
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.wanted() == 0 && self.visited == 0
+    }
+
+    pub(crate) const fn count(&self, part: Part) -> u64 {
+        match part {
+            Part::Ahead => self.ahead,
+            Part::Lacking => self.lacking,
+            Part::Visited => self.visited,
+        }
+    }
+
+    /// Returns the part for a step, and begins a new round over the lacking vertices if one is due.
+    pub(crate) const fn begin_step(&mut self) -> Part {
+        if self.ahead == 0 && self.is_round_over() {
+            self.missed = 0;
+        }
+        self.next_part()
+    }
+
+    /// The part for the next step.
+    pub(crate) const fn next_part(&self) -> Part {
+        if 0 < self.ahead { Part::Ahead } else { Part::Lacking }
+    }
+
+    pub(crate) const fn after(&self, part: Part) -> Option<Vertex> {
+        match part {
+            Part::Ahead => self.after_ahead,
+            Part::Lacking => self.after_lacking,
+            Part::Visited => self.after_visited,
+        }
+    }
+
+    /// A step examined `vertex`.
+    pub(crate) const fn pass(&mut self, part: Part, vertex: Vertex) {
+        match part {
+            Part::Ahead => self.after_ahead = Some(vertex),
+            Part::Lacking => self.after_lacking = Some(vertex),
+            Part::Visited => self.after_visited = Some(vertex),
+        }
+    }
+
+    pub(crate) const fn add(&mut self, part: Part) {
+        match part {
+            Part::Ahead => self.ahead += 1,
+            Part::Lacking => self.lacking += 1,
+            Part::Visited => self.visited += 1,
+        }
+    }
+
+    /// Saturating, since a damaged table must not panic.
+    pub(crate) const fn take(&mut self, part: Part) {
+        match part {
+            Part::Ahead => self.ahead = self.ahead.saturating_sub(1),
+            Part::Lacking => self.lacking = self.lacking.saturating_sub(1),
+            Part::Visited => self.visited = self.visited.saturating_sub(1),
+        }
+    }
+
+    /// Whether the last steps examined all lacking vertices without success.
+    pub(crate) const fn is_round_over(&self) -> bool {
+        self.lacking <= self.missed
+    }
+}
+
+/// The record of a pin with [`Terms`].
+const TERMS_VERSION: u8 = 2;
+/// The record of a pin with shared holds.
+const SHARED_VERSION: u8 = 3;

@@ -1,0 +1,61 @@
+//! Metadata that users attach to a pin.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::pins::label::Label;
+
+/// A few labelled texts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(into = "BTreeMap<Label, Label>", try_from = "BTreeMap<Label, Label>")]
+pub struct Notes(BTreeMap<Label, Label>);
+
+/// More notes than a pin may have, or longer notes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("a pin has at most {NOTES_MAX} notes with {NOTES_BYTES_MAX} bytes in all")]
+pub struct TooManyNotes;
+
+impl Notes {
+    /// Checks the number and the length of the notes.
+    ///
+    /// # Errors
+    /// More than [`NOTES_MAX`] notes, or more than [`NOTES_BYTES_MAX`] bytes.
+    pub fn new(notes: BTreeMap<Label, Label>) -> Result<Self, TooManyNotes> {
+        let bytes: usize = notes.iter().map(|(key, value)| key.as_str().len() + value.as_str().len()).sum();
+        if NOTES_MAX < notes.len() || NOTES_BYTES_MAX < bytes { Err(TooManyNotes) } else { Ok(Self(notes)) }
+    }
+
+    /// Whether each note of `others` is among these notes.
+    #[must_use]
+    pub fn includes(&self, others: &Self) -> bool {
+        others.0.iter().all(|(key, value)| self.0.get(key) == Some(value))
+    }
+
+    /// All notes.
+    #[must_use]
+    pub const fn as_map(&self) -> &BTreeMap<Label, Label> {
+        &self.0
+    }
+}
+
+impl TryFrom<BTreeMap<Label, Label>> for Notes {
+    type Error = TooManyNotes;
+
+    fn try_from(notes: BTreeMap<Label, Label>) -> Result<Self, TooManyNotes> {
+        Self::new(notes)
+    }
+}
+
+impl From<Notes> for BTreeMap<Label, Label> {
+    fn from(notes: Notes) -> Self {
+        notes.0
+    }
+}
+
+/// The most notes of a pin.
+pub const NOTES_MAX: usize = 8;
+
+/// The most bytes of all notes of a pin.
+pub const NOTES_BYTES_MAX: usize = 1_024;

@@ -1,0 +1,329 @@
+//! Reading pins: listings, the holders of a block, and the missing parts of a gradual pin.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{Codec, Multihash};
+use blockraft_types::LogIndex;
+
+use crate::graph::reach::{Lack, Missing, Sight};
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual::StepLimits;
+use crate::pins::gradual_pin::{GradualPin, Part, PinPhase};
+use crate::pins::label::Label;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+use crate::pins::totals::TotalsRecord;
+use crate::reader::{AsOf, CatalogReader};
+use crate::sharing::ancestry::Ancestry;
+use crate::sharing::view::SharesView;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::{RowError, bonds_in, pin_in, record_in, row_in, scan, sight_in};
+use crate::storage::overlay::{after_prefix, behind};
+use crate::storage::record::{DecodeRecordError, decode};
+use blockraft_table::table::{Pair, Table, View};
+
+/// A pin in a listing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ListedPin {
+    /// A gradual pin.
+    Gradual {
+        /// The id of the pin.
+        id: PinId,
+        /// The record of the pin.
+        pin: Box<GradualPin>,
+    },
+    /// A pin that a single [`Pin`](crate::Command::Pin) command set.
+    Immediate {
+        /// The root.
+        root: Vertex,
+        /// The extent.
+        mode: PinMode,
+    },
+}
+
+/// A place in the listing of all pins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PinCursor {
+    /// After this gradual pin.
+    Gradual(PinId),
+    /// After all gradual pins, and after the immediate pins of this root.
+    Immediate(Option<Multihash>),
+}
+
+/// A gradual pin that holds a block, and the codec under which the pin met the block.
+pub type Hold = (PinId, Codec);
+
+/// Part of a listing with its place: `next` is the `after` for the next page, and `None` at the end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PinPage<I, A> {
+    /// The items.
+    pub items: Vec<I>,
+    /// The `after` for the next page; `None` at the end of the listing. A page may be short, or empty, before the end.
+    pub next: Option<A>,
+}
+
+impl<T: Table> CatalogReader<T> {
+    /// Whether the log ever had a command for gradual pins or references.
+    ///
+    /// Every member that applied the command runs a release with such commands.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn knows_gradual_pins(&self) -> Result<bool, RowError> {
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        Ok(view.get(&keys.totals()).map_err(|source| RowError::Table { source })?.is_some())
+    }
+
+    /// Whether the log ever had a [request command](crate::RequestCommand).
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn knows_requests(&self) -> Result<AsOf<bool>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let record = view.get(&keys.totals()).map_err(|source| RowError::Table { source })?;
+        let record = record.map(|record| TotalsRecord::decode(&record)).transpose();
+        let value = record.map_err(|source| RowError::Pin { source })?.is_some_and(|record| record.has_requests);
+        Ok(AsOf { position, value })
+    }
+
+    /// The record of a gradual pin; `None` after the last step of its release.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn gradual_pin(&self, id: &PinId) -> Result<AsOf<Option<GradualPin>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: pin_in(view.as_ref(), keys, id)? })
+    }
+
+    /// A gradual pin with this root, mode and name in any spelling, unless it is being released.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn find_pin(&self, root: &Vertex, mode: PinMode, name: &Label) -> Result<AsOf<Option<PinId>>, RowError> {
+        let AsOf { position, value } = self.find_pins(root, mode, name)?;
+        Ok(AsOf { position, value: value.first().map(|(id, _)| *id) })
+    }
+
+    /// The gradual pins with this root, mode and name: one per spelling, and one without a recorded spelling, at most.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn find_pins(
+        &self,
+        root: &Vertex,
+        mode: PinMode,
+        name: &Label,
+    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let mut pins = Vec::new();
+        for root in PinRoot::any(*root).spellings() {
+            if let Some(id) = record_in(view.as_ref(), &keys.root(root, mode, name))? {
+                pins.extend(pin_in(view.as_ref(), keys, &id)?.map(|pin| (id, pin)));
+            }
+        }
+        Ok(AsOf { position, value: pins })
+    }
+
+    /// Lists all pins: gradual pins in the order of their ids, then immediate pins in the order of their roots.
+    ///
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. It counts gradual pins, or blocks with links or immediate pins.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn pins(
+        &self,
+        after: Option<PinCursor>,
+        limit: usize,
+    ) -> Result<AsOf<PinPage<ListedPin, PinCursor>>, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let after = match after {
+            None => None,
+            Some(PinCursor::Gradual(id)) => Some(id),
+            Some(PinCursor::Immediate(after)) => {
+                return Ok(AsOf { position, value: immediate_in(view.as_ref(), keys, after, limit)? });
+            }
+        };
+        let first = after.map_or_else(|| keys.first(Kind::Pins), |after| behind(keys.pin(&after)));
+        let pairs = scan(view.as_ref(), &first, &keys.end(Kind::Pins), limit)?;
+        let is_last = pairs.len() < limit;
+        let gradual = |(key, record): Pair| Ok((keys.pin_id(&key)?, GradualPin::decode(&record)?));
+        let pins = pairs.into_iter().map(gradual).collect::<Result<Vec<(PinId, GradualPin)>, DecodeRecordError>>();
+        let pins = pins.map_err(|source| RowError::Pin { source })?;
+        let last = pins.last().map(|(id, _)| PinCursor::Gradual(*id)).filter(|_| !is_last);
+        let next = Some(last.unwrap_or(PinCursor::Immediate(None)));
+        let items = pins.into_iter().map(|(id, pin)| ListedPin::Gradual { id, pin: Box::new(pin) }).collect();
+        Ok(AsOf { position, value: PinPage { items, next } })
+    }
+
+    /// Lists the gradual pins whose root is a block, from the first pin after `after`, without pins that are being
+    /// released. The [bond](Self::bond) of the block names its immediate pins.
+    ///
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn pins_of_root(
+        &self,
+        root: &Multihash,
+        after: Option<&GradualPin>,
+        limit: usize,
+    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let all = keys.roots_of(root);
+        let first =
+            after.map_or_else(|| all.clone(), |after| behind(keys.root(after.spelled_root(), after.mode, &after.name)));
+        let pairs = scan(view.as_ref(), &first.max(all.clone()), &after_prefix(all), limit)?;
+        let pin = |(_, id): Pair| {
+            let id = decode(&id).map_err(|source| RowError::Pin { source })?;
+            let pin = pin_in(view.as_ref(), keys, &id)?;
+            Ok((id, pin.ok_or(RowError::Pin { source: DecodeRecordError::Pin })?))
+        };
+        Ok(AsOf { position, value: pairs.into_iter().map(pin).collect::<Result<_, _>>()? })
+    }
+
+    /// Lists the gradual pins that hold a block, and the codecs under which they met the block.
+    ///
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. The cost grows with the held ancestors of the block, at
+    /// most. [`Bond::holders`] counts the immediate pins too.
+    ///
+    /// [`Bond::holders`]: crate::Bond::holders
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn holders(
+        &self,
+        multihash: &Multihash,
+        after: Option<Hold>,
+        limit: usize,
+    ) -> Result<AsOf<PinPage<Hold, Hold>>, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: holders_in(view.as_ref(), keys, multihash, after, limit)?.0 })
+    }
+
+    /// Lists the missing parts that keep a gradual pin from its completion, in the order of the vertices.
+    ///
+    /// The call reads `limit` vertices that were lacking when a step examined them, clamped to 1 to
+    /// [`LIST_LIMIT_MAX`], and omits those whose missing part has arrived.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn lacking(
+        &self,
+        id: &PinId,
+        after: Option<Vertex>,
+        limit: usize,
+    ) -> Result<AsOf<PinPage<Missing, Vertex>>, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let Some(GradualPin { mode, .. }) = pin_in(view.as_ref(), keys, id)? else {
+            return Ok(AsOf { position, value: PinPage { items: Vec::new(), next: None } });
+        };
+        let all = keys.frontier_of(id, Part::Lacking);
+        let first = after.map_or_else(|| all.clone(), |after| behind(keys.frontier(id, Part::Lacking, &after)));
+        let pairs = scan(view.as_ref(), &first, &after_prefix(all), limit)?;
+        let vertex = |(key, _): &Pair| keys.frontier_vertex(id, Part::Lacking, key);
+        let vertices = pairs.iter().map(vertex).collect::<Result<Vec<_>, _>>();
+        let vertices = vertices.map_err(|source| RowError::Pin { source })?;
+        let items = missing_of(view.as_ref(), keys, mode, &vertices)?;
+        let next = vertices.last().copied().filter(|_| pairs.len() == limit);
+        Ok(AsOf { position, value: PinPage { items, next } })
+    }
+
+    /// The missing parts of the lacking vertices that the next step of a gradual pin examines. Empty while the next step
+    /// examines other vertices.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn lacking_next(&self, id: &PinId) -> Result<AsOf<Vec<Missing>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let pin = pin_in(view.as_ref(), keys, id)?;
+        let is_next = |pin: &GradualPin| pin.phase == PinPhase::Filling && pin.frontier.next_part() == Part::Lacking;
+        let Some(GradualPin { mode, frontier, .. }) = pin.filter(is_next) else {
+            return Ok(AsOf { position, value: Vec::new() });
+        };
+        let first = keys.frontier_of(id, Part::Lacking);
+        let end = after_prefix(first.clone());
+        let after = frontier.after(Part::Lacking);
+        let next = after.map_or_else(|| first.clone(), |after| behind(keys.frontier(id, Part::Lacking, &after)));
+        let limit = StepLimits::FORMAT.vertices_max;
+        let mut pairs = scan(view.as_ref(), &next, &end, limit)?;
+        if pairs.len() < limit && first < next {
+            pairs.extend(scan(view.as_ref(), &first, &next, limit - pairs.len())?);
+        }
+        let vertices = pairs.iter().map(|(key, _)| keys.frontier_vertex(id, Part::Lacking, key));
+        let vertices = vertices.collect::<Result<Vec<_>, _>>().map_err(|source| RowError::Pin { source })?;
+        Ok(AsOf { position, value: missing_of(view.as_ref(), keys, mode, &vertices)? })
+    }
+}
+
+/// A page of the pins that hold a block. If the page has all pins, the number is their part of the bond's holders.
+pub(crate) fn holders_in(
+    view: &dyn View,
+    keys: Keys,
+    multihash: &Multihash,
+    after: Option<Hold>,
+    limit: usize,
+) -> Result<(PinPage<Hold, Hold>, usize), RowError> {
+    let all = keys.holds_of(multihash);
+    let hold = |(id, codec)| behind(keys.hold(&Vertex { multihash: *multihash, codec }, &id));
+    let pairs = scan(view, &after.map_or_else(|| all.clone(), hold), &after_prefix(all), limit)?;
+    let private = pairs.iter().map(|(key, _)| keys.holder(multihash, key)).collect::<Result<Vec<_>, _>>();
+    let mut items = private.map_err(|source| RowError::Pin { source })?;
+    let shares = SharesView::new(view, keys);
+    let held = shares.held(*multihash, &shares.bond(multihash)?)?;
+    let counted = items.chunk_by(|one, other| one.0 == other.0).count() + held.len();
+    let first = after.map_or(PinId { opened: LogIndex(0), number: 0 }, |(id, _)| id);
+    for vertex in held {
+        let pins = Ancestry { vertex, first, limit: limit + 1 }.pins(&shares)?;
+        items.extend(pins.into_iter().map(|id| (id, vertex.codec)).filter(|hold| after < Some(*hold)));
+    }
+    items.sort();
+    // A pin may have both kinds of holds during its conversion.
+    items.dedup();
+    items.truncate(limit);
+    let next = items.last().copied().filter(|_| items.len() == limit);
+    Ok((PinPage { items, next }, counted))
+}
+
+/// The vertices without a block or without links.
+fn missing_of(view: &dyn View, keys: Keys, mode: PinMode, vertices: &[Vertex]) -> Result<Vec<Missing>, RowError> {
+    let mut missing = Vec::new();
+    for &vertex in vertices {
+        let lack = match mode {
+            PinMode::Direct => row_in(view, keys, &vertex.multihash)?.is_none().then_some(Lack::Block),
+            PinMode::Recursive => match sight_in(view, keys, &vertex)? {
+                Sight::Lacks(lack) => Some(lack),
+                Sight::Known(_) => None,
+            },
+        };
+        missing.extend(lack.map(|lack| Missing { vertex, lack }));
+    }
+    Ok(missing)
+}
+
+/// The immediate pins among `limit` bonds.
+fn immediate_in(
+    view: &dyn View,
+    keys: Keys,
+    after: Option<Multihash>,
+    limit: usize,
+) -> Result<PinPage<ListedPin, PinCursor>, RowError> {
+    let bonds = bonds_in(view, keys, after, None, limit)?;
+    let next = bonds.last().map(|(multihash, _)| PinCursor::Immediate(Some(*multihash)));
+    let next = next.filter(|_| bonds.len() == limit);
+    let pins = bonds.iter().flat_map(|(multihash, bond)| bond.pins.iter().map(|pin| (*multihash, *pin)));
+    let listed = |(multihash, (codec, mode))| ListedPin::Immediate { root: Vertex { multihash, codec }, mode };
+    Ok(PinPage { items: pins.map(listed).collect(), next })
+}

@@ -1,0 +1,76 @@
+//! The root of a pin, with the version of its CID.
+
+use blockraft_blocks::cid::CidVersion;
+use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::{Cid, Codec};
+use serde::{Deserialize, Serialize};
+
+use crate::graph::vertex::Vertex;
+
+/// A vertex, and the spelling of its CID.
+///
+/// Only dag-pb under sha2-256 has two spellings, CIDv0 and CIDv1. A root without a version stands for both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct PinRoot {
+    pub(crate) vertex: Vertex,
+    pub(crate) version: Option<CidVersion>,
+}
+
+impl PinRoot {
+    /// The root as `cid` spells it; `None` for an identity CID.
+    #[must_use]
+    pub fn of(cid: &Cid) -> Option<Self> {
+        let vertex = Vertex::of(cid)?;
+        Some(Self { vertex, version: version_0(vertex).map(|_| cid.version()) })
+    }
+
+    /// Like [`of`](Self::of). The root for an identity CID is its [`StandIn`].
+    #[must_use]
+    pub fn for_cid(cid: &Cid) -> Self {
+        let stand_in =
+            || StandIn::of(cid).map(|StandIn { block, codec, .. }| Vertex { multihash: *block.multihash(), codec });
+        Self::of(cid).or_else(|| stand_in().map(Self::any)).expect("a CID names a block, or has the bytes itself")
+    }
+
+    /// Whether the root is the [`StandIn`] of an identity CID.
+    #[must_use]
+    pub const fn is_stand_in(&self) -> bool {
+        StandIn::marks(self.vertex.codec)
+    }
+
+    /// The root in any spelling.
+    #[must_use]
+    pub const fn any(vertex: Vertex) -> Self {
+        Self { vertex, version: None }
+    }
+
+    /// The block and its codec.
+    #[must_use]
+    pub const fn vertex(&self) -> Vertex {
+        self.vertex
+    }
+
+    /// The CID as it was given. Without a recorded version, a CIDv0 where possible. For a stand-in, the CID of
+    /// the stored block.
+    #[must_use]
+    pub fn cid(&self) -> Cid {
+        let short = version_0(self.vertex).filter(|_| self.version != Some(CidVersion::V1));
+        short.unwrap_or_else(|| Cid::v1(StandIn::unmarked(self.vertex.codec), self.vertex.multihash))
+    }
+
+    /// Whether the two roots have a spelling in common.
+    #[must_use]
+    pub fn matches(&self, other: &Self) -> bool {
+        self.vertex == other.vertex && self.version.zip(other.version).is_none_or(|(own, other)| own == other)
+    }
+
+    /// All roots that match, the one without a version first.
+    pub(crate) fn spellings(self) -> impl Iterator<Item = Self> {
+        let versions = [None, Some(CidVersion::V0), Some(CidVersion::V1)];
+        versions.into_iter().map(move |version| Self { version, ..self }).filter(move |root| root.matches(&self))
+    }
+}
+
+fn version_0(vertex: Vertex) -> Option<Cid> {
+    Cid::v0(vertex.multihash).ok().filter(|_| vertex.codec == Codec::DAG_PB)
+}

@@ -1,0 +1,189 @@
+//! The rules of requests about pins, decided while entries are applied.
+
+use blockraft_types::Position;
+
+use crate::commands::request_command::{NewPin, PinNames, PinSelection};
+use crate::graph::dag::DagRun;
+use crate::graph::links::Links;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::outcome::Outcome;
+use crate::pins::gradual::GradualRun;
+use crate::pins::gradual_pin::{GradualPin, Holding, PinPhase};
+use crate::pins::label::Label;
+use crate::pins::notes::Notes;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+use crate::storage::moment::RowError;
+
+/// The pins of both kinds.
+pub(crate) struct PinRules<'run, 'view> {
+    pub(crate) dag: &'run mut DagRun<'view>,
+    pub(crate) gradual: &'run mut GradualRun,
+}
+
+impl PinRules<'_, '_> {
+    /// Joins the requested pin, or opens the pin as `new_id`. `holding` applies to a new recursive pin.
+    pub(crate) fn add(
+        &mut self,
+        position: Position,
+        new_id: PinId,
+        request: &NewPin,
+        holding: Holding,
+    ) -> Result<GraphOutcome, RowError> {
+        let NewPin { root, mode, name, notes, is_exclusive, waits, .. } = request.clone();
+        if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(request.scope())? {
+            return Ok(GraphOutcome::PinnedRecursively);
+        }
+        let alike = self.gradual.named(self.dag, request.scope(), mode, &name)?;
+        if !waits && !alike.is_empty() && !alike.iter().any(|(_, pin)| pin.notes.includes(&notes)) {
+            return Ok(GraphOutcome::OtherNotes);
+        }
+        let is_plain = name == Label::default() && notes == Notes::default();
+        let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
+            || (is_plain && self.dag.has_pin(root.vertex, mode)?);
+        let joined = self.joined(request)?;
+        let (id, mut pin) = joined.unwrap_or_else(|| (new_id, GradualPin::new(root, mode, name, notes, position)));
+        pin.terms.waits |= waits;
+        if is_exclusive && mode == PinMode::Recursive {
+            pin.terms.replaces_direct = Some(request.scope());
+        }
+        let outcome = if id == new_id {
+            pin.holding = if mode == PinMode::Recursive { holding } else { Holding::Private };
+            self.gradual.open(self.dag, id, pin)?
+        } else {
+            self.gradual.set_pin(&id, &pin);
+            GraphOutcome::PinExists { pin: id }
+        };
+        Ok(if was_pinned { GraphOutcome::AlreadyPinned { pin: id } } else { outcome })
+    }
+
+    /// Pins a present block without links.
+    pub(crate) fn add_leaf(
+        &mut self,
+        position: Position,
+        new_id: PinId,
+        request: &NewPin,
+    ) -> Result<GraphOutcome, RowError> {
+        if matches!(self.dag.link(request.root.vertex, Links::default())?, Outcome::Absent | Outcome::TooManyCodecs) {
+            return Ok(GraphOutcome::PinAbsent);
+        }
+        match self.add(position, new_id, request, Holding::Shared)? {
+            GraphOutcome::PinOpened { pin } | GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
+                // Links that were recorded earlier stay, and may need further steps.
+                let is_complete = self.advance(&pin)? == GraphOutcome::PinComplete;
+                Ok(if is_complete { GraphOutcome::PinComplete } else { GraphOutcome::PinIncomplete })
+            }
+            refusal => Ok(refusal),
+        }
+    }
+
+    /// The existing pin that serves a request.
+    pub(crate) fn joined(&self, request: &NewPin) -> Result<Option<(PinId, GradualPin)>, RowError> {
+        // A removal under either spelling takes a pin without a recorded spelling. So that pin can't stand in for the
+        // requested pin.
+        let serves =
+            |pin: &GradualPin| pin.spelled_root() == request.root || (request.waits && pin.terms.version.is_none());
+        let alike = self.gradual.named(self.dag, request.root, request.mode, &request.name)?;
+        Ok(alike.into_iter().find(|(_, pin)| serves(pin)))
+    }
+
+    /// Does the next step of a pin. A complete pin replaces the direct pin, if a request has asked for that.
+    pub(crate) fn advance(&mut self, id: &PinId) -> Result<GraphOutcome, RowError> {
+        let outcome = self.gradual.advance(self.dag, id)?;
+        if outcome == GraphOutcome::PinComplete
+            && let Some(mut pin) = self.gradual.pin(self.dag, id)?
+            && let Some(root) = pin.terms.replaces_direct.take()
+        {
+            self.gradual.set_pin(id, &pin);
+            // Direct pins with names belong to others, and have to outlast this pin.
+            for direct in self.selected(root, PinMode::Direct, &PinNames::Only(Label::default()))? {
+                self.remove_one(root, PinMode::Direct, direct)?;
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// Releases the pin of a failed request, unless another request may rely on the pin.
+    pub(crate) fn abandon(&mut self, id: &PinId, notes: &Notes) -> Result<GraphOutcome, RowError> {
+        let Some(mut pin) = self.gradual.pin(self.dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+        match pin.phase {
+            PinPhase::Complete => Ok(GraphOutcome::PinComplete),
+            PinPhase::Filling if pin.terms.waits || pin.notes != *notes => {
+                // The failed request must not take the direct pin later.
+                pin.terms.replaces_direct = None;
+                self.gradual.set_pin(id, &pin);
+                Ok(GraphOutcome::PinIncomplete)
+            }
+            PinPhase::Filling | PinPhase::Releasing => self.gradual.release(self.dag, id),
+        }
+    }
+
+    pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<GraphOutcome, RowError> {
+        let is_complete = self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.phase == PinPhase::Complete);
+        if is_complete && old != new { self.gradual.release(self.dag, old) } else { Ok(GraphOutcome::PinIncomplete) }
+    }
+
+    pub(crate) fn remove(&mut self, selection: &PinSelection) -> Result<GraphOutcome, RowError> {
+        let PinSelection { root, modes, names, successor } = selection;
+        if let Some(successor) = successor
+            && !self.keeps_graph(*successor, |root, name| selection.may_take_recursive(root, name))?
+        {
+            return Ok(GraphOutcome::PinIncomplete);
+        }
+        let mut pins = Vec::new();
+        for mode in [PinMode::Direct, PinMode::Recursive] {
+            pins.extend(self.selected(*root, mode, names)?.into_iter().map(|pin| (mode, pin)));
+        }
+        let Some(modes) = modes.resolve(pins.last().map(|(mode, _)| *mode)) else {
+            return Ok(GraphOutcome::PinnedRecursively);
+        };
+        let mut widest = None;
+        for (mode, pin) in pins.into_iter().filter(|(mode, _)| modes.contains(mode)) {
+            self.remove_one(*root, mode, pin)?;
+            widest = Some(mode);
+        }
+        Ok(GraphOutcome::PinsRemoved { widest })
+    }
+
+    /// Whether a root has a complete recursive pin.
+    pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> Result<bool, RowError> {
+        self.keeps_graph(root, |_, _| false)
+    }
+
+    /// Whether a root has a complete recursive pin, apart from the pins that are about to go.
+    fn keeps_graph(&self, root: PinRoot, goes: impl Fn(PinRoot, &Label) -> bool) -> Result<bool, RowError> {
+        if self.dag.has_pin(root.vertex, PinMode::Recursive)? && !goes(PinRoot::any(root.vertex), &Label::default()) {
+            return Ok(true);
+        }
+        let stays = |pin: &GradualPin| pin.phase == PinPhase::Complete && !goes(pin.spelled_root(), &pin.name);
+        Ok(!self.gradual.search(self.dag, root, PinMode::Recursive, 1, stays)?.is_empty())
+    }
+
+    fn selected(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Result<Vec<Selected>, RowError> {
+        let gradual = match names {
+            PinNames::Only(name) => self.gradual.named(self.dag, root, mode, name)?.iter().map(|(id, _)| *id).collect(),
+            PinNames::All | PinNames::Named => {
+                self.gradual.search(self.dag, root, mode, usize::MAX, |pin| names.contains(&pin.name))?
+            }
+        };
+        let has_immediate = names.contains(&Label::default()) && self.dag.has_pin(root.vertex, mode)?;
+        Ok(gradual.into_iter().map(Selected::Gradual).chain(has_immediate.then_some(Selected::Immediate)).collect())
+    }
+
+    fn remove_one(&mut self, root: PinRoot, mode: PinMode, pin: Selected) -> Result<(), RowError> {
+        let Selected::Gradual(id) = pin else { return self.dag.unpin(root.vertex, mode).map(drop) };
+        self.gradual.release(self.dag, &id)?;
+        if mode == PinMode::Direct {
+            // One small step ends the release.
+            self.gradual.advance(self.dag, &id)?;
+        }
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Selected {
+    Immediate,
+    Gradual(PinId),
+}

@@ -1,0 +1,114 @@
+//! The counted records of gradual pins and references, on top of a view of the table.
+
+use blockraft_blocks::Multihash;
+use blockraft_table::table::{KeyRange, View};
+use serde::de::DeserializeOwned;
+
+use crate::graph::dag::DagRun;
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual_pin::{Frontier, Part};
+use crate::pins::pin_id::PinId;
+use crate::pins::totals::TotalsRecord;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::RowError;
+use crate::storage::overlay::{Overlay, after_prefix, behind};
+use crate::storage::record::{decode, encode};
+
+/// Records under construction, with their totals.
+pub(crate) struct PinStore {
+    pub(crate) keys: Keys,
+    pub(crate) records: Overlay,
+    /// `None` until the first command for a gradual pin.
+    pub(crate) totals: Option<TotalsRecord>,
+}
+
+impl PinStore {
+    pub(crate) fn has(&self, view: &dyn View, key: &[u8]) -> Result<bool, RowError> {
+        Ok(self.records.get(view, key).map_err(|source| RowError::Table { source })?.is_some())
+    }
+
+    pub(crate) fn record<R: DeserializeOwned>(&self, view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
+        let record = self.records.get(view, key).map_err(|source| RowError::Table { source })?;
+        record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+    }
+
+    /// Adds a record that doesn't exist yet.
+    pub(crate) fn add(&mut self, kind: Kind, key: Vec<u8>, record: Vec<u8>) {
+        if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
+            *total += 1;
+        }
+        self.records.set(key, record);
+    }
+
+    /// Removes an existing record.
+    pub(crate) fn take(&mut self, kind: Kind, key: Vec<u8>) {
+        if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
+            *total = total.saturating_sub(1);
+        }
+        self.records.remove(key);
+    }
+
+    /// Puts a vertex on the frontier that isn't there yet.
+    pub(crate) fn want(&mut self, id: &PinId, frontier: &mut Frontier, part: Part, vertex: &Vertex) {
+        frontier.add(part);
+        self.add(Kind::Frontiers, self.keys.frontier(id, part, vertex), encode(&()));
+    }
+
+    /// Takes a vertex from the frontier.
+    pub(crate) fn unwant(&mut self, id: &PinId, frontier: &mut Frontier, part: Part, vertex: &Vertex) {
+        frontier.take(part);
+        self.take(Kind::Frontiers, self.keys.frontier(id, part, vertex));
+    }
+
+    pub(crate) fn is_wanted(&self, view: &dyn View, id: &PinId, part: Part, vertex: &Vertex) -> Result<bool, RowError> {
+        self.has(view, &self.keys.frontier(id, part, vertex))
+    }
+
+    /// The next vertices of a part of the frontier: from the last examined vertex to the end, and from the front again.
+    pub(crate) fn next(
+        &self,
+        view: &dyn View,
+        id: &PinId,
+        frontier: &Frontier,
+        part: Part,
+        limit: usize,
+    ) -> Result<Vec<Vertex>, RowError> {
+        let limit = limit.min(frontier.count(part).try_into().unwrap_or(usize::MAX));
+        let scan = |first, end, limit| {
+            self.records.scan(view, KeyRange { first, end }, limit).map_err(|source| RowError::Table { source })
+        };
+        let first = self.keys.frontier_of(id, part);
+        let end = after_prefix(first.clone());
+        let after = frontier.after(part);
+        let next = after.map_or_else(|| first.clone(), |after| behind(self.keys.frontier(id, part, &after)));
+        let mut pairs = scan(&next, &end, limit)?;
+        pairs.extend(scan(&first, &next, limit - pairs.len())?);
+        let vertex = |(key, _): &(Vec<u8>, _)| self.keys.frontier_vertex(id, part, key);
+        pairs.iter().map(vertex).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+    }
+
+    /// Whether the pin has a private hold on a vertex.
+    pub(crate) fn holds(&self, view: &dyn View, id: &PinId, vertex: &Vertex) -> Result<bool, RowError> {
+        self.has(view, &self.keys.hold(vertex, id))
+    }
+
+    /// Whether the pin has a private hold on a block under any codec.
+    pub(crate) fn holds_block(&self, view: &dyn View, id: &PinId, multihash: &Multihash) -> Result<bool, RowError> {
+        let first = self.keys.holds_by(multihash, id);
+        let range = KeyRange { first: &first, end: &after_prefix(first.clone()) };
+        let found = self.records.scan(view, range, 1).map_err(|source| RowError::Table { source })?;
+        Ok(!found.is_empty())
+    }
+
+    /// Removes an existing private hold. Returns the length of the block if the hold was the pin's last on that block.
+    pub(crate) fn drop_hold(
+        &mut self,
+        dag: &mut DagRun<'_>,
+        id: &PinId,
+        vertex: &Vertex,
+    ) -> Result<Option<u64>, RowError> {
+        self.take(Kind::Holds, self.keys.hold(vertex, id));
+        let stays = self.holds_block(dag.view(), id, &vertex.multihash)?;
+        if stays { Ok(None) } else { dag.give_back(vertex.multihash).map(Some) }
+    }
+}

@@ -1,0 +1,105 @@
+//! Listing the roots of pins, whatever the kind of the pin.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual_pin::PinPhase;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_reader::{ListedPin, PinPage};
+use crate::reader::{AsOf, CatalogReader};
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::{RowError, bonds_in, pin_in, scan};
+use crate::storage::overlay::{after_prefix, behind};
+use crate::storage::record::{DecodeRecordError, decode};
+use blockraft_table::table::{Table, View};
+
+/// Part of a listing of pins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RootPage {
+    /// The roots of pins, in the order of their multihashes.
+    pub pins: Vec<(Vertex, PinMode)>,
+    /// The `after` for the next page; `None` at the end of the listing.
+    pub next: Option<Multihash>,
+}
+
+impl<T: Table> CatalogReader<T> {
+    /// Lists pins by the multihash of their root, from the first root after `after`: immediate pins, and gradual pins
+    /// without a name that hold all their blocks.
+    ///
+    /// The call reads `limit` records of links and pins, clamped to 1 to [`LIST_LIMIT_MAX`]. A page may therefore be
+    /// empty without being the last.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn pinned_roots(&self, after: Option<Multihash>, limit: usize) -> Result<AsOf<RootPage>, RowError> {
+        let AsOf { position, value: PinPage { items, next } } = self.pins_by_root(after, limit)?;
+        let nameless = |listed| match listed {
+            ListedPin::Immediate { root, mode } => Some((root, mode)),
+            ListedPin::Gradual { pin, .. } => {
+                (pin.name.as_str().is_empty() && pin.phase == PinPhase::Complete).then_some((pin.root, pin.mode))
+            }
+        };
+        let pins: BTreeSet<(Vertex, PinMode)> = items.into_iter().filter_map(nameless).collect();
+        Ok(AsOf { position, value: RootPage { pins: pins.into_iter().collect(), next } })
+    }
+
+    /// Lists all pins of the roots on a page of [`pinned_roots`](Self::pinned_roots), without pins that are being
+    /// released. A page has all pins of its roots.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn pins_by_root(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<AsOf<PinPage<ListedPin, Multihash>>, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let bonds = bonds_in(view.as_ref(), keys, after, None, limit)?;
+        let last = bonds.last().map(|(multihash, _)| *multihash).filter(|_| bonds.len() == limit);
+        let PinPage { items: gradual, next: cut } = gradual_pins(view.as_ref(), keys, (after, last), limit)?;
+        let next = cut.or(last);
+        let immediate = bonds.into_iter().flat_map(|(multihash, bond)| {
+            bond.pins.into_iter().map(move |(codec, mode)| (Vertex { multihash, codec }, mode))
+        });
+        let immediate = immediate.filter(|(root, _)| next.is_none_or(|next| root.multihash <= next));
+        let items = immediate.map(|(root, mode)| ListedPin::Immediate { root, mode }).chain(gradual).collect();
+        Ok(AsOf { position, value: PinPage { items, next } })
+    }
+}
+
+/// The gradual pins whose roots are behind `after` and not behind `last`, among about `limit` pins.
+fn gradual_pins(
+    view: &dyn View,
+    keys: Keys,
+    (after, last): (Option<Multihash>, Option<Multihash>),
+    limit: usize,
+) -> Result<PinPage<ListedPin, Multihash>, RowError> {
+    let behind_root = |root: Multihash| after_prefix(keys.roots_of(&root));
+    let mut first = after.map_or_else(|| keys.first(Kind::Roots), behind_root);
+    let end = last.map_or_else(|| keys.end(Kind::Roots), behind_root);
+    let (mut pins, mut seen, mut root) = (Vec::new(), 0, None);
+    loop {
+        let pairs = scan(view, &first, &end, limit)?;
+        let is_last = pairs.len() < limit;
+        for (key, id) in pairs {
+            let id = decode(&id).map_err(|source| RowError::Pin { source })?;
+            let pin = pin_in(view, keys, &id)?;
+            let pin = pin.ok_or(RowError::Pin { source: DecodeRecordError::Pin })?;
+            // A page never ends between two pins of one root.
+            if limit <= seen && root != Some(pin.root.multihash) {
+                return Ok(PinPage { items: pins, next: root });
+            }
+            (seen, root) = (seen + 1, Some(pin.root.multihash));
+            pins.push(ListedPin::Gradual { id, pin: Box::new(pin) });
+            first = behind(key);
+        }
+        if is_last {
+            return Ok(PinPage { items: pins, next: None });
+        }
+    }
+}

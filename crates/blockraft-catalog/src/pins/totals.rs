@@ -1,0 +1,101 @@
+//! The number of records that gradual pins and references have, so that a snapshot can be checked.
+
+use blockraft_table::table::View;
+use blockraft_types::LogIndex;
+use serde::{Deserialize, Serialize};
+
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
+use crate::storage::row::Graphs;
+
+/// The number of records of each kind. The record exists once the catalog had a command for gradual pins.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Totals {
+    pub(crate) pins: u64,
+    pub(crate) roots: u64,
+    pub(crate) frontiers: u64,
+    pub(crate) holds: u64,
+    pub(crate) references: u64,
+    #[serde(skip)]
+    shares: u64,
+    #[serde(skip)]
+    referrers: u64,
+}
+
+/// The record of the totals.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TotalsRecord {
+    pub(crate) totals: Totals,
+    /// The entry with the first [`CollectOlder`](crate::GraphCommand::CollectOlder).
+    pub(crate) collects_since: Option<LogIndex>,
+    /// Whether the log had a [request command](crate::RequestCommand).
+    pub(crate) has_requests: bool,
+}
+
+impl TotalsRecord {
+    pub(crate) const fn graphs(&self) -> Graphs {
+        if self.has_requests { Graphs::Requests } else { Graphs::Gradual }
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let Totals { shares, referrers, .. } = self.totals;
+        match self.collects_since {
+            since if 0 < shares => encode_as(SHARES_VERSION, &(self.totals, since, shares, referrers)),
+            since if self.has_requests => encode_as(REQUESTS_VERSION, &(self.totals, since)),
+            None => encode(&self.totals),
+            Some(since) => encode_as(COLLECTS_VERSION, &(self.totals, since)),
+        }
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        if record.first() == Some(&SHARES_VERSION) {
+            let (totals, collects_since, shares, referrers) = decode_as(SHARES_VERSION, record)?;
+            return Ok(Self { totals: Totals { shares, referrers, ..totals }, collects_since, has_requests: true });
+        }
+        if record.first() == Some(&REQUESTS_VERSION) {
+            let (totals, collects_since) = decode_as(REQUESTS_VERSION, record)?;
+            return Ok(Self { totals, collects_since, has_requests: true });
+        }
+        if record.first() == Some(&COLLECTS_VERSION) {
+            let (totals, since) = decode_as(COLLECTS_VERSION, record)?;
+            return Ok(Self { totals, collects_since: Some(since), has_requests: false });
+        }
+        Ok(Self { totals: decode(record)?, collects_since: None, has_requests: false })
+    }
+
+    /// The record in `view`, if one exists.
+    pub(crate) fn load(view: &dyn View, keys: Keys) -> Result<Option<Self>, LoadError> {
+        let record = view.get(&keys.totals()).map_err(LoadError::Table)?;
+        record.map(|record| Self::decode(&record)).transpose().map_err(LoadError::Record)
+    }
+}
+
+impl Totals {
+    /// The number of records of all kinds.
+    pub(crate) fn sum(&self) -> u64 {
+        let Self { pins, roots, frontiers, holds, references, shares, referrers } = *self;
+        [pins, roots, frontiers, holds, references, shares, referrers].into_iter().fold(0, u64::saturating_add)
+    }
+
+    /// The number for one kind; `None` for a kind that isn't counted.
+    pub(crate) const fn of(&mut self, kind: Kind) -> Option<&mut u64> {
+        match kind {
+            Kind::Pins => Some(&mut self.pins),
+            Kind::Roots => Some(&mut self.roots),
+            Kind::Frontiers => Some(&mut self.frontiers),
+            Kind::Holds => Some(&mut self.holds),
+            Kind::References => Some(&mut self.references),
+            Kind::Shares => Some(&mut self.shares),
+            Kind::Referrers => Some(&mut self.referrers),
+            Kind::Rows | Kind::Bonds | Kind::Links | Kind::Sessions | Kind::Imports | Kind::Totals => None,
+            Kind::Tier | Kind::Packs | Kind::Places | Kind::Contents => None,
+        }
+    }
+}
+
+/// A record of a catalog that had a [`CollectOlder`](crate::GraphCommand::CollectOlder).
+const COLLECTS_VERSION: u8 = 2;
+/// A record of a catalog that had a request command.
+const REQUESTS_VERSION: u8 = 3;
+/// A record of a catalog with shared holds.
+const SHARES_VERSION: u8 = 4;

@@ -1,0 +1,7 @@
+//! Named references, and the root of the mutable folders.
+
+pub mod inline_record;
+pub mod reference;
+pub mod reference_reader;
+
+pub(crate) mod folders;

@@ -1,0 +1,32 @@
+//! The root of the mutable folders: a reference, and the pin that goes with the reference.
+//!
+//! Once the log has request commands, three rules keep the content from collection, whichever command asks:
+//!
+//! 1. The reference moves only to a root with a complete pin named [`FOLDERS_PIN`].
+//! 2. That pin isn't released while the reference names its root.
+//! 3. The release begins with the command that moves the reference on.
+//!
+//! So a node may release any pin of that name at any time, such as the pin of a change that a crash left behind.
+
+use crate::pins::label::Label;
+
+/// The reference that names the root of the mutable folders.
+pub const FOLDERS_REFERENCE: &str = "blockraft/files";
+
+/// The name of the pins of the mutable folders. Listings and removals by root pass over these pins. No command line can
+/// hold the first byte, so no pin of a user has the name.
+pub const FOLDERS_PIN: &str = "\0blockraft/files";
+
+impl Label {
+    /// [`FOLDERS_REFERENCE`] as a label.
+    #[must_use]
+    pub fn folders_reference() -> Self {
+        Self::new(FOLDERS_REFERENCE).expect("the name is short")
+    }
+
+    /// [`FOLDERS_PIN`] as a label.
+    #[must_use]
+    pub fn folders_pin() -> Self {
+        Self::new(FOLDERS_PIN).expect("the name is short")
+    }
+}

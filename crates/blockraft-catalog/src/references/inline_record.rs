@@ -1,0 +1,84 @@
+//! Small records inside of references.
+//!
+//! The CID of such a reference is an identity CID, which carries the record itself. So every replica knows the record
+//! from the catalog alone, and the log needs no further command.
+
+use blockraft_blocks::Cid;
+use blockraft_blocks::cid::CidTarget;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use thiserror::Error;
+
+use crate::references::reference::Target;
+
+/// A record is too long for a CID.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("the record has more than {RECORD_BYTES_MAX} bytes")]
+pub struct RecordTooLong;
+
+/// A reference holds no such record, or the record of a newer release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("the reference holds no record that this release can read")]
+pub struct ForeignRecord;
+
+impl Target {
+    /// The target that carries `record`.
+    ///
+    /// # Errors
+    ///
+    /// [`RecordTooLong`] for more than [`RECORD_BYTES_MAX`] bytes, as postcard writes the record.
+    pub fn of_record(record: &impl Serialize) -> Result<Self, RecordTooLong> {
+        let body = postcard::to_allocvec(record).ok().filter(|body| body.len() <= RECORD_BYTES_MAX);
+        let body = body.ok_or(RecordTooLong)?;
+        let length = u8::try_from(body.len() + 1).map_err(|_| RecordTooLong)?;
+        // An identity CID: version 1, raw bytes, hash function 0, length, and the bytes themselves.
+        let mut cid = vec![1, 0x55, 0, length, FORMAT];
+        cid.extend(body);
+        Cid::from_bytes(&cid).map(Self).map_err(|_| RecordTooLong)
+    }
+
+    /// The record that the target carries.
+    ///
+    /// # Errors
+    ///
+    /// [`ForeignRecord`] for any other target.
+    pub fn record<T: DeserializeOwned>(&self) -> Result<T, ForeignRecord> {
+        let CidTarget::Inline(bytes) = self.0.target() else { return Err(ForeignRecord) };
+        let Some((&FORMAT, body)) = bytes.split_first() else { return Err(ForeignRecord) };
+        match postcard::take_from_bytes(body) {
+            Ok((record, [])) => Ok(record),
+            Ok(_) | Err(_) => Err(ForeignRecord),
+        }
+    }
+}
+
+/// The longest record in bytes.
+pub const RECORD_BYTES_MAX: usize = 126;
+
+/// The first byte of a record.
+const FORMAT: u8 = 1;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
+
+    use super::{ForeignRecord, RECORD_BYTES_MAX, RecordTooLong};
+    use crate::references::reference::Target;
+
+    #[test]
+    fn a_record_survives_its_target_and_nothing_else_is_taken_for_one() {
+        let record = ("laptop".to_owned(), 7_u64);
+        let target = Target::of_record(&record).unwrap();
+        assert_eq!(target.0.to_bytes(), b"\x01\x55\x00\x09\x01\x06laptop\x07");
+        assert_eq!(target.record(), Ok(record));
+        assert_eq!(target.record::<u8>(), Err(ForeignRecord), "trailing bytes");
+        assert_eq!(target.record::<(String, u64, String)>(), Err(ForeignRecord), "missing bytes");
+        let block = Target(Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, b"a block")));
+        assert_eq!(block.record::<()>(), Err(ForeignRecord));
+
+        // The text's length takes a byte.
+        let longest = "a".repeat(RECORD_BYTES_MAX - 1);
+        assert_eq!(Target::of_record(&longest).unwrap().record(), Ok(longest.clone()));
+        assert_eq!(Target::of_record(&(longest + "a")), Err(RecordTooLong));
+    }
+}

@@ -1,0 +1,66 @@
+//! Named references to CIDs.
+
+use blockraft_blocks::Cid;
+use blockraft_blocks::cid::ParseCidError;
+use blockraft_types::Position;
+use serde::{Deserialize, Serialize};
+
+use crate::pins::label::Label;
+
+/// A named reference to a CID.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Reference {
+    /// The CID.
+    pub target: Target,
+    /// The entry that set the reference to the CID.
+    pub set: Position,
+    /// The previous CIDs with the entries that set them, newest first: at most [`HISTORY_MAX`].
+    pub history: Vec<(Target, Position)>,
+}
+
+/// The CID of a reference.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(into = "Vec<u8>", try_from = "Vec<u8>")]
+pub struct Target(pub Cid);
+
+/// A change of a reference, carried out only if the reference is as expected.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ReferenceChange {
+    /// The name of the reference.
+    pub name: Label,
+    /// The CID before the change; `None` if the reference must not exist.
+    pub expected: Option<Target>,
+    /// The CID after the change; `None` deletes the reference and its history.
+    pub target: Option<Target>,
+}
+
+impl Reference {
+    /// The reference after the entry at `position` set it to `target`.
+    pub(crate) fn moved(before: Option<Self>, target: Target, position: Position) -> Self {
+        let mut history = Vec::new();
+        if let Some(Self { target, set, history: older }) = before {
+            history.push((target, set));
+            history.extend(older);
+            history.truncate(HISTORY_MAX);
+        }
+        Self { target, set: position, history }
+    }
+}
+
+impl From<Target> for Vec<u8> {
+    fn from(Target(cid): Target) -> Self {
+        cid.to_bytes()
+    }
+}
+
+impl TryFrom<Vec<u8>> for Target {
+    type Error = ParseCidError;
+
+    fn try_from(bytes: Vec<u8>) -> Result<Self, ParseCidError> {
+        Cid::from_bytes(&bytes).map(Self)
+    }
+}
+
+/// The most previous CIDs of a reference.
+pub const HISTORY_MAX: usize = 8;

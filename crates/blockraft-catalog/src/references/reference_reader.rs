@@ -1,0 +1,58 @@
+//! Reading references.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+
+use crate::pins::label::Label;
+use crate::reader::{AsOf, CatalogReader};
+use crate::references::reference::Reference;
+use crate::storage::moment::{RowError, record_in, scan};
+use crate::storage::overlay::{after_prefix, behind};
+use crate::storage::record::{DecodeRecordError, decode};
+use blockraft_table::table::{Pair, Table};
+
+/// Part of a listing of references.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReferencePage {
+    /// References in the order of the bytes of their names.
+    pub references: Vec<(Label, Reference)>,
+    /// The `after` for the next page; `None` at the end of the listing.
+    pub next: Option<Label>,
+}
+
+impl<T: Table> CatalogReader<T> {
+    /// A reference, if it exists.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn reference(&self, name: &Label) -> Result<AsOf<Option<Reference>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: record_in(view.as_ref(), &keys.reference(name.as_str()))? })
+    }
+
+    /// Lists the references whose names begin with `prefix`, from the first name after `after`.
+    ///
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn references(
+        &self,
+        prefix: &str,
+        after: Option<&Label>,
+        limit: usize,
+    ) -> Result<AsOf<ReferencePage>, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let all = keys.reference(prefix);
+        let first = after.map_or_else(Vec::new, |after| behind(keys.reference(after.as_str())));
+        let pairs = scan(view.as_ref(), &first.max(all.clone()), &after_prefix(all), limit)?;
+        let is_last = pairs.len() < limit;
+        let reference = |(key, record): Pair| Ok((keys.reference_name(&key)?, decode(&record)?));
+        let references = pairs.into_iter().map(reference).collect::<Result<Vec<_>, DecodeRecordError>>();
+        let references = references.map_err(|source| RowError::Pin { source })?;
+        let next = references.last().map(|(name, _)| name.clone()).filter(|_| !is_last);
+        Ok(AsOf { position, value: ReferencePage { references, next } })
+    }
+}

@@ -1,0 +1,11 @@
+//! The keys and records of the table, and views of it.
+
+pub mod flusher;
+pub mod moment;
+pub mod record;
+pub mod row;
+pub mod row_names;
+
+pub(crate) mod keys;
+pub(crate) mod overlay;
+pub(crate) mod shared;

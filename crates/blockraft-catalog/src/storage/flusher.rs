@@ -1,0 +1,71 @@
+//! Making the catalog durable while entries are applied.
+
+use std::sync::Arc;
+
+use blockraft_types::Position;
+use thiserror::Error;
+
+use crate::storage::shared::Shared;
+use blockraft_table::table::{FlushError, Table};
+
+/// Flushes a catalog's table, from any thread, while entries are applied.
+#[derive(Debug)]
+pub struct CatalogFlusher<T: Table> {
+    shared: Arc<Shared<T>>,
+}
+
+/// Why the catalog was not flushed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum CatalogFlushError {
+    /// The table failed. The catalog stops: no entry is applied until the catalog is opened anew.
+    #[error("flushing the catalog up to entry {position}")]
+    Failed {
+        /// The last entry that the flush should have made durable.
+        position: Position,
+        /// The error of the table.
+        #[source]
+        source: FlushError,
+    },
+    /// A flush failed before. Flushes are never retried: a second flush may report success for data that the first
+    /// flush lost.
+    #[error("the catalog stopped after a failed flush")]
+    Stopped,
+}
+
+impl<T: Table> CatalogFlusher<T> {
+    pub(crate) const fn new(shared: Arc<Shared<T>>) -> Self {
+        Self { shared }
+    }
+
+    /// Makes all entries durable that were applied before the call, and returns the position of the last of them.
+    ///
+    /// As far as the catalog is concerned, the log may be compacted up to this position.
+    ///
+    /// # Errors
+    /// The table failed, now or before.
+    pub fn flush(&self) -> Result<Position, CatalogFlushError> {
+        if self.shared.flush_failed() {
+            return Err(CatalogFlushError::Stopped);
+        }
+        let position = self.shared.applied().position;
+        if let Err(source) = self.shared.table().flush() {
+            self.shared.fail_flushes();
+            return Err(CatalogFlushError::Failed { position, source });
+        }
+        self.shared.raise_flushed(position);
+        Ok(self.shared.flushed())
+    }
+
+    /// The entry up to which the catalog is known to be durable.
+    #[must_use]
+    pub fn flushed(&self) -> Position {
+        self.shared.flushed()
+    }
+}
+
+impl<T: Table> Clone for CatalogFlusher<T> {
+    fn clone(&self) -> Self {
+        Self { shared: Arc::clone(&self.shared) }
+    }
+}

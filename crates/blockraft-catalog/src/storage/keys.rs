@@ -1,0 +1,383 @@
+//! The keys of a catalog's table.
+//!
+//! Keys begin with the group, so that the catalogs of many groups can share a table. A letter follows:
+//!
+//! | letter | value | rest of the key |
+//! |---|---|---|
+//! | `s` | the state, which names the slot in force | |
+//! | `m` | the configuration, unless it is the initial one | |
+//! | `n` | the manifest of the slot not in force, if the slot holds a complete snapshot | |
+//! | `i` | the position of the installed snapshot, until an entry is applied | |
+//! | `r`, `R` | rows | the multihash |
+//! | `b`, `B` | bonds | the multihash |
+//! | `l`, `L` | links | the multihash, and the codec as u64 BE |
+//! | `c`, `C` | sessions of clients | their names |
+//! | `u`, `U` | open imports | their names |
+//! | `t`, `T` | the number of records of each kind below | |
+//! | `p`, `P` | gradual pins | their ids |
+//! | `o`, `O` | ids of gradual pins by root | the root, the mode, the name, and 0xff with the version of the CID, if recorded |
+//! | `w`, `W` | frontiers of gradual pins | the id, the part, and the vertex |
+//! | `f`, `F` | references | their names |
+//! | `h`, `H` | private holds of gradual pins | the multihash, the id, and the codec |
+//! | `v`, `V` | shares | the multihash and the codec |
+//! | `e`, `E` | referrers without room in their share | the multihash, the codec, and the encoded referrer |
+//! | `a`, `A` | the bucket | |
+//! | `d`, `D` | packs | their ids |
+//! | `k`, `K` | places of blocks | the multihash |
+//! | `q`, `Q` | lengths of blocks, by place | the pack or 0 for the queue, the offset or order, and the multihash |
+//!
+//! In each pair of letters, the lower case belongs to the first [`Slot`] and the upper case to the second.
+
+use blockraft_blocks::cid::CidVersion;
+use blockraft_blocks::{Codec, Multihash};
+use blockraft_table::key_list::KeyList;
+use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
+
+use crate::cold::stamp::Stamp;
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual_pin::Part;
+use crate::pins::label::Label;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+use crate::storage::record::DecodeRecordError;
+use crate::storage::row::Slot;
+
+/// The keys of one group in one slot.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Keys {
+    group: GroupId,
+    slot: Slot,
+}
+
+/// The kinds of records in a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Rows,
+    Bonds,
+    Links,
+    Sessions,
+    Imports,
+    Totals,
+    Pins,
+    Roots,
+    Frontiers,
+    Holds,
+    References,
+    Shares,
+    Referrers,
+    Tier,
+    Packs,
+    Places,
+    Contents,
+}
+
+impl Keys {
+    pub(crate) const fn of(group: GroupId) -> Self {
+        Self { group, slot: Slot::First }
+    }
+
+    pub(crate) const fn in_slot(self, slot: Slot) -> Self {
+        Self { slot, ..self }
+    }
+
+    pub(crate) const fn in_other_slot(self) -> Self {
+        self.in_slot(self.slot.other())
+    }
+
+    pub(crate) fn state(self) -> Vec<u8> {
+        self.under(STATE)
+    }
+
+    pub(crate) fn membership(self) -> Vec<u8> {
+        self.under(MEMBERSHIP)
+    }
+
+    pub(crate) fn next(self) -> Vec<u8> {
+        self.under(NEXT)
+    }
+
+    pub(crate) fn installed(self) -> Vec<u8> {
+        self.under(INSTALLED)
+    }
+
+    /// The first possible key of a kind.
+    pub(crate) fn first(self, kind: Kind) -> Vec<u8> {
+        self.under(kind.letter(self.slot))
+    }
+
+    /// The key after all records of a kind.
+    pub(crate) fn end(self, kind: Kind) -> Vec<u8> {
+        self.under(kind.letter(self.slot) + 1)
+    }
+
+    pub(crate) fn row(self, multihash: &Multihash) -> Vec<u8> {
+        self.of_block(Kind::Rows, multihash)
+    }
+
+    /// As [`row`](Self::row), for each block.
+    pub(crate) fn rows(self, multihashes: &[Multihash]) -> KeyList {
+        let (prefix, mut keys) = (self.first(Kind::Rows), KeyList::with_capacity(multihashes.len()));
+        multihashes.iter().for_each(|multihash| keys.push(&prefix, multihash.as_bytes()));
+        keys
+    }
+
+    pub(crate) fn bond(self, multihash: &Multihash) -> Vec<u8> {
+        self.of_block(Kind::Bonds, multihash)
+    }
+
+    pub(crate) fn links(self, vertex: &Vertex) -> Vec<u8> {
+        self.of_vertex(Kind::Links, vertex)
+    }
+
+    pub(crate) fn share(self, vertex: &Vertex) -> Vec<u8> {
+        self.of_vertex(Kind::Shares, vertex)
+    }
+
+    /// The start of all keys of a vertex's referrers.
+    pub(crate) fn referrers_of(self, vertex: &Vertex) -> Vec<u8> {
+        self.of_vertex(Kind::Referrers, vertex)
+    }
+
+    fn of_vertex(self, kind: Kind, vertex: &Vertex) -> Vec<u8> {
+        let mut key = self.of_block(kind, &vertex.multihash);
+        key.extend_from_slice(&vertex.codec.0.to_be_bytes());
+        key
+    }
+
+    /// The first key that comes after every row, or bond, with a multihash up to `multihash`: no valid multihash is a
+    /// prefix of another.
+    pub(crate) fn behind(self, kind: Kind, multihash: &Multihash) -> Vec<u8> {
+        let mut key = self.of_block(kind, multihash);
+        key.push(0);
+        key
+    }
+
+    /// The block whose row or bond has the key `key`.
+    pub(crate) fn multihash(self, kind: Kind, key: &[u8]) -> Result<Multihash, DecodeRecordError> {
+        let bytes = key.strip_prefix(self.first(kind).as_slice()).unwrap_or_default();
+        Multihash::from_bytes(bytes).map_err(|source| DecodeRecordError::Key { source })
+    }
+
+    pub(crate) fn session(self, id: &SessionId) -> Vec<u8> {
+        self.of_command(Kind::Sessions, id.opened, id.number)
+    }
+
+    pub(crate) fn session_id(self, key: &[u8]) -> Result<SessionId, DecodeRecordError> {
+        let (opened, number) = self.command(Kind::Sessions, key).ok_or(DecodeRecordError::Session)?;
+        Ok(SessionId { opened, number })
+    }
+
+    pub(crate) fn import(self, id: &ImportId) -> Vec<u8> {
+        self.of_command(Kind::Imports, id.opened, id.number)
+    }
+
+    pub(crate) fn import_id(self, key: &[u8]) -> Result<ImportId, DecodeRecordError> {
+        let (opened, number) = self.command(Kind::Imports, key).ok_or(DecodeRecordError::Import)?;
+        Ok(ImportId { opened, number })
+    }
+
+    pub(crate) fn totals(self) -> Vec<u8> {
+        self.first(Kind::Totals)
+    }
+
+    pub(crate) fn pin(self, id: &PinId) -> Vec<u8> {
+        self.of_command(Kind::Pins, id.opened, id.number)
+    }
+
+    pub(crate) fn pin_id(self, key: &[u8]) -> Result<PinId, DecodeRecordError> {
+        let (opened, number) = self.command(Kind::Pins, key).ok_or(DecodeRecordError::Pin)?;
+        Ok(PinId { opened, number })
+    }
+
+    /// The start of all keys of pins by the root `multihash`.
+    pub(crate) fn roots_of(self, multihash: &Multihash) -> Vec<u8> {
+        self.of_block(Kind::Roots, multihash)
+    }
+
+    pub(crate) fn root(self, PinRoot { vertex: root, version }: PinRoot, mode: PinMode, name: &Label) -> Vec<u8> {
+        let mut key = self.roots_of(&root.multihash);
+        key.extend_from_slice(&root.codec.0.to_be_bytes());
+        key.push(match mode {
+            PinMode::Direct => 0,
+            PinMode::Recursive => 1,
+        });
+        key.extend_from_slice(name.as_str().as_bytes());
+        // No name has the byte 0xff, since names are UTF-8.
+        key.extend_from_slice(match version {
+            None => &[],
+            Some(CidVersion::V0) => &[0xff, 0],
+            Some(CidVersion::V1) => &[0xff, 1],
+        });
+        key
+    }
+
+    /// The start of all keys of one part of a pin's frontier.
+    pub(crate) fn frontier_of(self, id: &PinId, part: Part) -> Vec<u8> {
+        let mut key = self.of_command(Kind::Frontiers, id.opened, id.number);
+        key.push(match part {
+            Part::Ahead => 0,
+            Part::Lacking => 1,
+            Part::Visited => 2,
+        });
+        key
+    }
+
+    pub(crate) fn frontier(self, id: &PinId, part: Part, vertex: &Vertex) -> Vec<u8> {
+        let mut key = self.frontier_of(id, part);
+        key.extend_from_slice(vertex.multihash.as_bytes());
+        key.extend_from_slice(&vertex.codec.0.to_be_bytes());
+        key
+    }
+
+    pub(crate) fn frontier_vertex(self, id: &PinId, part: Part, key: &[u8]) -> Result<Vertex, DecodeRecordError> {
+        let vertex = key.strip_prefix(self.frontier_of(id, part).as_slice()).ok_or(DecodeRecordError::Pin)?;
+        let (multihash, codec) = vertex.split_last_chunk::<8>().ok_or(DecodeRecordError::Pin)?;
+        let multihash = Multihash::from_bytes(multihash).map_err(|source| DecodeRecordError::Key { source })?;
+        Ok(Vertex { multihash, codec: Codec(u64::from_be_bytes(*codec)) })
+    }
+
+    /// The start of all keys of gradual pins that hold a block.
+    pub(crate) fn holds_of(self, multihash: &Multihash) -> Vec<u8> {
+        self.of_block(Kind::Holds, multihash)
+    }
+
+    /// The start of all keys by which one pin holds a block.
+    pub(crate) fn holds_by(self, multihash: &Multihash, id: &PinId) -> Vec<u8> {
+        let mut key = self.holds_of(multihash);
+        key.extend_from_slice(&id.opened.0.to_be_bytes());
+        key.extend_from_slice(&id.number.to_be_bytes());
+        key
+    }
+
+    pub(crate) fn hold(self, vertex: &Vertex, id: &PinId) -> Vec<u8> {
+        let mut key = self.holds_by(&vertex.multihash, id);
+        key.extend_from_slice(&vertex.codec.0.to_be_bytes());
+        key
+    }
+
+    /// The pin and the codec in the key of a hold.
+    pub(crate) fn holder(self, multihash: &Multihash, key: &[u8]) -> Result<(PinId, Codec), DecodeRecordError> {
+        let holder = key.strip_prefix(self.holds_of(multihash).as_slice());
+        let holder = holder.and_then(|holder| {
+            let (opened, rest) = holder.split_first_chunk::<8>()?;
+            let (number, codec) = rest.split_first_chunk::<4>()?;
+            let id = PinId { opened: LogIndex(u64::from_be_bytes(*opened)), number: u32::from_be_bytes(*number) };
+            Some((id, Codec(u64::from_be_bytes(codec.try_into().ok()?))))
+        });
+        holder.ok_or(DecodeRecordError::Pin)
+    }
+
+    /// The key of a reference, and the start of the keys of all references with longer names.
+    pub(crate) fn reference(self, name: &str) -> Vec<u8> {
+        let mut key = self.first(Kind::References);
+        key.extend_from_slice(name.as_bytes());
+        key
+    }
+
+    pub(crate) fn reference_name(self, key: &[u8]) -> Result<Label, DecodeRecordError> {
+        let name = key.strip_prefix(self.first(Kind::References).as_slice());
+        let name = name.and_then(|name| Label::new(str::from_utf8(name).ok()?).ok());
+        name.ok_or(DecodeRecordError::Pin)
+    }
+
+    pub(crate) fn pack(self, id: Stamp) -> Vec<u8> {
+        [&self.first(Kind::Packs)[..], &id.0.to_be_bytes()].concat()
+    }
+
+    pub(crate) fn place(self, multihash: &Multihash) -> Vec<u8> {
+        self.of_block(Kind::Places, multihash)
+    }
+
+    /// The start of all keys of the blocks in a pack, or in the queue.
+    pub(crate) fn contents_of(self, pack: Option<Stamp>) -> Vec<u8> {
+        [&self.first(Kind::Contents)[..], &pack.unwrap_or(Stamp::ZERO).0.to_be_bytes()].concat()
+    }
+
+    fn of_block(self, kind: Kind, multihash: &Multihash) -> Vec<u8> {
+        let mut key = self.first(kind);
+        key.extend_from_slice(multihash.as_bytes());
+        key
+    }
+
+    fn of_command(self, kind: Kind, opened: LogIndex, number: u32) -> Vec<u8> {
+        let mut key = self.first(kind);
+        key.extend_from_slice(&opened.0.to_be_bytes());
+        key.extend_from_slice(&number.to_be_bytes());
+        key
+    }
+
+    fn command(self, kind: Kind, key: &[u8]) -> Option<(LogIndex, u32)> {
+        let (opened, number) = key.strip_prefix(self.first(kind).as_slice())?.split_first_chunk::<8>()?;
+        Some((LogIndex(u64::from_be_bytes(*opened)), u32::from_be_bytes(number.try_into().ok()?)))
+    }
+
+    fn under(self, letter: u8) -> Vec<u8> {
+        let mut key = Vec::with_capacity(KEY_BYTES_MAX);
+        key.extend_from_slice(&self.group.0.to_be_bytes());
+        key.push(letter);
+        key
+    }
+}
+
+impl Kind {
+    /// All kinds, rows first.
+    pub(crate) const ALL: [Self; 17] = [
+        Self::Rows,
+        Self::Bonds,
+        Self::Links,
+        Self::Sessions,
+        Self::Imports,
+        Self::Totals,
+        Self::Pins,
+        Self::Roots,
+        Self::Frontiers,
+        Self::Holds,
+        Self::References,
+        Self::Shares,
+        Self::Referrers,
+        Self::Tier,
+        Self::Packs,
+        Self::Places,
+        Self::Contents,
+    ];
+
+    /// The letter of the kind in snapshots, whatever the slot.
+    pub(crate) const fn name(self) -> u8 {
+        self.letter(Slot::First)
+    }
+
+    const fn letter(self, slot: Slot) -> u8 {
+        let letter = match self {
+            Self::Rows => b'r',
+            Self::Bonds => b'b',
+            Self::Links => b'l',
+            Self::Sessions => b'c',
+            Self::Imports => b'u',
+            Self::Totals => b't',
+            Self::Pins => b'p',
+            Self::Roots => b'o',
+            Self::Frontiers => b'w',
+            Self::Holds => b'h',
+            Self::References => b'f',
+            Self::Shares => b'v',
+            Self::Referrers => b'e',
+            Self::Tier => b'a',
+            Self::Packs => b'd',
+            Self::Places => b'k',
+            Self::Contents => b'q',
+        };
+        match slot {
+            Slot::First => letter,
+            Slot::Second => letter.to_ascii_uppercase(),
+        }
+    }
+}
+
+const STATE: u8 = b's';
+const MEMBERSHIP: u8 = b'm';
+const NEXT: u8 = b'n';
+const INSTALLED: u8 = b'i';
+
+/// Group, letter, the longest multihash and a codec.
+const KEY_BYTES_MAX: usize = 4 + 1 + 66 + 8;

@@ -1,0 +1,39 @@
+//! The blocks named by the rows at one moment.
+
+use blockraft_blocks::Multihash;
+
+use crate::storage::keys::Keys;
+use crate::storage::moment::{RowError, row_in};
+use crate::storage::row::Slot;
+use blockraft_table::table::View;
+
+/// The names in a catalog's rows at one moment, unaffected by later entries.
+///
+/// While a `RowNames` exists, the table can't reclaim the space of replaced rows, so drop the value soon.
+pub struct RowNames<'a> {
+    view: Box<dyn View + 'a>,
+    group: Keys,
+}
+
+impl<'a> RowNames<'a> {
+    pub(crate) const fn new(view: Box<dyn View + 'a>, group: Keys) -> Self {
+        Self { view, group }
+    }
+
+    /// For each block, whether a row of the state in force at that moment or of a snapshot in the other slot names the
+    /// block, so that its payload is needed.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read; never because a block is absent.
+    pub fn include_many(&self, multihashes: &[Multihash]) -> Result<Vec<bool>, RowError> {
+        let names = |slot, multihash| Ok(row_in(self.view.as_ref(), self.group.in_slot(slot), multihash)?.is_some());
+        let named = |multihash| Ok(names(Slot::First, multihash)? || names(Slot::Second, multihash)?);
+        multihashes.iter().map(named).collect()
+    }
+}
+
+impl core::fmt::Debug for RowNames<'_> {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("RowNames").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,151 @@
+//! The table and the progress of a catalog, shared by the catalog, its readers and its flushers.
+
+use core::sync::atomic::{AtomicU64, Ordering};
+
+use blockraft_types::{LogIndex, Position};
+
+use crate::pins::pin::PinLimits;
+use crate::pins::pin_changes::{ChangedPins, PinChanges};
+use crate::pins::pin_id::PinId;
+use crate::storage::row::{CatalogState, Slot};
+use blockraft_table::table::Table;
+use parking_lot::{Mutex, MutexGuard};
+
+#[derive(Debug)]
+pub(crate) struct Shared<T> {
+    table: T,
+    progress: Mutex<Progress>,
+    /// The entry that opened the newest open import; 0 if no rows have to be renewed for imports.
+    ///
+    /// Never lower than in the state that the table shows.
+    newest_import: AtomicU64,
+    /// The entry with the first collection by age; 0 before. Known before the table shows the entry.
+    collects_since: AtomicU64,
+    pin_changes: Mutex<PinChanges>,
+}
+
+/// `flushed <= applied.position`, always.
+#[derive(Clone, Copy, Debug)]
+struct Progress {
+    applied: CatalogState,
+    slot: Slot,
+    pin_limits: PinLimits,
+    flushed: Position,
+    flushes: Flushes,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Flushes {
+    Sound,
+    Failed,
+}
+
+impl<T: Table> Shared<T> {
+    /// For a freshly opened table: all content survived until now, so it is durable.
+    pub(crate) fn new(table: T, applied: CatalogState, slot: Slot) -> Self {
+        let (pin_limits, flushed) = (PinLimits::FORMAT, applied.position);
+        let progress = Progress { applied, slot, pin_limits, flushed, flushes: Flushes::Sound };
+        Self {
+            table,
+            progress: Mutex::new(progress),
+            newest_import: AtomicU64::new(0),
+            collects_since: AtomicU64::new(0),
+            pin_changes: Mutex::new(PinChanges::default()),
+        }
+    }
+
+    pub(crate) const fn table(&self) -> &T {
+        &self.table
+    }
+
+    pub(crate) fn applied(&self) -> CatalogState {
+        self.progress().applied
+    }
+
+    /// Called after the table shows `applied`, so that a reader who learns the position finds the entry.
+    pub(crate) fn advance(&self, applied: CatalogState) {
+        let progress = &mut *self.progress();
+        assert!(progress.applied.position.index < applied.position.index, "entries are applied once, in order");
+        progress.applied = applied;
+    }
+
+    /// See the field. A reader calls this method after reading rows.
+    pub(crate) fn newest_import(&self) -> LogIndex {
+        LogIndex(self.newest_import.load(Ordering::SeqCst))
+    }
+
+    /// Called before the table shows a state with this newest import.
+    pub(crate) fn expect_import(&self, newest: Option<LogIndex>) {
+        self.newest_import.fetch_max(newest.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
+    }
+
+    /// Called after the table shows a state with this newest import.
+    pub(crate) fn set_import(&self, newest: Option<LogIndex>) {
+        self.newest_import.store(newest.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
+    }
+
+    /// See the field. A reader calls this method after reading rows.
+    pub(crate) fn collects_since(&self) -> Option<LogIndex> {
+        Some(LogIndex(self.collects_since.load(Ordering::SeqCst))).filter(|since| *since != LogIndex::ZERO)
+    }
+
+    /// Called before the table shows a state with this first collection.
+    pub(crate) fn set_collects_since(&self, since: Option<LogIndex>) {
+        self.collects_since.store(since.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
+    }
+
+    /// Called after the table shows the changes.
+    pub(crate) fn change_pins(&self, pins: &[PinId]) {
+        if !pins.is_empty() {
+            self.pin_changes.lock().add(pins);
+        }
+    }
+
+    /// A reader calls this method before reading the pins.
+    pub(crate) fn changed_pins(&self, seen: Option<u64>) -> ChangedPins {
+        self.pin_changes.lock().since(seen)
+    }
+
+    pub(crate) fn pin_limits(&self) -> PinLimits {
+        self.progress().pin_limits
+    }
+
+    pub(crate) fn limit_pins(&self, limits: PinLimits) {
+        self.progress().pin_limits = limits;
+    }
+
+    /// The slot of the rows in force.
+    pub(crate) fn slot(&self) -> Slot {
+        self.progress().slot
+    }
+
+    /// Called after the table shows the snapshot in `slot`, durably.
+    pub(crate) fn install(&self, applied: CatalogState, slot: Slot) {
+        self.pin_changes.lock().forget();
+        let progress = &mut *self.progress();
+        (progress.applied, progress.slot, progress.flushed) = (applied, slot, applied.position);
+    }
+
+    pub(crate) fn flushed(&self) -> Position {
+        self.progress().flushed
+    }
+
+    pub(crate) fn raise_flushed(&self, flushed: Position) {
+        let progress = &mut *self.progress();
+        progress.flushed = progress.flushed.max(flushed);
+        assert!(progress.flushed <= progress.applied.position, "only what was applied can be flushed");
+    }
+
+    pub(crate) fn fail_flushes(&self) {
+        self.progress().flushes = Flushes::Failed;
+    }
+
+    pub(crate) fn flush_failed(&self) -> bool {
+        self.progress().flushes == Flushes::Failed
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        // Progress consists of plain values, each assigned at once: still valid if an assertion failed under the lock.
+        self.progress.lock()
+    }
+}
