@@ -1,5 +1,6 @@
 //! Makes a backup: the blocks that the repository lacks, then the catalog, then the manifest.
 
+use blockraft_blocks::Multihash;
 use blockraft_catalog::CatalogState;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_packs::manifest::{self, Backup};
@@ -15,6 +16,7 @@ use crate::inventory::{Access, Inventory};
 use crate::lock::{Lock, Purpose};
 use crate::pack_writer::{Check, PackWriter};
 use crate::repository::Repository;
+use crate::restore::OnLack;
 use crate::source::{Source, SourcePage};
 
 /// A new backup, and its cost.
@@ -27,6 +29,8 @@ pub struct Created {
     pub new_blocks: u64,
     /// The bytes of all new packs, indexes and chunks of the catalog.
     pub written_bytes: u64,
+    /// The first 10,000 of the [lost blocks](Backup::lost_blocks).
+    pub lost: Vec<Multihash>,
 }
 
 /// One state of the cluster.
@@ -46,43 +50,63 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     pub async fn create(&self, source: &mut dyn Source) -> Result<Created, BackupError> {
-        self.refuse_bucket().await?;
-        let lock = Lock::store(&*self.store, Purpose::Create).await?;
-        lock.around(self.lock_lifetime, self.create_locked(source, &lock)).await
+        self.create_with(source, OnLack::Fail).await
     }
 
-    async fn create_locked(&self, source: &mut dyn Source, lock: &Lock<'_>) -> Result<Created, BackupError> {
+    /// As [`create`](Self::create). With [`OnLack::GoOn`], the backup is made without the blocks that the source has
+    /// [lost](Created::lost).
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub async fn create_with(&self, source: &mut dyn Source, on_lack: OnLack) -> Result<Created, BackupError> {
+        self.refuse_bucket().await?;
+        let lock = Lock::store(&*self.store, Purpose::Create).await?;
+        lock.around(self.lock_lifetime, self.create_locked(source, on_lack, &lock)).await
+    }
+
+    async fn create_locked(
+        &self,
+        source: &mut dyn Source,
+        on_lack: OnLack,
+        lock: &Lock<'_>,
+    ) -> Result<Created, BackupError> {
         let (mut new_blocks, mut written_bytes) = (0, 0);
+        let mut missed = Sorter::new(Order::Name)?.finish()?;
         for _ in 0..PASSES_MAX {
             let inventory = Inventory::load(&self.store, Access::Write).await?;
             let time = now();
             let Some(Dump { state, formation, spool, lacking }) = read_dump(source, &inventory).await? else {
                 continue;
             };
-            let (copied, written) = self.copy(source, &lacking).await?;
-            new_blocks += copied;
+            let (missing, written) = self.copy(source, &lacking).await?;
+            new_blocks += lacking.count - missing.count;
             written_bytes += written;
-            if copied < lacking.count {
-                // The next state lacks the deleted blocks, and has few new ones.
-                continue;
+            let earlier = std::mem::replace(&mut missed, missing);
+            // The next state lacks the deleted blocks, and has few new ones.
+            let Some(lost) = missed_twice(&earlier, &missed)? else { continue };
+            if let (Some(&first), OnLack::Fail) = (lost.first(), on_lack) {
+                return Err(BackupError::Lost { blocks: missed.count, first });
             }
             let (id, CatalogState { position, blocks, bytes, .. }) = (manifest::id(time, rand::random()), state);
             let chunks = spool.upload(&*self.store, &id).await?;
             written_bytes += chunks.iter().map(|(length, _)| length).sum::<u64>();
             let cluster = source.cluster().to_string();
             let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
-            (backup.chunks, backup.formation) = (chunks, formation);
+            (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, formation, missed.count);
             self.publish(&backup, lock).await?;
-            return Ok(Created { backup, new_blocks, written_bytes });
+            return Ok(Created { backup, new_blocks, written_bytes, lost });
         }
         Err(BackupError::Outrun)
     }
 
-    /// Copies the blocks that the source still has. Returns their number, and the bytes written.
-    async fn copy(&self, source: &dyn Source, lacking: &Entries) -> Result<(u64, u64), BackupError> {
+    /// Copies the blocks that the source still has. Returns the others by name, and the bytes written.
+    async fn copy(&self, source: &dyn Source, lacking: &Entries) -> Result<(Entries, u64), BackupError> {
         let fetch = |batch: std::io::Result<Vec<Entry>>| async move {
-            let wanted = batch?.iter().map(|entry| (entry.name, entry.length)).collect();
-            source.blocks(wanted).await.map_err(BackupError::Source)
+            let batch = batch?;
+            let wanted = batch.iter().map(|entry| (entry.name, entry.length)).collect();
+            let mut blocks = source.blocks(wanted).await.map_err(BackupError::Source)?;
+            blocks.resize(batch.len(), None);
+            Ok::<Vec<_>, BackupError>(batch.into_iter().zip(blocks).collect())
         };
         // A request begins only with a place for its answer. So no request runs out of time while an upload is slow.
         let (answers, mut answered) = mpsc::channel(REQUESTS_MAX);
@@ -99,16 +123,20 @@ impl Repository {
             Ok::<_, BackupError>(())
         };
         let packing = async move {
-            let (mut packs, mut copied, mut bytes) = (PackWriter::new(&self.store, Check::Acknowledged), 0, 0);
+            let (mut packs, mut bytes) = (PackWriter::new(&self.store, Check::Acknowledged), 0);
+            let mut missing = Sorter::new(Order::Name)?;
             while let Some(blocks) = answered.recv().await {
-                for block in blocks {
-                    let Some(block) = block else { continue };
-                    (copied, bytes) = (copied + 1, bytes + block.bytes().len() as u64);
+                for (entry, block) in blocks {
+                    let Some(block) = block else {
+                        missing.push(entry)?;
+                        continue;
+                    };
+                    bytes += block.bytes().len() as u64;
                     packs.push(block).await?;
                 }
                 (self.progress)(bytes, lacking.bytes);
             }
-            Ok((copied, packs.finish().await?))
+            Ok((missing.finish()?, packs.finish().await?))
         };
         let (fetched, packed) = tokio::join!(fetching, packing);
         fetched.and(packed)
@@ -153,6 +181,20 @@ async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Opt
     Ok(Some(Dump { state, formation, spool, lacking: lacking.finish()? }))
 }
 
+/// The first blocks of `missed`, if an earlier state missed each with the same row. Such a block wasn't deleted: it is lost.
+fn missed_twice(earlier: &Entries, missed: &Entries) -> std::io::Result<Option<Vec<Multihash>>> {
+    let (mut earlier, mut missed, mut lost) = (earlier.cursor(), missed.cursor(), Vec::new());
+    while let Some(entry) = missed.next()? {
+        if earlier.seek(&entry.name)? != Some(entry) {
+            return Ok(None);
+        }
+        if lost.len() < LISTED_MAX {
+            lost.push(entry.name);
+        }
+    }
+    Ok(Some(lost))
+}
+
 fn joins_request(batch: &[Entry], next: &Entry) -> bool {
     let bytes: u64 = batch.iter().chain([next]).map(|entry| u64::from(entry.length)).sum();
     batch.len() < REQUEST_BLOCKS_MAX && bytes <= REQUEST_BYTES_MAX
@@ -160,6 +202,8 @@ fn joins_request(batch: &[Entry], next: &Entry) -> bool {
 
 /// States of the cluster that one call tries.
 const PASSES_MAX: usize = 10;
+
+const LISTED_MAX: usize = 10_000;
 
 const REQUESTS_MAX: usize = 6;
 

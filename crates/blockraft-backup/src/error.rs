@@ -58,6 +58,14 @@ pub enum BackupError {
         /// One of the blocks.
         first: Multihash,
     },
+    /// The cluster had no good copy of blocks at the time of a backup.
+    #[error("the cluster had lost {} before the backup (blocks affected: {blocks})", Cid::v1(Codec::RAW, *first))]
+    Lost {
+        /// The number of such blocks.
+        blocks: u64,
+        /// One of the blocks.
+        first: Multihash,
+    },
     /// A prune would keep a backup that lacks blocks, and perhaps remove the last whole one.
     #[error("nothing is pruned while backup {id}, which is to stay, lacks blocks")]
     KeptIncomplete {

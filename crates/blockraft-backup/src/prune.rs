@@ -60,7 +60,8 @@ impl Repository {
     /// Removes backups according to `retention`, and the leftovers of interrupted runs.
     ///
     /// # Errors
-    /// See [`BackupError`]. No object is removed while a retained backup is unreadable or incomplete.
+    /// See [`BackupError`]. No object is removed while a retained backup is unreadable, or lacks more than its
+    /// [lost blocks](Backup::lost_blocks).
     pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
         // A wrong store gets no lock.
         self.refuse_bucket().await?;
@@ -95,11 +96,13 @@ impl Repository {
         let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
         for backup in backups {
             let (mut pages, mut copies) = (self.catalog(backup), inventory.copies.cursor());
+            let mut excused = backup.lost_blocks;
             while let Some(page) = pages.try_next().await? {
                 for row in page.rows() {
                     let number = copies.seek(&row.multihash)?.map(|_| copies.position() - 1);
                     match number.and_then(|number| Some((bits.get_mut((number / 8) as usize)?, number % 8))) {
                         Some((byte, bit)) => *byte |= 1 << bit,
+                        None if 0 < excused => excused -= 1,
                         None => return Err(BackupError::KeptIncomplete { id: backup.id.clone() }),
                     }
                 }

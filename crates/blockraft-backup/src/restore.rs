@@ -25,14 +25,14 @@ pub struct Lack {
     pub first: Option<Multihash>,
 }
 
-/// What a restore does about blocks without a good copy.
+/// What a backup or a restore does about blocks without a good copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OnLack {
-    /// Ends with [`BackupError::Incomplete`].
+    /// Ends with [`BackupError::Incomplete`] or [`BackupError::Lost`].
     #[default]
     Fail,
-    /// Restores all other blocks.
+    /// Copies all other blocks.
     GoOn,
 }
 
@@ -42,8 +42,11 @@ impl Lack {
         self.first.get_or_insert(name);
     }
 
-    pub(crate) const fn check(self, on_lack: OnLack) -> Result<(), BackupError> {
+    pub(crate) const fn check(self, backup: &Backup, on_lack: OnLack) -> Result<(), BackupError> {
         match (self.first, on_lack) {
+            (Some(first), OnLack::Fail) if self.blocks <= backup.lost_blocks => {
+                Err(BackupError::Lost { blocks: self.blocks, first })
+            }
             (Some(first), OnLack::Fail) => Err(BackupError::Incomplete { blocks: self.blocks, first }),
             _ => Ok(()),
         }
@@ -75,7 +78,7 @@ impl Repository {
                 }
             }
         }
-        lack.check(on_lack)?;
+        lack.check(backup, on_lack)?;
         let wanted = wanted.finish()?;
         let (mut spans, mut done) = (inventory.spans(&wanted), 0);
         while let Some(span) = spans.try_next().await? {
@@ -84,7 +87,7 @@ impl Repository {
                 done += u64::from(entry.length);
                 block.map_or_else(|| lack.add(entry.name), |block| blocks.push(block));
             }
-            lack.check(on_lack)?;
+            lack.check(backup, on_lack)?;
             destination.put_blocks(blocks).await.map_err(unwritten)?;
             (self.progress)(done, wanted.bytes);
         }

@@ -10,7 +10,8 @@ use crate::repository::{Listing, ORDERS};
 
 /// The rules of a prune. By default, all backups stay.
 ///
-/// A backup stays if any rule matches. The newest backup of each cluster goes only [by name](Self::remove).
+/// A backup stays if any rule matches. The newest backup of each cluster goes only [by name](Self::remove), and so does
+/// the newest that has no [lost blocks](Backup::lost_blocks).
 /// Each [formation](Backup::formation) counts as a cluster, and so do the backups without one.
 #[derive(Clone, Debug, Default)]
 #[must_use]
@@ -57,10 +58,15 @@ impl Retention {
         for order in ORDERS {
             backups.sort_by(order);
             let mut counts: BTreeMap<(&str, Option<u64>), usize> = BTreeMap::new();
+            let mut with_whole = BTreeSet::new();
             for backup in backups.iter().rev() {
                 let count = counts.entry((&backup.cluster, backup.formation)).or_default();
                 *count += 1;
-                if *count <= last || self.within.is_some_and(|age| now.saturating_sub(backup.time) < age.as_secs()) {
+                let is_last_whole = backup.lost_blocks == 0 && with_whole.insert((&backup.cluster, backup.formation));
+                if is_last_whole
+                    || *count <= last
+                    || self.within.is_some_and(|age| now.saturating_sub(backup.time) < age.as_secs())
+                {
                     ids.remove(&backup.id);
                 }
             }

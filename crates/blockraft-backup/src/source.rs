@@ -16,7 +16,8 @@ pub trait Source: Send + Sync {
     /// A page of the dump. Page 0 begins a new dump, and later pages are asked for in order.
     async fn page(&mut self, number: u64) -> Result<SourcePage, Cause>;
 
-    /// The blocks with these names and lengths, in order; `None` for a block that was deleted since the dump.
+    /// The blocks with these names and lengths, in order; `None` for a block that was deleted since the dump, or
+    /// that is lost for certain. A block that is out of reach for now is an error.
     ///
     /// A call names a single block, or at most 512 blocks of 4 MiB in all.
     async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause>;

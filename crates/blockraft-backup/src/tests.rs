@@ -5,4 +5,5 @@ mod cluster;
 mod damage;
 mod format;
 mod interruptions;
+mod losses;
 mod runs;

@@ -87,6 +87,20 @@ impl Repository {
         Ok(Verified { backups: results, damaged })
     }
 
+    /// The furthest checkpoint that passes a verification.
+    ///
+    /// # Errors
+    /// As [`verify`](Self::verify).
+    pub async fn whole_checkpoint(&self, depth: Depth) -> Result<Option<Backup>, BackupError> {
+        let mut checkpoints = self.list().await?.backups;
+        checkpoints.retain(|backup| backup.is_checkpoint);
+        if !checkpoints.is_empty() {
+            let results = self.verify(depth).await?.backups;
+            checkpoints.retain(|backup| results.iter().any(|(id, result)| *id == backup.id && result.is_ok()));
+        }
+        Ok(checkpoints.into_iter().max_by_key(|backup| backup.position))
+    }
+
     /// Hashes all copies. Returns the sound ones by name, and adds the packs of the others to `damaged`.
     async fn sound_copies(
         &self,
@@ -145,7 +159,7 @@ impl Repository {
                 }
             }
         }
-        lack.check(OnLack::Fail)
+        lack.check(backup, OnLack::Fail)
     }
 }
 

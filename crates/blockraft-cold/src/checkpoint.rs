@@ -1,16 +1,19 @@
 //! The leader stores checkpoints, and removes old ones. A checkpoint is a backup that shares the cluster's packs.
 
+use std::collections::BTreeMap;
+
 use blockraft_catalog::CatalogState;
 use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, Placed, Stamp};
 use blockraft_packs::chunk;
-use blockraft_packs::layout::CATALOGS;
+use blockraft_packs::layout::{CATALOGS, MANIFESTS};
 use blockraft_packs::manifest::{self, Backup};
 use futures::TryStreamExt;
-use tracing::info;
+use futures::future::join_all;
+use tracing::{info, warn};
 
 use crate::error::ColdError;
 use crate::folder::{Folder, checkpoint_id};
-use crate::gather::Batches;
+use crate::gather::{ASKED_MAX, Batches};
 use crate::host::CheckpointPart;
 use crate::work::{IDLE, Pause, Round};
 
@@ -18,12 +21,18 @@ use crate::work::{IDLE, Pause, Round};
 pub(crate) struct Checkpointer {
     /// The newest checkpoint, and its time, or the earlier time at which this leader saw it: clocks may differ.
     newest: Option<(Stamp, u64)>,
+    /// Whether published checkpoints lack lost blocks, as far as their manifests are known.
+    has_gaps: BTreeMap<Stamp, bool>,
 }
 
 impl Checkpointer {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        // Copies of a wrong catalog mustn't displace the sound ones.
+        round.trust_catalog()?;
         for old in round.tier.checkpoints.iter().filter(|checkpoint| is_dispensable(round, checkpoint)) {
-            remove(round, old).await?;
+            if !self.is_last_without_gaps(round, old).await? {
+                remove(round, old).await?;
+            }
         }
         let now = round.host.seconds();
         self.newest = round.tier.published().next_back().map(|newest| {
@@ -33,8 +42,36 @@ impl Checkpointer {
         if !is_due(round, self.newest.map_or(0, |(_, time)| now - time)) {
             return Ok(IDLE);
         }
-        create(round).await.map(|()| 0)
+        let (begun, lost_blocks) = create(round).await?;
+        self.has_gaps.insert(begun, 0 < lost_blocks);
+        Ok(0)
     }
+
+    /// Whether `old` is the last state from before a loss of blocks. Only a purge removes that checkpoint.
+    async fn is_last_without_gaps(&mut self, round: &Round<'_>, old: &Checkpoint) -> Result<bool, ColdError> {
+        let tier = &round.tier;
+        self.has_gaps.retain(|begun, _| tier.published().any(|other| other.begun == *begun));
+        if old.state != CheckpointState::Published || tier.purged < tier.purge_wanted {
+            return Ok(false);
+        }
+        for checkpoint in tier.published().rev() {
+            let has_gaps = match self.has_gaps.get(&checkpoint.begun) {
+                Some(known) => *known,
+                None => read_manifest(round, checkpoint).await?.is_some_and(|backup| 0 < backup.lost_blocks),
+            };
+            self.has_gaps.insert(checkpoint.begun, has_gaps);
+            if !has_gaps {
+                return Ok(checkpoint.begun == old.begun);
+            }
+        }
+        Ok(false)
+    }
+}
+
+async fn read_manifest(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<Option<Backup>, ColdError> {
+    let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
+    let Some(length) = folder.list(MANIFESTS, manifest::parse_id).await?.remove(&id) else { return Ok(None) };
+    Ok(folder.read(&manifest::key(&id), 0..length).await?.and_then(|bytes| Backup::decode(&id, &bytes).ok()))
 }
 
 /// Whether the checkpoint was given up, or has enough successors.
@@ -77,7 +114,8 @@ async fn remove(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<(), ColdEr
     round.change(ColdChange::ForgetCheckpoint(checkpoint.begun)).await.map(drop)
 }
 
-async fn create(round: &Round<'_>) -> Result<(), ColdError> {
+/// Returns the checkpoint, and the number of its lost blocks.
+async fn create(round: &Round<'_>) -> Result<(Stamp, u64), ColdError> {
     let mut folder = round.folder().await?;
     let turn = round.work.queue_turn.lock().await;
     let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
@@ -86,25 +124,25 @@ async fn create(round: &Round<'_>) -> Result<(), ColdError> {
     let hold = round.member.hold_log();
     let mut parts = round.member.view();
 
-    let (mut open, mut through) = (Batches::default(), Stamp::ZERO);
+    let (mut open, mut through, mut lost) = (Batches::default(), Stamp::ZERO, 0);
     let first_page = loop {
         match parts.try_next().await?.ok_or(ColdError::Outdated)? {
             CheckpointPart::Queued(blocks) => {
                 let batches: Vec<_> = blocks.into_iter().filter_map(|block| open.push(round, block)).collect();
                 for batch in batches {
-                    through = through.max(pack_all(round, &batch).await?);
+                    through = through.max(pack_all(round, &batch, &mut lost).await?);
                 }
             }
             CheckpointPart::Page(page) => break page,
         }
     };
-    through = through.max(pack_all(round, &open.take()).await?);
+    through = through.max(pack_all(round, &open.take(), &mut lost).await?);
     drop((hold, turn));
 
     let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(ColdError::Outdated)?;
     let cluster = round.member.cluster().to_string();
     let mut backup = Backup::new(checkpoint_id(checkpoint), cluster, checkpoint.time, position, (blocks, bytes));
-    backup.is_checkpoint = true;
+    (backup.is_checkpoint, backup.lost_blocks) = (true, lost);
     let mut pages = chunk::frame(&first_page.encode());
     while let Some(CheckpointPart::Page(page)) = parts.try_next().await? {
         let page = chunk::frame(&page.encode());
@@ -125,17 +163,27 @@ async fn create(round: &Round<'_>) -> Result<(), ColdError> {
     }
     round.change(ColdChange::PublishCheckpoint(begun)).await?;
     info!(id = backup.id, blocks, "stored_checkpoint");
-    Ok(())
+    if 0 < lost {
+        warn!(id = backup.id, lost, "checkpoint_lacks_lost_blocks");
+    }
+    Ok((begun, lost))
 }
 
-/// Packs blocks of the checkpoint, also those that were deleted since. Returns the pack.
-async fn pack_all(round: &Round<'_>, blocks: &[Placed]) -> Result<Stamp, ColdError> {
-    match round.pack(blocks).await? {
-        (pack, None) => Ok(pack.unwrap_or_default()),
-        // The hold on the log has ended, and the next checkpoint lacks the block.
-        (_, Some(name)) if round.host.rows().visible(&name)?.value.is_none() => Err(ColdError::Outdated),
-        (_, Some(name)) => Err(ColdError::NoCopy { name }),
+/// Packs blocks of the checkpoint, also those that were deleted since. Returns the pack, and counts the `lost` blocks.
+async fn pack_all(round: &Round<'_>, blocks: &[Placed], lost: &mut u64) -> Result<Stamp, ColdError> {
+    let (pack, lacking) = round.pack(blocks).await?;
+    for group in lacking.chunks(ASKED_MAX) {
+        for block in group {
+            // The hold on the log has ended, and the next checkpoint lacks the block.
+            round.host.rows().visible(&block.name)?.value.ok_or(ColdError::Outdated)?;
+        }
+        let are_lost = join_all(group.iter().map(|block| round.member.is_lost(block.name, block.length))).await;
+        if let Some((block, _)) = group.iter().zip(are_lost).find(|(_, is_lost)| !is_lost) {
+            return Err(ColdError::NoCopy { name: block.name });
+        }
     }
+    *lost += lacking.len() as u64;
+    Ok(pack.unwrap_or_default())
 }
 
 async fn put_chunk(round: &Round<'_>, folder: &Folder, backup: &mut Backup, pages: Vec<u8>) -> Result<(), ColdError> {

@@ -56,7 +56,7 @@ impl Evictor {
     }
 }
 
-/// The time until the store is measured without cause. A store may have hidden its blocks, as during a catalog's rebuild.
+/// The time until the store is measured without cause.
 fn recount(round: &Round<'_>, rest: Duration) -> Duration {
     (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
 }

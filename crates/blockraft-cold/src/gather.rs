@@ -16,10 +16,10 @@ pub(crate) struct Batches {
     amount: Amount,
 }
 
-/// A pack before the upload, and the first block that had no good copy.
+/// A pack before the upload, and the blocks that had no good copy.
 pub(crate) struct Gathered {
     pub(crate) reserved: Option<Reserved>,
-    pub(crate) lacking: Option<Multihash>,
+    pub(crate) lacking: Vec<Placed>,
 }
 
 impl Batches {
@@ -42,8 +42,8 @@ impl Batches {
 }
 
 impl Round<'_> {
-    /// Packs the blocks with a good copy. Returns the pack, and the first block without a copy.
-    pub(crate) async fn pack(&self, blocks: &[Placed]) -> Result<(Option<Stamp>, Option<Multihash>), ColdError> {
+    /// Packs the blocks with a good copy. Returns the pack, and the blocks without a copy.
+    pub(crate) async fn pack(&self, blocks: &[Placed]) -> Result<(Option<Stamp>, Vec<Placed>), ColdError> {
         let folder = self.folder().await?;
         let Gathered { reserved, lacking } = self.gather(&folder, blocks).await?;
         let Some(reserved) = reserved else { return Ok((None, lacking)) };
@@ -52,10 +52,10 @@ impl Round<'_> {
 
     /// Fills and reserves a pack.
     pub(crate) async fn gather(&self, folder: &Folder, blocks: &[Placed]) -> Result<Gathered, ColdError> {
-        let (mut filling, mut lacking) = (Filling::new(blocks.iter().map(|block| block.length)), None);
+        let (mut filling, mut lacking) = (Filling::new(blocks.iter().map(|block| block.length)), Vec::new());
         for span in spans(blocks) {
-            let copies = self.collect(folder, span, lacking.is_some()).await?;
-            lacking = lacking.or(span.iter().zip(&copies).find(|(_, copy)| copy.is_none()).map(|(lost, _)| lost.name));
+            let copies = self.collect(folder, span, !lacking.is_empty()).await?;
+            lacking.extend(span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| *block));
             filling.extend(copies.into_iter().flatten());
         }
         let reserved = self.work.uploader.reserve(self.host, &self.tier, filling, self.seen).await?;
@@ -159,4 +159,4 @@ const SPAN_BYTES_MAX: u64 = 8 << 20;
 const SPAN_BLOCKS_MAX: usize = 1_000;
 
 /// Less than the data plane's limit for repairs.
-const ASKED_MAX: usize = 32;
+pub(crate) const ASKED_MAX: usize = 32;

@@ -72,6 +72,11 @@ pub trait Member: Host {
     /// Repairs the local copy from a peer, with little patience. Tells whether a peer had a copy.
     async fn ask_peers(&self, name: Multihash, length: u32) -> bool;
 
+    /// Whether no member has a good copy of a visible block. False in doubt, as while a member is away.
+    async fn is_lost(&self, _name: Multihash, _length: u32) -> bool {
+        false
+    }
+
     /// Stores the copy of a visible block durably.
     async fn keep(&self, block: Block) -> Result<(), ColdError>;
 

@@ -294,6 +294,7 @@ impl<P: Payload> Exchange<P> {
         }
         self.log.append(position, names);
         self.import.log_reaches(position);
+        self.reclamation.log_reaches(position.term);
         self.gate.appended(position, &mut self.ledger);
     }
 

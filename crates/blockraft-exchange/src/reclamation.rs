@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
+use blockraft_types::{LostTail, Term};
 
 use crate::config::Config;
 use crate::effect::Effect;
@@ -26,6 +27,8 @@ pub(crate) struct Reclamation {
     sweep: Sweep,
     /// Whether the next page of the store answers another component. Pages have no tickets.
     is_lent: bool,
+    /// Holds the sweep: the blocks of lost entries would look like orphans.
+    lost: Option<LostTail>,
 }
 
 #[derive(Debug)]
@@ -55,7 +58,16 @@ enum Sweep {
 
 impl Reclamation {
     pub(crate) const fn new() -> Self {
-        Self { checks: BTreeMap::new(), checking: 0, sweep: Sweep::AwaitReplay, is_lent: false }
+        Self { checks: BTreeMap::new(), checking: 0, sweep: Sweep::AwaitReplay, is_lent: false, lost: None }
+    }
+
+    pub(crate) const fn log_lost(&mut self, lost: LostTail) {
+        self.lost = Some(lost);
+    }
+
+    /// Notes the term of a new entry, or of an installed snapshot.
+    pub(crate) fn log_reaches(&mut self, term: Term) {
+        self.lost.take_if(|lost| lost.is_made_good_by(term));
     }
 
     pub(crate) fn replay_finished(&mut self) {
@@ -83,6 +95,7 @@ impl Reclamation {
         }
         if let Sweep::Pause { after, until } = self.sweep
             && until <= now
+            && self.lost.is_none()
             && !self.is_lent
             && ledger.staged().0 < config.staged_blocks_max
         {

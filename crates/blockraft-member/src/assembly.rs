@@ -143,6 +143,9 @@ impl<P: MemberPayload> Assembly<P> {
         let in_force = state.memberships.last().map_or(&membership.1, |(_, newest)| newest);
         exchange.step(Input::Membership { membership: in_force.clone() });
         exchange.leave_out_payloads(is_left_in_bucket, is_safe_in_bucket);
+        if let Some(lost) = state.lost_tail.filter(|lost| !lost.is_made_good_by(state.last.position.term)) {
+            exchange.await_lost_tail(lost);
+        }
         exchange.step(Input::Compacted { through: state.anchor.position.index });
         let replay =
             Replay { exchange: &mut exchange, inline: &inline, log: Unstored { reader: log.reader(), group, blocks } };

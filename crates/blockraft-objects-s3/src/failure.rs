@@ -8,6 +8,7 @@ use blockraft_objects::ErrorKind::{self, NotFound, Refused, Unavailable};
 use blockraft_objects::ObjectError;
 use object_store::RetryError;
 use object_store::client::HttpError;
+use object_store::path::Error as PathError;
 
 /// Where a store is, for messages.
 #[derive(Clone, Debug)]
@@ -67,6 +68,11 @@ fn of_disk(root: &Path, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
 }
 
 fn of_server(endpoint: &str, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
+    // The library drops the whole page of a listing with such a key. Callers may skip a refusal, and would miss the rest.
+    if let Some(PathError::EmptySegment { path } | PathError::BadSegment { path, .. }) = cause(error) {
+        let cure = "rename or delete that object with another S3 client, or use a prefix without it";
+        return (Unavailable, format!("the key {path:?} has `//`, a name of dots or a control character; {cure}"));
+    }
     if let Some(answer) = cause::<RetryError>(error)
         && cause::<HttpError>(error).is_none()
     {

@@ -82,6 +82,16 @@ fn the_more_specific_setting_wins() {
 }
 
 #[test]
+fn a_foreign_key_that_fails_a_listing_is_named() {
+    let site = Site::Bucket { url: "s3://b".into(), endpoint: "http://localhost".into() };
+    for key in ["packs//a", "packs/Icon\r", "packs/../a"] {
+        let error = object_store::Error::from(object_store::path::Path::parse(key).unwrap_err());
+        let said = site.explain("list", "packs", &error).to_string();
+        assert!(said.contains(&format!("{key:?}")) && said.contains("rename or delete"), "{said}");
+    }
+}
+
+#[test]
 fn a_ca_bundle_needs_certificates() {
     let empty = tempfile::NamedTempFile::new().unwrap();
     for file in [empty.path().to_owned(), empty.path().join("missing")] {

@@ -34,6 +34,9 @@ pub struct Backup {
     /// Whether a cluster stored the state in its own folder, beside its live packs.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_checkpoint: bool,
+    /// How many of the blocks weren't stored, since the cluster had lost them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lost_blocks: u64,
     format: u32,
 }
 
@@ -51,6 +54,7 @@ impl Backup {
             bytes,
             chunks: Vec::new(),
             is_checkpoint: false,
+            lost_blocks: 0,
             format: FORMAT,
         }
     }
@@ -103,6 +107,10 @@ pub fn key(id: &str) -> String {
 #[must_use]
 pub fn digest(bytes: &[u8]) -> String {
     Multihash::of(HashCode::Sha2_256, bytes).to_string()
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 const FORMAT: u32 = 1;

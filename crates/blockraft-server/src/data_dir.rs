@@ -10,7 +10,7 @@
 //!   scrub           the position of the scrub, and the blocks that wait for a repair
 //!   witness         what the node has seen of the others; made by the first process that serves it
 //!   membership      a copy of the configuration in force, for a start without the catalog
-//!   catalog.damaged asks the next start to rebuild the catalog; the old files wait in catalog/damaged/ meanwhile
+//!   catalog.damaged asks for a rebuild of the catalog; the old files wait in catalog/damaged/ meanwhile
 //!   lost-keys       the keys that the node refuses, as its catalog last listed them; mostly there is no such file
 //!   rolled-back     why the directory isn't served any more, if others know more of its past than it holds
 //!   custom-parts    the stores that an embedding program has replaced, each with a folder such as log.custom/

@@ -9,17 +9,24 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow, bail};
+use blockraft_backup::{Backup, Depth, Repository};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
+use blockraft_catalog::cold::Tier;
+use blockraft_catalog::{Catalog, KeyRange};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
+use blockraft_cold::Folder;
 use blockraft_driver::Remnant;
 use blockraft_driver::forced_recovery::Plan;
 use blockraft_log::{Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
+use blockraft_node::BucketOpener;
 use blockraft_node::forced_recovery::Stopped;
-use blockraft_types::{ClusterId, GroupId, Membership, NodeId};
+use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Position};
 
-use crate::data_dir::{DAMAGED_CATALOG, DataDir, ROLLBACK_VERDICT};
+use crate::bucket::opener::DefaultOpener;
+use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
+use crate::rebuild::kept;
 use crate::{durable_file, rollback_verdict};
 
 /// The part of a cluster's state that a data directory holds.
@@ -42,7 +49,8 @@ pub struct Recovered {
 
 /// Examines the data directory of a stopped node.
 ///
-/// A log that is damaged or has lost its tail stays unchanged, as evidence.
+/// A log that is damaged or has lost its tail stays unchanged, as evidence. A node that has dropped its log for a rebuild is
+/// judged by the kept files, if those are readable.
 ///
 /// # Errors
 ///
@@ -50,13 +58,80 @@ pub struct Recovered {
 pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
     let directory = DataDir::open(path)?;
     let genesis = directory.identity.genesis();
-    let stopped = stopped(&directory, &genesis)?;
+    let Ok(Some((stopped, log))) = before_rebuild(&directory, &genesis) else {
+        return survey_present(&directory, &genesis);
+    };
+    let log = log.load(GROUP)?.context("the kept log is empty")?;
+    Ok(Survey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
+}
+
+/// The furthest checkpoint in the bucket of a stopped node that is beyond `reach` and has all its packs, and the address
+/// of its folder. Reads no blocks, and writes nothing.
+///
+/// # Errors
+///
+/// As for [`survey`], or the bucket can't be read with the node's keys.
+pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(Backup, String)>, anyhow::Error> {
+    let Some(folder) = bucket_folder(&DataDir::open(path)?)? else { return Ok(None) };
+    let opener = DefaultOpener::new(path);
+    let finding = async {
+        let repository = Repository::new(opener.open(&folder).await?);
+        if repository.list().await?.backups.iter().all(|backup| backup.position <= reach) {
+            return Ok(None);
+        }
+        repository.whole_checkpoint(Depth::Names).await
+    };
+    let found = finding.await;
+    opener.stop().await;
+    Ok(found?.filter(|backup| reach < backup.position).map(|backup| (backup, folder)))
+}
+
+fn bucket_folder(directory: &DataDir) -> Result<Option<String>, anyhow::Error> {
+    let genesis = directory.identity.genesis();
+    let Stopped { cluster, table, .. } = match before_rebuild(directory, &genesis)? {
+        Some((stopped, _)) => stopped,
+        None => stopped(directory, &directory.catalog(), &genesis)?,
+    };
+    let tier = Catalog::open(table, GROUP, ChainDigest::genesis(cluster, GROUP, &genesis))?.reader().tier()?.value;
+    Ok(tier
+        .filter(Tier::is_in_use)
+        .map(|tier| format!("{}/{}", tier.address.as_str().trim_end_matches('/'), Folder::name(cluster, tier.id))))
+}
+
+/// The kept catalog and log, if the node has dropped its log for a rebuild and hasn't got the entries back.
+fn before_rebuild<'a>(
+    directory: &DataDir,
+    genesis: &'a Membership,
+) -> Result<Option<(Stopped<'a>, RocksLog)>, anyhow::Error> {
+    kept::finish_return(directory).context("finishing a recovery")?;
+    let aside = kept::aside(directory.path());
+    if !aside.try_exists()? || survey_present(directory, genesis)?.remnant.lost_tail.is_none() {
+        return Ok(None);
+    }
+    let open = || {
+        let (stopped, mut first) = (stopped(directory, &aside, genesis)?, Vec::new());
+        // The opening reads few records.
+        loop {
+            let mut page = stopped.table.view().scan(KeyRange { first: &first, end: &[u8::MAX; 8] }, 1_024)?;
+            let Some((last, _)) = page.pop() else { break };
+            first = [last.as_slice(), &[0]].concat();
+        }
+        anyhow::Ok(Some((stopped, RocksLog::open(aside.join("log"))?)))
+    };
+    open().context(
+        "the node has dropped its log to rebuild its catalog, and the kept files are damaged, so a recovery would lose \
+         every block: recover another member, or see `blockraft backup restore --help`",
+    )
+}
+
+fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<Survey, anyhow::Error> {
+    let stopped = stopped(directory, &directory.catalog(), genesis)?;
     let mut bereft = None;
     let mut look = |_, left: &LogState| {
         bereft = Some(left.clone());
         Err("it is only looked at".into())
     };
-    let log = LogOfRecovery::open(&directory, &stopped, &mut look);
+    let log = LogOfRecovery::open(directory, &stopped, &mut look);
     let log = match bereft {
         Some(left) => left,
         None => log?.log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?,
@@ -90,24 +165,30 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
         );
     }
     let genesis = directory.identity.genesis();
-    let stopped = stopped(&directory, &genesis)?;
     put_in_place(&directory)?;
-    let mut may_go_on = |_, left: &LogState| Ok(stopped.survey(left)?.plan(lost).map(drop)?);
-    let mut opened = LogOfRecovery::open(&directory, &stopped, &mut may_go_on)?;
+    // The kept files are recovered where they lie: without the recovery, their old term must never be served again.
+    let earlier = before_rebuild(&directory, &genesis)?;
+    let goes_back = earlier.is_some();
+    let (stopped, mut opened) = if let Some((stopped, log)) = earlier {
+        (stopped, LogOfRecovery { log, salvaged: None })
+    } else {
+        let stopped = stopped(&directory, &directory.catalog(), &genesis)?;
+        let mut may_go_on = |_, left: &LogState| Ok(stopped.survey(left)?.plan(lost).map(drop)?);
+        let opened = LogOfRecovery::open(&directory, &stopped, &mut may_go_on)?;
+        (stopped, opened)
+    };
     let log = &mut opened.log;
     let found = log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?;
     let before = stopped.survey(&found)?;
-    if before.lost_tail.is_some() && directory.catalog().join(DAMAGED_CATALOG).try_exists()? {
-        bail!(
-            "the node has dropped its log to rebuild its catalog, so a recovery would lose every block: recover another \
-             member, or see `blockraft backup restore --help`"
-        );
-    }
     let blocks = SegmentStore::open_existing(directory.blocks(), SegmentOptions::default())
         .context("opening the block store")?;
     let plan = stopped.recover(log, &blocks, lost).await?;
     blocks.close().await.context("closing the block store")?;
     opened.take_place(&directory)?;
+    drop(stopped);
+    if goes_back {
+        kept::put_back(&directory).context("going back to the files from before the rebuild")?;
+    }
     durable_file::remove(&verdict).context("letting the directory be served again")?;
     Ok(Recovered { before, plan })
 }
@@ -185,9 +266,9 @@ fn recovered(directory: &DataDir) -> PathBuf {
     directory.log().with_extension("recovered")
 }
 
-fn stopped<'a>(directory: &DataDir, genesis: &'a Membership) -> Result<Stopped<'a>, anyhow::Error> {
+fn stopped<'a>(directory: &DataDir, catalog: &Path, genesis: &'a Membership) -> Result<Stopped<'a>, anyhow::Error> {
     let file = &directory.identity;
-    let table = RocksTable::open(&directory.catalog(), &RocksTableOptions::default()).context("opening the catalog")?;
+    let table = RocksTable::open(catalog, &RocksTableOptions::default()).context("opening the catalog")?;
     let (cluster, node, incarnation, table) = (file.cluster, file.node, file.incarnation, Arc::new(table));
     Ok(Stopped { cluster, node, incarnation, group: GROUP, genesis, table })
 }

@@ -7,6 +7,7 @@ mod custom_stores;
 mod custom_transport;
 mod damages;
 mod lifecycle;
+mod losses;
 mod plans;
 mod rebuild;
 mod scrub;

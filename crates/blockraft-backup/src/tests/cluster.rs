@@ -63,6 +63,11 @@ impl Cluster {
         }
     }
 
+    /// Drops the bytes, and keeps the row.
+    pub(super) fn lose(&mut self, number: u8) {
+        self.blocks.remove(block(number).multihash());
+    }
+
     pub(super) fn names(&self) -> Vec<Multihash> {
         self.blocks.keys().copied().collect()
     }

@@ -9,6 +9,12 @@ use crate::payload::Payload;
 use crate::status::{SnapshotImportStatus, Status, StoreStatus};
 
 impl<P: Payload> Exchange<P> {
+    /// Whether a repair could get any member's copy: all members are connected, and the store has room.
+    #[must_use]
+    pub fn can_repair_from_all(&self) -> bool {
+        !self.lacks_room() && self.view.members().all(|node| node == self.view.me() || self.view.is_connected(node))
+    }
+
     /// Whether a put of `length` bytes would be accepted now.
     ///
     /// A node that checks before reading a client's bytes stays within the memory limits.

@@ -1,6 +1,6 @@
 //! Events and messages about snapshots.
 
-use blockraft_types::{NodeId, Position};
+use blockraft_types::{LostTail, NodeId, Position};
 
 use crate::exchange::Exchange;
 use crate::input::Input;
@@ -11,6 +11,13 @@ use crate::snapshot_import::{Round, SnapshotImport};
 use crate::ticket::ExportTicket;
 
 impl<P: Payload> Exchange<P> {
+    /// Holds the sweep for orphans until an entry or a snapshot makes the loss good; to be called before the replay.
+    ///
+    /// A full store still drops the blocks that a snapshot doesn't name.
+    pub const fn await_lost_tail(&mut self, lost: LostTail) {
+        self.reclamation.log_lost(lost);
+    }
+
     pub(super) fn step_snapshot(&mut self, input: Input<P>) {
         match input {
             Input::SnapshotOffered { from, least } => {
@@ -89,6 +96,7 @@ impl<P: Payload> Exchange<P> {
         }
         while self.ledger.compacted(position.index) < position.index {}
         self.ledger.forget_rows();
+        self.reclamation.log_reaches(position.term);
         // An abandoned earlier import may have left blocks not named by the installed snapshot.
         self.reclamation.sweep_again(self.now);
     }

@@ -1,7 +1,7 @@
 //! Imports from a leader and exports to a follower, step by step.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{ChainDigest, LogIndex, Membership, NodeId, RemoteTicket};
+use blockraft_types::{ChainDigest, LogIndex, LostTail, Membership, NodeId, RemoteTicket, Term};
 use bytes::Bytes;
 
 use super::desk::{B, C, Desk, ME, at, block, config, fetches, stores, ticket_of, voters};
@@ -280,7 +280,7 @@ fn a_chunk_that_waits_behind_a_slow_block_ends_no_import() {
 #[test]
 fn another_leader_changes_nothing_unless_it_needs_more() {
     let mut desk = pulling(&blocks(0..2), config());
-    desk.step(Input::Leader { term: blockraft_types::Term(2), leader: Some(C) });
+    desk.step(Input::Leader { term: Term(2), leader: Some(C) });
     desk.offered(C, 9);
     assert_eq!(said(&desk.effects()), [], "what B gives covers that");
     desk.offered(C, 10);
@@ -344,7 +344,10 @@ fn what_nobody_has_is_looked_for_in_a_newer_snapshot_and_then_named() {
 
 /// The blocks that a node deletes of `stored` for a snapshot at entry 9, with its log ending at `last`.
 fn shed(stored: &[Named], last: u64, write: Result<(), StoreFailure>) -> Vec<Multihash> {
-    let mut desk = Desk::led_by(B);
+    shed_by(Desk::led_by(B), stored, last, write)
+}
+
+fn shed_by(mut desk: Desk, stored: &[Named], last: u64, write: Result<(), StoreFailure>) -> Vec<Multihash> {
     desk.appended(last, stored);
     desk.exchange.lease(stored[5].name, crate::Holder::Reader);
     desk.pushed(B, block(99), 1);
@@ -366,6 +369,27 @@ fn only_a_full_node_behind_a_snapshot_drops_the_unused_blocks_that_the_snapshot_
     assert_eq!(shed(&stored, 4, Err(StoreFailure::Full)), [0, 2, 4].map(|place| stored[place].name));
     assert_eq!(shed(&stored, 10, Err(StoreFailure::Full)), [], "the entry is newer than the snapshot");
     assert_eq!(shed(&stored, 4, Ok(())), [], "the store has room");
+}
+
+#[test]
+fn a_lost_tail_holds_the_sweep_but_a_full_node_still_makes_room() {
+    let sweeps = |desk: &mut Desk| {
+        desk.ticks(2);
+        desk.effects().iter().any(|effect| matches!(effect, Effect::ListStore { .. }))
+    };
+    let [mut idle, full] = [(); 2].map(|()| {
+        let mut desk = Desk::starting(config());
+        desk.exchange.await_lost_tail(LostTail { term: Term(1), index: LogIndex(8) });
+        desk.step(Input::ReplayFinished { applied: LogIndex::ZERO });
+        desk.step(Input::Leader { term: Term(1), leader: Some(B) });
+        assert!(!sweeps(&mut desk));
+        desk
+    });
+    assert_eq!(shed_by(full, &blocks(0..6), 4, Err(StoreFailure::Full)).len(), 3);
+    for term in [1, 2] {
+        idle.step(Input::SnapshotInstalled { position: at(term, 5 * term) });
+        assert_eq!(sweeps(&mut idle), term == 2);
+    }
 }
 
 #[test]

@@ -165,6 +165,15 @@ impl Member for ColdHost {
         1 < self.members().len() && self.reader.repair(name, length, deadline).await.is_ok()
     }
 
+    async fn is_lost(&self, name: Multihash, length: u32) -> bool {
+        // The scrub has more patience with the peers, but may have asked while one was away.
+        self.reader.scrub.send_modify(|scrub| scrub.found_if_room(name));
+        let is_listed = self.reader.scrub.borrow().kept.unrepairable.contains(&name);
+        is_listed
+            && self.call(|exchange| exchange.can_repair_from_all()).await.unwrap_or(false)
+            && !self.ask_peers(name, length).await
+    }
+
     async fn keep(&self, block: Block) -> Result<(), ColdError> {
         self.reader.keep(block, self.reader.deadline()).await.map_err(|_| ColdError::NoRoom)
     }

@@ -1,10 +1,12 @@
 //! Answers the requests of a backup.
 
 use blockraft_blocks::Multihash;
+use blockraft_cold::ColdError;
 use blockraft_wire::client::{DumpAnswer, DumpOperation};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::oneshot;
+use tokio::time::timeout_at;
 
 use crate::dump::open::Call;
 use crate::node::Node;
@@ -47,14 +49,35 @@ impl Node {
         }
     }
 
-    /// The bytes on this node, whether or not the block has a row, or in the bucket.
+    /// The bytes on this node, whether or not the block has a row, or in the bucket. A bucket that fails is an error, and
+    /// a damaged pack is none.
     async fn stored_copy(&self, name: Multihash) -> Result<Option<Bytes>, ReadError> {
         let reader = &self.shared.reader;
         let deadline = reader.deadline();
         if let Some(block) = reader.vouched_copy(name, deadline).await {
             return Ok(Some(block.bytes().clone()));
         }
-        Ok(reader.copy_or_cold(name, deadline).await?.map(|block| block.into_bytes()))
+        let is_gone = || async move { timeout_at(deadline, self.is_gone_from_pack(name)).await == Ok(true) };
+        // The usual read waits for the peers, which takes too long for a whole pack.
+        let is_suspect = reader.rows.located(&name).is_ok_and(|at| at.is_some_and(|at| at.pack.is_damaged));
+        let copy = if is_suspect && is_gone().await {
+            reader.copy(name, deadline).await
+        } else {
+            reader.copy_or_cold(name, deadline).await
+        };
+        if matches!(copy, Err(ReadError::Bucket { .. })) && is_gone().await {
+            return Ok(None);
+        }
+        Ok(copy?.map(|block| block.into_bytes()))
+    }
+
+    /// Whether the cluster's folder answers, and has no good copy of a packed block.
+    async fn is_gone_from_pack(&self, name: Multihash) -> bool {
+        let reader = &self.shared.reader;
+        let Some(tier) = reader.rows.tier().ok().and_then(|tier| tier.value) else { return false };
+        let Ok(folder) = reader.bucket.folder(&tier).await else { return false };
+        let read = Box::pin(blockraft_cold::read(reader, &reader.rows, &reader.bucket.gauge, name)).await;
+        matches!(read, Err(ColdError::Damaged { .. })) && folder.check_marker().await.is_ok()
     }
 }
 

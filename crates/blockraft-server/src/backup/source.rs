@@ -6,9 +6,11 @@ use blockraft_backup::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage};
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
 use blockraft_catalog::Target;
 use blockraft_catalog::dump::LAST_BACKUP;
+use blockraft_client::status::furthest;
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
 use blockraft_types::{ClusterId, NodeId};
 use blockraft_wire::client::{DumpAnswer, DumpOperation};
+use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
 /// A cluster as the [`Source`] of backups.
@@ -29,12 +31,15 @@ impl ClusterSource {
     }
 
     /// Lets the node reclaim the blocks that were deleted during the backup, and records the time of the backup for the
-    /// cluster's metrics. Without the call, the node waits five minutes.
+    /// cluster's metrics, unless blocks were lost. Without the call, the node waits five minutes.
     ///
     /// # Errors
     /// The time may not be recorded. The backup is complete all the same.
     pub async fn finish(self, backup: &Backup) -> Result<(), GraphError> {
         self.client.dump(&DumpOperation::Close { dump: self.dump }).await?;
+        if 0 < backup.lost_blocks {
+            return Ok(());
+        }
         let expected = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;
         let expected = expected.map(|reference| reference.current.target);
         let target = Target::of_record(&backup.time).ok().map(|target| target.0);
@@ -43,6 +48,31 @@ impl ClusterSource {
             Err(GraphError::ReferenceDiffers) => Ok(()),
             changed => changed,
         }
+    }
+
+    /// Fills the gaps with the copies of any member. Tells whether all members have denied the other blocks.
+    async fn ask_each_member(&self, wanted: &[(Multihash, u32)], blocks: &mut [Option<Block>]) -> Result<bool, Cause> {
+        let statuses = self.client.status_all().await;
+        let group = furthest(&statuses).and_then(|status| status.groups.first());
+        let Some(group) = group.filter(|group| group.leader.is_some()) else { return Ok(false) };
+        if statuses.iter().any(|(_, status)| status.is_err()) {
+            return Ok(false);
+        }
+        for member in &group.members {
+            let (asked, gaps): (Vec<_>, Vec<_>) =
+                wanted.iter().copied().zip(&mut *blocks).filter(|(_, block)| block.is_none()).unzip();
+            if asked.is_empty() {
+                break;
+            }
+            let operation = DumpOperation::Blocks { dump: self.dump, blocks: asked.clone() };
+            let Some(DumpAnswer::Blocks(copies)) = self.client.dump_at(member.node, &operation).await else {
+                return Ok(false);
+            };
+            for (gap, block) in gaps.into_iter().zip(verified(&asked, copies).await?) {
+                *gap = block;
+            }
+        }
+        Ok(true)
     }
 
     /// Sets [`FORMATION_REFERENCE`] unless it exists.
@@ -84,11 +114,12 @@ impl Source for ClusterSource {
 
     async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause> {
         let names: Vec<Multihash> = wanted.iter().map(|(name, _)| *name).collect();
-        let (_, answer) = self.client.dump(&DumpOperation::Blocks { dump: self.dump, blocks: wanted }).await?;
+        let (_, answer) = self.client.dump(&DumpOperation::Blocks { dump: self.dump, blocks: wanted.clone() }).await?;
         let DumpAnswer::Blocks(copies) = answer else { return Err("the node sent no blocks".into()) };
-        let said = names.iter().copied().zip(copies.into_iter().map(Option::unwrap_or_default)).collect();
-        let verified = spawn_blocking(move || Block::verify_many(said)).await?;
-        let mut blocks: Vec<Option<Block>> = verified.into_iter().map(Result::ok).collect();
+        let mut blocks = verified(&wanted, copies).await?;
+        if blocks.iter().all(Option::is_some) || self.ask_each_member(&wanted, &mut blocks).await? {
+            return Ok(blocks);
+        }
         // An ordinary read repairs a bad copy, tries other nodes, or confirms that the block was deleted.
         let (names, gaps): (Vec<Multihash>, Vec<_>) =
             names.into_iter().zip(&mut blocks).filter(|(_, block)| block.is_none()).unzip();
@@ -98,4 +129,9 @@ impl Source for ClusterSource {
         }
         Ok(blocks)
     }
+}
+
+async fn verified(wanted: &[(Multihash, u32)], copies: Vec<Option<Bytes>>) -> Result<Vec<Option<Block>>, Cause> {
+    let said = wanted.iter().zip(copies).map(|((name, _), copy)| (*name, copy.unwrap_or_default())).collect();
+    Ok(spawn_blocking(move || Block::verify_many(said)).await?.into_iter().map(Result::ok).collect())
 }

@@ -8,29 +8,27 @@ use std::sync::Arc;
 use blockraft_catalog::{KeyRange, Table};
 use blockraft_node::{Consistency, Node};
 use blockraft_table_rocksdb::Health;
-use blockraft_types::{LogIndex, NodeId};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
 use crate::cure;
-use crate::rebuild::held_sweep::HeldSweep;
-use crate::rebuild::{membership_file, replacement};
+use crate::rebuild::{kept, membership_file, replacement, turn};
 
 /// Ends the rebuild, if there is one, and then keeps the file `membership`: a rebuild passes through old configurations.
-pub(crate) async fn follow(node: Node, directory: PathBuf, rebuild: Option<Arc<HeldSweep>>) {
-    if let Some(sweep) = rebuild {
+pub(crate) async fn follow(node: Node, directory: PathBuf) {
+    let aside = kept::aside(&directory);
+    if aside.exists() {
         while timeout(PATIENCE, caught_up(&node)).await.is_err() {
             if node.status().leader().is_none() {
                 warn!(advice = NO_LEADER, "catalog_rebuild_waits_for_leader");
             }
         }
-        sweep.release();
+        turn::release(&node).await;
         // A pass during the rebuild has seen few rows.
         let mut checkpoint = node.scrub_checkpoint();
         checkpoint.note_damage();
         node.resume_scrub(checkpoint);
-        let aside = replacement::aside(&directory);
         let _repeated_after_the_next_start = spawn_blocking(move || fs::remove_dir_all(aside)).await;
         info!("catalog_rebuilt");
     }
@@ -65,38 +63,33 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &Health) {
         sleep(LOOK_INTERVAL).await;
     }
     error!(advice = cure::CATALOG, "catalog_damaged");
-    let _or_the_next_start_rebuilds = fs::write(health.marker(), replacement::POSTPONED);
-    loop {
-        // A peer that is rebuilding too is connected, but lacks the log and has no vote.
-        let before = node.status();
-        sleep(LOOK_INTERVAL).await;
-        let is_shared = before.commit_index().max(LogIndex(1)) <= node.status().driver.core.held_by_all;
-        if before.leader().is_some() && is_shared && others_are_ready(node) {
-            return demand_rebuild(health);
-        }
+    if fs::read(health.marker()).is_ok_and(|marker| marker == replacement::REQUESTED) {
+        sleep(REQUEST_DELAY).await;
+    } else {
+        let _or_it_counts_as_a_request = fs::write(health.marker(), replacement::POSTPONED);
     }
+    let mut turn = core::pin::pin!(turn::take(node));
+    while timeout(PATIENCE, &mut turn).await.is_err() {
+        warn!(advice = NO_TURN, "catalog_rebuild_waits_for_turn");
+    }
+    demand_rebuild(health);
 }
 
 /// Lets the next start rebuild the catalog.
 pub(crate) fn demand_rebuild(health: &Health) {
-    let _or_the_damage_is_found_again = fs::write(health.marker(), "");
+    let _or_the_damage_is_found_again = fs::write(health.marker(), replacement::DUE);
 }
 
-/// Whether there is a leader, and the connected peers are a quorum.
-fn others_are_ready(node: &Node) -> bool {
-    let status = node.status();
-    let is_connected =
-        |voter: &&NodeId| status.peers.iter().any(|peer| peer.node == **voter && peer.connected.is_some());
-    let membership = &status.driver.core.membership;
-    let mut halves = [&membership.voters, &membership.outgoing].into_iter().filter(|half| !half.is_empty());
-    status.leader().is_some() && halves.all(|half| half.len() / 2 < half.keys().filter(is_connected).count())
-}
+const NO_TURN: &str = "members rebuild one at a time, while all run and the cluster takes writes: start or remove members that \
+are away. If the other voters are a sound majority, stop this node, run `echo now > catalog.damaged` in its data directory, and start it";
 
 const NO_LEADER: &str = "start the other members; if the sound members are no majority, run `blockraft recover` on one of \
-them; if no member is sound, see `blockraft backup restore --help`";
+them; if all are rebuilding, `recover` goes back to the kept files; if those are damaged, see `blockraft backup restore --help`";
 
 /// After all keys of a catalog.
 const END: &[u8] = &[u8::MAX; 8];
+/// A rolling restart stops the next member as soon as this one is ready, which is no time to leave again.
+const REQUEST_DELAY: Duration = Duration::from_secs(5);
 const PAGE: usize = 256;
 const PAUSE: Duration = Duration::from_millis(50);
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,5 +1,6 @@
 //! A damaged catalog is rebuilt where that is safe, and only there.
 
+use std::cell::Cell;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -12,11 +13,14 @@ use blockraft_log_rocksdb::RocksLog;
 use blockraft_node::{Consistency, NewMember};
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{GroupId, Incarnation, NodeId};
+use futures::future::join_all;
 use tokio::time::{interval, timeout};
 
 use super::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};
 use crate::data_dir::{DataDir, NodeFile};
-use crate::rebuild::replacement::{POSTPONED, aside};
+use crate::rebuild::kept::aside;
+use crate::rebuild::replacement::POSTPONED;
+use crate::recover::{recover, survey};
 use crate::{ErrorKind, Server, cure_for};
 
 async fn filled(nodes: &[u64], settings: &[(&str, u64)]) -> StoredCluster {
@@ -68,7 +72,7 @@ async fn a_rebuild_outlasts_restarts_without_a_vote_and_keeps_the_blocks() {
         }
     }
     assert_eq!(RocksLog::open(aside(&dir).join("log")).unwrap().load(GroupId(0)).unwrap().unwrap().last, before.last);
-    let refused = crate::recover::recover(&dir, &[NodeId(1), NodeId(2)].into()).await.unwrap_err();
+    let refused = recover(&dir, &[NodeId(1), NodeId(2)].into()).await.unwrap_err();
     assert!(refused.to_string().contains("would lose every block"), "{refused:#}");
     // The peers lose their segments, and so get every block from the rebuilt node.
     for path in [1, 2].iter().flat_map(|node| files(&cluster.dir(*node))) {
@@ -168,4 +172,43 @@ async fn the_founder_and_a_joiner_of_a_grown_cluster_rebuild_and_never_lead_alon
         assert!(!serves_all(&server).await);
         assert_heals(&cluster, server, cluster.serve_all(&others, &[]).await).await;
     }
+}
+
+#[tokio::test]
+async fn members_that_are_all_marked_rebuild_one_at_a_time() {
+    let (cluster, away) = (filled(&[1, 2, 3], COMPACTING).await, Cell::new(0));
+    let rebuild = async |node| {
+        fs::write(cluster.dir(node).join("catalog.damaged"), "").unwrap();
+        // The request outlasts a restart.
+        stop([cluster.serve(node, &[]).await.unwrap()]).await;
+        let server = cluster.serve(node, &[]).await.unwrap();
+        assert_eq!(server.node().status().driver.core.lost_tail, None);
+        timeout(2 * PATIENCE, server.stopped()).await.expect("got its turn");
+        assert_eq!(away.replace(node), 0, "two members are away");
+        assert_eq!(server.shutdown().await.unwrap_err().kind(), ErrorKind::CatalogDamaged);
+        let server = cluster.serve(node, &[]).await.unwrap();
+        until(|| server.node().status().driver.core.lost_tail.is_none()).await;
+        away.set(0);
+        timeout(PATIENCE, cluster.healed(&server)).await.expect("healed in time");
+        assert!(serves_all(&server).await);
+        server
+    };
+    stop(join_all([rebuild(1), rebuild(2), rebuild(3)]).await).await;
+}
+
+#[tokio::test]
+async fn a_recovery_goes_back_to_the_files_from_before_a_rebuild() {
+    let cluster = filled(&[1, 2, 3], COMPACTING).await;
+    let dir = cluster.dir(1);
+    let before = survey(&dir).unwrap();
+    for _first_and_repeated in 0..2 {
+        fs::write(dir.join("catalog.damaged"), "now\n").unwrap();
+        let server = cluster.serve(1, &[]).await.unwrap();
+        assert!(!serves_all(&server).await);
+        stop([server]).await;
+    }
+    assert_eq!(survey(&dir).unwrap().remnant.reach(), before.remnant.reach());
+    assert!(recover(&dir, &[NodeId(9)].into()).await.is_err() && aside(&dir).exists());
+    recover(&dir, &[NodeId(2), NodeId(3)].into()).await.unwrap();
+    assert_heals(&cluster, cluster.serve(1, &[]).await.unwrap(), Vec::new()).await;
 }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, interval};
 
 use crate::data_dir::NodeFile;
 use crate::init::{self, InitOptions};
-use crate::rebuild::replacement::aside;
+use crate::rebuild::kept::aside;
 use crate::{Server, ServerError};
 
 pub(super) struct StoredCluster {

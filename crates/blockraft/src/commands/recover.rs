@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use blockraft::recover::{Recovered, Survey, is_rolled_back, recover, survey};
+use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, recover, survey};
 use blockraft_driver::forced_recovery::Plan;
-use blockraft_types::{Membership, NodeId};
+use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
 
@@ -36,11 +36,11 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
         _ if *accept_data_loss => {
             Err(Failure::usage("one node goes on alone: name its data directory, and no other, with --data"))
         }
-        directories => compare(directories, output),
+        directories => compare(directories, output).await,
     }
 }
 
-fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure> {
+async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure> {
     let mut surveys = Vec::with_capacity(directories.len());
     for path in directories {
         let surveyed = survey(path)
@@ -97,6 +97,9 @@ fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure
                 })
             },
         )?;
+    }
+    if let Some((path, survey, _)) = surveys.iter().max_by_key(|(_, survey, _)| survey.remnant.reach()) {
+        name_checkpoint(path, survey.remnant.reach(), output).await;
     }
     output.remark("nothing was changed; see `blockraft recover --help` before you go on with one of them");
     Ok(Exit::Done)
@@ -158,7 +161,22 @@ async fn go_on(path: &Path, lost: &BTreeSet<NodeId>, output: &mut Output) -> Res
     ));
     output
         .remark("a member with a secret starts with its usual command; `blockraft members admit` takes in the others");
+    name_checkpoint(path, remnant.reach(), output).await;
     Ok(Exit::Done)
+}
+
+async fn name_checkpoint(path: &Path, reach: Position, output: &Output) {
+    match further_checkpoint(path, reach).await {
+        Ok(None) => {}
+        Ok(Some((checkpoint, folder))) => output.warn(format_args!(
+            "a checkpoint in the bucket reaches entry {}, and {} only entry {}: the node may need blocks that were removed since. \
+             Prefer `blockraft backup restore {folder} --id {} --data NEW`, before `bucket adopt` gives that checkpoint up",
+            checkpoint.position.index, path.display(), reach.index, checkpoint.id
+        )),
+        Err(error) => output.warn(format_args!(
+            "if the cluster has a bucket, look for a further checkpoint with `blockraft backup ls`; the search failed: {error:#}"
+        )),
+    }
 }
 
 fn described(membership: &Membership) -> String {
@@ -200,6 +218,7 @@ In a group of one or two voters, a node whose log lost its end doesn't start. In
 watermark is damaged doesn't start. If no other node is as far, recover that node, without --lost if it was the only voter.
 `recover` keeps the catalog and the entries that follow it up to the next damage, and keeps the damaged log in the
 data directory as log.damaged-1.
+A node that dropped its log to rebuild its catalog goes back to the files in catalog/damaged, if those are readable.
 A running node is refused. It is safe to repeat, and says `already so`.
 
 JSON of what is held: {\"data_dir\", \"cluster\", \"node\", \"term\", \"last_index\", \"last_term\", \"committed\", \"lost_tail\",

@@ -7,7 +7,7 @@ use std::thread;
 use lzma_rust2::XzReader;
 use serde_json::{Value, json};
 
-use crate::harness::run_in;
+use crate::harness::{LoneNode, run_in};
 use crate::trio::{Trio, free_addresses};
 
 /// Stores one of everything, and returns the root of the folder.
@@ -243,4 +243,25 @@ fn a_backup_of_the_first_format_restores() {
     assert_eq!(state(&trio, &root).concat(), stored);
     assert_eq!(trio.done(&["token", "ls"]).len(), 1);
     assert_eq!(trio.run(&["cat", &format!("{root}/page")]).text(), "second\n");
+}
+
+#[test]
+fn a_prune_warns_of_backups_without_a_formation_until_they_are_removed() {
+    let node = LoneNode::start();
+    let create = || text(&node.done(&["backup", "create", "safe"])[0]["id"]);
+    let id = create();
+    let manifest = node.folder().join("safe/manifests").join(&id);
+    let mut old = blockraft_backup::Backup::decode(&id, &fs::read(&manifest).unwrap()).unwrap();
+    old.formation = None;
+    fs::write(&manifest, old.encode()).unwrap();
+    create();
+    for (rule, value, stays) in [("--keep-last", "1", true), ("--remove", id.as_str(), false)] {
+        let run = node.run(&["backup", "prune", "safe", rule, value]);
+        assert_eq!(
+            (run.code, run.stderr.contains("never expire"), manifest.exists()),
+            (0, stays, stays),
+            "{}",
+            run.stderr
+        );
+    }
 }

@@ -48,6 +48,24 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
 }
 
 #[test]
+fn a_restore_without_an_id_passes_over_a_broken_checkpoint() {
+    let mut node = LoneNode::start();
+    let bucket = node.folder().join("bucket").display().to_string();
+    fs::create_dir(&bucket).unwrap();
+    node.done(&["bucket", "attach", &bucket]);
+    node.done(&["bucket", "checkpoint"]);
+    node.put(&[7; 100_000]);
+    node.done(&["bucket", "checkpoint"]);
+    node.kill();
+    fs::remove_dir_all(fs::read_dir(&bucket).unwrap().next().unwrap().unwrap().path().join("packs")).unwrap();
+    let newest = node.done(&["backup", "ls", &bucket]).pop().unwrap();
+    let restore = ["backup", "restore", &bucket, "--data", "new", "--address", "127.0.0.1:0"];
+    assert_eq!(node.run(&[&restore[..], &["--id", newest["id"].as_str().unwrap()]].concat()).code, 1);
+    let run = node.run(&restore);
+    assert!(run.code == 0 && run.stderr.contains("the newest whole checkpoint"), "{}", run.stderr);
+}
+
+#[test]
 fn the_flag_for_local_bytes_is_checked_and_beats_the_file() {
     let folder = tempfile::tempdir().unwrap();
     let refused = run_in(folder.path(), &["serve", "--listen", "127.0.0.1:0", "--local-bytes", "255MiB"], b"");

@@ -1,6 +1,7 @@
 //! `blockraft backup create`.
 
-use blockraft_backup::Created;
+use blockraft_backup::{Created, OnLack};
+use blockraft_blocks::{Cid, Codec};
 use blockraft_server::backup::ClusterSource;
 use clap::Args;
 use serde_json::json;
@@ -31,9 +32,9 @@ pub(super) async fn run(
     target.create()?;
     let (repository, progress) = target.open(output)?;
     let mut source = ClusterSource::new(client.clone(), connection.config()?.cluster);
-    let created = locks.apply(repository).create(&mut source).await;
+    let created = locks.apply(repository).create_with(&mut source, OnLack::GoOn).await;
     progress.finish();
-    let Created { backup, new_blocks, written_bytes, .. } = created.map_err(|error| target.failure(&error))?;
+    let Created { backup, new_blocks, written_bytes, lost, .. } = created.map_err(|error| target.failure(&error))?;
     if let Err(error) = source.finish(&backup).await {
         output.warn(format_args!("the backup is complete, but metrics may not show it: {}", causes(&error)));
     }
@@ -43,18 +44,32 @@ pub(super) async fn run(
         );
     }
     client.close().await;
+    let lost: Vec<String> = lost.into_iter().map(|name| Cid::v1(Codec::RAW, name).to_string()).collect();
     output.line(&backup.id, || {
         let mut object = ls::object(&backup);
         (object["new_blocks"], object["written_bytes"]) = (json!(new_blocks), json!(written_bytes));
+        object["lost"] = json!(lost);
         object
     })?;
     let (bytes, written) = (size::human(backup.bytes), size::human(written_bytes));
     output.remark(format_args!("{bytes} in {} blocks; {new_blocks} new, {written} written", backup.blocks));
-    Ok(Exit::Done)
+    if lost.is_empty() {
+        return Ok(Exit::Done);
+    }
+    output.flush()?;
+    lost.iter().for_each(|cid| output.warn(format_args!("{cid} is lost: no member has a good copy")));
+    let message = format!(
+        "backup {} was made without {} of its blocks, which the cluster has lost",
+        backup.id, backup.lost_blocks
+    );
+    let hint = "`blockraft scrub` names their pins, and the cure; `backup restore --accept-data-loss` restores all other blocks";
+    Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) })
 }
 
 const AFTER_HELP: &str = "\
 Needs the client `admin`. After a failure, repeat the command: the copied blocks are kept.
+Blocks that all members have lost are left out and listed, up to 10,000. The exit code is then 1.
 
 Prints the id of the backup.
-JSON: {\"id\", \"cluster\", \"formation\", \"time\", \"index\", \"blocks\", \"bytes\", \"new_blocks\", \"written_bytes\"}";
+JSON: {\"id\", \"cluster\", \"formation\", \"time\", \"index\", \"blocks\", \"bytes\", \"new_blocks\", \"written_bytes\",
+  \"lost_blocks\", \"lost\": their CIDs}";

@@ -50,16 +50,20 @@ pub(super) async fn run(Arguments { target, id }: Arguments, output: &mut Output
         let has_twin = listing.backups.iter().any(|other| other.cluster == *cluster && other.formation != *formation);
         let formation =
             formation.filter(|_| has_twin).map(|number| format!("  formation {number}")).unwrap_or_default();
-        output.line(format_args!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}{formation}"), || {
-            object(backup)
-        })?;
+        let lost = if backup.lost_blocks == 0 { String::new() } else { format!("  {} lost", backup.lost_blocks) };
+        output
+            .line(format_args!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}{formation}{lost}"), || {
+                object(backup)
+            })?;
     }
     listing.unreadable.iter().for_each(|(_, error)| output.report(&target.failure(error)));
     Ok(if listing.unreadable.is_empty() { Exit::Done } else { Exit::Failed })
 }
 
-pub(super) fn object(Backup { id, cluster, formation, time, position, blocks, bytes, .. }: &Backup) -> Value {
-    json!({ "id": id, "cluster": cluster, "formation": formation, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes })
+pub(super) fn object(
+    Backup { id, cluster, formation, time, position, blocks, bytes, lost_blocks, .. }: &Backup,
+) -> Value {
+    json!({ "id": id, "cluster": cluster, "formation": formation, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes, "lost_blocks": lost_blocks })
 }
 
 /// Finds the CIDs of pins. The catalog has only the stand-in of an identity CID.
@@ -111,5 +115,5 @@ async fn print_page(page: &DumpPage, roots: &mut Roots<'_>, output: &mut Output)
 
 const AFTER_HELP: &str = "\
 Prints a line per backup, oldest first. An id begins with the time in UTC.
-JSON: {\"id\", \"cluster\", \"formation\", \"time\": seconds since 1970, \"index\": the last log entry, \"blocks\", \"bytes\"}
+JSON: {\"id\", \"cluster\", \"formation\", \"time\": seconds since 1970, \"index\": the last log entry, \"blocks\", \"bytes\", \"lost_blocks\"}
 With --id: {\"cid\", \"type\": recursive, direct or reference, \"name\"}";

@@ -68,7 +68,8 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
 }
 
 const AFTER_HELP: &str = "\
-A backup stays if any --keep option keeps it. The newest backup of each cluster goes only with --remove.
+A backup stays if any --keep option keeps it. The newest backup of each cluster goes only with --remove,
+and so does the newest without lost blocks.
 A cluster that formed again on empty volumes counts apart. No backup can be made meanwhile.
 
 JSON: {\"removed\": the ids, \"kept\", \"freed_bytes\": null with --dry-run}";

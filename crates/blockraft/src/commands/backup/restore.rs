@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use blockraft::address;
-use blockraft_backup::{BackupError, OnLack};
+use blockraft_backup::{BackupError, Depth, OnLack};
 use blockraft_blocks::Cid;
 use blockraft_server::backup::{RestoreOptions, Restored, restore};
 use blockraft_server::data_dir::DataDirError;
@@ -26,7 +26,7 @@ use crate::typed;
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: TargetArgument,
-    /// The backup. By default the newest; with --root, the newest that pins the root
+    /// The backup. By default the newest, or the newest whole checkpoint; with --root, the newest that pins the root
     #[arg(long, value_parser = parse_id)]
     id: Option<String>,
     /// Make a new cluster of one node in this empty or missing folder
@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     /// Make the backup's tokens valid again, also those that were removed since
     #[arg(long, conflicts_with = "root")]
     with_tokens: bool,
-    /// Go on without the blocks of damaged packs; the node lists those blocks as damaged
+    /// Go on without lost blocks and those of damaged packs; the node lists those blocks as damaged
     #[arg(long, conflicts_with = "root")]
     accept_data_loss: bool,
     /// Start the new cluster with this bucket, and put all blocks there instead of on the disk
@@ -73,18 +73,41 @@ async fn new_node(
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let (repository, progress) = target.open(output)?;
-    let backup = repository.find(arguments.id.as_deref()).await.map_err(|error| target.failure(&error))?;
+    // A cluster goes on storing checkpoints that share a damaged pack, so the newest needn't be the best.
+    let whole_instead = async |error: Option<&BackupError>| {
+        let error = error.filter(|error| {
+            arguments.id.is_none()
+                && matches!(
+                    error,
+                    BackupError::Damaged { .. } | BackupError::Incomplete { .. } | BackupError::Lost { .. }
+                )
+        })?;
+        let whole = repository.whole_checkpoint(Depth::Blocks).await.ok()??;
+        output.warn(format_args!(
+            "{error}; restoring {}, the newest whole checkpoint, which lacks all later writes",
+            whole.id
+        ));
+        Some(whole)
+    };
+    let mut backup = match repository.find(arguments.id.as_deref()).await {
+        Ok(backup) => backup,
+        Err(error) => whole_instead(Some(&error)).await.ok_or_else(|| target.failure(&error))?,
+    };
     let mut options = RestoreOptions::default();
     options.address.clone_from(&arguments.address);
     options.bucket.clone_from(&arguments.bucket);
     options.with_tokens = arguments.with_tokens;
     options.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
-    let restored = restore(&repository, &backup, folder, &options).await;
+    let mut restored = restore(&repository, &backup, folder, &options).await;
+    if let Some(whole) = whole_instead(restored.as_ref().err().and_then(|error| error.find_cause())).await {
+        backup = whole;
+        restored = restore(&repository, &backup, folder, &options).await;
+    }
     progress.finish();
     let Restored { lack, bucket_folder, abandoned_folder, .. } = restored.map_err(|error| {
         let failure = Failure::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
         match (error.find_cause(), error.find_cause()) {
-            (Some(BackupError::Incomplete { .. }), _) => failure.hint(
+            (Some(BackupError::Incomplete { .. } | BackupError::Lost { .. }), _) => failure.hint(
                 "`blockraft backup verify` tells which backups are whole; --accept-data-loss restores all other blocks",
             ),
             (Some(cause), _) => Failure { hint: target.failure(cause).hint, ..failure },
@@ -95,7 +118,10 @@ async fn new_node(
         }
     })?;
     if 0 < lack.blocks {
-        output.warn(format_args!("lost blocks: {}; once the node runs, `blockraft scrub` lists them. Put or delete them before the next backup", lack.blocks));
+        output.warn(format_args!(
+            "lost blocks: {}; once the node runs, `blockraft scrub` lists them, and the cure",
+            lack.blocks
+        ));
     }
     if let Some(folder) = abandoned_folder {
         output.warn(format_args!("an earlier attempt has left {folder}: delete that folder unless a cluster uses it"));

@@ -69,7 +69,7 @@ impl TargetArgument {
                     failure.hint("only the client `admin` may make backups; name its folder with --client")
                 }
                 Some(cause) => Failure { exit: of_graph(cause), ..failure },
-                None => failure.hint("`blockraft scrub` lists the blocks without a good copy, and the cure"),
+                None => failure.hint("a block counts as lost, and is left out, only while all members answer: see `blockraft status`, and start or remove the others"),
             },
             BackupError::Unknown { .. } | BackupError::Ambiguous => {
                 failure.hint("`blockraft backup ls` lists the ids; `restore` takes one with --id")
@@ -88,7 +88,7 @@ impl TargetArgument {
                 ))
             }
             BackupError::Locked { .. } => {
-                failure.hint("wait for that run; if it was killed, wait ten minutes or add --break-locks")
+                failure.hint("wait for that run; if it was killed, wait ten minutes or add --break-locks. If the time stays at 0 s, its clock was ahead: delete that lock")
             }
             _ => failure,
         }

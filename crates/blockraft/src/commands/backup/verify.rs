@@ -1,6 +1,6 @@
 //! `blockraft backup verify`.
 
-use blockraft_backup::{Depth, Verified};
+use blockraft_backup::{BackupError, Depth, Verified};
 use clap::Args;
 use serde_json::json;
 
@@ -44,6 +44,11 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
     let (message, hint) = match broken {
         0 if first_step.is_empty() => return Ok(Exit::Done),
         0 => ("objects are damaged, but all backups can be restored".into(), "run `backup verify --repair`".into()),
+        _ if damaged.is_empty() && backups.iter().all(|(_, result)| matches!(result, Ok(()) | Err(BackupError::Lost { .. }))) => (
+            format!("{broken} of {} backups lack blocks that the cluster had lost", backups.len()),
+            "`backup restore --accept-data-loss` restores all other blocks. Store the lost blocks again, and the next \
+             `backup create` completes those backups".into(),
+        ),
         _ => (
             format!("{broken} of {} backups can't be restored in full", backups.len()),
             format!(

@@ -1,0 +1,105 @@
+//! The catalog and the log from before a rebuild, and the way back to them.
+//!
+//! The folders `catalog` and `log` never move, since either may be a mount point.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use blockraft_table_rocksdb::Health;
+
+use crate::data_dir::{DAMAGED_CATALOG, DataDir};
+use crate::durable_file;
+
+/// The folder with the old catalog, and with the old log in `log`. It exists for as long as the rebuild takes.
+pub(crate) fn aside(directory: &Path) -> PathBuf {
+    directory.join("catalog").join(DAMAGED_CATALOG)
+}
+
+/// Copies the log aside durably, unless an earlier attempt has finished.
+pub(crate) fn copy_log(directory: &DataDir) -> io::Result<()> {
+    let to = aside(directory.path()).join("log");
+    if to.try_exists()? {
+        return Ok(());
+    }
+    let partial = to.with_extension("partial");
+    remove_folder(&partial)?;
+    copy_folder(&directory.log(), &partial)?;
+    durable_file::rename(&partial, &to)
+}
+
+/// Moves the files of the catalog aside durably. The files of a later catalog are removed instead.
+pub(crate) fn move_catalog(directory: &DataDir) -> io::Result<()> {
+    let (from, to) = (directory.catalog(), aside(directory.path()));
+    let is_later = to.join(MOVED).try_exists()?;
+    for_files(&from, |name| match is_later || to.join(name).try_exists()? {
+        true => fs::remove_file(from.join(name)),
+        false => fs::rename(from.join(name), to.join(name)),
+    })?;
+    sync(&to).and_then(|()| sync(&from))?;
+    fs::create_dir_all(to.join(MOVED)).and_then(|()| sync(&to))
+}
+
+/// Ends the rebuild, and puts the old catalog and log in their places.
+pub(crate) fn put_back(directory: &DataDir) -> io::Result<()> {
+    durable_file::rename(&aside(directory.path()), &directory.catalog().join(RETURNING))?;
+    finish_return(directory)
+}
+
+/// Finishes an interrupted [`put_back`], if there is one.
+pub(crate) fn finish_return(directory: &DataDir) -> io::Result<()> {
+    let (catalog, log) = (directory.catalog(), directory.log());
+    let (old, spent) = (catalog.join(RETURNING), catalog.join("returned"));
+    if old.is_dir() {
+        for_files(&catalog, |name| fs::remove_file(catalog.join(name)))?;
+        for_files(&old, |name| {
+            fs::hard_link(old.join(name), catalog.join(name)).or_else(|_| copy(&old, &catalog, name))
+        })?;
+        sync(&catalog)?;
+        for_files(&log, |name| fs::remove_file(log.join(name)))?;
+        for_folders(&log, |name| fs::remove_dir_all(log.join(name)))?;
+        copy_folder(&old.join("log"), &log)?;
+        durable_file::remove(&Health::of(&catalog).marker())?;
+        durable_file::rename(&old, &spent)?;
+    }
+    remove_folder(&spent)
+}
+
+fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for_files(from, |name| copy(from, to, name))?;
+    for_folders(from, |name| copy_folder(&from.join(name), &to.join(name)))?;
+    sync(to)
+}
+
+fn copy(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
+    fs::copy(from.join(name), to.join(name)).and_then(|_| sync(&to.join(name)))
+}
+
+fn for_files(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+    for_names(folder, |name| if folder.join(name).is_file() { act(name) } else { Ok(()) })
+}
+
+fn for_folders(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+    for_names(folder, |name| {
+        let is_ours = !name.ends_with("lost+found") && folder.join(name).symlink_metadata()?.is_dir();
+        if is_ours { act(name) } else { Ok(()) }
+    })
+}
+
+fn for_names(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+    fs::read_dir(folder)?.try_for_each(|entry| act(entry?.file_name().as_ref()))
+}
+
+fn remove_folder(folder: &Path) -> io::Result<()> {
+    if folder.is_dir() { fs::remove_dir_all(folder) } else { Ok(()) }
+}
+
+fn sync(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+/// An empty folder, made once all files of the old catalog are aside.
+const MOVED: &str = "moved";
+
+const RETURNING: &str = "returning";

@@ -1,0 +1,86 @@
+//! Lets one member at a time drop its log, and only while all others hold theirs.
+//!
+//! A member claims the turn in a reference, and goes only if every member has that entry soon afterwards. A member that
+//! is stopped or rebuilding lacks the entry. Others leave a claim alone for longer than its holder takes to stop.
+
+use core::time::Duration;
+
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::{Consistency, Node, ReadError};
+use blockraft_types::{LogIndex, NodeId};
+use tokio::time::{Instant, sleep};
+
+/// The node, and a random number.
+type Claim = (u64, u64);
+
+/// Resolves when the others can spare this node, which must then stop.
+pub(crate) async fn take(node: &Node) {
+    let mut seen = (None, Instant::now());
+    loop {
+        let before = node.status();
+        sleep(LOOK_INTERVAL).await;
+        if before.leader().is_none() || !can_spare(node, before.commit_index().max(LogIndex(1))) {
+            continue;
+        }
+        let expected = match claim(node).await {
+            Ok(claim) => claim,
+            // The damage has hit the references.
+            Err(ReadError::Storage { .. }) => return,
+            Err(_) => continue,
+        };
+        if seen.0 != expected {
+            seen = (expected.clone(), Instant::now());
+        }
+        if expected.as_ref().is_some_and(|claim| !is_own(node, claim)) && seen.1.elapsed() < TAKEOVER_TIME {
+            continue;
+        }
+        let (begun, own): (_, Claim) = (Instant::now(), (before.node().0, rand::random()));
+        let change = ReferenceChange { name: name(), expected, target: Target::of_record(&own).ok() };
+        let Ok(claimed) = node.change_reference(change).await else { continue };
+        while begun.elapsed() < CLAIM_LIFETIME {
+            if can_spare(node, claimed.index) {
+                return;
+            }
+            sleep(LOOK_INTERVAL).await;
+        }
+    }
+}
+
+/// Ends this node's turn, if it has one.
+pub(crate) async fn release(node: &Node) {
+    if let Some(own) = claim(node).await.ok().flatten().filter(|claim| is_own(node, claim)) {
+        let change = ReferenceChange { name: name(), expected: Some(own), target: None };
+        let _or_taken_over = node.change_reference(change).await;
+    }
+}
+
+async fn claim(node: &Node) -> Result<Option<Target>, ReadError> {
+    Ok(node.reference(name(), Consistency::Linearizable).await?.value.map(|reference| reference.target))
+}
+
+fn is_own(node: &Node, claim: &Target) -> bool {
+    claim.record().is_ok_and(|(holder, _): Claim| holder == node.status().node().0)
+}
+
+/// Whether there is a leader, all members hold the entry `index`, and the connected peers are a quorum.
+fn can_spare(node: &Node, index: LogIndex) -> bool {
+    let status = node.status();
+    let is_connected =
+        |voter: &&NodeId| status.peers.iter().any(|peer| peer.node == **voter && peer.connected.is_some());
+    let membership = &status.driver.core.membership;
+    let mut halves = [&membership.voters, &membership.outgoing].into_iter().filter(|half| !half.is_empty());
+    status.leader().is_some()
+        && index <= status.driver.core.held_by_all
+        && halves.all(|half| half.len() / 2 < half.keys().filter(is_connected).count())
+}
+
+fn name() -> Label {
+    Label::new("blockraft/rebuild").expect("the name is short")
+}
+
+const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+
+const CLAIM_LIFETIME: Duration = Duration::from_secs(10);
+
+/// Longer than the lifetime of a claim and the stop of a server together.
+const TAKEOVER_TIME: Duration = Duration::from_secs(45);
