@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
 use blockraft_catalog::{FOLDERS_PIN, Label, ReferenceChange, Target};
 use blockraft_files::mutable::{Change, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess, cat};
-use blockraft_node::{Consistency, Node, PinOptions};
+use blockraft_node::{ClusterVersion, Consistency, Node, PinOptions};
 use blockraft_tests::{Cluster, PATIENCE};
 use futures::TryStreamExt;
 use futures::future::join_all;
@@ -41,6 +41,14 @@ async fn write_byte(node: &Node, offset: u8) {
     folders.close().await;
 }
 
+/// Returns whether the short cut has applied.
+async fn write_byte_quickly(node: &Node, offset: u8) -> bool {
+    node.require_version(ClusterVersion::Upkeep).await.expect("raised");
+    let (path, mut options) = ("/shared/f".parse().expect("a path"), WriteOptions::default());
+    (options.offset, options.create, options.parents) = (offset.into(), true, true);
+    node.quick_folders().try_write(path, options, vec![offset + 1].into()).await.expect("written")
+}
+
 async fn pins(node: &Node) -> usize {
     node.all_pins(None, 100, Consistency::Linearizable).await.expect("read").value.items.len()
 }
@@ -62,7 +70,9 @@ async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byt
     cluster.node(cluster.leader().await).sweep(None, 1000).await.expect("collected");
     let writer = async |(first, node): (u8, &Node)| {
         for offset in (first..60).step_by(3) {
-            write_byte(node, offset).await;
+            if offset % 4 == 0 || !write_byte_quickly(node, offset).await {
+                write_byte(node, offset).await;
+            }
             node.sweep(None, 1000).await.expect("collected");
         }
     };
@@ -89,7 +99,7 @@ async fn a_long_write_keeps_what_another_node_wrote_meanwhile() {
     let mut draft = folders.draft(&blocks).await.expect("read");
     let written =
         draft.write("/shared/f".parse().expect("a path"), options, &vec![9; 2 << 20][..]).await.expect("written");
-    write_byte(other, 1).await;
+    assert!(write_byte_quickly(other, 1).await);
     folders.change(&blocks, &Change::Write(written)).await.expect("changed");
     let draft = folders.draft(&blocks).await.expect("read");
     let file = draft.stat(&"/shared/f".parse().expect("a path")).await.expect("there");

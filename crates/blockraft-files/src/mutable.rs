@@ -36,7 +36,7 @@ mod stat;
 mod tree;
 
 pub use change::{Change, Source, WriteOptions, WrittenFile};
-pub use draft::{Draft, StoredDraft};
+pub use draft::{Draft, StoredDraft, checked_root};
 pub use error::FolderError;
 pub use naming::Naming;
 pub use path::{FolderPath, ParseFolderPathError};

@@ -8,7 +8,38 @@
 //!
 //! So a node may release any pin of that name at any time, such as the pin of a change that a crash left behind.
 
+use serde::{Deserialize, Serialize};
+
+use crate::graph::vertex::Vertex;
 use crate::pins::label::Label;
+use crate::references::reference::{ReferenceChange, Target};
+
+/// A new root for the mutable folders, with the links that its pin needs.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FoldersCommit {
+    /// The root that the changes were applied to; `None` before the first change.
+    pub expected: Option<Target>,
+    /// The new root.
+    pub root: Target,
+    /// The new blocks, each with its links.
+    pub links: Vec<(Vertex, Vec<Vertex>)>,
+}
+
+impl FoldersCommit {
+    /// A commit of these parts.
+    #[must_use]
+    pub const fn new(expected: Option<Target>, root: Target, links: Vec<(Vertex, Vec<Vertex>)>) -> Self {
+        Self { expected, root, links }
+    }
+
+    /// The compare-and-swap alone.
+    #[must_use]
+    pub fn change(&self) -> ReferenceChange {
+        let (expected, target) = (self.expected.clone(), Some(self.root.clone()));
+        ReferenceChange { name: Label::folders_reference(), expected, target }
+    }
+}
 
 /// The reference that names the root of the mutable folders.
 pub const FOLDERS_REFERENCE: &str = "blockraft/files";

@@ -39,6 +39,20 @@ pub struct StoredDraft {
     pub blocks: Vec<Cid>,
 }
 
+/// A root to replace all folders with: `root` if that is a stored folder, and for `None` an empty folder, which is put.
+///
+/// # Errors
+///
+/// [`FolderError::UnfitRoot`], or a fault of the root's block.
+pub async fn checked_root(access: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, FolderError> {
+    let draft = Draft::new(access, root);
+    let found = draft.stat(&FolderPath::ROOT).await?;
+    if found.kind != EntryKind::Folder || found.cid.multihash().is_none() {
+        return Err(FolderError::UnfitRoot);
+    }
+    Ok(draft.store().await?.root)
+}
+
 impl<'a> Draft<'a> {
     /// Begins with the folder `root`, or with an empty folder.
     #[must_use]
@@ -88,6 +102,34 @@ impl<'a> Draft<'a> {
         });
         let (after, bytes) = write_file(&self.tree.blocks, &before.cid, options, pieces.boxed()).await?;
         Ok(WrittenFile { path, options, before, after: Box::new(after), bytes })
+    }
+
+    /// Like [`write`](Self::write) and [`apply`](Self::apply) in a row, for bytes in memory.
+    ///
+    /// # Errors
+    ///
+    /// As [`write`](Self::write). The draft is unchanged then.
+    pub async fn write_in_place(
+        &mut self,
+        path: &FolderPath,
+        options: WriteOptions,
+        bytes: Bytes,
+    ) -> Result<(), FolderError> {
+        let root = self.tree.root.clone();
+        let written = async {
+            let before = self.file_to_write(path, options).await?;
+            let pieces = stream::iter([Ok(bytes)]).boxed();
+            let (after, _) = write_file(&self.tree.blocks, &before.cid, options, pieces).await?;
+            self.tree.set(path, Some(&after)).await
+        };
+        let written = written.await;
+        written.inspect_err(|_| self.tree.root = root)
+    }
+
+    /// The bytes of all versions of the changed folders, which are in memory.
+    #[must_use]
+    pub fn unstored_bytes(&self) -> usize {
+        self.tree.blocks.new_bytes()
     }
 
     /// Repeats a write on this draft's version of the file, after [`FolderError::Overtaken`].
@@ -184,7 +226,7 @@ impl<'a> Draft<'a> {
             Source::Content(content) => (content.clone(), Some(content.cid.to_string().into())),
         };
         let to = if to.has_slash { to.join(name.ok_or(FolderError::Root)?) } else { to.clone() };
-        self.folder_above(&to, parents, None).await?;
+        self.folder_above(&to, parents).await?;
         match self.tree.find(&to).await? {
             Some(_) if !force => return Err(FolderError::Taken),
             Some(found) if found.kind == EntryKind::Folder => return Err(FolderError::NoFile(to)),
@@ -197,7 +239,7 @@ impl<'a> Draft<'a> {
     async fn rename(&mut self, from: &FolderPath, to: &FolderPath) -> Result<(), FolderError> {
         let name = from.names.last().ok_or(FolderError::Root)?;
         let mut to = if to.has_slash { to.join(name.clone()) } else { to.clone() };
-        self.folder_above(&to, false, None).await?;
+        self.folder_above(&to, false).await?;
         let content = self.stat(from).await?;
         self.check_altering(from)?;
         if self.tree.find(&to).await?.is_some_and(|found| found.kind == EntryKind::Folder) {
@@ -257,17 +299,19 @@ impl<'a> Draft<'a> {
     /// The file at `path`, or the empty file to begin with.
     async fn file_to_write(&mut self, path: &FolderPath, options: WriteOptions) -> Result<Stat, FolderError> {
         let no_file = || FolderError::NoFile(path.clone());
-        if path.names.is_empty() {
-            return Err(no_file());
+        let (above, _) = path.split().ok_or_else(no_file)?;
+        if options.parents {
+            self.make_folder(&above, true, options.naming).await?;
         }
-        let folder = self.folder_above(path, options.parents, options.naming).await?;
+        // The search for the file tells whether this is a folder, which saves decoding a wide one twice.
+        let (_, folder) = self.tree.trail(&above.names).await?;
         match self.tree.find(path).await? {
             Some(found) if found.kind == EntryKind::File => self.check_altering(path).map(|()| found),
             Some(_) => Err(no_file()),
             None if !options.create => Err(FolderError::Absent),
             None if path.has_slash => Err(no_file()),
             None => {
-                let naming = options.naming.unwrap_or_else(|| Naming::of(&folder.cid));
+                let naming = options.naming.unwrap_or_else(|| Naming::of(&folder));
                 let (empty, block) = encode(&leaf(UnixFsKind::File, Bytes::new()), Codec::DAG_PB, naming);
                 self.tree.blocks.add([block]);
                 Ok(empty)
@@ -275,20 +319,13 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// The folder that holds the entry at `path`.
-    async fn folder_above(
-        &mut self,
-        path: &FolderPath,
-        parents: bool,
-        naming: Option<Naming>,
-    ) -> Result<Stat, FolderError> {
+    /// Checks that a folder can hold an entry at `path`.
+    async fn folder_above(&mut self, path: &FolderPath, parents: bool) -> Result<(), FolderError> {
         let (above, _) = path.split().ok_or(FolderError::Root)?;
         if parents {
-            self.make_folder(&above, true, naming).await?;
+            self.make_folder(&above, true, None).await?;
         }
-        Some(self.stat(&above).await?)
-            .filter(|found| found.kind == EntryKind::Folder)
-            .ok_or(FolderError::NoFolder(above))
+        if self.stat(&above).await?.kind == EntryKind::Folder { Ok(()) } else { Err(FolderError::NoFolder(above)) }
     }
 
     async fn set_naming(&mut self, path: &FolderPath, naming: Naming) -> Result<(), FolderError> {

@@ -36,6 +36,9 @@ pub enum FolderError {
     /// The root has no name.
     #[error("the root can't be moved or replaced; name an entry")]
     Root,
+    /// Other content than a stored folder was to become the root.
+    #[error("the new root must be a directory, and its CID no identity CID")]
+    UnfitRoot,
     /// The root was to be removed.
     #[error("cannot delete root")]
     RootRemoval,

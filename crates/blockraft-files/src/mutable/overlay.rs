@@ -27,6 +27,10 @@ impl<'a> Overlay<'a> {
         self.new.lock().extend(blocks.into_iter().map(|named| (*named.block.multihash(), named.block)));
     }
 
+    pub(super) fn new_bytes(&self) -> usize {
+        self.new.lock().values().map(|block| block.bytes().len()).sum()
+    }
+
     /// Takes the new blocks that `root` leads to. The others were steps on the way.
     pub(super) fn take_below(&self, root: &Cid) -> Vec<NamedBlock> {
         let (mut new, mut ahead, mut found) = (self.new.lock(), vec![root.clone()], Vec::new());

@@ -86,7 +86,7 @@ impl<'a> Tree<'a> {
     }
 
     /// The folders on the way from the root, and the end of the way.
-    async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), FolderError> {
+    pub(super) async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), FolderError> {
         let (mut folders, mut end) = (Vec::new(), self.root.clone());
         for name in names {
             let mut lookup = Lookup::new(end.clone(), name.clone());

@@ -3,4 +3,5 @@
 pub(crate) mod arguments;
 pub(crate) mod change;
 pub(crate) mod destination;
+pub(crate) mod editor;
 pub(crate) mod read;

@@ -1,28 +1,30 @@
-//! Reads the root of the mutable folders, and publishes changes.
+//! Reads the root of the mutable folders, and publishes changes of any size.
 
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{FOLDERS_PIN, Label, PinId, PinMode, PinRoot, ReferenceChange, Target, Vertex};
-use blockraft_files::mutable::{Change, Draft, FolderError, StoredDraft};
-use blockraft_files::{BlockAccess, Keeping};
+use blockraft_catalog::{FOLDERS_PIN, FoldersCommit, Label, PinId, PinMode, PinRoot, Target, Vertex};
+use blockraft_files::mutable::{Change, Draft, FolderError, FolderPath, StoredDraft, checked_root};
+use blockraft_files::{BlockAccess, EntryKind, Keeping};
 use blockraft_member::consistency::Consistency;
+use blockraft_member::folders_course::{CommitAnswer, FoldersCourse, Step, Way};
 use blockraft_member::write_error::WriteError;
-use blockraft_types::Position;
 use blockraft_wire::client::PinOptions;
 use futures::future::try_join_all;
 use thiserror::Error;
 
+use crate::answer::Answer;
 use crate::folders::turn::Turn;
 use crate::node::Node;
 use crate::pins::graph::PinError;
 use crate::pins::pin_set::PinSet;
-use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
+use crate::write::once::foreign_outcome;
 
 /// Changes of the mutable folders through one node. Each change is linearizable, and takes effect once.
 ///
 /// While the value lives, no collection takes the blocks of a root that the value has seen, or blocks that are put.
+/// Small changes are much faster through [`Node::quick_folders`].
 ///
 /// # Examples
 /// ```
@@ -73,8 +75,28 @@ impl Node {
     /// # Errors
     /// See [`ReadError`].
     pub async fn folders_root(&self) -> Result<Option<Cid>, ReadError> {
-        let found = self.reference(Label::folders_reference(), Consistency::Linearizable).await?;
-        Ok(found.value.map(|reference| reference.target.0))
+        let found = self.target_of(&Label::folders_reference(), Consistency::Linearizable).await?;
+        Ok(found.value.map(|target| target.0))
+    }
+
+    /// Like [`reference`](Self::reference), without a change of threads for the one record.
+    pub(crate) async fn target_of(
+        &self,
+        name: &Label,
+        consistency: Consistency,
+    ) -> Result<Answer<Option<Target>>, ReadError> {
+        let reader = &self.shared.reader;
+        reader.come_up_to(consistency, reader.deadline()).await?;
+        let found = self.shared.rows.reference(name).map_err(|error| ReadError::Storage { what: error.to_string() })?;
+        Ok(reader.answer(found.position, found.value.map(|reference| reference.target)))
+    }
+
+    /// The pin of the folders for a root, as this replica has it.
+    pub(crate) fn folders_pin(&self, root: Option<&Cid>) -> Result<Option<PinId>, ReadError> {
+        let Some(root) = root.and_then(PinRoot::of) else { return Ok(None) };
+        let found = self.shared.rows.find_pins(&root.vertex(), PinMode::Recursive, &Label::folders_pin());
+        let found = found.map_err(|error| ReadError::Storage { what: error.to_string() })?;
+        Ok(found.value.into_iter().find(|(_, pin)| pin.spelled_root() == root).map(|(id, _)| id))
     }
 
     /// Opens an import for changes of the mutable folders.
@@ -121,19 +143,46 @@ impl Folders {
         changed
     }
 
+    /// Replaces the root by a stored folder, or by an empty one. No block of the present root is read, so the call also
+    /// works after a loss. Returns the new root.
+    ///
+    /// # Errors
+    /// As [`change`](Self::change).
+    pub async fn replace_root(&self, blocks: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, FoldersError> {
+        if self.only_adds {
+            return Err(FolderError::Protected(FolderPath::ROOT).into());
+        }
+        let root = checked_root(blocks, root).await?;
+        self.move_root(blocks, Goal::Root(&root), Some(&root)).await?;
+        Ok(root)
+    }
+
     /// Ends the import. Dropping the value does so in the background.
     pub async fn close(self) {
         self.keeping.end().await;
     }
 
     async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
-        // The first pin of large content takes long, and other changes needn't wait meanwhile.
-        let large = change.content().filter(|content| EARLY_PIN_BYTES < content.total_size);
-        let mut spent = Vec::new();
-        if let Some(content) = large {
-            spent.extend(self.hold(&content.cid).await?);
+        if !matches!(change, Change::Write(_)) {
+            // A trial meets lost and cold blocks while other changes go on. A write has read its path already.
+            self.draft(blocks).await?.apply(change).await?;
         }
-        let changed = self.change_in_turn(blocks, change, &mut spent).await;
+        let large = change.content().filter(|it| it.kind == EntryKind::Folder || EARLY_PIN_BYTES < it.total_size);
+        self.move_root(blocks, Goal::Change(change), large.map(|content| &content.cid)).await
+    }
+
+    /// The first pin of `large` content takes long, so it comes before the turn.
+    async fn move_root(
+        &self,
+        blocks: &dyn BlockAccess,
+        goal: Goal<'_>,
+        large: Option<&Cid>,
+    ) -> Result<(), FoldersError> {
+        let mut spent = Vec::new();
+        if let Some(content) = large.filter(|content| content.multihash().is_some()) {
+            spent.extend(self.hold(content).await?);
+        }
+        let changed = self.change_in_turn(blocks, goal, &mut spent).await;
         for pin in spent {
             // The catalog spares the pin of the present root. The leader releases what a failure leaves.
             let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
@@ -145,60 +194,74 @@ impl Folders {
     async fn change_in_turn(
         &self,
         blocks: &dyn BlockAccess,
-        change: &Change,
+        goal: Goal<'_>,
         spent: &mut Vec<PinId>,
     ) -> Result<(), FoldersError> {
         let mut turn = Turn::take(&self.node).await?;
         for _ in 0..ATTEMPTS_MAX {
             let before = self.node.folders_root().await?;
-            let mut draft = Draft::new(blocks, before.clone()).adding_only(self.only_adds);
-            draft.apply(change).await?;
-            let StoredDraft { root, blocks, .. } = draft.store().await?;
-            if before.as_ref() == Some(&root) {
-                return Ok(());
+            let old = self.node.folders_pin(before.as_ref())?;
+            let root = match goal {
+                Goal::Change(change) => self.store(blocks, before.clone(), change).await?,
+                Goal::Root(root) => root.clone(),
+            };
+            let commit = FoldersCommit::new(before.map(Target), Target(root), Vec::new());
+            let ((mut course, mut step), mut new) = (FoldersCourse::begin(commit, Way::PinFirst), None);
+            loop {
+                step = match step {
+                    Step::Confirm => course.confirmed(self.node.folders_root().await?.map(Target).as_ref()),
+                    Step::Pin(Target(root)) => {
+                        new = self.hold(&root).await?;
+                        course.pinned()
+                    }
+                    Step::Commit(command) => course.committed(self.node.request(None, command).await?.0),
+                    Step::Answer(CommitAnswer::Done { is_releasing }) => {
+                        spent.extend(old.filter(|_| is_releasing));
+                        return Ok(());
+                    }
+                    Step::Answer(CommitAnswer::Raced | CommitAnswer::Unpinned) => break,
+                    Step::Answer(CommitAnswer::Foreign) => return Err(foreign_outcome().into()),
+                };
             }
-            // The pin would find the missing links too, but only one level per step.
-            try_join_all(blocks.iter().filter_map(Vertex::of).map(|vertex| self.node.record_links(vertex))).await?;
-            let new = self.hold(&root).await?;
-            let old = self.pin_of(before.as_ref(), Position::ZERO).await?;
-            let (name, expected, target) = (Label::folders_reference(), before.map(Target), Some(Target(root)));
-            match self.node.change_reference(ReferenceChange { name, expected, target }).await {
-                Ok(_) => {
-                    spent.extend(old);
-                    return Ok(());
-                }
-                Err(ReferenceError::Differs { .. }) => spent.extend(new),
-                // Another change with the same result has released the shared pin.
-                Err(ReferenceError::NotPinned) => {}
-                Err(ReferenceError::Write(error)) => return Err(error.into()),
-            }
+            spent.extend(new);
             turn.queue().await?;
         }
         Err(FoldersError::Contended)
     }
 
-    async fn hold(&self, root: &Cid) -> Result<Option<PinId>, FoldersError> {
-        let pinned = self.node.pin_set().add(root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
-        Ok(self.pin_of(Some(root), pinned.position).await?)
+    /// Puts the folders that a change makes of `before`, and returns their root.
+    async fn store(&self, blocks: &dyn BlockAccess, before: Option<Cid>, change: &Change) -> Result<Cid, FoldersError> {
+        let mut draft = Draft::new(blocks, before).adding_only(self.only_adds);
+        draft.apply(change).await?;
+        let StoredDraft { root, blocks, .. } = draft.store().await?;
+        // The pin would find the missing links too, but only one level per step.
+        try_join_all(blocks.iter().filter_map(Vertex::of).map(|vertex| self.node.record_links(vertex))).await?;
+        Ok(root)
     }
 
-    async fn pin_of(&self, root: Option<&Cid>, at_least: Position) -> Result<Option<PinId>, ReadError> {
-        let Some(root) = root.and_then(PinRoot::of) else { return Ok(None) };
-        let found = self.node.shared.reader.look_up(Consistency::Confirmed { at_least }, move |rows| {
-            rows.find_pins(&root.vertex(), PinMode::Recursive, &Label::folders_pin())
-        });
-        Ok(found.await?.value.into_iter().find(|(_, pin)| pin.spelled_root() == root).map(|(id, _)| id))
+    async fn hold(&self, root: &Cid) -> Result<Option<PinId>, FoldersError> {
+        let pinned = self.node.pin_set().add(root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
+        let reader = &self.node.shared.reader;
+        reader.come_up_to(Consistency::Confirmed { at_least: pinned.position }, reader.deadline()).await?;
+        Ok(self.node.folders_pin(Some(root))?)
     }
 }
 
+/// Where the next root comes from.
+#[derive(Clone, Copy)]
+enum Goal<'a> {
+    Change(&'a Change),
+    Root(&'a Cid),
+}
+
 /// After one lost race, a change waits in the queue. Further losses are rare.
-const ATTEMPTS_MAX: usize = 64;
+pub(crate) const ATTEMPTS_MAX: usize = 64;
 
 /// How often a long write is repeated because others changed its file.
 const REWRITES_MAX: usize = 8;
 
-/// Content with more bytes is pinned before the change takes its turn.
+/// A folder, or a file with more bytes, is pinned before the change takes its turn.
 const EARLY_PIN_BYTES: u64 = 8 << 20;
 
 /// How long an answer waits until the blocks of the former root are given back.
-const RELEASE_TIME_MAX: Duration = Duration::from_secs(1);
+pub(crate) const RELEASE_TIME_MAX: Duration = Duration::from_secs(1);

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_types::NodeId;
+use blockraft_types::{LogIndex, NodeId};
 use tokio::runtime::Handle;
 use tokio::sync::OwnedMutexGuard;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout_at};
 
 use crate::node::Node;
 use crate::pins::references::ReferenceError;
@@ -46,11 +46,14 @@ impl Turn {
             }
             let nodes = if !queue.nodes.contains(&own) {
                 [queue.nodes.as_slice(), &[own]].concat()
-            } else if PATIENCE < since.elapsed() {
+            } else if PATIENCE <= since.elapsed() {
                 // The first node may be dead.
                 queue.nodes.iter().skip(1).copied().collect()
             } else {
-                sleep(LOOK_PERIOD).await;
+                let applied = node.shared.driver.wait_applied(queue.read_at.next());
+                if let Ok(Err(_)) = timeout_at(since + PATIENCE, applied).await {
+                    return Err(WriteError::Stopping);
+                }
                 queue = Queue::read(node, Consistency::Local).await?;
                 continue;
             };
@@ -88,13 +91,14 @@ async fn leave(node: &Node) -> Result<(), WriteError> {
 struct Queue {
     nodes: Vec<NodeId>,
     record: Option<Target>,
+    read_at: LogIndex,
 }
 
 impl Queue {
     async fn read(node: &Node, consistency: Consistency) -> Result<Self, WriteError> {
-        let found = node.reference(name(), consistency).await.map_err(|error| node.unread(&error))?;
-        let record = found.value.map(|reference| reference.target);
-        Ok(Self { nodes: record.as_ref().and_then(|record| record.record().ok()).unwrap_or_default(), record })
+        let found = node.target_of(&name(), consistency).await.map_err(|error| node.unread(&error))?;
+        let nodes = found.value.as_ref().and_then(|record| record.record().ok()).unwrap_or_default();
+        Ok(Self { nodes, record: found.value, read_at: found.position.index })
     }
 
     /// Returns false if another node was faster. A queue that outgrows a record begins anew.
@@ -114,5 +118,3 @@ fn name() -> Label {
 
 /// How long the first node may take before the next one removes that node from the queue.
 const PATIENCE: Duration = Duration::from_secs(2);
-
-const LOOK_PERIOD: Duration = Duration::from_millis(2);

@@ -6,10 +6,11 @@ use blockraft_files::{Content, OpenError, list, open, resolve};
 use blockraft_graph::entry::Entry;
 use blockraft_graph::path::ContentPath;
 use blockraft_input::shown::escaped;
-use clap::Args;
+use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::json;
 
+use crate::commands::chroot::{self, ChrootArguments};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
 use crate::exit::{Exit, Failure};
 use crate::file_failure::file_failure;
@@ -17,23 +18,34 @@ use crate::output::Output;
 
 /// List a folder: CIDs, sizes and names.
 #[derive(Debug, Args)]
-#[command(after_help = AFTER_HELP)]
+#[command(after_help = AFTER_HELP, subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 pub(crate) struct FilesArguments {
     /// The folder: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or the address of a gateway
-    #[arg(value_name = "PATH", value_parser = parse_path)]
-    path: ContentPath,
+    #[arg(value_name = "PATH", value_parser = parse_path, required = true)]
+    path: Option<ContentPath>,
+    #[command(subcommand)]
+    command: Option<FilesCommand>,
     #[command(flatten)]
     consistency: ConsistencyArgument,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
+#[derive(Debug, Subcommand)]
+enum FilesCommand {
+    Chroot(Box<ChrootArguments>),
+}
+
 pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Result<Exit, Failure> {
+    if let Some(FilesCommand::Chroot(arguments)) = arguments.command {
+        return chroot::run(*arguments, output).await;
+    }
+    let path = arguments.path.ok_or_else(|| Failure::usage("name the folder to list"))?;
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);
-    let attempt = format!("listing {}", escaped(&arguments.path));
-    let last_name = arguments.path.names.last().cloned();
-    let root = resolve(&access, arguments.path).await.map_err(|error| file_failure(&attempt, &error))?;
+    let attempt = format!("listing {}", escaped(&path));
+    let last_name = path.names.last().cloned();
+    let root = resolve(&access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     let content = open(&access, &root).await.map_err(|error| file_failure(&attempt, &error))?;
     let mut exit = Exit::Done;
     if content == Content::Directory {

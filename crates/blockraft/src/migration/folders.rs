@@ -163,7 +163,7 @@ pub(super) const fn is_barring(error: &GraphError) -> bool {
 }
 
 /// Whether the reference has moved. Otherwise the leader releases the pin, or has done so too early.
-async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, GraphError> {
+pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, GraphError> {
     client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
     let change = ReferenceChange { name: FOLDERS_REFERENCE.to_owned(), expected, target: Some(root) };
     match client.change_reference(change).await {
@@ -173,7 +173,7 @@ async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bo
 }
 
 /// How often a batch is tried while others change the folders.
-const ATTEMPTS_MAX: usize = 100;
+pub(crate) const ATTEMPTS_MAX: usize = 100;
 
 /// The entries of a batch. The draft keeps a version of their folder for each.
 const BATCH: usize = 256;

@@ -1,14 +1,19 @@
 //! The commands that change the mutable folders. Each change is durable when its answer leaves, so `flush` has no effect.
 
 use axum::response::Response;
+use blockraft_blocks::Cid;
+use blockraft_files::FetchError;
 use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
 use blockraft_graph::unixfs::UnixFsTime;
-use blockraft_node::{Folders, FoldersError, Obstacle, WriteError};
-use tokio::io::AsyncReadExt;
+use blockraft_node::{Folders, FoldersError, Obstacle, ReadError, WriteError};
+use bytes::Bytes;
+use serde_json::json;
+use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::rpc::call::Call;
+use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
 use crate::rpc::files::arguments::{naming, now, path_at, path_or_root, stored_content};
+use crate::rpc::files::editor::Editor;
 use crate::rpc::output::Form;
 use crate::rpc::part_headers::PartKind;
 use crate::token::Scope;
@@ -73,15 +78,14 @@ pub(crate) async fn touch(call: Call) -> Result<Response, Failure> {
 pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     let (recursive, force) = (call.query.flag("recursive", false)?, call.query.flag("force", false)?);
     call.query.some_arguments()?;
-    let (folders, access, mut failures) = (open(&call).await?, call.paid_access(), Vec::new());
+    let (editor, mut failures) = (Editor::of(&call), Vec::new());
     for text in call.query.bytes("arg") {
         let removed = match FolderPath::parse(text) {
-            Ok(path) => folders.change(&access, &Change::Remove { path, recursive, force }).await.map_err(unremoved),
+            Ok(path) => editor.change(&Change::Remove { path, recursive, force }).await.map_err(unremoved),
             Err(error) => Err(error.into()),
         };
         failures.extend(removed.err().map(|failure| failure.about(&String::from_utf8_lossy(text))));
     }
-    folders.close().await;
     // As in Kubo, the status is 200, and each failure has a line. Clients take any text for a failure.
     call.stream(Form::Lines, |output| async move {
         for failure in &failures {
@@ -118,41 +122,91 @@ pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
     options.truncate = query.flag("truncate", false)?;
     options.raw_leaves = query.text("raw-leaves").map(|_| query.flag("raw-leaves", false)).transpose()?;
     (options.naming, options.now) = (naming(query)?, Some(now()));
-    let (folders, access) = (open(&call).await?, call.paid_access());
+    let editor = Editor::of(&call);
     call.receive(|mut upload, _| async move {
         let one_file = || Failure::bad_request("the command needs an upload of exactly one file");
         let part = upload.next().await?.filter(|part| part.kind == PartKind::File).ok_or_else(one_file)?;
-        let input = part.into_read(|_| {}).take(count);
-        let written = folders.draft(&access).await?.write(path, options, input).await.map_err(refusal)?;
-        if count == u64::MAX && upload.next().await?.is_some() {
-            return Err(one_file());
-        }
-        let changed = folders.change(&access, &Change::Write(written)).await;
+        let (mut input, mut head) = (part.into_read(|_| {}).take(count), Vec::new());
+        (&mut input).take(SHORT_BYTES_MAX + 1).read_to_end(&mut head).await.map_err(FolderError::Input)?;
+        let head = Bytes::from(head);
+        let (folders, written) = if head.len() as u64 <= SHORT_BYTES_MAX {
+            drop(input);
+            if count == u64::MAX && upload.next().await?.is_some() {
+                return Err(one_file());
+            }
+            if editor.quick().try_write(path.clone(), options, head.clone()).await.map_err(failure)? {
+                return Ok(());
+            }
+            store(&editor, path, options, &*head).await.map_err(failure)?
+        } else {
+            let stored = store(&editor, path, options, (&*head).chain(input)).await.map_err(failure)?;
+            if count == u64::MAX && upload.next().await?.is_some() {
+                return Err(one_file());
+            }
+            stored
+        };
+        let changed = editor.change_in(&folders, &written).await;
         folders.close().await;
         changed.map_err(failure)
     })
     .await
 }
 
-/// Only a caller that may remove pins may replace or remove what is in the folders.
-pub(crate) async fn open(call: &Call) -> Result<Folders, Failure> {
-    Ok(call.node().open_folders().await.map_err(failure)?.adding_only(!call.caller.may(Scope::Pin)))
+/// Stores the new version of a file inside an import.
+async fn store(
+    editor: &Editor,
+    path: FolderPath,
+    options: WriteOptions,
+    input: impl AsyncRead + Unpin + Send,
+) -> Result<(Folders, Change), FoldersError> {
+    let folders = editor.open().await?;
+    let written = folders.draft(&editor.access).await?.write(path, options, input).await?;
+    Ok((folders, Change::Write(written)))
+}
+
+pub(crate) async fn chroot(call: Call) -> Result<Response, Failure> {
+    if 1 < call.query.arguments().count() {
+        return Err(Failure::bad_request("name one CID, or none for an empty folder"));
+    }
+    let root = call.query.arguments().next().map(str::parse::<Cid>).transpose();
+    let root = root.map_err(|error| Failure::bad_request(format!("the new root is no CID: {error}")))?;
+    if !call.query.flag("confirm", false)? {
+        return Err(Failure::bad_request("the present content would become garbage; add the option confirm"));
+    }
+    let (editor, text) = (Editor::of(&call), call.cid_text()?);
+    let folders = editor.open().await.map_err(failure)?;
+    let replaced = folders.replace_root(&editor.access, root).await;
+    folders.close().await;
+    let root = replaced.map_err(|error| match error {
+        FoldersError::Change(error) => refusal(error),
+        error => failure(error),
+    })?;
+    Ok(json(&json!({ "Message": format!("the root is {}\n", text.text(&root)) })))
 }
 
 async fn apply(call: &Call, change: Change) -> Result<Response, Failure> {
-    let folders = open(call).await?;
-    let changed = folders.change(&call.paid_access(), &change).await;
-    folders.close().await;
-    changed.map_err(failure)?;
+    Editor::of(call).change(&change).await.map_err(failure)?;
     call.stream(Form::Lines, |_| async { Ok(()) }).await
 }
 
 pub(crate) fn failure(error: FoldersError) -> Failure {
     match error {
-        FoldersError::Change(error) => refusal(error),
+        FoldersError::Change(error) => with_cure(error),
         FoldersError::Pin(error) => error.into(),
         error => error.into(),
     }
+}
+
+/// Like [`refusal`], for an error inside the folders: a block that may be lost comes with the ways out.
+pub(crate) fn with_cure(error: FolderError) -> Failure {
+    let may_be_lost = match &error {
+        FolderError::Fetch(FetchError::Access(access)) => {
+            matches!(access.source.downcast_ref(), Some(ReadError::NoCopy { .. } | ReadError::Bucket { .. }))
+        }
+        error => matches!(error, FolderError::Fetch(_)),
+    };
+    let failure = refusal(error);
+    if may_be_lost { Failure::new(format!("{}; {CURE}", failure.message())) } else { failure }
 }
 
 pub(crate) fn refusal(error: FolderError) -> Failure {
@@ -163,3 +217,9 @@ pub(crate) fn refusal(error: FolderError) -> Failure {
         error => error.into(),
     }
 }
+
+const CURE: &str = "if the block is lost for good, remove its entry with `ipfs files rm --force`, or replace the root \
+                    with `blockraft files chroot`";
+
+/// The longest write that waits in memory for its commit.
+const SHORT_BYTES_MAX: u64 = 256 << 10;

@@ -6,14 +6,14 @@ use blockraft_node::Folders;
 
 use crate::rpc::call::Call;
 use crate::rpc::failure::Failure;
-use crate::rpc::files::change::{failure, open, refusal};
-use crate::rpc::paid_access::PaidAccess;
+use crate::rpc::files::change::{failure, refusal, with_cure};
+use crate::rpc::files::editor::Editor;
 
 /// The place for the roots of an upload. The import protects their blocks even without a pin.
 pub(crate) struct Destination {
     path: FolderPath,
     folders: Folders,
-    access: PaidAccess,
+    editor: Editor,
 }
 
 impl Destination {
@@ -29,12 +29,13 @@ impl Destination {
         let about = |failure: Failure| failure.about(&format!("to-files {:?}", String::from_utf8_lossy(text)));
         let path = FolderPath::parse(text).map_err(|error| about(error.into()))?;
         let folder = if path.has_slash() { Ok(path.clone()) } else { FolderPath::parse(&[text, b"/.."].concat()) }?;
-        let (folders, access) = (open(call).await?, call.paid_access());
-        if folders.draft(&access).await?.stat(&folder).await.map_err(refusal).map_err(about)?.kind != EntryKind::Folder
-        {
+        let editor = Editor::of(call);
+        let folders = editor.open().await.map_err(failure)?;
+        let found = folders.draft(&editor.access).await?.stat(&folder).await;
+        if found.map_err(with_cure).map_err(about)?.kind != EntryKind::Folder {
             return Err(about(Failure::new(format!("{folder} is not a directory"))));
         }
-        Ok(Some(Self { path, folders, access }))
+        Ok(Some(Self { path, folders, editor }))
     }
 
     /// Takes all entries of the upload, once their blocks are stored.
@@ -46,9 +47,9 @@ impl Destination {
         for AddedEntry { path: name, cid, .. } in roots {
             let to = if self.path.has_slash() { self.path.join(name.clone()) } else { self.path.clone() };
             let about = format!("to-files {to}");
-            let from = Source::Content(Stat::read(&self.access, cid).await.map_err(refusal)?);
+            let from = Source::Content(Stat::read(&self.editor.access, cid).await.map_err(refusal)?);
             let change = Change::Copy { from, to, parents: false, force: false };
-            self.folders.change(&self.access, &change).await.map_err(|error| failure(error).about(&about))?;
+            self.editor.change_in(&self.folders, &change).await.map_err(|error| failure(error).about(&about))?;
         }
         self.folders.close().await;
         Ok(())

@@ -17,7 +17,7 @@ use crate::rpc::cid_text::CidText;
 use crate::rpc::descent::{Descent, Repeats};
 use crate::rpc::failure::Failure;
 use crate::rpc::files::arguments::{path_at, path_or_root, stored_content};
-use crate::rpc::files::change::{failure, refusal};
+use crate::rpc::files::change::{failure, refusal, with_cure};
 use crate::rpc::go_mode::GoMode;
 use crate::rpc::output::Form;
 
@@ -171,10 +171,10 @@ async fn latest<'a, T>(
 ) -> Result<T, Failure> {
     match read(Draft::new(access, call.node().folders_root().await?)).await {
         Err(FolderError::Fetch(FetchError::Absent(_))) => {}
-        done => return done.map_err(refusal),
+        done => return done.map_err(with_cure),
     }
     let folders = call.node().open_folders().await.map_err(failure)?;
-    read(folders.draft(access).await?).await.map_err(refusal)
+    read(folders.draft(access).await?).await.map_err(with_cure)
 }
 
 /// `ipfs files stat` sends its default format too.

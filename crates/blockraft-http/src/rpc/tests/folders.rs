@@ -1,8 +1,30 @@
 //! The commands below `files`. The CIDs are those of Kubo 0.40.1 after the same commands.
 
+use std::sync::Arc;
+
+use blockraft_blocks::{Cid, MemoryStore};
+use blockraft_files::mutable::Change;
+use blockraft_node::{ClusterVersion, Consistency};
+use futures::FutureExt;
+use futures::future::join_all;
 use serde_json::json;
 
-use crate::rpc::tests::client::{Served, serve};
+use crate::rpc::tests::client::{Served, serve_from};
+
+/// A node that takes the short cut from its first change on.
+async fn serve() -> Served {
+    let served = serve_from(Arc::default()).await;
+    served.node.require_version(ClusterVersion::Upkeep).await.unwrap();
+    served
+}
+
+/// The log entries that `work` takes.
+async fn entries(served: &Served, work: impl Future<Output = ()>) -> u64 {
+    let index = async || served.node.count(Consistency::Linearizable).await.unwrap().position.index.0;
+    let before = index().await;
+    work.await;
+    index().await - before
+}
 
 async fn write(served: &Served, query: &str, bytes: &[u8]) {
     assert!(served.upload(&format!("files/write?arg={query}"), &[("", bytes)]).await.lines().is_empty());
@@ -122,4 +144,66 @@ async fn a_command_for_the_process_of_kubo_names_the_counterpart() {
         assert!(answer.status == 501 && answer.text().contains(words), "{command}: {}", answer.text());
     }
     assert_eq!(served.post("configure").await.status, 404);
+}
+
+#[tokio::test]
+async fn a_small_change_takes_at_most_four_entries_and_leaves_one_pin() {
+    let served = serve().await;
+    let added = served.upload("add?pin=false", &[("d/", b""), ("d/f", b"added")]).await.lines();
+    let copy = format!("cp?arg=/ipfs/{}&arg=/copied", added[1]["Hash"].as_str().unwrap());
+    assert!(entries(&served, write(&served, "/a/b/f&create&parents", b"abc")).await <= 4);
+    for command in ["mkdir?arg=/m", "cp?arg=/a&arg=/c", &copy, "mv?arg=/c&arg=/m", "rm?arg=/m&recursive"] {
+        assert!(entries(&served, change(&served, command)).await <= 4, "{command}");
+        assert_eq!(served.node.all_pins(None, 9, Consistency::Linearizable).await.unwrap().value.items.len(), 1);
+    }
+    // The control: a write beyond the short cut.
+    let long = vec![7; 300 << 10];
+    assert!(4 < entries(&served, write(&served, "/long&create", &long)).await);
+    assert_eq!(served.post("files/read?arg=/long").await.body, long);
+}
+
+#[tokio::test]
+async fn concurrent_changes_share_a_commit_and_each_has_its_own_result() {
+    let served = serve().await;
+    change(&served, "mkdir?arg=/first").await;
+    let make = |path: &str| Change::MakeFolder { path: path.parse().unwrap(), parents: false, naming: None };
+    let changes = ["/a", "/a", "/a/b", "/none/c", "/d", "/e", "/f", "/g"].map(make);
+    let quick = served.node.quick_folders();
+    let all = async {
+        assert!(quick.try_change(&make("/cancelled")).now_or_never().is_none());
+        let results = join_all(changes.iter().map(|change| quick.try_change(change))).await;
+        let refused = (0..).zip(results).filter(|(_, result)| !matches!(result, Ok(true)));
+        let refused: Vec<_> = refused.map(|(place, result)| format!("{place}: {}", result.unwrap_err())).collect();
+        assert_eq!(refused, ["1: file already exists", "3: file does not exist"]);
+    };
+    assert!(entries(&served, all).await <= 4);
+    assert_eq!(served.post("files/ls").await.json()["Entries"].as_array().unwrap().len(), 6);
+    assert_eq!(served.post("repo/stat").await.json()["NumObjects"], 4, "two roots, /a, and the empty folder");
+}
+
+#[tokio::test]
+async fn chroot_replaces_a_lost_root() {
+    let blocks = Arc::new(MemoryStore::new());
+    let served = serve_from(Arc::clone(&blocks)).await;
+    write(&served, "/old&create", b"old").await;
+    let (earlier, file) = (hash(&served, "/").await, hash(&served, "/old").await);
+    // The log has a copy of a short root.
+    for number in 0..16 {
+        change(&served, &format!("mkdir?arg=/{number:0250}")).await;
+    }
+    let lost: Cid = hash(&served, "/").await.parse().unwrap();
+    assert!(blocks.damage(lost.multihash().unwrap()));
+    for answer in join_all(["files/ls", "files/mkdir?arg=/new"].map(|command| served.post(command))).await {
+        assert!(answer.failure().contains("`blockraft files chroot`"), "{}", answer.text());
+    }
+    for (query, words) in [("", "confirm"), ("confirm&arg=x", "no CID"), (&format!("confirm&arg={file}"), "directory")]
+    {
+        assert!(served.post(&format!("files/chroot?{query}")).await.failure().contains(words), "{query}");
+    }
+    served.post(&format!("files/chroot?confirm&arg={earlier}")).await.json();
+    assert_eq!(blocks_after_collection(&served).await, 3);
+    assert_eq!(served.post("files/read?arg=/old").await.text(), "old");
+    served.post("files/chroot?confirm").await.json();
+    assert_eq!(blocks_after_collection(&served).await, 1);
+    change(&served, "mkdir?arg=/old").await;
 }

@@ -1,0 +1,172 @@
+//! Applies the waiting changes one after the other in memory, and commits only the last root.
+
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Cid};
+use blockraft_catalog::{FoldersCommit, GraphOutcome, PinId, RequestCommand, Target};
+use blockraft_files::mutable::{Draft, FolderError};
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_member::folders_course::{CommitAnswer, FoldersCourse, Step, Way};
+use blockraft_member::write_error::WriteError;
+use tokio::task::yield_now;
+
+use crate::folders::inbox::{Edit, Fate, Halt, Job};
+use crate::folders::root::ATTEMPTS_MAX;
+use crate::folders::stage::{Stage, Staged};
+use crate::folders::turn::Turn;
+use crate::node::Node;
+use crate::write::once::{driven, foreign_outcome};
+
+/// Commits until no change waits.
+pub(crate) async fn serve(node: Node) {
+    while let Some(first) = node.shared.folders_inbox.first() {
+        let (node, payer) = (node.clone(), first.payer.clone());
+        // After a panic, the callers of the group hear that the outcome is unknown.
+        let _panicked = driven(Group { node, payer, jobs: vec![(first, None)] }.run()).await;
+    }
+}
+
+/// The changes of one commit.
+struct Group {
+    node: Node,
+    payer: Option<Arc<dyn BlockAccess>>,
+    /// Each job with its refusal in the latest attempt.
+    jobs: Vec<(Job, Option<FolderError>)>,
+}
+
+impl Group {
+    async fn run(mut self) {
+        let ended = self.commit_in_turn().await;
+        if let Err(halt @ (Halt::Read(_) | Halt::Write(WriteError::NotProposed { .. }))) = &ended {
+            // Otherwise each waiting change would wait for a quorum in its turn.
+            self.node.shared.folders_inbox.take_all().into_iter().for_each(|job| job.end(Fate::Halted(halt.clone())));
+        }
+        for (job, refusal) in self.jobs {
+            // A refusal may rest on earlier changes of the group, so it counts only with them.
+            job.end(match &ended {
+                Ok(releasing) => refusal.map_or(Fate::Done(*releasing), Fate::Refused),
+                Err(halt) => Fate::Halted(halt.clone()),
+            });
+        }
+    }
+
+    /// Returns the pin of the former root, if its release goes on.
+    async fn commit_in_turn(&mut self) -> Result<Option<PinId>, Halt> {
+        let mut turn = Turn::take(&self.node).await.map_err(Halt::Write)?;
+        for _ in 0..ATTEMPTS_MAX {
+            let before = self.root().await?;
+            let old = self.node.folders_pin(before.as_ref()).map_err(Halt::Read)?;
+            let answer = match self.build(before.clone()).await? {
+                Some((commit, blocks)) => self.follow(commit, blocks).await?,
+                None if self.root().await? == before => return Ok(None),
+                None => CommitAnswer::Raced,
+            };
+            match answer {
+                CommitAnswer::Done { is_releasing } => return Ok(old.filter(|_| is_releasing)),
+                CommitAnswer::Raced => turn.queue().await.map_err(Halt::Write)?,
+                CommitAnswer::Unpinned => break,
+                CommitAnswer::Foreign => return Err(Halt::Write(foreign_outcome())),
+            }
+        }
+        Err(Halt::Deferred)
+    }
+
+    /// Applies the jobs, and further ones while the commit has room. `None` if all are refused.
+    async fn build(&mut self, before: Option<Cid>) -> Result<Option<(FoldersCommit, Vec<Block>)>, Halt> {
+        let stage = Stage::new(&self.node);
+        let mut draft = Draft::new(&stage, before.clone());
+        let mut earlier = core::mem::take(&mut self.jobs).into_iter();
+        for _ in 0..JOBS_MAX {
+            let has_room = self.payer.is_none() && !stage.is_full() && draft.unstored_bytes() < DRAFT_BYTES_MAX;
+            let further = || if has_room { self.node.shared.folders_inbox.further() } else { None };
+            let Some(job) = earlier.next().map(|(job, _)| job).or_else(further) else { break };
+            if job.caller.is_closed() {
+                continue;
+            }
+            stage.renew_budget();
+            draft = draft.adding_only(job.only_adds);
+            let applied = match &job.edit {
+                Edit::Change(change) => draft.apply(change).await,
+                Edit::Write(path, options, bytes) => draft.write_in_place(path, *options, bytes.clone()).await,
+            };
+            match applied {
+                Err(
+                    FolderError::Fetch(_) | FolderError::Access(_) | FolderError::Input(_) | FolderError::Overtaken,
+                ) => job.end(Fate::Halted(Halt::Deferred)),
+                applied => self.jobs.push((job, applied.err())),
+            }
+            // A wide folder takes long, and this thread may have to send heartbeats.
+            yield_now().await;
+        }
+        if self.jobs.is_empty() {
+            return Err(Halt::Deferred);
+        }
+        if self.jobs.iter().all(|(_, refusal)| refusal.is_some()) {
+            return Ok(None);
+        }
+        stage.renew_budget();
+        let root = draft.store().await.map_err(|_| Halt::Deferred)?.root;
+        let Staged { blocks, mut links } = stage.below(&root).ok_or(Halt::Deferred)?;
+        links.extend(self.jobs.iter().flat_map(|(job, _)| job.links.iter().cloned()));
+        if PUTS_MAX < blocks.len() || LINKS_MAX < links.iter().map(|(_, links)| 1 + links.len()).sum::<usize>() {
+            return Err(Halt::Deferred);
+        }
+        Ok(Some((FoldersCommit::new(before.map(Target), Target(root), links), blocks)))
+    }
+
+    async fn follow(&self, commit: FoldersCommit, mut blocks: Vec<Block>) -> Result<CommitAnswer, Halt> {
+        let (mut course, mut step) = FoldersCourse::begin(commit, Way::OneCommand);
+        loop {
+            step = match step {
+                Step::Confirm => course.confirmed(self.root().await?.map(Target).as_ref()),
+                Step::Commit(command) => course.committed(self.send(core::mem::take(&mut blocks), command).await?),
+                Step::Pin(_) => return Err(Halt::Deferred),
+                Step::Answer(answer) => return Ok(answer),
+            };
+        }
+    }
+
+    async fn send(&self, mut blocks: Vec<Block>, command: RequestCommand) -> Result<GraphOutcome, Halt> {
+        if let Some(payer) = &self.payer {
+            payer.put_blocks(core::mem::take(&mut blocks)).await.map_err(Halt::Put)?;
+        }
+        let shared = &self.node.shared;
+        let register = self.node.own_session(&shared.put_session).await.map_err(Halt::Write)?;
+        let begun = register.begin(blocks.len() + 1).await;
+        let (put, done) = shared.writer.put_all_before(&shared.reader, begun.turn(), &blocks, command.into()).await;
+        let note = |error: &WriteError| register.note(error);
+        let put = put.inspect_err(note).map_err(|error| match error {
+            WriteError::NotProposed { .. } | WriteError::Unknown { .. } | WriteError::Stopping => {
+                Halt::Put(AccessError::new("putting blocks", error))
+            }
+            // Such as a block over the limit, which is the fault of one change.
+            _ => Halt::Deferred,
+        });
+        match done.transpose().inspect_err(note) {
+            Ok(Some(done)) => {
+                shared.reader.freshness.returned(done.settled.position);
+                let outcome = done.graph.ok_or(Halt::Write(foreign_outcome()))?;
+                if outcome == GraphOutcome::PinIncomplete { put.and(Ok(outcome)) } else { Ok(outcome) }
+            }
+            Ok(None) | Err(WriteError::SessionExpired) => put.and(Err(Halt::Deferred)),
+            Err(error @ WriteError::NotProposed { .. }) => put.and(Err(Halt::Write(error))),
+            Err(error) => Err(Halt::Write(error)),
+        }
+    }
+
+    async fn root(&self) -> Result<Option<Cid>, Halt> {
+        self.node.folders_root().await.map_err(Halt::Read)
+    }
+}
+
+/// The most changes of a commit.
+const JOBS_MAX: usize = 32;
+
+/// With so many bytes in all versions of the changed folders, a commit takes no further change.
+const DRAFT_BYTES_MAX: usize = 1 << 20;
+
+/// The most puts of a commit: a small part of what a session allows.
+const PUTS_MAX: usize = 512;
+
+/// The most links of a commit, which have to fit in one entry.
+const LINKS_MAX: usize = 30_000;

@@ -1,0 +1,93 @@
+//! The small changes that wait for this node's next commit.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use blockraft_catalog::{PinId, Vertex};
+use blockraft_files::mutable::{Change, FolderError, FolderPath, WriteOptions};
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_member::write_error::WriteError;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use crate::read::read_error::ReadError;
+
+/// The waiting changes, the oldest in front; `None` while no task serves them. Each change has a waiting caller, which
+/// bounds their number.
+#[derive(Default)]
+pub(crate) struct Inbox(Mutex<Option<VecDeque<Job>>>);
+
+/// A change and its caller.
+pub(crate) struct Job {
+    pub(crate) edit: Edit,
+    pub(crate) only_adds: bool,
+    /// Puts the new blocks in place of the node. Such a change shares no commit.
+    pub(crate) payer: Option<Arc<dyn BlockAccess>>,
+    /// The links of copied content that no pin holds.
+    pub(crate) links: Vec<(Vertex, Vec<Vertex>)>,
+    pub(crate) caller: oneshot::Sender<Fate>,
+}
+
+/// What a job does to the folders.
+pub(crate) enum Edit {
+    Change(Box<Change>),
+    Write(FolderPath, WriteOptions, Bytes),
+}
+
+/// The end of a job.
+pub(crate) enum Fate {
+    /// With the pin of the former root, if its release goes on.
+    Done(Option<PinId>),
+    Refused(FolderError),
+    Halted(Halt),
+}
+
+/// Why a commit isn't known to have happened.
+#[derive(Clone, Debug)]
+pub(crate) enum Halt {
+    /// No effect: the change needs an import.
+    Deferred,
+    Read(ReadError),
+    Put(AccessError),
+    Write(WriteError),
+}
+
+impl Inbox {
+    /// Returns true if the caller has to start a task that takes jobs until [`first`](Self::first) has none.
+    pub(crate) fn push(&self, job: Job) -> bool {
+        let mut jobs = self.0.lock();
+        let is_unserved = jobs.is_none();
+        let jobs = jobs.get_or_insert_default();
+        jobs.retain(|job| !job.caller.is_closed());
+        jobs.push_back(job);
+        is_unserved
+    }
+
+    /// The first job of the next commit. `None` ends the task.
+    pub(crate) fn first(&self) -> Option<Job> {
+        let mut jobs = self.0.lock();
+        let first = jobs.as_mut()?.pop_front();
+        if first.is_none() {
+            *jobs = None;
+        }
+        first
+    }
+
+    /// The oldest job that may share a commit.
+    pub(crate) fn further(&self) -> Option<Job> {
+        let mut jobs = self.0.lock();
+        let jobs = jobs.as_mut()?;
+        jobs.remove(jobs.iter().position(|job| job.payer.is_none())?)
+    }
+
+    pub(crate) fn take_all(&self) -> VecDeque<Job> {
+        self.0.lock().as_mut().map(core::mem::take).unwrap_or_default()
+    }
+}
+
+impl Job {
+    pub(crate) fn end(self, fate: Fate) {
+        let _caller_has_left = self.caller.send(fate);
+    }
+}

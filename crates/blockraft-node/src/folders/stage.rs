@@ -1,0 +1,128 @@
+//! The blocks of a commit under construction: new blocks in memory, on top of this node's own copies.
+//!
+//! A stage never waits for a peer or a bucket, and gives each change a budget. So no change holds up the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
+use blockraft_catalog::Vertex;
+use blockraft_files::{AccessError, BlockAccess};
+use parking_lot::Mutex;
+use thiserror::Error;
+
+use crate::node::Node;
+use crate::pins::linking::links_of;
+
+/// An access whose puts store nothing.
+pub(crate) struct Stage<'a> {
+    node: &'a Node,
+    new: Mutex<BTreeMap<Multihash, Block>>,
+    /// The blocks and bytes that were read or put on the present budget.
+    spent: Mutex<(usize, usize)>,
+}
+
+/// The new part of a graph.
+#[derive(Default)]
+pub(crate) struct Staged {
+    pub(crate) blocks: Vec<Block>,
+    pub(crate) links: Vec<(Vertex, Vec<Vertex>)>,
+}
+
+#[derive(Debug, Error)]
+#[error("the change is too large for one command")]
+struct OverBudget;
+
+impl<'a> Stage<'a> {
+    pub(crate) fn new(node: &'a Node) -> Self {
+        Self { node, new: Mutex::default(), spent: Mutex::default() }
+    }
+
+    pub(crate) fn renew_budget(&self) {
+        *self.spent.lock() = (0, 0);
+    }
+
+    /// Whether the commit should take no further change.
+    pub(crate) fn is_full(&self) -> bool {
+        let new = self.new.lock();
+        BLOCKS_MAX <= new.len() || BYTES_MAX <= new.values().map(|block| block.bytes().len()).sum::<usize>()
+    }
+
+    /// The new blocks that `root` leads to; `None` if links can't be read.
+    pub(crate) fn below(&self, root: &Cid) -> Option<Staged> {
+        let (new, mut staged) = (self.new.lock(), Staged::default());
+        let (mut ahead, mut met) = (vec![Vertex::of(root)?], BTreeSet::new());
+        while let Some(vertex) = ahead.pop() {
+            let Some(block) = new.get(&vertex.multihash).filter(|_| met.insert(vertex)) else { continue };
+            staged.blocks.push(block.clone());
+            if !vertex.is_raw() {
+                let links = links_of(vertex, block.bytes()).ok()?.as_slice().to_vec();
+                ahead.extend(&links);
+                staged.links.push((vertex, links));
+            }
+        }
+        Some(staged)
+    }
+
+    /// The links of stored content, down to the subgraphs that pins hold; `None` if a block is absent, or beyond the budget.
+    pub(crate) async fn unheld_links(&self, content: &Cid) -> Option<Vec<(Vertex, Vec<Vertex>)>> {
+        let shared = &self.node.shared;
+        let (mut ahead, mut found) = (vec![Vertex::of(content)?], Vec::new());
+        while let Some(vertex) = ahead.pop() {
+            self.spend(0).ok().filter(|()| shared.reader.sees(&vertex.multihash))?;
+            if !vertex.is_raw() && !shared.rows.is_held_whole(&vertex).ok()?.value {
+                let block = self.get(vertex.multihash).await.ok()??;
+                let links = links_of(vertex, block.bytes()).ok()?.as_slice().to_vec();
+                ahead.extend(&links);
+                found.push((vertex, links));
+            }
+        }
+        Some(found)
+    }
+
+    async fn get(&self, name: Multihash) -> Result<Option<Block>, AccessError> {
+        let (reader, new) = (&self.node.shared.reader, self.new.lock().get(&name).cloned());
+        let failed = |source| AccessError::new("getting blocks", source);
+        let block = if new.is_some() { new } else { reader.copy(name, reader.deadline()).await.map_err(failed)? };
+        self.spend(block.as_ref().map_or(0, |block| block.bytes().len()))?;
+        Ok(block)
+    }
+
+    /// Counts one block.
+    fn spend(&self, length: usize) -> Result<(), AccessError> {
+        let (blocks, bytes) = &mut *self.spent.lock();
+        (*blocks, *bytes) = (*blocks + 1, *bytes + length);
+        if BLOCKS_MAX < *blocks || BYTES_MAX < *bytes {
+            return Err(AccessError::new("staging blocks", OverBudget));
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl BlockAccess for Stage<'_> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        let put = |block: Block| {
+            self.spend(block.bytes().len())?;
+            self.new.lock().insert(*block.multihash(), block);
+            Ok(PutOutcome::Created)
+        };
+        blocks.into_iter().map(put).collect()
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        let mut blocks = Vec::new();
+        for name in names {
+            blocks.push(self.get(*name).await?);
+        }
+        Ok(blocks)
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        Ok(self.get_blocks(names).await?.iter().map(Option::is_some).collect())
+    }
+}
+
+/// The budget of a change, and of the new folders of a commit.
+const BLOCKS_MAX: usize = 160;
+const BYTES_MAX: usize = 4 << 20;

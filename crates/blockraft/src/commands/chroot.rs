@@ -1,0 +1,69 @@
+//! `blockraft files chroot`.
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::FOLDERS_REFERENCE;
+use blockraft_client::{Client, Consistency};
+use blockraft_files::mutable::checked_root;
+use clap::Args;
+use serde_json::json;
+
+use crate::commands::pin::{failure, open_import};
+use crate::connection::{ConnectionArguments, parse_cid};
+use crate::exit::{Exit, Failure};
+use crate::file_failure::file_failure;
+use crate::migration::folders::{ATTEMPTS_MAX, publish};
+use crate::output::Output;
+
+/// Replace the root of the mutable folders, even a lost one.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct ChrootArguments {
+    /// The new root, a folder in the cluster; an empty folder, if left out
+    #[arg(value_name = "CID", value_parser = parse_cid)]
+    cid: Option<Cid>,
+    /// Accept that the present content becomes garbage, unless a pin or the new root covers it
+    #[arg(long)]
+    confirm: bool,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Result<Exit, Failure> {
+    if !arguments.confirm {
+        return Err(Failure::usage("the present content of the mutable folders would become garbage; add --confirm"));
+    }
+    let client = arguments.connection.connect().await?;
+    let import = open_import(&client).await.map_err(|error| failure(&error))?;
+    let replaced = replace(&client, arguments.cid).await;
+    import.end().await;
+    client.close().await;
+    let (before, root) = replaced?;
+    output.line(&root, || json!({ "cid": root.to_string(), "before": before.as_ref().map(Cid::to_string) }))?;
+    if let Some(before) = before.filter(|before| *before != root) {
+        output.remark(format_args!("The root before was {before}."));
+    }
+    Ok(Exit::Done)
+}
+
+/// Returns the root before, and the new one.
+async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid), Failure> {
+    let root = checked_root(client, root).await.map_err(|error| file_failure("preparing the new root", &error))?;
+    for _ in 0..ATTEMPTS_MAX {
+        let found = client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await;
+        let before = found.map_err(|error| failure(&error))?.map(|reference| reference.current.target);
+        if publish(client, before.clone(), root.clone()).await.map_err(|error| failure(&error))? {
+            return Ok((before, root));
+        }
+    }
+    let message = "others change the folders all the time; stop them, and try again".to_owned();
+    Err(Failure { exit: Exit::Failed, message, hint: None })
+}
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft ref log blockraft/files            the last roots
+  blockraft files chroot --confirm bafybei…    go back to one of them
+  blockraft files chroot --confirm             begin with an empty folder
+
+Needs an admin's client folder. Prints the new root.
+JSON: {\"cid\", \"before\"}";
