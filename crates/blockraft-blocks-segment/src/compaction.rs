@@ -22,6 +22,7 @@ use crate::disk::{DiskFile, are_too_many_open};
 use crate::emptying::Emptying;
 use crate::ends::{read_header, read_table};
 use crate::failure::Failure;
+use crate::files::unless_missing;
 use crate::format::segment::RECORDS_FROM;
 use crate::format::{FooterEntry, RecordKind};
 use crate::index::{Covered, Location, Tracking};
@@ -105,6 +106,8 @@ impl Segments {
                     emptied.left.push_front(entry);
                     break;
                 }
+                // The other records of a removed file can't wait for a repair.
+                Carried::Unreadable(_) if self.reader.files().is_missing(emptied.segment) => {}
                 Carried::Unreadable(multihash) => unreadable = Some(multihash),
             }
         }
@@ -177,7 +180,7 @@ impl Segments {
 
     /// Lists the records of a sealed segment. `None` if a part can't be read: the part might hold a live tombstone, and
     /// its loss would go unnoticed.
-    fn enumerate(&self, segment: u64, file: Arc<dyn DiskFile>) -> Result<Option<Emptying>, Failure> {
+    pub(crate) fn enumerate(&self, segment: u64, file: Arc<dyn DiskFile>) -> Result<Option<Emptying>, Failure> {
         let read = || format!("read segment {segment} to compact it");
         let Some(header) = read_header(&*file).map_err(Failure::to(read))? else { return Ok(None) };
         let mark = header.mark;
@@ -283,9 +286,9 @@ impl Segments {
             return Ok(Flushed::Later);
         }
         let remove = || format!("remove segment {segment}");
-        self.disk.remove(&file_name(segment)).map_err(Failure::to(remove))?;
-        self.disk.sync_directory().map_err(Failure::to(remove))?;
         self.reader.files().remove(segment);
+        unless_missing(self.disk.remove(&file_name(segment))).map_err(Failure::to(remove))?;
+        self.disk.sync_directory().map_err(Failure::to(remove))?;
         self.space.remove(segment);
         self.status.segments_removed += 1;
         let covered = Covered { up_to: self.active.tail(), blocks: self.blocks };

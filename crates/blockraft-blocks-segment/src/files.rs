@@ -2,13 +2,13 @@
 //!
 //! The least recently used file is closed, and opened again when needed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::active::file_name;
+use crate::active::{file_name, segment_of};
 use crate::disk::{Disk, DiskFile, are_too_many_open};
 
 /// All segments, with the open files of some.
@@ -48,6 +48,19 @@ impl SegmentFiles {
         self.state.lock().segments.contains_key(&segment)
     }
 
+    /// The segments whose files have left the directory, newest first.
+    pub(crate) fn missing(&self) -> io::Result<Vec<u64>> {
+        let known: Vec<u64> = self.state.lock().segments.keys().rev().copied().collect();
+        let listed: BTreeSet<u64> = self.disk.list()?.iter().filter_map(|name| segment_of(name)).collect();
+        Ok(known.into_iter().filter(|segment| !listed.contains(segment) && self.is_missing(*segment)).collect())
+    }
+
+    pub(crate) fn is_missing(&self, segment: u64) -> bool {
+        // In this order: compaction forgets a segment before it removes the file.
+        self.disk.open(&file_name(segment)).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+            && self.contains(segment)
+    }
+
     /// Adds a segment whose file was just opened.
     pub(crate) fn add(&self, segment: u64, file: Arc<dyn DiskFile>) {
         self.state.lock().segments.entry(segment).or_default();
@@ -78,7 +91,7 @@ impl SegmentFiles {
     /// Creates the file of the segment after `last`. Fails if too few further files could be opened to flush the index
     /// when the segment begins.
     pub(crate) fn create_after(&self, last: u64) -> io::Result<Arc<dyn DiskFile>> {
-        let _spare = self.open_spare(last)?;
+        let _spare = unless_missing(self.open_spare(last))?;
         self.make_way(|| self.disk.create(&file_name(last + 1)))
     }
 
@@ -145,6 +158,14 @@ impl State {
     fn close_oldest(&mut self) -> Option<Arc<dyn DiskFile>> {
         let segment = *self.by_use.first_key_value()?.1;
         self.close(segment)
+    }
+}
+
+/// `None` instead of the error for a file that is gone.
+pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
     }
 }
 

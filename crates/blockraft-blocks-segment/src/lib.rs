@@ -84,6 +84,7 @@ pub mod reader;
 mod rebuilder;
 pub mod recovered;
 pub mod recovery;
+mod rescue;
 mod retrying;
 mod scan;
 pub mod segments;

@@ -106,6 +106,12 @@ impl Space {
         });
     }
 
+    /// Forgets the file of a segment. The usage stays, since the index still points there.
+    pub(crate) fn lose(&mut self, segment: u64) {
+        self.sealed_file_bytes -= self.lengths.remove(&segment).unwrap_or(0);
+        self.change(segment, |space| (space.sealed.remove(&segment), space.held.remove(&segment)));
+    }
+
     /// Excludes a segment from compaction, because of the damaged block, or of damage in unknown blocks.
     pub(crate) fn hold(&mut self, segment: u64, damaged: Option<Multihash>) {
         self.change(segment, |space| space.held.insert(segment, damaged));

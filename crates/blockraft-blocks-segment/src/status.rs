@@ -20,6 +20,8 @@ pub struct Status {
     pub bytes_copied: u64,
     /// Segments removed by compaction since the store was opened.
     pub segments_removed: u64,
+    /// Segments that a [rescue](crate::SegmentStore::rescue_segment) couldn't copy whole since the store was opened.
+    pub segments_lost: u64,
     /// Blocks found damaged and not repaired since.
     pub damaged_blocks: u64,
     /// Segments that are not compacted, since a part can't be read. If the damage is in a known block, compaction

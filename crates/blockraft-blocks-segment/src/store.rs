@@ -60,6 +60,7 @@ enum ReadJob {
     Hashed { multihashes: Vec<Multihash>, reply: oneshot::Sender<Result<Vec<Lookup>, ReadError>> },
     Vouched { multihash: Multihash, reply: oneshot::Sender<Result<Option<VouchedBlock>, ReadError>> },
     Intact { multihash: Multihash, reply: oneshot::Sender<Result<bool, ReadError>> },
+    Missing { reply: oneshot::Sender<Result<Vec<u64>, ReadError>> },
     FreeBytes { reply: oneshot::Sender<Result<Option<u64>, ReadError>> },
 }
 
@@ -214,6 +215,28 @@ impl SegmentStore {
     /// [`WriteError`] if a write or sync fails.
     pub async fn reclaim(&self) -> Result<(), WriteError> {
         self.ask(|reply| Request::Reclaim { reply }).await
+    }
+
+    /// The segments whose files were removed since the store was opened, newest first.
+    ///
+    /// Reads and writes go on in a removed file while it is open, and so notice nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError`] if the directory can't be listed.
+    pub async fn missing_segments(&self) -> Result<Vec<u64>, ReadError> {
+        self.with_sound_index(|| self.read(|reply| ReadJob::Missing { reply })).await
+    }
+
+    /// Copies the blocks of a [missing](Self::missing_segments) segment, if its file is still open. Writes wait meanwhile.
+    ///
+    /// Blocks that can't be read count as damaged from then on. Without room for the copies, the segment stays missing.
+    ///
+    /// # Errors
+    ///
+    /// [`WriteError`] if a write or sync fails.
+    pub async fn rescue_segment(&self, segment: u64) -> Result<(), WriteError> {
+        self.ask(|reply| Request::Rescue { segment, reply }).await
     }
 
     async fn ask(&self, request: impl FnOnce(Reply) -> Request) -> Result<(), WriteError> {
@@ -446,6 +469,11 @@ fn read_jobs(reader: &CurrentReader, received: &Mutex<bounded::Receiver<ReadJob>
             }
             ReadJob::Intact { multihash, reply } => {
                 drop(reply.send(reader.with(|reader| reader.is_intact(&multihash))));
+            }
+            ReadJob::Missing { reply } => {
+                let failed =
+                    |error| ReadError::Failed { attempt: "list the segments".to_owned(), source: Arc::new(error) };
+                drop(reply.send(reader.with(|reader| reader.files().missing().map_err(failed))));
             }
             ReadJob::FreeBytes { reply } => {
                 drop(reply.send(reader.with(|reader| Ok(reader.files().free_bytes().ok()))));

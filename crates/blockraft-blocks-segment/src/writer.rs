@@ -27,6 +27,10 @@ pub(crate) enum Request {
         reply: Reply,
     },
     Bound(Option<Bound>),
+    Rescue {
+        segment: u64,
+        reply: Reply,
+    },
     /// Rebuilds the index if it is damaged.
     Rebuild {
         reply: Reply,
@@ -134,6 +138,11 @@ impl Writer {
                     self.commit(&mut writes, &mut waiting);
                     // A failure poisons the store, and the next write reports it.
                     let _ = self.segments.set_bound(bound);
+                }
+                Request::Rescue { segment, reply } => {
+                    let rescued = self.with_sound_index(|segments| segments.rescue(segment));
+                    self.publish();
+                    let _ = reply.send(rescued);
                 }
                 Request::Rebuild { reply } => {
                     self.rebuild();

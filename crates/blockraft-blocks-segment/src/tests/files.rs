@@ -6,6 +6,8 @@ use blockraft_blocks::{BlockStore, Lookup, ReadError, WriteError};
 use futures::executor::block_on;
 
 use super::{block, small};
+use crate::active::file_name;
+use crate::disk::Disk;
 use crate::{MemoryDisk, MemoryTable, OpenFiles, SegmentStore, Segments, Thoroughness, Write, Written};
 
 fn open(disk: &MemoryDisk, table: &MemoryTable, files: usize) -> Segments {
@@ -107,6 +109,33 @@ fn a_refused_put_keeps_no_other_write_of_its_batch_from_being_done() {
     assert!(!segments.is_poisoned());
     disk.set_open_files_max(usize::MAX);
     assert_eq!(segments.write(&writes).unwrap(), [Written::Created, Written::Absent, Written::AlreadyPresent]);
+}
+
+#[test]
+fn removed_segments_are_copied_while_open_and_else_reported_as_damage() {
+    // With one open file, only the active segment has its blocks still.
+    for (files, first_kept, lost) in [(16, 0, 0), (1, 32, 2)] {
+        let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
+        let mut segments = open(&disk, &table, files);
+        segments.write(&Vec::from_iter((0..40).map(|n| Write::Put(block(n))))).unwrap();
+        segments.rescue(1).unwrap();
+        assert_eq!((segments.reader().files().missing().unwrap(), segments.status().bytes_copied), (vec![], 0));
+        (1..=3).for_each(|segment| disk.remove(&file_name(segment)).unwrap());
+        assert_eq!(segments.reader().files().missing().unwrap(), [3, 2, 1]);
+        (1..=3).rev().for_each(|segment| segments.rescue(segment).unwrap());
+        assert_eq!((segments.reader().files().missing().unwrap(), segments.status().segments_lost), (vec![], lost));
+        for n in 0..first_kept {
+            assert_eq!(segments.reader().stat(block(n).multihash()).unwrap(), None);
+            assert_eq!(segments.write(&[Write::Put(block(n))]).unwrap(), [Written::Created]);
+        }
+        drop(segments);
+        disk.power_cycle();
+        let segments = open(&disk, &table, files);
+        assert!(segments.recovered().lost_segments.is_empty());
+        for n in 0..40 {
+            assert_eq!(segments.reader().get(block(n).multihash()).unwrap(), Lookup::Present(block(n)));
+        }
+    }
 }
 
 #[test]

@@ -1,0 +1,57 @@
+//! The rescue of a segment whose file was removed under the running store.
+//!
+//! An open file outlasts its name, so compaction can still copy the records. They may be the only copies.
+
+use blockraft_blocks::WriteError;
+use tracing::warn;
+
+use crate::active::Room;
+use crate::compaction::Thoroughness;
+use crate::failure::Failure;
+use crate::segments::{MoreFiles, Segments};
+
+impl Segments {
+    /// Copies the readable records of a missing segment, and gives up the rest. Without room or files for the copies,
+    /// the segment stays missing.
+    pub(crate) fn rescue(&mut self, segment: u64) -> Result<(), WriteError> {
+        self.guarded(|segments| segments.try_rescue(segment))
+    }
+
+    fn try_rescue(&mut self, segment: u64) -> Result<(), Failure> {
+        if !self.reader.files().is_missing(segment) {
+            return Ok(());
+        }
+        if self.more_files == MoreFiles::Refused {
+            self.more_files = MoreFiles::Doubtful;
+        }
+        self.room_to_compact = Room::Expected;
+        let is_active = segment == self.active.number();
+        let file = if is_active { Some(self.active.file().clone()) } else { self.reader.files().open(segment).ok() };
+        // No copy may go into another removed file.
+        if self.reader.files().is_missing(self.active.number()) {
+            self.roll()?;
+            if self.more_files == MoreFiles::Refused {
+                return Ok(());
+            }
+        }
+        if self.compaction.as_ref().is_none_or(|emptied| emptied.segment != segment) {
+            // A compaction that gives way is resumed as after a restart.
+            self.compaction = file.map(|file| self.enumerate(segment, file)).transpose()?.flatten();
+        }
+        while self.compaction.is_some() {
+            if !self.has_compaction_due(Thoroughness::Lazy) {
+                return Ok(());
+            }
+            self.compact_step(Thoroughness::Lazy)?;
+        }
+        if self.reader.files().contains(segment) {
+            warn!(segment, "segment_lost");
+            self.reader.files().remove(segment);
+            self.space.lose(segment);
+            self.status.segments_lost += 1;
+        } else {
+            warn!(segment, "segment_rescued");
+        }
+        Ok(())
+    }
+}
