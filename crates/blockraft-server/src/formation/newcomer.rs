@@ -56,6 +56,10 @@ impl Unfinished {
             make_new(&path)?;
         }
         let file = path.join(FILE);
+        // The folder is emptied later, and this file is the first that a member writes there.
+        if !file.exists() && !file.with_extension("new").exists() && !is_empty_folder(&path) {
+            bail!("{} wasn't made by this member, which needs that name: move the folder away", path.display());
+        }
         let kept = fs::read_to_string(&file).ok().and_then(|text| text.strip_prefix(FIRST_LINE)?.trim().parse().ok());
         // A new incarnation in place of an unreadable one is safe, as for a wiped volume.
         let incarnation = kept.unwrap_or_else(|| Incarnation::from_bytes(random()));

@@ -160,7 +160,8 @@ impl Volume {
             ensure!(is_ours, "{} belongs to another cluster: remove the folder, and restart", path.display());
             return self.save_members(addresses);
         }
-        let unfinished = path.with_extension("new");
+        // No name that an operator would give to a client's folder.
+        let unfinished = path.with_extension("blockraft-part");
         if unfinished.exists() {
             fs::remove_dir_all(&unfinished).with_context(|| format!("removing {}", unfinished.display()))?;
         }

@@ -78,9 +78,15 @@ async fn a_volume_follows_its_address_and_refuses_another_name_or_secret() {
     let first = NodeFile::read(&data_dir).expect("readable").incarnation;
     fs::remove_file(data_dir.join("node.toml")).expect("removed");
     assert_eq!(start("a", lasting_address(), &secret).await.expect_err("the stores stay").kind(), ErrorKind::Storage);
-    fs::remove_dir_all(&data_dir).expect("removed");
+    let [foreign, client] = ["node.new", "client.new"].map(|name| volume.path().join(name));
+    fs::rename(&data_dir, &foreign).expect("moved");
+    let _gone_once_the_member_votes = fs::remove_file(foreign.join("newcomer"));
+    let refused = start("a", lasting_address(), &secret).await.expect_err("a foreign folder stays");
+    assert!(format!("{refused:#}").contains("move the folder away"), "{refused:#}");
+    fs::remove_dir_all(foreign).and_then(|()| fs::rename(volume.path().join("client"), &client)).expect("moved");
     start("a", lasting_address(), &secret).await.expect("started").shutdown().await.expect("stopped");
     assert_ne!(NodeFile::read(&data_dir).expect("readable").incarnation, first);
+    assert!(client.exists() && volume.path().join("client").exists());
 }
 
 #[tokio::test]
