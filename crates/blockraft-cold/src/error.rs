@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::RowError;
-use blockraft_objects::ObjectError;
+use blockraft_objects::{ErrorKind, ObjectError};
 use thiserror::Error;
 
 /// Why work on a bucket failed. No failure loses a block, and all work may be repeated.
@@ -53,8 +53,42 @@ pub enum ColdError {
     Local(String),
 }
 
+/// Puts off the bucket's refusals until the end of a round: a locked object mustn't stop the work on others.
+#[derive(Debug, Default)]
+pub(crate) struct Refusals {
+    first: Option<ObjectError>,
+    count: usize,
+}
+
+impl Refusals {
+    /// Runs `work`, unless so many requests were refused that the key is the likely cause.
+    pub(crate) async fn attempt<T>(
+        &mut self,
+        work: impl Future<Output = Result<T, ColdError>>,
+    ) -> Result<(), ColdError> {
+        if REFUSALS_MAX <= self.count {
+            return Ok(());
+        }
+        match work.await {
+            Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => {
+                self.first.get_or_insert(error);
+                self.count += 1;
+                Ok(())
+            }
+            done => done.map(drop),
+        }
+    }
+
+    /// Fails with the first refusal.
+    pub(crate) fn end(self) -> Result<(), ColdError> {
+        self.first.map_or(Ok(()), |error| Err(error.into()))
+    }
+}
+
 impl From<RowError> for ColdError {
     fn from(error: RowError) -> Self {
         Self::Local(error.to_string())
     }
 }
+
+const REFUSALS_MAX: usize = 16;

@@ -76,12 +76,28 @@ impl Folder {
         layout::read(&*self.store, &self.path(key), range).await
     }
 
+    /// Whether the object of a pack exists and isn't cut short. Reads one byte.
+    ///
+    /// # Errors
+    /// A request failed, or the marker is missing too, as in a folder that isn't mounted.
+    pub async fn has(&self, pack: &Pack) -> Result<bool, ColdError> {
+        let end = u64::from(pack.length);
+        match self.read(&pack_key(pack), end.saturating_sub(1)..end).await? {
+            Some(_) => Ok(true),
+            None => self.check_marker().await.map(|()| false),
+        }
+    }
+
     /// The key below the bucket's prefix, for messages.
     pub(crate) fn path(&self, key: &str) -> String {
         format!("{}/{key}", self.name)
     }
 
-    pub(crate) async fn check_marker(&self) -> Result<(), ColdError> {
+    /// Checks that the folder is still there: a disk may have been unmounted.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open).
+    pub async fn check_marker(&self) -> Result<(), ColdError> {
         let marker = self.read(CLUSTER_MARKER, 0..1).await?;
         marker.map(drop).ok_or_else(|| ColdError::Unmarked { key: self.path(CLUSTER_MARKER) })
     }

@@ -1,6 +1,7 @@
 //! The leader reads each pack now and then, and hashes its live blocks.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{ColdChange, Pack, Stamp};
@@ -11,24 +12,38 @@ use crate::work::{IDLE, Pause, Round};
 
 #[derive(Debug, Default)]
 pub(crate) struct Scrubber {
+    /// The position of the walk that fills `due`; zero between walks.
     after: Stamp,
+    /// The packs that have waited longest, by the time of their last check. That time is in the catalog, so a new leader
+    /// goes on in the same order.
+    due: BTreeSet<(u64, Stamp)>,
 }
 
 impl Scrubber {
-    /// Checks the next pack that is due.
+    /// Looks through a page of packs, or checks the pack that has waited longest.
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         let Some(interval) = round.policy.scrub_interval else { return Ok(IDLE) };
-        let after = self.after;
-        let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         let is_old = |pack: &Pack| round.has_passed(Some(Duration::from_secs(pack.checked)), interval);
-        let due = page.iter().find(|pack| 0 < pack.live.blocks && !pack.is_damaged && is_old(pack));
-        self.after = due.or(page.last()).map_or(Stamp::ZERO, |pack| pack.id);
-        let Some(pack) = due else { return Ok(IDLE) };
+        let is_due = |pack: &Pack| 0 < pack.live.blocks && !pack.is_damaged && is_old(pack);
+        let after = self.after;
+        if after != Stamp::ZERO || self.due.is_empty() {
+            let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+            self.after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map_or(Stamp::ZERO, |pack| pack.id);
+            self.due.extend(page.iter().filter(|pack| is_due(pack)).map(|pack| (pack.checked, pack.id)));
+            while DUE_MAX < self.due.len() {
+                self.due.pop_last();
+            }
+            if self.after != Stamp::ZERO {
+                return Ok(if self.due.is_empty() { IDLE } else { 1 });
+            }
+        }
+        let Some((_, id)) = self.due.pop_first() else { return Ok(IDLE) };
+        let Some(pack) = round.host.rows().pack(id)?.value.filter(is_due) else { return Ok(0) };
         let change = match is_whole(round, pack.id).await? {
             true => ColdChange::MarkChecked(pack.id, round.host.seconds()),
             false => ColdChange::MarkDamaged(pack.id),
         };
-        round.change(change).await.map(|_| 0)
+        round.change(change).await.map(|_| if self.due.is_empty() { IDLE } else { 0 })
     }
 }
 
@@ -49,3 +64,6 @@ async fn is_whole(round: &Round<'_>, id: Stamp) -> Result<bool, ColdError> {
         }
     }
 }
+
+/// The packs that are checked between two walks.
+const DUE_MAX: usize = 10_000;

@@ -11,7 +11,7 @@ use blockraft_packs::manifest;
 use blockraft_types::LogIndex;
 use tracing::{info, warn};
 
-use crate::error::ColdError;
+use crate::error::{ColdError, Refusals};
 use crate::folder::{Folder, checkpoint_id, object_of, origin_of, pack_key};
 use crate::gather::{Batches, spans};
 use crate::upload::Filling;
@@ -89,6 +89,7 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
     if is_recovering || cause == Cause::Time && 0 < round.tier_now()?.0.damaged_packs {
         return Ok(());
     }
+    round.trust_catalog()?;
     let is_orphan = |object: &PackId| {
         let (epoch, id) = origin_of(*object);
         // A later pack may have a record that this member has yet to apply.
@@ -100,10 +101,13 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
         let names = folder.list(subfolder, |name| is_stale(&round.tier, name).then(|| name.to_owned())).await?;
         orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
     }
-    // Manifests go first.
+    let mut refusals = Refusals::default();
+    // Manifests go first, and one that stays keeps the rest.
     for key in orphans.iter().rev() {
-        folder.delete(key).await?;
+        let delete = async { Ok(folder.delete(key).await?) };
+        if key.starts_with(MANIFESTS) { delete.await } else { refusals.attempt(delete).await }?;
     }
+    refusals.end()?;
     if !orphans.is_empty() {
         info!(objects = orphans.len(), "removed_orphans");
     }
@@ -112,8 +116,7 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
 
 /// A listing may be older than the pack.
 async fn confirm_missing(round: &Round<'_>, folder: &Folder, pack: &Pack) -> Result<(), ColdError> {
-    let end = u64::from(pack.length);
-    if folder.read(&pack_key(pack), end.saturating_sub(1)..end).await?.is_none() {
+    if !folder.has(pack).await? {
         warn!(key = folder.path(&pack_key(pack)), "pack_missing");
         round.change(ColdChange::MarkDamaged(pack.id)).await?;
     }

@@ -6,7 +6,7 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, ColdChange, Pack, PackState, Stamp};
 use tracing::debug;
 
-use crate::error::ColdError;
+use crate::error::{ColdError, Refusals};
 use crate::folder::object_of;
 use crate::gather::Batches;
 use crate::sweep::may_have_unplaced_blocks;
@@ -33,8 +33,12 @@ impl Tidier {
         }
         // A page that fails mustn't keep the walk from the other pages.
         self.after = packs.last().filter(|_| packs.len() == LIST_LIMIT_MAX).map_or(Stamp::ZERO, |last| last.id);
+        let mut refusals = Refusals::default();
         for pack in &packs {
-            advance(round, pack).await?;
+            match pack.state {
+                PackState::Condemned { .. } => refusals.attempt(advance(round, pack)).await?,
+                PackState::Open | PackState::Sealed => advance(round, pack).await?,
+            }
         }
         let full = round.policy.full_pack_bytes();
         let is_small = |pack: &Pack| !pack.is_damaged && weight(pack.live) < full / SMALL_PART;
@@ -48,7 +52,7 @@ impl Tidier {
         };
         let due: Vec<Stamp> = in_use.filter(is_due).map(|pack| pack.id).collect();
         repack(round, due).await?;
-        Ok(IDLE)
+        refusals.end().map(|()| IDLE)
     }
 }
 
@@ -60,6 +64,7 @@ async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
     let waits = |since: u64| !is_urgent && now < since.saturating_add(round.policy.removal_delay.as_secs());
     let change = match pack.state {
         PackState::Open if !round.work.uploader.is_uploading(pack) => ColdChange::Seal(pack.id),
+        _ if pack.live.blocks == 0 && round.host.rows().is_suspect()? => return Ok(()),
         PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => ColdChange::Condemn(pack.id, now),
         PackState::Condemned { time }
             if tier.owns(pack.epoch) && !waits(time) && !may_have_unplaced_blocks(tier, pack) =>
