@@ -111,6 +111,66 @@ async fn a_lost_pack_is_an_error_until_the_object_or_the_block_comes_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_scrub_names_the_blocks_of_a_missing_pack_and_fails_without_the_bucket() {
+    let cluster = cold(Cluster::start(1).await, 100).await;
+    let node = cluster.node(NodeId(1));
+    assert!(node.scrub_now().step().await.unwrap().unwrap().unrepairable.is_empty());
+    cluster.bucket.objects.delete(&cluster.bucket.objects_in("/packs/").pop_first().unwrap().0).await.unwrap();
+    assert!(node.scrub_now().step().await.unwrap().unwrap().unrepairable.contains(block(0).multihash()));
+    cluster.bucket.set(cluster.ids(), Some(Fault::OtherServer));
+    let mut run = node.scrub_now();
+    assert_eq!(run.step().await.unwrap().unwrap().checked, 100, "the local copies come first");
+    assert!(matches!(run.step().await, Err(ReadError::Bucket { .. })));
+    assert_eq!(node.bucket_status().damaged_packs, 1, "another server proves no loss");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leaders_that_each_scrub_few_packs_reach_the_last_pack() {
+    let (mut cluster, id) = (cold(Cluster::start(1).await, 40).await, NodeId(1));
+    let (last, bytes) = cluster.bucket.objects_in("/packs/").pop_last().unwrap();
+    cluster.bucket.objects.put(&last, vec![1; bytes.len()].into()).await.unwrap();
+    cluster.bucket.tune(core::iter::empty(), |policy| {
+        (policy.scrub_interval, policy.scrub_bytes_per_second) = (Some(Duration::ZERO), 40 * BLOCK_BYTES);
+    });
+    for starts in 0.. {
+        assert!(starts < 40, "the last pack is never read");
+        cluster.crash(id).await;
+        cluster.restart(id).await;
+        let status = until(cluster.node(id), "two packs are read", |it| 10 * BLOCK_BYTES < it.traffic.read_bytes).await;
+        if 0 < status.damaged_packs || cluster.bucket.holds(&block(39)) {
+            break;
+        }
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_manifest_stops_no_later_checkpoint() {
+    let cluster = cold(Cluster::start(1).await, 8).await;
+    let node = cluster.node(NodeId(1));
+    checkpoint(node).await;
+    cluster.bucket.lock(cluster.bucket.objects_in("/manifests/").pop_last().unwrap().0);
+    for _ in 0..3 {
+        checkpoint(node).await;
+    }
+    until(node, "the refusal shows", |status| status.members[0].trouble.is_some()).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_pack_keeps_no_other_pack_in_the_bucket() {
+    let cluster = cold(Cluster::start(1).await, 24).await;
+    let node = cluster.node(NodeId(1));
+    cluster.bucket.lock(cluster.bucket.objects_in("/packs/").pop_first().unwrap().0);
+    delete_all(node, 0..24).await;
+    node.bucket(BucketOperation::Purge).await.unwrap();
+    let status = until(node, "only the locked pack stays", |it| it.packs == 1 && it.members[0].trouble.is_some()).await;
+    assert!(status.purge_done < status.purge_wanted);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_before_the_adoption() {
     let mut cluster = cold(Cluster::start(3).await, 200).await;
     let survivor = cluster.follower().await;

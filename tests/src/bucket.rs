@@ -25,6 +25,7 @@ pub struct TestBucket {
     pub objects: MemoryObjects,
     faults: watch::Sender<BTreeMap<NodeId, Fault>>,
     policy: Arc<Mutex<ColdPolicy>>,
+    locked: Arc<Mutex<Option<String>>>,
 }
 
 /// What a node meets instead of the bucket.
@@ -55,6 +56,11 @@ impl TestBucket {
                 faults.extend(fault.map(|fault| (node, fault)));
             }
         });
+    }
+
+    /// Refuses to delete this object from now on.
+    pub fn lock(&self, key: String) {
+        *self.locked.lock() = Some(key);
     }
 
     /// Changes the settings of the nodes, also for later starts.
@@ -190,6 +196,9 @@ impl ObjectStore for Access {
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+        if self.0.locked.lock().as_deref() == Some(key) {
+            return Err(ObjectError::new(ErrorKind::Refused, "the object is locked"));
+        }
         self.store().await?.delete(key).await
     }
 }

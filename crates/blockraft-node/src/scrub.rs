@@ -4,6 +4,8 @@ pub(crate) mod background;
 pub(crate) mod checkpoint;
 pub(crate) mod control;
 pub(crate) mod copies;
+pub(crate) mod file_check;
+mod packs;
 pub(crate) mod state;
 
 #[cfg(test)]

@@ -21,9 +21,10 @@ use crate::data_dir::DataDir;
 use crate::error::{ErrorKind, OrKind, Removed, ServerError};
 use crate::members::{KnownMembers, NO_PEERS};
 use crate::parts::custom::{CustomParts, TransportContext};
+use crate::parts::file_watch::FileWatch;
 use crate::parts::guarded::Guarded;
 use crate::parts::stores::{Room, Stores};
-use crate::rebuild::held_sweep::HeldSweep;
+use crate::rebuild::watch::demand_rebuild;
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::whereabouts::Whereabouts;
@@ -43,11 +44,10 @@ pub(crate) struct Assembled {
     /// The keys that the data directory listed as lost.
     pub(crate) refused_keys: BTreeSet<KeyFingerprint>,
     pub(crate) scrub_file: ScrubFile,
+    pub(crate) file_watch: Arc<FileWatch>,
     /// Without threads if the program has an opener of its own.
     pub(crate) default_opener: DefaultOpener,
     pub(crate) catalog_health: Option<Arc<Health>>,
-    /// The block store, if the catalog is being rebuilt.
-    pub(crate) rebuild: Option<Arc<HeldSweep>>,
 }
 
 /// Starts the node of a data directory. After an error, no part stays open.
@@ -63,7 +63,7 @@ pub(crate) async fn assemble(
     let Identity { cluster, node, incarnation, boot } = config.identity;
     let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes };
     let opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
-    let Stores { log, blocks, table, record, damage, catalog_health, rebuild } =
+    let Stores { log, blocks, table, file_watch, record, damage, catalog_health } =
         Stores::open(directory, custom.stores, &config, room).await?;
     let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
     checkpoint.note_report(damage.as_deref());
@@ -111,7 +111,10 @@ pub(crate) async fn assemble(
         }
         let parts =
             Parts { log, transport: Arc::clone(&transport), blocks: Arc::clone(&blocks), table: Arc::clone(&table) };
-        let node = start_node(config, parts).await?;
+        let node = start_node(config, parts).await.inspect_err(|_| {
+            // A node that can't run can't wait for its turn.
+            catalog_health.iter().filter(|health| health.is_damaged()).for_each(|health| demand_rebuild(health));
+        })?;
         // At once, since the chores for a bucket have begun.
         node.set_cold_policy(cold);
         node.set_bucket_opener(opener);
@@ -125,6 +128,7 @@ pub(crate) async fn assemble(
         Ok(node) => {
             policy.judge_starts_by(node.heard_starts());
             node.resume_scrub(checkpoint);
+            node.set_file_check(Arc::<FileWatch>::clone(&file_watch));
             Ok((
                 Assembled {
                     node,
@@ -136,9 +140,9 @@ pub(crate) async fn assemble(
                     addresses,
                     refused_keys,
                     scrub_file,
+                    file_watch,
                     default_opener,
                     catalog_health,
-                    rebuild,
                 },
                 clients,
             ))

@@ -1,21 +1,35 @@
 //! The scrub for a node's owner: policy, status, checkpoints, and passes on request.
 
+use std::sync::Arc;
+
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_member::consistency::Consistency;
 use blockraft_wire::client::ScrubCursor;
+use futures::FutureExt;
 use futures::stream::{self, StreamExt, TryStreamExt};
 
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 use crate::scrub::checkpoint::ScrubCheckpoint;
 use crate::scrub::copies::Depth;
+use crate::scrub::file_check::FileCheck;
 use crate::scrub::state::{ScrubPolicy, ScrubStatus, Verdict, now};
 
 impl Node {
     /// Sets how often and how fast this node hashes its blocks. Before the first call, no pass is periodic.
     pub fn set_scrub_policy(&self, policy: ScrubPolicy) {
         self.shared.reader.scrub.send_modify(|state| state.policy = policy);
+    }
+
+    /// Lets scrubs on request and the node's [health](Self::health) cover the files of the stores.
+    pub fn set_file_check(&self, files: Arc<dyn FileCheck>) {
+        self.shared.reader.scrub.send_modify(|state| state.files = Some(files));
+    }
+
+    /// Begins a background pass at once, since the block store has lost unknown blocks.
+    pub fn note_lost_copies(&self) {
+        self.shared.reader.scrub.send_modify(|state| state.kept.note_damage());
     }
 
     /// The progress and the findings of the scrub.
@@ -85,12 +99,30 @@ impl ScrubRun {
 
     /// Checks and repairs up to 1,000 further blocks, fewer if they are large or bad; `None` after the last step.
     ///
+    /// Packs in a bucket are checked for presence and length, and not read.
+    ///
     /// # Errors
-    /// As [`Node::list`]. After an error or a cancellation, the next call repeats the step.
+    /// As [`Node::list`]. After an error or a cancellation, the next call repeats the step. If the bucket fails, the run
+    /// checks all local copies first, and then keeps failing with [`ReadError::Bucket`]: begin another run.
     pub async fn step(&mut self) -> Result<Option<ScrubStep>, ReadError> {
         let Some(mut cursor) = self.cursor else { return Ok(None) };
         let copies = &*self.node.shared.copies;
+        if cursor.after.is_none() {
+            copies.packs.begin_pass();
+            let files = copies.reader.scrub.borrow().files.clone();
+            if let Some(files) = files {
+                files.check().await.map_err(|what| ReadError::Storage { what })?;
+            }
+        }
         let page = self.node.list(cursor.after, LIST_LIMIT_MAX, Consistency::default()).await?.value;
+        if cursor.begun != INCOMPLETE {
+            let names = page.entries.iter().map(|(name, _)| *name).collect();
+            if !copies.packs.check(&copies.reader, &self.node.shared.writer, names).boxed().await? {
+                cursor.begun = INCOMPLETE;
+            }
+        } else if page.entries.is_empty() {
+            return Err(copies.packs.failure());
+        }
         let (mut rest, mut checks, mut bytes) = (page.entries.as_slice(), Vec::new(), 0);
         while !rest.is_empty() && bytes < STEP_BYTES {
             let (batch, behind) = Depth::Hash.batch(rest);
@@ -122,7 +154,9 @@ impl ScrubRun {
         step.unrepairable.sort_unstable();
         let (done, rest) = page.entries.split_at(checked);
         cursor.checked = cursor.checked.saturating_add(step.checked);
-        cursor.after = if rest.is_empty() { page.next } else { done.last().map(|(name, _)| *name) };
+        // An incomplete pass fails in a step of its own, so that no finding is lost.
+        let may_end = rest.is_empty() && cursor.begun != INCOMPLETE;
+        cursor.after = if may_end { page.next } else { done.last().map(|(name, _)| *name) };
         self.cursor = cursor.after.is_some().then_some(cursor);
         if self.cursor.is_none() {
             copies.reader.scrub.send_modify(|state| state.note_full_pass((cursor.begun, now()), cursor.checked));
@@ -130,6 +164,9 @@ impl ScrubRun {
         Ok(Some(step))
     }
 }
+
+/// Replaces the begin in the cursor of a pass that couldn't check all packs. The wire format has no field for that.
+const INCOMPLETE: u64 = u64::MAX;
 
 /// A step ends with the batch that reaches this cost, or this number of bad copies: a client waits for each step.
 const STEP_BYTES: u64 = 64 << 20;

@@ -13,11 +13,13 @@ use tracing::warn;
 
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
+use crate::scrub::packs::PackCheck;
 use crate::scrub::state::Verdict;
 
 #[derive(Debug)]
 pub(crate) struct Copies {
     pub(crate) reader: Reader,
+    pub(crate) packs: PackCheck,
     repairs: Semaphore,
 }
 
@@ -53,7 +55,7 @@ type Rows = [(Multihash, Row)];
 
 impl Copies {
     pub(crate) fn new(reader: Reader) -> Self {
-        Self { reader, repairs: Semaphore::new(REPAIRS_MAX) }
+        Self { reader, packs: PackCheck::default(), repairs: Semaphore::new(REPAIRS_MAX) }
     }
 
     /// Checks a batch, and returns the names of the bad copies.

@@ -2,6 +2,7 @@
 
 use core::num::NonZeroU64;
 use core::time::Duration;
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::Multihash;
@@ -9,6 +10,7 @@ use blockraft_wire::client::NodeHealth;
 use tracing::{info, warn};
 
 use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
+use crate::scrub::file_check::FileCheck;
 
 /// How often and how fast a node hashes its blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +63,7 @@ pub(crate) enum Verdict {
 pub(crate) struct State {
     pub(crate) policy: ScrubPolicy,
     pub(crate) kept: ScrubCheckpoint,
+    pub(crate) files: Option<Arc<dyn FileCheck>>,
     pub(crate) checked: u64,
     damaged: u64,
     repaired: u64,
@@ -91,6 +94,7 @@ impl State {
         Self {
             policy,
             kept: ScrubCheckpoint::default(),
+            files: None,
             checked: 0,
             damaged: 0,
             repaired: 0,
@@ -118,6 +122,7 @@ impl State {
         health.unrepairable = kept.unrepairable.len() as u64;
         let is_searching = kept.has_overflowed || kept.pass.is_some_and(|pass| pass.kind == PassKind::Presence);
         health.lacks_copies = is_searching || !kept.queued.is_empty() || !kept.unrepairable.is_empty();
+        health.lacks_copies |= self.files.as_ref().is_some_and(|files| files.lacks_files());
         health.last_scrub = kept.last.map(|(_, ended)| ended);
         health.scrub_blocks = kept.pass.map(|pass| pass.checked);
     }

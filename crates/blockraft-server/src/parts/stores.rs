@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use anyhow::{Context, anyhow, ensure};
 use blockraft_blocks::BlockStore;
@@ -21,9 +21,9 @@ use crate::data_dir::{DataDir, is_empty_folder};
 use crate::error::{CatalogDamage, ErrorKind, OrKind, ServerError, blocking};
 use crate::open_files::OpenFiles;
 use crate::parts::custom::{CustomStores, Opener, StoreContext};
+use crate::parts::file_watch::FileWatch;
 use crate::parts::record::Record;
-use crate::rebuild::held_sweep::HeldSweep;
-use crate::rebuild::{membership_file, replacement};
+use crate::rebuild::{kept, membership_file, replacement};
 use crate::recover;
 use crate::scrub_file::ScrubFile;
 
@@ -32,14 +32,13 @@ pub(crate) struct Stores {
     pub(crate) log: Box<dyn LogStore>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) table: Arc<dyn Table>,
+    pub(crate) file_watch: Arc<FileWatch>,
     /// To be marked as used once the node has started.
     pub(crate) record: Option<Record>,
     /// The damage that the block store reported when it was opened.
     pub(crate) damage: Option<String>,
     /// `None` with a custom log or table, which the server can't rebuild.
     pub(crate) catalog_health: Option<Arc<Health>>,
-    /// The block store, if the catalog is being rebuilt.
-    pub(crate) rebuild: Option<Arc<HeldSweep>>,
 }
 
 /// The settings that limit the default block store.
@@ -68,8 +67,9 @@ impl Stores {
 
         let (table, log, catalog_health) = if log.is_none() && table.is_none() {
             let (locked, config) = (Arc::clone(directory), config.clone());
-            let health = Arc::new(Health::of(&directory.catalog()));
             blocking(move || {
+                kept::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
+                let health = Arc::new(Health::of(&locked.catalog()));
                 let (table, log) = open_or_rebuild(&locked, files, &config, &health).or_kind(ErrorKind::Storage)?;
                 Ok((table, log, Some(health)))
             })
@@ -86,14 +86,13 @@ impl Stores {
                  log of the earlier starts, or replace the member"
             )));
         }
-        let damage = Arc::new(OnceLock::new());
-        let report = Arc::clone(&damage);
+        let opened = Arc::new(OnceLock::new());
+        let report = Arc::clone(&opened);
         let blocks =
             opening.store("blocks", blocks, move |directory| open_blocks(directory, files, room, &report)).await?;
-        let is_rebuilding = replacement::aside(directory.path()).try_exists().or_kind(ErrorKind::Storage)?;
-        let rebuild = is_rebuilding.then(|| Arc::new(HeldSweep::new(Arc::clone(&blocks))));
-        let blocks = rebuild.clone().map_or(blocks, |held| held as Arc<dyn BlockStore>);
-        Ok(Self { log, blocks, table, record, catalog_health, rebuild, damage: damage.get().cloned() })
+        let (segments, damage) = opened.get().cloned().unwrap_or_default();
+        let file_watch = Arc::new(FileWatch::new(directory, segments));
+        Ok(Self { log, blocks, table, file_watch, record, catalog_health, damage })
     }
 }
 
@@ -140,6 +139,11 @@ fn open_or_rebuild(
             Err(error) if health.is_damaged() => warn!(error = format!("{error:#}"), "catalog_not_opened"),
             opened => return opened,
         }
+    } else if replacement::may_wait(directory, health)
+        && let Ok((table, log)) = open()
+        && replacement::defer(directory, config, health, &*log)?
+    {
+        return Ok((table, log));
     }
     if replacement::replace(directory, files, config, health)? {
         return open();
@@ -204,11 +208,12 @@ fn open_log(
     Ok(Box::new(log.context("opening the log")?))
 }
 
+/// Opens the default block store. `report` gets the store, and its damage.
 fn open_blocks(
     directory: &DataDir,
     files: OpenFiles,
     Room { reserve_bytes, local_bytes }: Room,
-    report: &OnceLock<String>,
+    report: &OnceLock<(Weak<SegmentStore>, Option<String>)>,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
     let defaults = SegmentOptions::default();
     let options = SegmentOptions { reserve_bytes: reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
@@ -222,13 +227,14 @@ fn open_blocks(
         }
         opened => opened,
     };
-    let blocks = blocks.context("opening the block store")?;
+    let blocks = Arc::new(blocks.context("opening the block store")?);
     blocks.bound_bytes(local_bytes).context("applying local_bytes")?;
-    if warn_of_damage(blocks.recovered()) {
+    let damage = warn_of_damage(blocks.recovered()).then(|| {
         let Recovered { damaged, gaps, lost_segments, .. } = blocks.recovered();
-        report.get_or_init(|| format!("{damaged:?} {gaps:?} {lost_segments:?}"));
-    }
-    Ok(Arc::new(blocks))
+        format!("{damaged:?} {gaps:?} {lost_segments:?}")
+    });
+    report.get_or_init(|| (Arc::downgrade(&blocks), damage));
+    Ok(blocks)
 }
 
 fn has_peers(directory: &DataDir) -> bool {

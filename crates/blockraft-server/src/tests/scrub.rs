@@ -1,4 +1,4 @@
-//! Damage on the disk of a stopped member heals without a read, and a pass outlasts a restart.
+//! Damage on the disk of a member heals without a read, and a pass outlasts a restart.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,9 +7,10 @@ use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_blocks_segment::{Options, SegmentStore};
 use blockraft_node::Consistency;
 use futures::future::join_all;
+use tokio::time::timeout;
 
-use crate::Server;
-use crate::tests::stored_cluster::{COMPACTING, StoredCluster, stop, until};
+use crate::tests::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, stop, until};
+use crate::{ErrorKind, Server};
 
 /// Stopped members that have all blocks, and whose logs name none of them.
 async fn filled(members: u16) -> StoredCluster {
@@ -105,6 +106,25 @@ async fn a_pass_resumes_after_a_restart_and_begins_anew_after_damage_to_its_file
     assert_eq!((resumed.checked, idle.checked, idle.last_pass), (BLOCKS - 16, 0, resumed.last_pass));
     fs::write(cluster.dir(1).join("scrub"), "damaged").expect("written");
     assert!(BLOCKS <= finish().await.checked);
+}
+
+#[tokio::test]
+async fn a_running_node_rescues_a_removed_segment_and_stops_without_its_log() {
+    let cluster = filled(1).await;
+    let server = serve(&cluster, 1, OFF).await;
+    fs::remove_file(first_segment(&cluster.dir(1)).expect("a segment")).expect("removed");
+    let step = server.node().scrub_now().step().await.expect("checked").expect("a step");
+    assert_eq!((step.checked, step.unrepairable), (BLOCKS, Vec::new()));
+    stop([server]).await;
+
+    let server = serve(&cluster, 1, OFF).await;
+    server.node().count(Consistency::Linearizable).await.expect("leads");
+    assert_serves_all(&server).await;
+    fs::remove_dir_all(cluster.dir(1).join("log")).expect("removed");
+    let error = server.node().scrub_now().step().await.expect_err("the log is gone");
+    assert!(error.to_string().contains("was removed or unmounted"), "{error}");
+    timeout(PATIENCE, server.stopped()).await.expect("stopped in time");
+    assert!(matches!(server.shutdown().await.expect_err("failed").kind(), ErrorKind::Storage | ErrorKind::Failed));
 }
 
 const BLOCKS: u64 = 40;

@@ -1,5 +1,6 @@
 //! `blockraft scrub`.
 
+mod catalogs;
 mod losses;
 
 use std::cell::RefCell;
@@ -14,12 +15,14 @@ use futures::future::join_all;
 use serde_json::json;
 use tokio::time::sleep;
 
+use crate::commands::bucket::report;
 use crate::commands::status::asked::of_node;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::progress::Progress;
 
+use self::catalogs::{CatalogArguments, Catalogs};
 use self::losses::{LISTED_MAX, Losses};
 
 #[derive(Debug, Args)]
@@ -27,9 +30,12 @@ use self::losses::{LISTED_MAX, Losses};
 pub(crate) struct ScrubArguments {
     #[command(flatten)]
     connection: ConnectionArguments,
+    #[command(flatten)]
+    catalogs: CatalogArguments,
 }
 
-pub(crate) async fn run(ScrubArguments { connection }: ScrubArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let ScrubArguments { connection, catalogs } = arguments;
     // The client folder may not name the chosen member yet.
     let mut config = connection.config()?;
     let only = config.prefer.take();
@@ -42,14 +48,19 @@ pub(crate) async fn run(ScrubArguments { connection }: ScrubArguments, output: &
         }
         nodes = vec![node];
     }
+    let catalogs = if only.is_none() { Some(catalogs.compare(&client, &members).await) } else { None };
+    catalogs.iter().for_each(|catalogs| catalogs.report(&nodes, output));
     let copies = nodes.iter().filter_map(|node| of_node(&members, *node)).map(|group| group.blocks).sum();
     let (progress, losses) = (Progress::of_copies(copies, output.format()), RefCell::default());
     let passes = join_all(nodes.iter().map(|node| pass(&client, *node, &progress, &losses))).await;
     progress.finish();
     for (node, pass) in nodes.iter().zip(&passes) {
-        print_pass(*node, pass, output)?;
+        print_pass(*node, pass, catalogs.as_ref(), output)?;
     }
     output.flush()?;
+    if let Some((node, _)) = nodes.iter().zip(&passes).find(|(_, pass)| pass.error.is_none()) {
+        remark_on_bucket(&client, *node, output).await;
+    }
     let mut losses = losses.into_inner();
     if !losses.blocks.is_empty() {
         output.remark("Looking for the pins and references that these blocks belong to.");
@@ -60,7 +71,7 @@ pub(crate) async fn run(ScrubArguments { connection }: ScrubArguments, output: &
     }
     client.close().await;
     let is_sound = passes.iter().all(|pass| pass.unrepairable == 0 && pass.error.is_none());
-    Ok(if is_sound { Exit::Done } else { Exit::Failed })
+    Ok(if is_sound && catalogs.as_ref().is_none_or(Catalogs::is_sound) { Exit::Done } else { Exit::Failed })
 }
 
 /// The sums of one member.
@@ -99,16 +110,33 @@ async fn pass(client: &Client, node: NodeId, progress: &Progress, losses: &RefCe
     }
 }
 
-fn print_pass(node: NodeId, pass: &Pass, output: &mut Output) -> Result<(), Failure> {
+fn print_pass(node: NodeId, pass: &Pass, catalogs: Option<&Catalogs>, output: &mut Output) -> Result<(), Failure> {
     let Pass { checked, repaired, unrepairable, error } = pass;
     let error = error.as_ref().map(ToString::to_string);
     let end = error.as_ref().map_or_else(String::new, |error| format!("; not finished: {}", escaped(error)));
     let text = format!("node {node}: {checked} checked, {repaired} repaired, {unrepairable} unrepairable{end}");
     output.line(text, || {
-        json!({
+        let mut object = json!({
             "node": node.0, "checked": checked, "repaired": repaired, "unrepairable": unrepairable, "error": error,
-        })
+        });
+        if let Some(catalogs) = catalogs {
+            object["catalog"] = catalogs.object(node);
+        }
+        object
     })
+}
+
+async fn remark_on_bucket(client: &Client, node: NodeId, output: &mut Output) {
+    let Ok(bucket) = client.bucket_status_of(node).await else { return };
+    if 0 < bucket.cold_blocks {
+        output.remark(format_args!(
+            "The copies of {} blocks in the bucket were not read. To hash them, run `blockraft bucket checkpoint`, then \
+             `blockraft backup verify {}`.",
+            bucket.cold_blocks,
+            escaped(&bucket.folder)
+        ));
+    }
+    report::troubles(&bucket).iter().for_each(|trouble| output.remark(trouble));
 }
 
 fn print_losses(losses: &Losses, members: usize, output: &mut Output) -> Result<(), Failure> {
@@ -130,6 +158,9 @@ fn print_losses(losses: &Losses, members: usize, output: &mut Output) -> Result<
         output.warn(format_args!("only the first {LISTED_MAX} blocks are listed; cure these, and scrub again"));
     }
     output.remark(CURE);
+    if losses.affect_folders() {
+        output.remark(FOLDERS_CURE);
+    }
     Ok(())
 }
 
@@ -142,14 +173,24 @@ Start members that are away, and free full disks: repairs then go on by themselv
 data again as at first, with `blockraft add`, `import` or `put`. To give a block up, remove its pins and references, then
 use `blockraft rm CID`.";
 
+const FOLDERS_CURE: &str = "\
+The mutable folders are affected. Remove the file with `ipfs files rm`. If that fails, give the folders another root with
+`blockraft files chroot --confirm [CID]`; without a CID, they begin empty.";
+
 const AFTER_HELP: &str = "\
 Examples:
   blockraft scrub
   blockraft scrub --node 2
+  blockraft scrub --holds
+
+Without --node, the members first compare their catalogs at one log entry. A difference stops the collection.
 
 All members read their disks at once, at full speed. Ctrl-C ends the pass; repairs that were made stay. Only the client
 called `admin` may scrub. Blocks that stay without a good copy are listed with the pins and references that they affect.
+Packs in a bucket are checked for presence and length, and not read.
 
 JSON, an object per member: {\"node\", \"checked\", \"repaired\", \"unrepairable\", \"error\"}, then an object per listed block:
 {\"cid\", \"nodes\", \"lost\": whether every member was found to lack it, \"pins\": [{\"cid\", \"name\"}], \"references\"}.
-Exit code 1: a copy couldn't be repaired, or a member couldn't be scrubbed to the end.";
+Without --node, a member also has \"catalog\": {\"state\", \"index\", \"digest\", \"faults\", \"cause\"}; the state is equal,
+differs, miscounted or not compared.
+Exit code 1: a catalog wasn't found equal, a copy couldn't be repaired, or a member couldn't be scrubbed to the end.";

@@ -142,7 +142,9 @@ fn readiness(status: &BucketStatus, member: &BucketMember) -> String {
 }
 
 fn local(status: &BucketStatus) -> String {
-    let Some(bound) = status.local_bytes_max else { return "keeps all blocks".to_owned() };
+    let Some(bound) = status.local_bytes_max else {
+        return "keeps all blocks that it has; after a join or a restore, it may lack packed ones".to_owned();
+    };
     let used = status.local_bytes.map_or("an unknown part".to_owned(), human);
     format!("{used} of {}, {} evicted", human(bound), human(status.traffic.evicted_bytes))
 }

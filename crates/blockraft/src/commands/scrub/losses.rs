@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use blockraft_blocks::{Cid, Codec, Multihash};
+use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
 use blockraft_client::{Client, Consistency, NamedPin, PinExtent};
 use blockraft_graph::links::{LinksLimits, links, stored};
 use blockraft_types::NodeId;
@@ -38,6 +39,13 @@ impl Losses {
                 self.has_more = true;
             }
         }
+    }
+
+    /// Whether a block belongs to the mutable folders, whose pin no command removes.
+    pub(super) fn affect_folders(&self) -> bool {
+        self.blocks.values().any(|loss| {
+            loss.references.contains(FOLDERS_REFERENCE) || loss.pins.iter().any(|(_, name)| name == FOLDERS_PIN)
+        })
     }
 
     /// Finds the pins and references of the blocks. After a failure, the findings so far stay.

@@ -1,0 +1,94 @@
+//! A scrub on request asks the bucket for each pack, and marks the missing ones. Their blocks then need copies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Stamp};
+use blockraft_cold::{ColdError, PackSource, pack_key};
+use futures::stream::{self, StreamExt};
+use parking_lot::Mutex;
+use tokio::time::timeout_at;
+use tracing::warn;
+
+use crate::cold::host::commit;
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
+use crate::write::writer::Writer;
+
+#[derive(Debug, Default)]
+pub(crate) struct PackCheck {
+    /// The packs that were asked for since the latest pass began.
+    asked: Mutex<BTreeSet<Stamp>>,
+    failure: Mutex<Option<ReadError>>,
+}
+
+impl PackCheck {
+    pub(crate) fn begin_pass(&self) {
+        self.asked.lock().clear();
+    }
+
+    /// Checks the packs of the blocks. Returns false after a [failure](Self::failure) of the bucket.
+    pub(crate) async fn check(
+        &self,
+        reader: &Reader,
+        writer: &Writer,
+        names: Vec<Multihash>,
+    ) -> Result<bool, ReadError> {
+        let packs = reader.read_aside(move |rows| {
+            let mut packs = BTreeMap::new();
+            if rows.tier()?.value.is_some_and(|tier| tier.is_in_use()) {
+                for name in names {
+                    packs.extend(rows.located(&name)?.map(|at| (at.pack.id, (name, at.pack))));
+                }
+            }
+            Ok(packs)
+        });
+        let mut packs = packs.await?;
+        packs.retain(|id, (_, pack)| !pack.is_damaged && !self.asked.lock().contains(id));
+        let ask = |(name, pack): (Multihash, Pack)| async move {
+            (name, pack.id, timeout_at(reader.deadline(), mark_if_missing(reader, writer, pack)).await)
+        };
+        let mut answers = stream::iter(packs.into_values()).map(ask).buffer_unordered(REQUESTS_MAX);
+        while let Some((multihash, id, answer)) = answers.next().await {
+            let what = match answer {
+                Ok(Ok(())) => {
+                    let mut asked = self.asked.lock();
+                    if asked.len() < REMEMBERED_MAX {
+                        asked.insert(id);
+                    }
+                    continue;
+                }
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "no answer in time; see `blockraft bucket status`".to_owned(),
+            };
+            *self.failure.lock() = Some(ReadError::Bucket { multihash, what });
+            return Ok(false);
+        }
+        Ok(true)
+    }
+
+    /// The latest failure of the bucket.
+    pub(crate) fn failure(&self) -> ReadError {
+        let forgotten = || ReadError::Storage { what: "the bucket failed during the pass; scrub again".to_owned() };
+        self.failure.lock().clone().unwrap_or_else(forgotten)
+    }
+}
+
+async fn mark_if_missing(reader: &Reader, writer: &Writer, pack: Pack) -> Result<(), ColdError> {
+    let tier = reader.rows.tier()?.value.ok_or(ColdError::Outdated)?;
+    if reader.bucket.folder(&tier).await?.has(&pack).await? {
+        return Ok(());
+    }
+    // The blocks may have moved, and their old pack may be gone by right.
+    reader.catch_up().await?;
+    if reader.rows.pack(pack.id)?.value.is_some_and(|now| 0 < now.live.blocks && !now.is_damaged) {
+        warn!(key = format!("{}/{}", reader.bucket.folder_name(tier.id), pack_key(&pack)), "pack_missing");
+        commit(writer, reader, ColdCommand { tier: tier.id, change: ColdChange::MarkDamaged(pack.id) }).await?;
+    }
+    Ok(())
+}
+
+const REQUESTS_MAX: usize = 32;
+
+/// Further packs are asked for in each step that meets them.
+const REMEMBERED_MAX: usize = 4 << 20;

@@ -1,0 +1,98 @@
+//! Notices files that are removed under a running node: segments are rescued, and a lost store stops the node.
+
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
+use std::path::{self, PathBuf};
+use std::sync::{Arc, Weak};
+
+use anyhow::{anyhow, ensure};
+use async_trait::async_trait;
+use blockraft_blocks_segment::SegmentStore;
+use blockraft_node::{FileCheck, Node};
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::data_dir::DataDir;
+use crate::error::{ErrorKind, ServerError};
+
+#[derive(Debug)]
+pub(crate) struct FileWatch {
+    /// A path of each store, without which the store doesn't open again.
+    vital: Arc<[PathBuf]>,
+    /// Empty with a custom block store.
+    segments: Weak<SegmentStore>,
+    lacks_segments: AtomicBool,
+}
+
+impl FileWatch {
+    /// Watches the opened stores of `directory`.
+    pub(crate) fn new(directory: &DataDir, segments: Weak<SegmentStore>) -> Self {
+        let (log, catalog) = (directory.log().join("db/CURRENT"), directory.catalog().join("CURRENT"));
+        let paths = [directory.path().to_owned(), log, catalog, directory.blocks()].into_iter();
+        // Custom stores lack these paths.
+        let vital = paths.flat_map(path::absolute).filter(|path| path.exists()).collect();
+        Self { vital, segments, lacks_segments: AtomicBool::new(false) }
+    }
+
+    /// Resolves once a store is gone. The node must stop then: it would acknowledge writes that no restart finds.
+    pub(crate) async fn store_is_gone(&self, node: &Node) -> ServerError {
+        let mut known_losses = 0;
+        loop {
+            sleep(LOOK_INTERVAL).await;
+            if let Err(error) = self.find_stores().await {
+                return ErrorKind::Storage.because(error);
+            }
+            let _shown_by_health_and_scrub = self.rescue_segments().await;
+            let losses = self.segments.upgrade().map_or(0, |store| store.status().segments_lost);
+            if core::mem::replace(&mut known_losses, losses) < losses {
+                node.note_lost_copies();
+            }
+        }
+    }
+
+    async fn find_stores(&self) -> Result<(), anyhow::Error> {
+        let vital = Arc::clone(&self.vital);
+        // Other errors may pass, and the stores report them.
+        let gone = spawn_blocking(move || vital.iter().find(|path| matches!(path.try_exists(), Ok(false))).cloned());
+        gone.await?.map_or(Ok(()), |path| {
+            Err(anyhow!(
+                "{} was removed or unmounted while the node ran; bring it back if you can, then run `blockraft serve` \
+                 again, which repairs the loss or names the cure",
+                path.display()
+            ))
+        })
+    }
+
+    async fn rescue_segments(&self) -> Result<(), anyhow::Error> {
+        let Some(store) = self.segments.upgrade() else { return Ok(()) };
+        let mut missing = store.missing_segments().await?;
+        if !missing.is_empty() {
+            self.lacks_segments.store(true, Ordering::Relaxed);
+            for segment in missing {
+                store.rescue_segment(segment).await?;
+            }
+            missing = store.missing_segments().await?;
+        }
+        self.lacks_segments.store(!missing.is_empty(), Ordering::Relaxed);
+        ensure!(
+            missing.is_empty(),
+            "segment files were removed, and their blocks aren't copied yet: free disk space, then run `blockraft scrub`"
+        );
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl FileCheck for FileWatch {
+    async fn check(&self) -> Result<(), String> {
+        let in_words = |error: anyhow::Error| format!("{error:#}");
+        self.find_stores().await.map_err(in_words)?;
+        self.rescue_segments().await.map_err(in_words)
+    }
+
+    fn lacks_files(&self) -> bool {
+        self.lacks_segments.load(Ordering::Relaxed)
+    }
+}
+
+const LOOK_INTERVAL: Duration = Duration::from_secs(2);
