@@ -51,11 +51,7 @@ async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_lead
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn with_a_member_of_an_earlier_release_an_open_import_keeps_everything() {
-    let cluster = Cluster::start(3).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let old = cluster.ids().find(|id| *id != leader && *id != follower).expect("three members");
-    // Only the leader knows that the member is old.
-    cluster.versions.set(leader, old, Some(3));
+    let (cluster, [leader, old, follower]) = Cluster::start_mixed(3).await;
     for id in [leader, follower] {
         let node = cluster.node(id);
         node.put(block(1)).await.expect("put");

@@ -152,9 +152,7 @@ async fn the_import_of_a_dead_node_expires() {
 
 #[tokio::test]
 async fn pins_work_beside_an_old_member_and_record_spellings_once_the_leader_sees_its_upgrade() {
-    let cluster = Cluster::start_tuned(3, calm).await;
-    let (leader, old) = (cluster.leader().await, cluster.follower().await);
-    let new = cluster.ids().find(|id| ![leader, old].contains(id)).expect("there are three");
+    let (cluster, [leader, old, new]) = Cluster::start_mixed(5).await;
     let (node, pins) = (cluster.node(new), cluster.node(new).pin_set());
     let (pin, unpin) = (PinOptions::default().exact_cid().exclusive(), UnpinOptions::default().exact_cid());
     for (seed, observer, name) in [(1, leader, ""), (2, new, "named")] {

@@ -147,8 +147,8 @@ async fn lead(cluster: &Cluster, member: NodeId) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn wide_blocks_and_inlined_roots_wait_for_the_last_upgrade() {
-    let cluster = Cluster::start(3).await;
-    let (node, old) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let (cluster, [leader, old, _]) = Cluster::start_mixed(5).await;
+    let node = cluster.node(leader);
     let set_version = |version| cluster.ids().for_each(|id| cluster.versions.set(id, old, version));
     set_version(Some(5));
     let link = |number| format!(r#"{{"/":"{}"}}"#, block(number).cid(Codec::RAW));
@@ -176,16 +176,13 @@ async fn wide_blocks_and_inlined_roots_wait_for_the_last_upgrade() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_of_an_earlier_release_makes_the_first_command_be_refused_by_name() {
-    let cluster = Cluster::start(3).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let old = cluster.ids().find(|id| *id != leader && *id != follower).expect("three members");
+    let (cluster, [leader, old, follower]) = Cluster::start_mixed(3).await;
     cluster.node(leader).put(block(1)).await.expect("put");
 
     cluster.versions.set(follower, old, Some(3));
     assert_eq!(open(cluster.node(follower), leaf(1)).await, Err(WriteError::MemberTooOld { node: old }));
     // The leader knows better than the node that asks.
     cluster.versions.set(follower, old, None);
-    cluster.versions.set(leader, old, Some(3));
     let refused = open(cluster.node(follower), leaf(1)).await;
     assert!(matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::Invalid, .. })), "{refused:?}");
     assert_eq!(open(cluster.node(leader), leaf(1)).await, Err(WriteError::MemberTooOld { node: old }));

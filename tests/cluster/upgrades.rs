@@ -1,7 +1,8 @@
-//! Payloads between this release and commit 868a06d, which knows neither checksums nor shared frames.
+//! Mixed releases: the cluster version, and payloads for commit 868a06d, which knows neither checksums nor shared frames.
 
 use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{Block, BlockStore, HashCode};
+use blockraft_node::{ClusterVersion, WriteError};
 use blockraft_tests::{Cluster, PATIENCE, eventually};
 use blockraft_types::NodeId;
 
@@ -20,6 +21,22 @@ async fn mixed_cluster() -> (Cluster, [NodeId; 3]) {
         cluster.versions.set(node, old, Some(1));
     }
     (cluster, [leader, old, new])
+}
+
+#[tokio::test]
+async fn the_cluster_version_waits_for_the_last_member_and_then_rises_by_itself() {
+    let (cluster, [leader, old, new]) = Cluster::start_mixed(8).await;
+    // Only the leader knows that the member is old.
+    cluster.node(new).finish_upgrade().await.expect("release 0.2.0 is enough");
+    cluster.node(new).require_version(ClusterVersion::Upkeep).await.expect_err("the leader refuses");
+    let refused = cluster.node(leader).require_version(ClusterVersion::Upkeep).await;
+    assert_eq!(refused, Err(WriteError::MemberTooOld { node: old }));
+    assert_eq!(cluster.node(leader).cluster_version(), ClusterVersion::Requests);
+
+    cluster.versions.set(leader, old, None);
+    let has_risen = |id| cluster.node(id).cluster_version() == ClusterVersion::NEWEST;
+    eventually("the raise", PATIENCE, || cluster.ids().all(has_risen).then_some(())).await;
+    cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -76,9 +76,29 @@ impl Cluster {
     /// # Panics
     /// If no leader is elected in time.
     pub async fn start_apart(size: u64, one_way: Duration, tune: fn(&mut NodeConfig)) -> Self {
+        Self::start_with(size, one_way, tune, Versions::default()).await
+    }
+
+    /// Three members, of which the leader takes one follower for a release with this wire version from the start.
+    /// Returns the leader, that follower and the other one.
+    ///
+    /// # Panics
+    /// If no leader is elected in time.
+    pub async fn start_mixed(version: u16) -> (Self, [NodeId; 3]) {
+        let (versions, ids) = (Versions::default(), [1, 2, 3].map(NodeId));
+        let pairs = || ids.into_iter().flat_map(|node| ids.map(|peer| (node, peer)));
+        pairs().for_each(|(node, peer)| versions.set(node, peer, Some(version)));
+        let cluster = Self::start_with(3, Duration::ZERO, calm, versions).await;
+        let (leader, old) = (cluster.leader().await, cluster.follower().await);
+        let new = cluster.ids().find(|id| ![leader, old].contains(id)).expect("there are three");
+        pairs().filter(|pair| *pair != (leader, old)).for_each(|(node, peer)| cluster.versions.set(node, peer, None));
+        (cluster, [leader, old, new])
+    }
+
+    async fn start_with(size: u64, one_way: Duration, tune: fn(&mut NodeConfig), versions: Versions) -> Self {
         let genesis = Membership::of_voters((1..=size).map(|id| (NodeId(id), incarnation(NodeId(id)))));
         let members = (1..=size).map(|id| Member::formatted(NodeId(id), Origin::Founder)).collect();
-        let (network, versions) = (Network::new(), Versions::default());
+        let network = Network::new();
         let mut cluster = Self { network, genesis, tune, one_way, members, versions, bucket: TestBucket::default() };
         // All at once, since each node asks the others about its own past.
         let prepared: Vec<_> = (1..=size).map(|id| (NodeId(id), cluster.prepare(NodeId(id)))).collect();

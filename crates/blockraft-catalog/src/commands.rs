@@ -3,6 +3,7 @@
 pub mod batch;
 #[doc(hidden)]
 pub mod batch_version;
+pub(crate) mod cluster_version;
 pub mod command;
 pub mod graph_command;
 pub mod names;

@@ -5,6 +5,7 @@ use blockraft_types::{Position, Turn};
 use crate::callers::imports::ImportsRun;
 use crate::callers::session::Known;
 use crate::callers::sessions::SessionsRun;
+use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::request_command::RequestCommand;
 use crate::graph::vertex::Vertex;
 use crate::outcomes::graph_outcome::GraphOutcome;
@@ -34,7 +35,7 @@ impl RequestRun<'_, '_> {
         command: RequestCommand,
     ) -> Result<GraphOutcome, RowError> {
         self.pins.gradual.begin(self.pins.dag)?;
-        self.pins.gradual.enable_requests();
+        self.pins.gradual.raise_version(ClusterVersion::Requests);
         let Some(turn) = self.turn else { return self.obey(command) };
         match sessions.meet(&turn, self.position.index) {
             Known::Nothing => {
@@ -52,6 +53,11 @@ impl RequestRun<'_, '_> {
         let new_id = PinId { opened: position.index, number: self.number };
         match command {
             RequestCommand::Enable => Ok(GraphOutcome::Enabled),
+            RequestCommand::RaiseVersion(version) => {
+                pins.gradual.raise_version(version);
+                pins.dag.raised = pins.dag.raised.max(version);
+                Ok(GraphOutcome::Enabled)
+            }
             RequestCommand::OpenImport(holder) => {
                 let import = holder.import(position.index, self.number, self.turn.as_ref());
                 let is_opened = !self.imports.is_open(&import) && self.imports.open(import) == Outcome::ImportOpened;
@@ -59,12 +65,14 @@ impl RequestRun<'_, '_> {
             }
             RequestCommand::AddPin(request) => pins.add(position, new_id, &request, Holding::Shared),
             RequestCommand::AddPrivatePin(request) => pins.add(position, new_id, &request, Holding::Private),
+            RequestCommand::CommitFolders(commit) => pins.commit_folders(position, new_id, *commit),
             RequestCommand::PinLeaf(request) => pins.add_leaf(position, new_id, &request),
             RequestCommand::ConvertPin(pin) => pins.gradual.convert(pins.dag, &pin),
             RequestCommand::SetPinSize { pin, size } => pins.gradual.set_size(pins.dag, &pin, size),
             RequestCommand::AbandonPin { pin, notes } => pins.abandon(&pin, &notes),
             RequestCommand::RemovePins(selection) => pins.remove(&selection),
             RequestCommand::ReplacePin { old, new } => pins.replace(&old, &new),
+            RequestCommand::FinishReplacement { old, new } => pins.gradual.finish_replacement(pins.dag, old, new),
             RequestCommand::ChangeReference(change) => pins.gradual.move_reference(pins.dag, position, change),
             RequestCommand::Publish { import, change } => {
                 if !self.imports.is_open(&import) {

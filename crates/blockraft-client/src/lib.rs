@@ -86,7 +86,10 @@ pub mod access;
 mod attempts;
 mod batches;
 mod bucket;
+mod can_stop;
 pub mod client;
+#[doc(hidden)]
+pub mod condition;
 pub mod config;
 pub mod cover;
 pub mod delete;
@@ -130,6 +133,7 @@ mod write;
 pub use access::ClientAccess;
 pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
 pub use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFault};
+pub use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use blockraft_wire::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_wire::client::{
     ChangeMembersOutcome, Consistency, Cursor, Histogram, ListedBlock, ListedReference, NodeStatus, OpenImport,
@@ -138,6 +142,7 @@ pub use blockraft_wire::client::{
 };
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
 pub use bucket::BucketError;
+pub use can_stop::{CanStop, StopVerdict};
 pub use client::{Client, ConnectError};
 pub use config::{ClientConfig, ClientOptions, Member, Others};
 pub use cover::{CoverPage, CoveringPin};

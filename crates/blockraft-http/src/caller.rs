@@ -1,10 +1,12 @@
 //! The sender of a request, and the permissions of the sender.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use axum::http::HeaderMap;
 use axum::http::header::{ORIGIN, REFERER, USER_AGENT};
 use axum::http::uri::Authority;
+use blockraft_node::{Account, Node};
 
 use crate::token::{Scope, Token, TokenName};
 
@@ -31,6 +33,14 @@ pub(crate) enum Reach {
 }
 
 impl Caller {
+    /// The account that pays for stored blocks; `None` without a quota.
+    pub(crate) fn account(&self, node: &Node) -> Option<Arc<Account>> {
+        match self {
+            Self::Holder(name, token) => Account::of(node, name, token),
+            Self::Local | Self::Reader | Self::Anybody => None,
+        }
+    }
+
     pub(crate) fn may(&self, scope: Scope) -> bool {
         match self {
             Self::Local | Self::Anybody => true,

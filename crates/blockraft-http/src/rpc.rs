@@ -57,6 +57,7 @@ mod pins;
 mod query;
 mod refs;
 mod repo;
+mod revocation;
 mod swarm;
 pub(crate) mod upload;
 mod uploaded_names;
@@ -134,6 +135,7 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "dag/put" => dag::put(call).await,
         "dag/resolve" => dag::resolve(call).await,
         "dag/stat" => dag::stat(call).await,
+        "files/chroot" => files::change::chroot(call).await,
         "files/chcid" => files::change::chcid(call).await,
         "files/chmod" => files::change::chmod(call).await,
         "files/cp" => files::change::cp(call).await,

@@ -26,3 +26,18 @@ pub fn parse(text: &str) -> Result<u64, ParseError> {
     let bytes = bytes.ok_or(ParseError("expected a number of bytes, such as 262144, 256KiB or 1.5GB"))?;
     bytes.try_into().map_err(|_| ParseError("more bytes than fit into 64 bits"))
 }
+
+/// Formats sizes as `17 B`, `2.5 KiB` or `1.2 GiB`.
+#[must_use]
+pub fn human(bytes: u64) -> String {
+    let mut amount = bytes as f64;
+    let mut unit = "B";
+    for next in ["KiB", "MiB", "GiB", "TiB"] {
+        if amount < 1_024.0 {
+            break;
+        }
+        amount /= 1_024.0;
+        unit = next;
+    }
+    if unit == "B" { format!("{bytes} B") } else { format!("{amount:.1} {unit}") }
+}

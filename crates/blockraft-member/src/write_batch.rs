@@ -3,8 +3,8 @@
 //! A batch is accepted or refused as a whole, and a leader with a full disk refuses puts. Puts therefore never share a
 //! batch with other commands: a refusal would also hit the deletes that make room, and the commands that open the
 //! sessions of puts. Commands for gradual pins and references are apart as well, since a leader refuses them while a
-//! member runs an earlier release. Only [`RequestCommand::PinLeaf`] counts as a put: the command follows the put of its
-//! block, in a cluster that has enabled request commands.
+//! member runs an earlier release. Only [`RequestCommand::PinLeaf`] and [`RequestCommand::CommitFolders`] count as puts:
+//! each follows the puts of its blocks, in a cluster that knows the command.
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits, PushError};
 use blockraft_catalog::{AnyCommand, AnyRequest, Command, GraphCommand, RequestCommand};
@@ -38,6 +38,7 @@ enum Kind {
     Put,
     Graph,
     Enable,
+    Raise,
     Cold,
     Other,
 }
@@ -45,12 +46,15 @@ enum Kind {
 /// Moves as many commands of the first command's kind as fit from `gathered` into a batch.
 ///
 /// Puts and their pins are one kind, commands for gradual pins and references another, [`RequestCommand::Enable`] the third,
-/// commands for a bucket the fourth, and all other commands the fifth.
+/// commands for a bucket the fourth, [`RequestCommand::RaiseVersion`] the fifth, and all other commands the sixth.
 pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
     let kind = |submission: &Submission<T>| match submission.request.command {
         AnyCommand::Basic(Command::Put { .. })
-        | AnyCommand::Graph(GraphCommand::Request(RequestCommand::PinLeaf(_))) => Kind::Put,
+        | AnyCommand::Graph(GraphCommand::Request(RequestCommand::PinLeaf(_) | RequestCommand::CommitFolders(_))) => {
+            Kind::Put
+        }
         AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)) => Kind::Enable,
+        AnyCommand::Graph(GraphCommand::Request(RequestCommand::RaiseVersion(_))) => Kind::Raise,
         AnyCommand::Graph(GraphCommand::Cold(_)) => Kind::Cold,
         AnyCommand::Graph(_) => Kind::Graph,
         _ => Kind::Other,

@@ -1,9 +1,11 @@
 //! The quota of a token: bytes are charged before they are stored.
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-use blockraft_blocks::Block;
+use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{ForeignRecord, Outcome, ReferenceChange};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -95,15 +97,44 @@ impl Account {
         tokio::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| ChargeError::Stopping)?
     }
 
+    /// Stores and charges the [`StandIn`] of each identity CID among `roots`. Call this method before pinning them: a pin
+    /// stores its stand-in without an account.
+    ///
+    /// # Errors
+    /// See [`ChargeError`]. Don't pin the roots then.
+    pub async fn pay_for_roots(self: &Arc<Self>, roots: &[Cid]) -> Result<(), ChargeError> {
+        let blocks: Vec<Block> = roots.iter().filter_map(StandIn::of).map(|stand_in| stand_in.block).collect();
+        for blocks in blocks.chunks(STAND_INS_MAX) {
+            for written in self.put_many(blocks.to_vec()).await? {
+                written?;
+            }
+        }
+        Ok(())
+    }
+
     async fn put_paid(self: Arc<Self>, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
-        let lengths: Vec<u64> = blocks.iter().map(|block| block.bytes().len() as u64).collect();
-        self.charge(lengths.iter().sum()).await?;
+        let (names, lengths): (Vec<_>, Vec<_>) =
+            blocks.iter().map(|block| (*block.multihash(), block.bytes().len() as u64)).unzip();
+        let present = self.ledger.node.has_many(&names, Consistency::default()).await?.value;
+        let bytes_of = |counts: Vec<bool>| -> u64 {
+            let distinct: BTreeSet<_> = names.iter().zip(&lengths).zip(counts).filter(|(_, counts)| *counts).collect();
+            distinct.into_iter().map(|((_, length), _)| length).sum()
+        };
+        let paid = bytes_of(present.iter().map(|is_present| !is_present).collect());
+        self.charge(paid).await?;
         let written = self.ledger.node.put_many_once(blocks).await;
-        let not_stored = lengths.iter().zip(&written).filter(|(_, written)| match written {
-            Ok(written) => written.outcome != Outcome::Created,
-            Err(error) => !matches!(error, WriteError::Unknown { .. }),
+        let stored = written.iter().zip(&present).map(|(written, was_present)| match written {
+            Ok(written) => written.outcome == Outcome::Created,
+            Err(error) => !was_present && matches!(error, WriteError::Unknown { .. }),
         });
-        self.balance.lock().await.left += not_stored.map(|(length, _)| length).sum::<u64>();
+        let owed = bytes_of(stored.collect());
+        self.balance.lock().await.left += paid.saturating_sub(owed);
+        // A block that was deleted since the look-up is back, and counts even beyond the quota.
+        if paid < owed
+            && let Err(error) = self.ledger.add(owed - paid, owed - paid, u64::MAX).await
+        {
+            tracing::debug!(error = &error as &dyn std::error::Error, "quota_not_charged");
+        }
         Ok(written)
     }
 
@@ -199,6 +230,9 @@ impl Ledger {
 
 /// The most bytes that a call charges ahead of its blocks. A crash of the node loses them to the token.
 const AHEAD_BYTES_MAX: u64 = 8 << 20;
+
+/// Stand-ins that are charged and put together.
+const STAND_INS_MAX: usize = 256;
 
 /// After a failed attempt, another call has been charged.
 const ATTEMPTS_MAX: usize = 64;

@@ -9,3 +9,4 @@ pub(crate) mod releases;
 pub(crate) mod replication_lag;
 pub(crate) mod requests;
 pub(crate) mod rollback_guard;
+pub(crate) mod upgrade;

@@ -301,10 +301,10 @@ impl ServerBuilder {
         let mut supervisor = Supervisor::new(directory, assembled, renew_from, started);
         supervisor.scan_catalog(beside.scrub.period);
         if let Some(volume) = volume {
-            supervisor.tasks.spawn(volume.keep_client(node.clone(), file));
+            supervisor.tasks.spawn("client folder", volume.keep_client(node.clone(), file));
         }
         if let Some(file) = denylist_file {
-            supervisor.tasks.spawn(file.keep(denylist.clone()));
+            supervisor.tasks.spawn("denylist", file.keep(denylist.clone()));
         }
         let is_default = self.has_standard_ports && leaves_kubo_addresses(&beside, address) && location::is_lone(&path);
         let listening = async {

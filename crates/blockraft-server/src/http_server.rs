@@ -36,18 +36,16 @@ pub(crate) async fn start(
         false => bind(node, beside, denylist).await?,
     };
     let (api, gateway) = (server.api_address(), server.gateway_address());
+    let serving = node.task_watch().endless("http", server.run());
     if api.or(gateway).is_none() {
         // The other members may still name a gateway of an earlier start. The server corrects that, and ends with the node.
-        tokio::spawn(server.run());
+        tokio::spawn(serving);
         return Ok(Http { api, gateway, threads: None });
     }
-    let serving = async {
-        if let Some(certificate) = certificate {
-            tokio::spawn(certificate.keep());
-        }
-        server.run().await;
-    };
     let threads = SideThreads::run(serving).context("starting the threads for HTTP")?;
+    if let Some(certificate) = certificate {
+        threads.handle().spawn(node.task_watch().endless("http certificate", certificate.keep()));
+    }
     Ok(Http { api, gateway, threads: Some(threads) })
 }
 

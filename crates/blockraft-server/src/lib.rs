@@ -53,6 +53,7 @@ pub mod backup;
 pub mod birth;
 pub mod certificates;
 pub mod data_dir;
+pub mod http_tokens;
 pub mod init;
 pub mod lost_keys;
 pub mod recover;
@@ -85,7 +86,7 @@ mod shown_certificate;
 mod side_threads;
 mod supervisor;
 mod swarm;
-mod upgrade;
+mod tasks;
 mod witness_file;
 
 pub use blockraft_blocks as blocks;

@@ -12,7 +12,7 @@ use blockraft_transport::Transport;
 use blockraft_transport_quic::ClientListener;
 use blockraft_types::{LogIndex, NodeId};
 use tokio::sync::watch;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
@@ -24,14 +24,15 @@ use crate::members::{Disowned, KnownMembers};
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::side_threads::SideThreads;
 use crate::swarm::RunningSwarm;
+use crate::tasks::Tasks;
 use crate::whereabouts::Newcomer;
-use crate::{lost_keys, rollback_verdict, shown_certificate, upgrade, whereabouts, witness_file};
+use crate::{lost_keys, rollback_verdict, shown_certificate, whereabouts, witness_file};
 
 /// The owner of a running node.
 pub(crate) struct Supervisor {
     assembled: Assembled,
     service: Service,
-    pub(crate) tasks: JoinSet<()>,
+    pub(crate) tasks: Tasks,
     pub(crate) http: Option<SideThreads>,
     pub(crate) swarm: Option<RunningSwarm>,
     directory: Arc<DataDir>,
@@ -41,47 +42,49 @@ impl Supervisor {
     /// Starts the tasks that every server has.
     pub(crate) fn new(
         directory: Arc<DataDir>,
-        mut assembled: Assembled,
+        assembled: Assembled,
         renew_from: Option<PathBuf>,
         started: Instant,
     ) -> Self {
-        let held_sweep = assembled.rebuild.take();
         let Assembled { node, quic, transport, addresses, refused_keys, .. } = &assembled;
         let (path, file) = (directory.path(), &directory.identity);
         let about = About { release: env!("CARGO_PKG_VERSION").to_owned(), started, addresses: addresses.clone() };
         let service = Service::new(node.clone(), about);
-        let mut tasks = JoinSet::new();
-        tasks.spawn(upgrade::finish(node.clone()));
-        tasks.spawn(assembled.scrub_file.clone().keep(node.clone()));
-        tasks.spawn(follow(node.clone(), path.to_owned(), held_sweep));
-        tasks.spawn(witness_file::keep(node.clone(), directory.witness()));
-        tasks.spawn(whereabouts::spread(Newcomer {
-            path: path.to_owned(),
-            node: node.clone(),
-            ourselves: (file.node, file.incarnation),
-            transport: Arc::downgrade(transport),
-        }));
-        tasks.spawn(lost_keys::follow(node.clone(), Arc::downgrade(quic), directory.lost_keys(), refused_keys.clone()));
-        tasks.spawn(shown_certificate::keep(
-            path.to_owned(),
-            renew_from,
-            Arc::downgrade(quic),
-            directory.credentials.clone(),
-        ));
-        tasks.spawn(newcomer::become_voter(node.clone(), file.node, path.to_owned()));
+        let mut tasks = Tasks::of(node);
+        tasks.spawn("scrub file", assembled.scrub_file.clone().keep(node.clone()));
+        tasks.spawn("membership file", follow(node.clone(), path.to_owned()));
+        tasks.spawn("witness file", witness_file::keep(node.clone(), directory.witness()));
+        tasks.spawn_finite(
+            "own address",
+            whereabouts::spread(Newcomer {
+                path: path.to_owned(),
+                node: node.clone(),
+                ourselves: (file.node, file.incarnation),
+                transport: Arc::downgrade(transport),
+            }),
+        );
+        tasks.spawn(
+            "lost keys",
+            lost_keys::follow(node.clone(), Arc::downgrade(quic), directory.lost_keys(), refused_keys.clone()),
+        );
+        tasks.spawn(
+            "certificate",
+            shown_certificate::keep(path.to_owned(), renew_from, Arc::downgrade(quic), directory.credentials.clone()),
+        );
+        tasks.spawn_finite("promotion", newcomer::become_voter(node.clone(), file.node, path.to_owned()));
         Self { assembled, service, tasks, http: None, swarm: None, directory }
     }
 
     /// Begins to answer native clients.
     pub(crate) fn serve_clients(&mut self, clients: ClientListener) {
         let answerer = inquiry::answerer(&self.directory, &self.assembled.node);
-        self.tasks.spawn(self.service.clone().run_with(clients, answerer));
+        self.tasks.spawn("native service", self.service.clone().run_with(clients, answerer));
     }
 
     /// Looks for damage in the catalog now and after each `period`.
     pub(crate) fn scan_catalog(&mut self, period: Option<Duration>) {
         if let Some(period) = period.filter(|_| self.assembled.catalog_health.is_some()) {
-            self.tasks.spawn(scan(Arc::clone(&self.assembled.table), period));
+            self.tasks.spawn("catalog scan", scan(Arc::clone(&self.assembled.table), period));
         }
     }
 
@@ -133,6 +136,7 @@ impl Supervisor {
             failed = quic.failed() => Err(ErrorKind::Network.because(failed)),
             reason = node.stopped() => return report(reason).map_err(explained),
             () = told_to_stop => Ok(()),
+            gone = self.assembled.file_watch.store_is_gone(node) => Err(gone),
             Some(damage) = damaged => Err(ErrorKind::CatalogDamaged.because(damage)),
         };
         info!(node = id.0, "stopping");

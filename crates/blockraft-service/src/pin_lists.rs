@@ -89,4 +89,4 @@ const COVER_PAGE: usize = 20;
 const PIN_SCANS_MAX: usize = 50;
 
 /// A block has a direct and a recursive pin under each codec at most.
-const PINS_PER_BLOCK: usize = 2 * catalog::bond::CODECS_MAX;
+const PINS_PER_BLOCK: usize = 2 * catalog::bond::ALL_CODECS_MAX;

@@ -5,11 +5,7 @@ use std::time::Duration;
 
 use blockraft_node::Node;
 use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
-use blockraft_wire::client::swarm::SwarmOperation;
-use blockraft_wire::client::{
-    BucketOperation, DumpOperation, GiveUpReason, GraphRequest, Inspection, PutProgress, PutProgressRequest,
-    PutTimesRequest, Refusal, Request, Response,
-};
+use blockraft_wire::client::{AnyRequest, GiveUpReason, PutProgress, Refusal, Response};
 use blockraft_wire::frame::{DecodeError, EncodeError, Frame};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
@@ -96,40 +92,25 @@ impl Service {
     /// Waits a bounded time for room while answers hold too many bytes of blocks.
     pub async fn answer(&self, client: &ClientName, head: Bytes, tail: Bytes) -> Answering {
         let mut share = self.room.share(client);
-        let response = match Request::decode_parts(head.clone(), tail.clone()) {
-            Ok(request) => operations::perform(&self.served, client, &mut share, request).await,
-            Err(DecodeError::Version { supported, .. }) => refused(GiveUpReason::Version { supported }),
-            Err(_) if PutTimesRequest::decode_parts(head.clone(), tail.clone()).is_ok() => {
-                return Answering::of(self.served.node.put_times().encode(), share);
+        let served = &self.served;
+        let frame = match AnyRequest::decode_parts(head, tail) {
+            Ok(AnyRequest::Basic(request)) => operations::perform(served, client, &mut share, request).await.encode(),
+            Ok(AnyRequest::PutTimes) => served.node.put_times().encode(),
+            Ok(AnyRequest::Graph(request)) => graphs::perform(served, client, request).await.encode(),
+            Ok(AnyRequest::PutProgress(request)) => {
+                PutProgress { delivered_bytes: served.node.put_progress(&request.multihashes) }.encode()
             }
-            Err(error) => match GraphRequest::decode_parts(head.clone(), tail.clone()) {
-                Ok(request) => {
-                    let response = graphs::perform(&self.served, client, request).await;
-                    return Answering::of(response.encode(), share);
-                }
-                Err(_) => {
-                    if let Ok(operation) = DumpOperation::decode_parts(head.clone(), tail.clone()) {
-                        return Answering::of(dumps::answer(&self.served, client, &mut share, operation).await, share);
-                    }
-                    if let Ok(request) = Inspection::decode_parts(head.clone(), tail.clone()) {
-                        return Answering::of(inspections::perform(&self.served, client, request).await, share);
-                    }
-                    if let Ok(operation) = BucketOperation::decode_parts(head.clone(), tail.clone()) {
-                        return Answering::of(buckets::answer(&self.served, client, operation).await, share);
-                    }
-                    if let Ok(operation) = SwarmOperation::decode_parts(head.clone(), tail.clone()) {
-                        return Answering::of(Box::pin(swarm::answer(&self.served, client, operation)).await, share);
-                    }
-                    if let Ok(request) = PutProgressRequest::decode_parts(head, tail) {
-                        let delivered_bytes = self.served.node.put_progress(&request.multihashes);
-                        return Answering::of(PutProgress { delivered_bytes }.encode(), share);
-                    }
-                    debug!(error = &error as &dyn std::error::Error, "refused_request");
-                    refused(GiveUpReason::Malformed)
-                }
-            },
+            Ok(AnyRequest::Dump(operation)) => dumps::answer(served, client, &mut share, operation).await,
+            Ok(AnyRequest::Inspection(request)) => inspections::perform(served, client, request).await,
+            Ok(AnyRequest::Bucket(operation)) => buckets::answer(served, client, operation).await,
+            Ok(AnyRequest::Swarm(operation)) => Box::pin(swarm::answer(served, client, *operation)).await,
+            Err(DecodeError::Version { supported, .. }) => refused(GiveUpReason::Version { supported }).encode(),
+            Err(error) => {
+                debug!(error = &error as &dyn std::error::Error, "refused_request");
+                refused(GiveUpReason::Malformed).encode()
+            }
         };
-        Answering::of(response.encode(), share)
+        Answering::of(frame, share)
     }
 }
 

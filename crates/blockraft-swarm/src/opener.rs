@@ -46,6 +46,7 @@ impl SwarmOpener for Libp2p {
         let tasks = running.tasks.clone();
         let swarm: Arc<dyn Swarm> = Arc::new(running);
         let (fetches, end) = (node.attach_swarm(&swarm, &config), tasks.end.clone());
+        let fetches = node.task_watch().endless("swarm fetches", fetches);
         tasks.spawn(async move {
             fetches.await;
             end.cancel();
@@ -78,16 +79,18 @@ async fn assemble(share: Share) -> Result<Running, SwarmError> {
         keys: Arc::new(keys),
         counters: Arc::clone(&counters),
     };
+    let watch = node.task_watch();
     if has_dht {
-        tasks.spawn(publisher.clone().run());
+        tasks.spawn(watch.endless("swarm names", publisher.clone().run()));
     }
     if config.announce {
-        tasks.spawn(Announcer { host: host.clone(), share: share.clone(), counters: Arc::clone(&counters) }.run());
+        let announcer = Announcer { host: host.clone(), share: share.clone(), counters: Arc::clone(&counters) };
+        tasks.spawn(watch.endless("swarm announcements", announcer.run()));
     }
     // The same list may stand in the settings of all members.
     let peers: Vec<_> = plan.peers.into_iter().filter(|named| named.peer != host.id).collect();
     for named in &peers {
-        tasks.spawn(keep_connected(host.clone(), Arc::clone(&counters), named.clone()));
+        tasks.spawn(watch.endless("swarm peer", keep_connected(host.clone(), Arc::clone(&counters), named.clone())));
     }
     let candidates = Candidates::new(host.clone(), peers, gateways, has_dht);
     let resolver = Arc::new(Resolver::new(node, has_dht.then(|| host.clone()), config.dnslink.then_some(dns)));
@@ -111,12 +114,13 @@ async fn start_host(
         (status.id, status.public_key) = (host.id.to_string(), key.public().encode_protobuf());
     });
     driver.listen().await.map_err(|reason| Failed.because(reason))?;
+    let watch = share.node.task_watch();
     if let Some(kademlia) = driver.kademlia() {
         let remembered = Remembered::new(&share.config.folder, plan);
         add_peers(kademlia, &plan.bootstrap);
         add_peers(kademlia, &remembered.read());
-        tasks.spawn(remembered.keep(host.clone(), plan.bootstrap.clone()));
+        tasks.spawn(watch.endless("swarm neighbours", remembered.keep(host.clone(), plan.bootstrap.clone())));
     }
-    tasks.spawn(driver.run());
+    tasks.spawn(watch.endless("swarm", driver.run()));
     Ok(host)
 }

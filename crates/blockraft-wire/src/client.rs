@@ -6,6 +6,8 @@
 //! Every answer carries the position at which it is true, and every request the highest position that the client has
 //! seen. So a client that changes from node to node never reads back in time.
 
+mod any_request;
+mod audit;
 mod bucket;
 mod bucket_answer;
 mod bucket_frame;
@@ -33,6 +35,9 @@ mod status;
 pub mod swarm;
 mod swarm_frame;
 
+#[doc(hidden)]
+pub use any_request::AnyRequest;
+pub use audit::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use bucket_answer::BucketAnswer;
 pub use consistency::Consistency;

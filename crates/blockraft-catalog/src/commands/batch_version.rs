@@ -12,6 +12,7 @@ use blockraft_blocks::cid::CidVersion;
 use crate::callers::import_holder::ImportHolder;
 use crate::cold::command::ColdChange;
 use crate::cold::tier::Backfill;
+use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::command::Command;
 use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
 use crate::commands::request_command::{NewPin, PinModes, PinNames, PinSelection, RequestCommand};
@@ -33,11 +34,13 @@ pub enum BatchVersion {
     Requests = 5,
     /// Commands for a bucket.
     Bucket = 6,
+    /// The cluster version, and the commands of [`ClusterVersion::Upkeep`].
+    Upkeep = 7,
 }
 
 impl BatchVersion {
     /// The newest version that this release reads.
-    pub(crate) const NEWEST: Self = Self::Bucket;
+    pub(crate) const NEWEST: Self = Self::Upkeep;
 
     /// The oldest version that has the request.
     #[must_use]
@@ -47,6 +50,16 @@ impl BatchVersion {
             AnyCommand::Graph(command) => Self::of_graph(command),
         };
         if turn.is_some() { version.max(Self::Sessions) } else { version }
+    }
+
+    /// The cluster version from which on such a batch may be proposed.
+    #[must_use]
+    pub const fn cluster_version(self) -> ClusterVersion {
+        match self {
+            Self::Blocks | Self::Sessions | Self::Graphs | Self::GradualPins => ClusterVersion::Initial,
+            Self::Requests | Self::Bucket => ClusterVersion::Requests,
+            Self::Upkeep => ClusterVersion::Upkeep,
+        }
     }
 
     fn of_basic(command: &Command) -> Self {
@@ -79,7 +92,9 @@ impl BatchVersion {
         }
     }
 
-    fn of_request(command: &RequestCommand) -> Self {
+    /// The oldest version that has the command.
+    #[must_use]
+    pub fn of_request(command: &RequestCommand) -> Self {
         match command {
             RequestCommand::Enable
             | RequestCommand::OpenImport(ImportHolder::Client | ImportHolder::Node)
@@ -89,6 +104,11 @@ impl BatchVersion {
             | RequestCommand::Publish { .. }
             | RequestCommand::ConvertPin(_)
             | RequestCommand::SetPinSize { .. } => Self::Requests,
+            RequestCommand::CommitFolders(_)
+            | RequestCommand::FinishReplacement { .. }
+            | RequestCommand::RaiseVersion(
+                ClusterVersion::Initial | ClusterVersion::Requests | ClusterVersion::Upkeep,
+            ) => Self::Upkeep,
             RequestCommand::AddPrivatePin(pin) | RequestCommand::AddPin(pin) | RequestCommand::PinLeaf(pin) => {
                 let NewPin { root, mode: Direct | Recursive, .. } = pin;
                 Self::of_root(root)

@@ -112,7 +112,8 @@ impl GraphCommand {
             Self::CollectOlder { .. } | Self::Renew { .. } => true,
             Self::Request(RequestCommand::Enable | RequestCommand::AbandonPin { .. }) => true,
             Self::Request(RequestCommand::ConvertPin(_) | RequestCommand::SetPinSize { .. }) => true,
-            Self::Cold(_) => true,
+            Self::Request(RequestCommand::FinishReplacement { .. }) => true,
+            Self::Request(RequestCommand::RaiseVersion(_)) | Self::Cold(_) => true,
             Self::MoveReference(_) | Self::Publish { .. } | Self::Request(_) => false,
         }
     }

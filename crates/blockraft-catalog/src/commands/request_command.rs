@@ -4,15 +4,17 @@ use blockraft_types::ImportId;
 use serde::{Deserialize, Serialize};
 
 use crate::callers::import_holder::ImportHolder;
+use crate::commands::cluster_version::ClusterVersion;
 use crate::pins::gradual_pin::PinSize;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
+use crate::references::folders::FoldersCommit;
 use crate::references::reference::ReferenceChange;
 
-/// A command of release 0.2.0, in version 5 of batches.
+/// A command of release 0.2.0 or later. Those after `RaiseVersion` need [`ClusterVersion::Upkeep`].
 ///
 /// Each rule that depends on the state of a pin is decided when the command is applied. With a turn, a repetition has no
 /// effect and gets the outcome of the first execution; a repeated `AddPin` tells the pin as it is now.
@@ -72,6 +74,21 @@ pub enum RequestCommand {
     /// of [`AddPin`](Self::AddPin). For a root that is absent or has too many codecs, nothing changes, and the outcome is
     /// `PinAbsent`. If links were recorded before, the pin may need further steps, and the outcome is `PinIncomplete`.
     PinLeaf(NewPin),
+    /// Record that all members know this version, unless the cluster has a higher one. Includes
+    /// [`Enable`](Self::Enable), and has its outcome. Needs no turn.
+    RaiseVersion(ClusterVersion),
+    /// Record links, pin the new root of the mutable folders, move their reference, and release the former root, in a few
+    /// steps. The outcome is `ReferenceMoved`, or `PinReleasing` if the release needs further steps. After
+    /// `ReferenceDiffers` or `PinIncomplete`, the root stays, and a pin that the command has opened is released.
+    CommitFolders(Box<FoldersCommit>),
+    /// Release the [replaced pins](crate::CatalogReader::replaced_pins) if their successor is complete. The outcome is
+    /// `PinReleasing`, `PinAbsent` without such pins, or `PinIncomplete`. Needs no turn.
+    FinishReplacement {
+        /// The last replaced pin.
+        old: PinId,
+        /// The successor.
+        new: PinId,
+    },
 }
 
 /// A requested pin.

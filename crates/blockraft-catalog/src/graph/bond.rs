@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Codec;
+use blockraft_blocks::stand_in::StandIn;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -38,13 +39,6 @@ impl Bond {
         1 < self.holders && !self.linked.is_empty()
     }
 
-    /// Whether links or a pin can be recorded under `codec`: a block has at most [`CODECS_MAX`] codecs.
-    pub(crate) fn has_room_for(&self, codec: Codec) -> bool {
-        let mut codecs = self.codecs();
-        codecs.insert(codec);
-        codecs.len() <= CODECS_MAX
-    }
-
     /// Whether the block has neither links nor pins.
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
@@ -58,12 +52,13 @@ impl Bond {
         decode::<Self>(record)?.checked()
     }
 
-    fn codecs(&self) -> BTreeSet<Codec> {
+    pub(crate) fn codecs(&self) -> BTreeSet<Codec> {
         self.linked.iter().copied().chain(self.pins.iter().map(|(codec, _)| *codec)).collect()
     }
 
     fn checked(self) -> Result<Self, DecodeRecordError> {
-        if self.is_empty() || CODECS_MAX < self.codecs().len() || self.holders < self.pins.len() as u64 {
+        let places = self.codecs().into_iter().filter(|codec| !is_plain(*codec)).count();
+        if self.is_empty() || CODECS_MAX < places || self.holders < self.pins.len() as u64 {
             return Err(DecodeRecordError::Bond);
         }
         Ok(self)
@@ -119,8 +114,19 @@ impl CarriedBond {
     }
 }
 
-/// The most codecs under which links or pins of one block are recorded.
+/// Whether the format of a codec has no links.
+pub(crate) fn is_plain(codec: Codec) -> bool {
+    PLAIN_CODECS.contains(&StandIn::unmarked(codec))
+}
+
+/// The most codecs under which links or pins of one block are recorded. From
+/// [`ClusterVersion::Upkeep`](crate::ClusterVersion::Upkeep) on, raw, CBOR and JSON count only with recorded links.
 pub const CODECS_MAX: usize = 4;
+
+/// [`CODECS_MAX`] plus the codecs that don't count, each also as that of a stand-in.
+pub const ALL_CODECS_MAX: usize = CODECS_MAX + 2 * PLAIN_CODECS.len();
+
+const PLAIN_CODECS: [Codec; 3] = [Codec::RAW, Codec::CBOR, Codec::JSON];
 
 /// A bond as a snapshot without gradual pins carries it.
 const BOND_VERSION: u8 = 1;

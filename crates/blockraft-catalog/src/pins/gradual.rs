@@ -9,6 +9,7 @@
 
 use blockraft_types::{LogIndex, Position};
 
+use crate::commands::cluster_version::ClusterVersion;
 use crate::graph::dag::DagRun;
 use crate::graph::reach::Sight;
 use crate::graph::vertex::Vertex;
@@ -25,7 +26,7 @@ use crate::references::reference::{Reference, ReferenceChange, Target};
 use crate::sharing::step::Step;
 use crate::storage::keys::{Keys, Kind};
 use crate::storage::moment::RowError;
-use crate::storage::overlay::{Overlay, after_prefix, behind};
+use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use crate::storage::row::Graphs;
 use blockraft_table::table::{Change, KeyRange};
@@ -36,14 +37,14 @@ pub use crate::pins::pin::StepLimits;
 pub(crate) struct GradualRun {
     keys: Keys,
     limits: StepLimits,
-    store: PinStore,
+    pub(crate) store: PinStore,
     /// The pins that were opened, filled or released, once per change.
     changed: Vec<PinId>,
 }
 
 impl GradualRun {
     pub(crate) fn on(keys: Keys, limits: StepLimits) -> Self {
-        Self { keys, limits, store: PinStore { keys, records: Overlay::default(), totals: None }, changed: Vec::new() }
+        Self { keys, limits, store: PinStore::on(keys), changed: Vec::new() }
     }
 
     /// Prepares for a command, whatever comes of the command: an older release can't read the entry.
@@ -58,11 +59,16 @@ impl GradualRun {
         Ok(())
     }
 
-    /// Records that the log has a request command.
-    pub(crate) const fn enable_requests(&mut self) {
+    /// Raises the cluster version to at least `version`.
+    pub(crate) fn raise_version(&mut self, version: ClusterVersion) {
         if let Some(totals) = &mut self.store.totals {
-            totals.has_requests = true;
+            totals.version = totals.version.max(version);
         }
+    }
+
+    /// Whether the rules of [`ClusterVersion::Upkeep`] apply. Valid after [`begin`](Self::begin).
+    pub(crate) fn knows_upkeep(&self) -> bool {
+        self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Upkeep <= totals.version)
     }
 
     /// The format that the table needs, if the entries brought a command for gradual pins or references.
@@ -150,8 +156,9 @@ impl GradualRun {
         mut pin: GradualPin,
     ) -> Result<GraphOutcome, RowError> {
         let by_root = self.keys.root(pin.spelled_root(), pin.mode, &pin.name);
-        if let Some(pin) = self.store.record(dag.view(), &by_root)? {
-            return Ok(GraphOutcome::PinExists { pin });
+        if let Some(found) = self.store.record(dag.view(), &by_root)? {
+            self.note_request(dag, found, id, &pin.notes)?;
+            return Ok(GraphOutcome::PinExists { pin: found });
         }
         self.store.add(Kind::Roots, by_root, encode(&id));
         let root = pin.root;
@@ -220,7 +227,7 @@ impl GradualRun {
     }
 
     /// The complete pin that keeps `root` for the [mutable folders](crate::folders).
-    fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&Target>) -> Result<Option<PinId>, RowError> {
+    pub(crate) fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&Target>) -> Result<Option<PinId>, RowError> {
         let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
         let pins = self.named(dag, root, PinMode::Recursive, &Label::folders_pin())?;
         let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.spelled_root() == root;
@@ -229,7 +236,7 @@ impl GradualRun {
 
     /// Whether the log has a request command. Before, members of earlier releases may apply the same entries.
     fn has_requests(&self) -> bool {
-        self.store.totals.as_ref().is_some_and(|totals| totals.has_requests)
+        self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Requests <= totals.version)
     }
 
     /// Moves a reference if the pin is complete. The caller knows that the import is open.
@@ -389,10 +396,10 @@ impl GradualRun {
             Sight::Known(links) => links,
             Sight::Lacks(_) => return Err(RowError::Pin { source: DecodeRecordError::Pin }),
         };
-        pin.vertices = pin.vertices.saturating_sub(1);
+        dag.underflows.take(&mut pin.vertices, 1);
         if let Some(length) = self.store.drop_hold(dag, id, vertex)? {
-            pin.blocks = pin.blocks.saturating_sub(1);
-            pin.bytes = pin.bytes.saturating_sub(length);
+            dag.underflows.take(&mut pin.blocks, 1);
+            dag.underflows.take(&mut pin.bytes, length);
         }
         for link in links.as_slice() {
             if self.store.holds(dag.view(), id, link)? && !self.store.is_wanted(dag.view(), id, Part::Ahead, link)? {

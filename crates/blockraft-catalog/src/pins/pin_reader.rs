@@ -4,6 +4,7 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::LogIndex;
 
+use crate::commands::cluster_version::ClusterVersion;
 use crate::graph::reach::{Lack, Missing, Sight};
 use crate::graph::vertex::Vertex;
 use crate::pins::gradual::StepLimits;
@@ -12,7 +13,7 @@ use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
-use crate::pins::totals::TotalsRecord;
+use crate::pins::totals::version_in;
 use crate::reader::{AsOf, CatalogReader};
 use crate::sharing::ancestry::Ancestry;
 use crate::sharing::view::SharesView;
@@ -80,12 +81,27 @@ impl<T: Table> CatalogReader<T> {
     /// # Errors
     /// As [`visible`](Self::visible).
     pub fn knows_requests(&self) -> Result<AsOf<bool>, RowError> {
+        let AsOf { position, value } = self.cluster_version()?;
+        Ok(AsOf { position, value: ClusterVersion::Requests <= value })
+    }
+
+    /// Whether the cluster has reached [`ClusterVersion::Upkeep`].
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn knows_upkeep(&self) -> Result<AsOf<bool>, RowError> {
+        let AsOf { position, value } = self.cluster_version()?;
+        Ok(AsOf { position, value: ClusterVersion::Upkeep <= value })
+    }
+
+    /// The version of the commands and rules in use.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn cluster_version(&self) -> Result<AsOf<ClusterVersion>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let record = view.get(&keys.totals()).map_err(|source| RowError::Table { source })?;
-        let record = record.map(|record| TotalsRecord::decode(&record)).transpose();
-        let value = record.map_err(|source| RowError::Pin { source })?.is_some_and(|record| record.has_requests);
-        Ok(AsOf { position, value })
+        Ok(AsOf { position, value: version_in(view.as_ref(), keys)? })
     }
 
     /// The record of a gradual pin; `None` after the last step of its release.

@@ -4,7 +4,9 @@ use blockraft_table::table::View;
 use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
+use crate::commands::cluster_version::ClusterVersion;
 use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::RowError;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
 use crate::storage::row::Graphs;
 
@@ -28,45 +30,61 @@ pub(crate) struct TotalsRecord {
     pub(crate) totals: Totals,
     /// The entry with the first [`CollectOlder`](crate::GraphCommand::CollectOlder).
     pub(crate) collects_since: Option<LogIndex>,
-    /// Whether the log had a [request command](crate::RequestCommand).
-    pub(crate) has_requests: bool,
+    pub(crate) version: ClusterVersion,
 }
 
 impl TotalsRecord {
     pub(crate) const fn graphs(&self) -> Graphs {
-        if self.has_requests { Graphs::Requests } else { Graphs::Gradual }
+        if matches!(self.version, ClusterVersion::Initial) { Graphs::Gradual } else { Graphs::Requests }
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         let Totals { shares, referrers, .. } = self.totals;
         match self.collects_since {
+            // The record's version is the cluster's, so an earlier release refuses the table and all its copies.
+            since if ClusterVersion::Upkeep <= self.version => {
+                encode_as(self.version as u8, &(self.totals, since, shares, referrers))
+            }
             since if 0 < shares => encode_as(SHARES_VERSION, &(self.totals, since, shares, referrers)),
-            since if self.has_requests => encode_as(REQUESTS_VERSION, &(self.totals, since)),
+            since if self.version == ClusterVersion::Requests => encode_as(REQUESTS_VERSION, &(self.totals, since)),
             None => encode(&self.totals),
             Some(since) => encode_as(COLLECTS_VERSION, &(self.totals, since)),
         }
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
-        if record.first() == Some(&SHARES_VERSION) {
-            let (totals, collects_since, shares, referrers) = decode_as(SHARES_VERSION, record)?;
-            return Ok(Self { totals: Totals { shares, referrers, ..totals }, collects_since, has_requests: true });
+        if let Some(first @ SHARES_VERSION..) = record.first().copied() {
+            let (format, version) = match first {
+                SHARES_VERSION => (SHARES_VERSION, ClusterVersion::Requests),
+                _ => (ClusterVersion::Upkeep as u8, ClusterVersion::Upkeep),
+            };
+            let (totals, collects_since, shares, referrers) = decode_as(format, record)?;
+            return Ok(Self { totals: Totals { shares, referrers, ..totals }, collects_since, version });
         }
         if record.first() == Some(&REQUESTS_VERSION) {
             let (totals, collects_since) = decode_as(REQUESTS_VERSION, record)?;
-            return Ok(Self { totals, collects_since, has_requests: true });
+            return Ok(Self { totals, collects_since, version: ClusterVersion::Requests });
         }
         if record.first() == Some(&COLLECTS_VERSION) {
             let (totals, since) = decode_as(COLLECTS_VERSION, record)?;
-            return Ok(Self { totals, collects_since: Some(since), has_requests: false });
+            return Ok(Self { totals, collects_since: Some(since), version: ClusterVersion::Initial });
         }
-        Ok(Self { totals: decode(record)?, collects_since: None, has_requests: false })
+        Ok(Self { totals: decode(record)?, collects_since: None, version: ClusterVersion::Initial })
     }
 
     /// The record in `view`, if one exists.
     pub(crate) fn load(view: &dyn View, keys: Keys) -> Result<Option<Self>, LoadError> {
         let record = view.get(&keys.totals()).map_err(LoadError::Table)?;
         record.map(|record| Self::decode(&record)).transpose().map_err(LoadError::Record)
+    }
+}
+
+/// The cluster version in `view`.
+pub(crate) fn version_in(view: &dyn View, keys: Keys) -> Result<ClusterVersion, RowError> {
+    match TotalsRecord::load(view, keys) {
+        Ok(record) => Ok(record.unwrap_or_default().version),
+        Err(LoadError::Table(source)) => Err(RowError::Table { source }),
+        Err(LoadError::Record(source)) => Err(RowError::Pin { source }),
     }
 }
 

@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, Request, StatusCode, Version};
 use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
 use blockraft_node::swarm::Swarm;
-use blockraft_node::{Account, Consistency, Node};
+use blockraft_node::{Consistency, Node};
 use bytes::Bytes;
 use serde_json::Value;
 
@@ -24,6 +24,7 @@ use crate::rpc::json::json as answer;
 use crate::rpc::output::{Form, LateFailure, Output, stream};
 use crate::rpc::paid_access::PaidAccess;
 use crate::rpc::query::Query;
+use crate::rpc::revocation::until_revoked;
 use crate::rpc::upload::{Pieces, Upload};
 use crate::served::Served;
 
@@ -41,6 +42,7 @@ pub(crate) struct Call {
 impl Call {
     pub(crate) fn new(served: Arc<Served>, caller: Caller, request: Request<Body>) -> Self {
         let (parts, body) = request.into_parts();
+        let body = until_revoked(body, &served.node, &caller);
         let patience = if parts.extensions.get::<Hurried>().is_some() { HURRIED_PATIENCE } else { UPLOAD_PATIENCE };
         Self {
             served,
@@ -88,11 +90,7 @@ impl Call {
 
     /// Access for storing blocks, which the caller's quota pays for.
     pub(crate) fn paid_access(&self) -> PaidAccess {
-        let account = match &self.caller {
-            Caller::Holder(name, token) => Account::of(&self.served.node, name, token),
-            Caller::Local | Caller::Reader | Caller::Anybody => None,
-        };
-        PaidAccess { access: self.access(), account }
+        PaidAccess { access: self.access(), account: self.caller.account(self.node()) }
     }
 
     pub(crate) fn cid_text(&self) -> Result<CidText, Failure> {

@@ -85,6 +85,7 @@ impl Importing {
         let (set, options) = (self.access.access.node.pin_set(), pins::options(PinExtent::Recursive, None)?);
         for root in roots.iter().filter(|_| self.pin_roots) {
             let pinned = if self.may_pin_any || own.contains(&root.to_bytes()) || uploaded.contains(root) {
+                self.access.pay_for_roots(std::slice::from_ref(root)).await?;
                 set.add(root, &options).await.map_err(|error| pins::failure(root, error))
             } else {
                 Err(Failure::new("pinning a root without its block in the upload needs a token with the scope pin"))

@@ -36,6 +36,14 @@ impl PaidAccess {
         Ok(self.account.is_none() && self.access.node.pin_set().try_put_leaf(block.clone(), root, options).await?)
     }
 
+    /// As [`Account::pay_for_roots`].
+    pub(crate) async fn pay_for_roots(&self, roots: &[Cid]) -> Result<(), ChargeError> {
+        match &self.account {
+            Some(account) => account.pay_for_roots(roots).await,
+            None => Ok(()),
+        }
+    }
+
     async fn put_each(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
         match &self.account {
             Some(account) => account.put_many(blocks).await,

@@ -14,11 +14,13 @@ use crate::fetching::{awaited, request_of};
 use crate::rpc::call::Call;
 use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
+use crate::rpc::paid_access::PaidAccess;
 use crate::rpc::pins::failure;
 
 /// Sets pins for one call.
 pub(crate) struct PinAdder {
     set: PinSet,
+    access: PaidAccess,
     /// `None` if the call fetches nothing.
     request: Option<FetchRequest>,
     deadline: Deadline,
@@ -29,11 +31,12 @@ impl PinAdder {
         let fetches =
             call.node().fetches() && !call.query.flag("offline", false)? && !call.query.flag("local", false)?;
         let request = fetches.then(|| request_of(&call.caller));
-        Ok(Self { set: call.node().pin_set(), request, deadline: call.deadline.clone() })
+        Ok(Self { set: call.node().pin_set(), access: call.paid_access(), request, deadline: call.deadline.clone() })
     }
 
     /// Waits until the pin is complete. A fetch goes on if the future is dropped.
     pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), Failure> {
+        self.access.pay_for_roots(std::slice::from_ref(root)).await?;
         let mut added = self.set.add(root, options).await;
         if let (Err(PinError::Incomplete { .. }), Some(request)) = (&added, &self.request) {
             let fetched = Box::pin(self.fetch(root, options, request.clone())).map_err(|error| match error {

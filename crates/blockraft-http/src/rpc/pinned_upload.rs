@@ -62,7 +62,9 @@ impl PinnedUpload {
             }
             self.put_blocks(vec![block]).await?;
         }
-        Ok(self.keeping().await?.pin(roots, options).try_collect().await?)
+        let keeping = self.keeping().await?;
+        self.access.pay_for_roots(&roots).await?;
+        Ok(keeping.pin(roots, options).try_collect().await?)
     }
 
     async fn keeping(&self) -> Result<&Keeping<PinSet>, AccessError> {

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
+use blockraft_catalog::ReferenceChange;
 use blockraft_node::Consistency;
 use futures::future::join_all;
 use serde_json::{Value, json};
+use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
-use crate::tests::client::Ending;
-use crate::tests::secure::{Secure, token};
+use crate::tests::client::{Ending, exchange};
+use crate::tests::pinning::with_body;
+use crate::tests::secure::{Secure, token, upload};
 use crate::{Scope, Token, TokenName};
 
 /// What the cluster remembers as stored with the token.
@@ -37,11 +40,49 @@ async fn a_quota_is_used_up_to_the_last_byte_and_no_further() {
     let refused = secure.post(&ci, "block/put", &[2; 41]).await;
     assert!(refused.status == 507 && refused.text().contains("quota of 100 bytes is used up"), "{}", refused.text());
     assert_eq!((secure.bytes().await, used(&secure, "ci").await), (60, 60));
-    assert_eq!(secure.post(&ci, "block/put", &[1; 60]).await.status, 507, "a block may go while it is put");
+    assert_eq!(secure.post(&ci, "block/put", &[1; 60]).await.status, 200, "a present block needs no room");
     assert_eq!(secure.post(&ci, "block/put", &[3; 40]).await.status, 200);
     assert_eq!((secure.bytes().await, used(&secure, "ci").await), (100, 100));
     assert_eq!(secure.post(&ci, "block/put", &[4; 1]).await.status, 507);
     assert_eq!(secure.post(&ci, "version", b"").await.status, 200, "reads go on");
+}
+
+#[tokio::test]
+async fn the_stand_in_of_an_inlined_root_is_charged() {
+    let secure = Secure::new(|_| {}).await;
+    let ci = token(&secure.site.access.node, "ci", Scope::Pin, Some(20), None).await;
+    for (byte, status) in [(1, 200), (2, 507), (1, 200)] {
+        assert_eq!(secure.post(&ci, "add?inline=true&cid-version=1", &[byte; 20]).await.status, status);
+    }
+    let hello = "bafkqablimvwgy3y";
+    assert_eq!(secure.post(&ci, &format!("pin/add?arg={hello}"), b"").await.status, 507);
+    let order = with_body("POST", "/pins", &[&format!("Authorization: Bearer {ci}")], &json!({ "cid": hello }));
+    assert_eq!(exchange(secure.connect(secure.site.api, "http/1.1").await, "POST", &order).await.status, 507);
+    assert_eq!((secure.bytes().await, used(&secure, "ci").await), (20, 20));
+}
+
+#[tokio::test]
+async fn the_removal_of_a_token_ends_its_stalled_upload_and_the_import() {
+    let secure = Secure::new(|_| {}).await;
+    let node = &secure.site.access.node;
+    let ci = token(node, "ci", Scope::Write, None, None).await;
+    let until_imports = async |count| {
+        while node.imports().await.unwrap().value.len() != count {
+            tokio::task::yield_now().await;
+        }
+    };
+    let request = upload("dag/import", &[&format!("Authorization: Bearer {ci}")], &[0; 100]);
+    let mut stream = secure.connect(secure.site.api, "http/1.1").await;
+    stream.write_all(&request[..request.len() - 120]).await.unwrap();
+    stream.flush().await.unwrap();
+    timeout(Duration::from_secs(15), until_imports(1)).await.expect("the upload opens an import");
+
+    let name = "ci".parse::<TokenName>().unwrap().token_label();
+    let expected = node.reference(name.clone(), Consistency::Local).await.unwrap().value.map(|known| known.target);
+    node.change_reference(ReferenceChange { name, expected, target: None }).await.unwrap();
+    timeout(Duration::from_secs(15), until_imports(0)).await.expect("the import ends");
+    let answer = exchange(stream, "POST", b"").await;
+    assert!(answer.text().contains("token was removed"), "{}", answer.text());
 }
 
 #[tokio::test]
@@ -117,6 +158,7 @@ async fn the_mutable_folders_obey_scopes_and_quotas() {
         (&writer, "files/mv?arg=/a&arg=/c", 0, 403),
         (&writer, "files/rm?arg=/a", 0, 403),
         (&keeper, "files/write?arg=/a&truncate", 2, 200),
+        (&keeper, "files/chroot?confirm", 0, 403),
         (&reader, "files/read?arg=/b", 0, 200),
         (&reader, "files/stat?arg=/long", 0, 500),
     ] {

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use blockraft_catalog::batch_version::BatchVersion;
 use blockraft_catalog::cold::{ColdChange, ColdCommand};
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{AnyCommand, AnyRequest, CatalogReader, GraphCommand, RequestCommand};
+use blockraft_catalog::{AnyCommand, AnyRequest, CatalogReader, ClusterVersion, GraphCommand, RequestCommand};
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 
 use crate::driver::NodeDriver;
-use crate::plane::exchange_frame::{BUCKET_SINCE, GRADUAL_PINS_SINCE, REQUESTS_SINCE};
+use crate::plane::exchange_frame::{BUCKET_SINCE, GRADUAL_PINS_SINCE, REQUESTS_SINCE, UPKEEP_SINCE};
 
 /// Looks at the members in force, as seen by this node.
 #[derive(Clone, Debug)]
@@ -35,9 +35,13 @@ impl Releases {
         self.older_than(GRADUAL_PINS_SINCE)
     }
 
-    /// The first member that isn't known to run a release with request commands.
-    pub(crate) fn without_requests(&self) -> Option<NodeId> {
-        if self.knows_requests() { None } else { self.older_than(REQUESTS_SINCE) }
+    /// The first member that isn't known to run a release with `version`.
+    pub(crate) fn without(&self, version: ClusterVersion) -> Option<NodeId> {
+        if version <= self.version() {
+            return None;
+        }
+        const { assert!(matches!(ClusterVersion::NEWEST, ClusterVersion::Upkeep), "a new version needs its wire version") };
+        self.older_than(if version == ClusterVersion::Requests { REQUESTS_SINCE } else { UPKEEP_SINCE })
     }
 
     /// The first member that isn't known to run a release with buckets.
@@ -47,14 +51,24 @@ impl Releases {
 
     /// Whether this node has applied a request command.
     pub(crate) fn knows_requests(&self) -> bool {
-        self.rows.knows_requests().is_ok_and(|known| known.value)
+        ClusterVersion::Requests <= self.version()
+    }
+
+    /// Whether commands of [`ClusterVersion::Upkeep`] may be proposed.
+    pub(crate) fn knows_upkeep(&self) -> bool {
+        ClusterVersion::Upkeep <= self.version()
+    }
+
+    /// The cluster version that this node has applied.
+    pub(crate) fn version(&self) -> ClusterVersion {
+        self.rows.cluster_version().map(|version| version.value).unwrap_or_default()
     }
 
     /// Whether all members are known to have the feature.
     pub(crate) fn all_have(&self, feature: Feature) -> bool {
         match feature {
             Feature::GradualPins => self.without_gradual_pins().is_none(),
-            Feature::Requests => self.without_requests().is_none(),
+            Feature::Version(version) => self.without(version).is_none(),
             Feature::Buckets => self.without_buckets().is_none(),
         }
     }
@@ -71,7 +85,7 @@ impl Releases {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Feature {
     GradualPins,
-    Requests,
+    Version(ClusterVersion),
     Buckets,
 }
 
@@ -83,8 +97,10 @@ impl Feature {
         match requests.iter().map(BatchVersion::of).max()? {
             BatchVersion::Blocks | BatchVersion::Sessions | BatchVersion::Graphs => None,
             BatchVersion::GradualPins => Some(Self::GradualPins),
-            // The sender of any other command has applied `Enable`, which a new leader may have yet to apply.
-            BatchVersion::Requests => has(enables_requests).then_some(Self::Requests),
+            // The sender of any other command has applied its version, which a new leader may have yet to apply.
+            BatchVersion::Requests | BatchVersion::Upkeep => {
+                requests.iter().filter_map(raised_version).max().map(Self::Version)
+            }
             BatchVersion::Bucket if has(proposes_bucket) => Some(Self::Buckets),
             // The sender has applied `Propose`.
             BatchVersion::Bucket => Some(Self::GradualPins),
@@ -92,8 +108,12 @@ impl Feature {
     }
 }
 
-const fn enables_requests(command: &AnyCommand) -> bool {
-    matches!(command, AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)))
+const fn raised_version(request: &AnyRequest) -> Option<ClusterVersion> {
+    match request.command {
+        AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)) => Some(ClusterVersion::Requests),
+        AnyCommand::Graph(GraphCommand::Request(RequestCommand::RaiseVersion(_))) => Some(ClusterVersion::NEWEST),
+        _ => None,
+    }
 }
 
 const fn proposes_bucket(command: &AnyCommand) -> bool {

@@ -147,7 +147,7 @@ fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, DecodeError> {
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=BUCKET_SINCE;
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=UPKEEP_SINCE;
 
 /// Since this version, a block's header may carry a checksum.
 pub(crate) const CHECKSUMS_SINCE: u16 = 2;
@@ -172,6 +172,9 @@ pub(crate) const FETCHED_GROUPS_SINCE: u16 = 7;
 
 /// Since this version, a member can apply commands for a bucket.
 pub(crate) const BUCKET_SINCE: u16 = 8;
+
+/// Since this version, a member knows [`ClusterVersion::Upkeep`](blockraft_catalog::ClusterVersion::Upkeep).
+pub(crate) const UPKEEP_SINCE: u16 = 9;
 
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{AnyCommand, CatalogReader, Command, GraphOutcome, RequestCommand};
+use blockraft_catalog::batch_version::BatchVersion;
+use blockraft_catalog::{AnyCommand, CatalogReader, ClusterVersion, Command, GraphOutcome, RequestCommand};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_course::Done;
 use blockraft_member::write_error::{Obstacle, WriteError};
@@ -13,6 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::answer::Written;
 use crate::node::Node;
+use crate::peers::upgrade::raise;
 use crate::read::read_error::ReadError;
 use crate::write::register::{OwnSession, Register};
 
@@ -72,39 +74,51 @@ impl Node {
         turn: Option<Turn>,
         command: RequestCommand,
     ) -> Result<(GraphOutcome, Position), WriteError> {
-        Box::pin(self.finish_upgrade()).await?;
+        Box::pin(self.require_version(BatchVersion::of_request(&command).cluster_version())).await?;
         let done = self.once(turn, command.into()).await?;
         done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
     }
 
-    /// Lets the cluster use the log commands of this release, if all members run the release and are connected. From then
-    /// on, no member can go back to an earlier release.
-    ///
-    /// Each request about pins, imports or references tries the same. Call this method after a start, so that the commands
-    /// are also in use if a member is away at the first request.
+    /// [Requires](Self::require_version) the log commands of release 0.2.0, as each request about pins, imports or
+    /// references does.
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn finish_upgrade(&self) -> Result<(), WriteError> {
+        self.require_version(ClusterVersion::Requests).await
+    }
+
+    /// The version of the log commands and rules in use, as far as this node has applied the log.
+    #[must_use]
+    pub fn cluster_version(&self) -> ClusterVersion {
+        self.shared.releases.version()
+    }
+
+    /// Raises the cluster version to at least `version`, if all members have it and are connected. From then on, no
+    /// member can go back to an earlier release. The leader does the same by itself, a moment later.
+    ///
+    /// # Errors
+    /// [`WriteError::MemberTooOld`] names the member to upgrade or to start. The call may be repeated after any error.
+    pub async fn require_version(&self, version: ClusterVersion) -> Result<(), WriteError> {
         let shared = &self.shared;
-        if shared.releases.knows_requests() {
+        if version <= shared.releases.version() {
             return Ok(());
         }
-        let mut old = shared.releases.without_requests();
-        if old.is_none() {
-            old = match shared.writer.run(RequestCommand::Enable).await {
-                // The leader doesn't reach all members.
-                Err(WriteError::NotProposed { reason: Obstacle::Invalid, leader, .. }) => leader,
-                Ok(_) | Err(WriteError::Unknown { .. }) => None,
-                Err(error) => return Err(error),
-            };
+        let mut raised = raise(&shared.releases, &shared.writer, ClusterVersion::NEWEST).await;
+        if version < ClusterVersion::NEWEST && matches!(raised, Err(WriteError::MemberTooOld { .. })) {
+            raised = raise(&shared.releases, &shared.writer, version).await;
         }
-        // Another node may have enabled the commands.
-        let known = shared.reader.look_up(Consistency::Linearizable, CatalogReader::knows_requests).await;
-        if known.map_err(|error| self.unread(&error))?.value {
+        let old = match raised {
+            Err(WriteError::MemberTooOld { node }) => Some(node),
+            Ok(()) | Err(WriteError::Unknown { .. }) => None,
+            Err(error) => return Err(error),
+        };
+        // Another node may have raised the version.
+        let known = shared.reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await;
+        if version <= known.map_err(|error| self.unread(&error))?.value {
             return Ok(());
         }
-        let node = shared.releases.without_requests().or(old).unwrap_or(shared.identity.node);
+        let node = shared.releases.without(version).or(old).unwrap_or(shared.identity.node);
         Err(WriteError::MemberTooOld { node })
     }
 

@@ -3,9 +3,13 @@
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
+use std::time::Duration;
 
-use blockraft_client::{Client, ClientConfig};
+use blockraft_client::{Client, ClientConfig, NodeId, StopVerdict};
+use blockraft_node::token::Scope;
+use futures::TryStreamExt;
 
+use crate::http_tokens::{self, Grant, HttpTokenError};
 use crate::{ErrorKind, Server, ServerBuilder};
 
 fn lone(dir: &Path) -> ServerBuilder {
@@ -41,6 +45,35 @@ async fn a_folder_survives_restarts_on_one_thread() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_folder_survives_restarts_in_a_spawned_task() {
     tokio::spawn(a_folder_survives_restarts()).await.expect("no panic");
+}
+
+#[tokio::test]
+async fn a_dead_task_stops_the_server_with_its_name() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let server = lone(&folder.path().join("data")).start().await.expect("created");
+    let mut tasks = crate::tasks::Tasks::of(server.node());
+    tasks.spawn("doomed", async { panic!("planted") });
+    server.stopped().await;
+    let error = server.shutdown().await.expect_err("failed").into_anyhow();
+    assert!(format!("{error:#}").contains("`doomed` panicked"), "{error:#}");
+}
+
+#[tokio::test]
+async fn a_program_manages_tokens_and_asks_before_a_stop() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let server = lone(&folder.path().join("data")).start().await.expect("created");
+    let config = ClientConfig::load(server.client_dir().expect("made")).expect("readable");
+    let client = Client::connect(config).await.expect("connected");
+    let (name, grant) = ("ci".parse().expect("a name"), Grant { quota: Some(9), ..Grant::new(Scope::Write) });
+    http_tokens::add(&client, &name, grant).await.expect("made");
+    assert!(matches!(http_tokens::add(&client, &name, grant).await, Err(HttpTokenError::Exists(_))));
+    let listed: Vec<_> = http_tokens::list(&client).try_collect().await.expect("listed");
+    assert_eq!((listed.len(), listed[0].token.quota, listed[0].used), (1, Some(9), Some(0)));
+    for existed in [true, false] {
+        assert_eq!(http_tokens::remove(&client, &name).await.expect("answered"), existed);
+    }
+    assert_eq!(client.can_stop(NodeId(1), Duration::from_secs(20)).await.verdict, StopVerdict::TooFewVoters);
+    server.shutdown().await.expect("stopped");
 }
 
 #[tokio::test]

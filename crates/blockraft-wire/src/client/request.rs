@@ -158,7 +158,7 @@ impl Request {
         frame::decode_parts(Kind::ClientRequest, head, tail).and_then(Self::join)
     }
 
-    fn join((header, tail): (WireRequest, Bytes)) -> Result<Self, DecodeError> {
+    pub(super) fn join((header, tail): (WireRequest, Bytes)) -> Result<Self, DecodeError> {
         let mut bodies = BodyReader::new(tail);
         let operation = header.operation.join(&mut bodies).ok_or(DecodeError::Bodies { kind: Kind::ClientRequest })?;
         match bodies.rest_bytes() {

@@ -1,6 +1,7 @@
 //! `blockraft status`.
 
 pub(crate) mod asked;
+pub(crate) mod catalogs;
 pub(crate) mod health;
 mod table;
 mod wait;
@@ -42,12 +43,13 @@ pub(crate) struct StatusArguments {
 }
 
 pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let (Heard { nodes, certificate_days, put_times, healths, buckets }, lack) = match arguments.wait {
+    let (Heard { nodes, certificate_days, put_times, healths, buckets, audits }, lack) = match arguments.wait {
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds)).await?,
         None => (ask(&arguments.connection).await?, None),
     };
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
+    let catalog_fault = catalogs::fault(&nodes, &audits);
     match output.format() {
         Format::Text => {
             print_table(&nodes, &healths, commit_max, output)?;
@@ -68,8 +70,11 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                 if let Some(bucket) = buckets.get(&member.node) {
                     object["bucket"] = report::object(member.node, bucket);
                 }
+                if let Some(fault) = &catalog_fault {
+                    object["catalog_fault"] = json!(fault);
+                }
                 if status.is_ok() {
-                    Condition::of(member.node, &nodes, &healths).add_to(&mut object);
+                    health::add_condition(&Condition::of(member.node, &nodes, &healths), &mut object);
                 }
                 output.line("", || object)?;
             }
@@ -99,10 +104,12 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     if let Some(lack) = &lack {
         output.remark(format_args!("not ready: {lack}"));
     }
+    catalog_fault.iter().for_each(|fault| output.remark(fault));
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
     Ok(match lack {
         _ if !reached => Exit::Unreachable,
         Some(_) => Exit::Failed,
+        None if catalog_fault.is_some() => Exit::Failed,
         None => Exit::Done,
     })
 }
@@ -321,7 +328,7 @@ JSON, an object per node: {\"node\", \"address\", \"reachable\": true, \"cluster
 \"catch_up\": null or {\"blocks\", \"of\"}, \"bucket\": only with a bucket, as `blockraft bucket status --help` explains,
 \"put_times\": how long the stages of puts took since the node started, as `blockraft bench --help` explains},
 or {\"node\", \"address\", \"reachable\": false, \"error\"}. Exit code 5: no node was reached;
-1: with --wait, the cluster wasn't ready in time.";
+1: the members' catalogs differ or miscount, as \"catalog_fault\" then explains; or, with --wait, the cluster wasn't ready in time.";
 
 #[cfg(test)]
 mod tests;

@@ -2,17 +2,14 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use blockraft_catalog::Target;
-use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
-use blockraft_http::token::TOKENS;
 use blockraft_http::{Scope, Token, TokenName};
-use blockraft_input::shown::escaped;
 use blockraft_input::{date, duration};
+use blockraft_server::http_tokens::{self, Grant, HttpTokenError, ListedToken};
 use clap::{Args, Subcommand};
-use rand::random;
+use futures::StreamExt;
 use serde_json::json;
 
-use crate::commands::pin::failure;
+use crate::commands::pin;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -75,17 +72,9 @@ pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Ex
 async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
     let AddArguments { name, scope, quota, expires: end, connection } = arguments;
     let client = connection.connect().await?;
-    let (token, text) = Token::issue(&name, random(), scope, quota, end);
-    let change = ReferenceChange { name: name.token_label().into(), expected: None, target: Some(token.to_target().0) };
-    match client.change_reference(change).await {
-        Ok(()) => {}
-        Err(GraphError::ReferenceDiffers) => {
-            let message = format!("there is a token called {name} already");
-            let hint = format!("take another name, or remove the token with `blockraft token rm {name}`");
-            return Err(Failure { exit: Exit::Failed, message, hint: Some(hint) });
-        }
-        Err(error) => return Err(failure(&error)),
-    }
+    let mut grant = Grant::new(scope);
+    (grant.quota, grant.end) = (quota, end);
+    let text = http_tokens::add(&client, &name, grant).await.map_err(failure)?;
     output.line(
         &text,
         || json!({ "name": name.to_string(), "token": text, "scope": scope.to_string(), "quota": quota, "end": end }),
@@ -96,36 +85,24 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
 
 async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
-    let (mut exit, mut after) = (Exit::Done, None);
-    loop {
-        let page = client.references(TOKENS, after.as_deref(), u32::MAX, Consistency::Linearizable).await;
-        let page = page.map_err(|error| failure(&error))?;
-        for listed in page.references {
-            let name: Option<TokenName> = listed.name.strip_prefix(TOKENS).and_then(|name| name.parse().ok());
-            let token = Token::from_target(&Target(listed.current.target));
-            let (Some(name), Ok(token)) = (name, token) else {
-                output.complain(format_args!("{}: made by a later release, and can't be read", escaped(&listed.name)));
-                exit = Exit::Failed;
-                continue;
-            };
-            show(&client, &name, &token, output).await?;
-        }
-        after = page.next;
-        if after.is_none() {
-            client.close().await;
-            return Ok(exit);
+    let (mut exit, mut tokens) = (Exit::Done, http_tokens::list(&client));
+    while let Some(listed) = tokens.next().await {
+        if let Err(error @ HttpTokenError::Foreign(_)) = listed {
+            output.complain(error);
+            exit = Exit::Failed;
+        } else {
+            show(&listed.map_err(failure)?, output)?;
         }
     }
+    drop(tokens);
+    client.close().await;
+    Ok(exit)
 }
 
-async fn show(client: &Client, name: &TokenName, token: &Token, output: &mut Output) -> Result<(), Failure> {
-    let usage = client.reference(name.usage_label().as_str(), Consistency::Linearizable).await;
-    let usage = usage.map_err(|error| failure(&error))?.map(|usage| Target(usage.current.target));
-    // Bytes are counted only for a quota.
-    let used = token.quota.and_then(|_| token.used(usage.as_ref()).ok());
+fn show(ListedToken { name, token, used, .. }: &ListedToken, output: &mut Output) -> Result<(), Failure> {
     let Token { scope, quota, end, .. } = token;
     let quota_words = match (used, quota) {
-        (Some(used), Some(quota)) => format!("{} of {} used", size::human(used), size::human(*quota)),
+        (Some(used), Some(quota)) => format!("{} of {} used", size::human(*used), size::human(*quota)),
         _ => "no quota".to_owned(),
     };
     let end_words = match end {
@@ -145,24 +122,21 @@ async fn show(client: &Client, name: &TokenName, token: &Token, output: &mut Out
 async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Failure> {
     let RmArguments { name, connection } = arguments;
     let client = connection.connect().await?;
-    let existed = clear(&client, name.token_label().as_str()).await.map_err(|error| failure(&error))?;
-    clear(&client, name.usage_label().as_str()).await.map_err(|error| failure(&error))?;
+    let existed = http_tokens::remove(&client, &name).await.map_err(failure)?;
     let word = if existed { "removed" } else { "no such token" };
     output.line(format_args!("{name}  {word}"), || json!({ "name": name.to_string(), "outcome": word }))?;
     client.close().await;
     Ok(if existed { Exit::Done } else { Exit::Absent })
 }
 
-/// Deletes a reference. Returns whether the reference existed.
-async fn clear(client: &Client, name: &str) -> Result<bool, GraphError> {
-    loop {
-        let Some(found) = client.reference(name, Consistency::Linearizable).await? else { return Ok(false) };
-        let change = ReferenceChange { name: name.to_owned(), expected: Some(found.current.target), target: None };
-        match client.change_reference(change).await {
-            // A write with the token was faster.
-            Err(GraphError::ReferenceDiffers) => {}
-            changed => return changed.map(|()| true),
+fn failure(error: HttpTokenError) -> Failure {
+    let failed = Failure { exit: Exit::Failed, message: error.to_string(), hint: None };
+    match error {
+        HttpTokenError::Cluster(error) => pin::failure(&error),
+        HttpTokenError::Exists(name) => {
+            failed.hint(format!("take another name, or remove the token with `blockraft token rm {name}`"))
         }
+        _ => failed,
     }
 }
 

@@ -1,5 +1,7 @@
 use blockraft_catalog::cold::{ColdChange, ColdCommand};
-use blockraft_catalog::{AnyCommand, AnyRequest, Command, GraphCommand, ImportHolder, Label, RequestCommand};
+use blockraft_catalog::{
+    AnyCommand, AnyRequest, ClusterVersion, Command, GraphCommand, ImportHolder, Label, RequestCommand,
+};
 
 use crate::peers::releases::Feature;
 
@@ -12,8 +14,12 @@ fn the_newest_command_of_a_batch_decides_what_members_must_know() {
         (vec![], None),
         (vec![Command::Noop.into(), Command::OpenSession.into(), Command::OpenImport.into()], None),
         (vec![Command::Noop.into(), gradual()], Some(Feature::GradualPins)),
-        (vec![RequestCommand::Enable.into()], Some(Feature::Requests)),
-        (vec![request(), RequestCommand::Enable.into()], Some(Feature::Requests)),
+        (vec![RequestCommand::Enable.into()], Some(Feature::Version(ClusterVersion::Requests))),
+        (
+            vec![request(), RequestCommand::RaiseVersion(ClusterVersion::Upkeep).into()],
+            Some(Feature::Version(ClusterVersion::Upkeep)),
+        ),
+        (vec![request(), RequestCommand::Enable.into()], Some(Feature::Version(ClusterVersion::Requests))),
         (vec![gradual(), request()], None),
         (vec![cold(ColdChange::WantCheckpoint)], Some(Feature::GradualPins)),
         (vec![cold(ColdChange::Adopt), cold(ColdChange::Propose(Label::default()))], Some(Feature::Buckets)),

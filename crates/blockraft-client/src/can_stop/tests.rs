@@ -1,17 +1,17 @@
 //! Verdicts on made-up clusters.
 
-use blockraft_client::{InspectError, Member, NodeHealth, NodeStatus, StoreHealth};
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
 use blockraft_wire::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
 use blockraft_wire::client::{Connection, GroupStatus, MemberStatus};
 
-use crate::commands::can_stop::verdict::{Verdict, judge};
-use crate::commands::status::asked::Healths;
+use crate::can_stop::{StopVerdict, judge};
+use crate::condition::Healths;
+use crate::{InspectError, Member, NodeHealth, NodeStatus, StoreHealth};
 
 type Fault = fn(&mut GroupStatus, &mut Result<NodeHealth, InspectError>);
 
 /// The verdict on a stop of node 1, which leads, while the nodes from `faulty` on have a fault.
-fn verdict(kinds: &[MemberKind], faulty: u64, fault: Fault) -> Verdict {
+fn verdict(kinds: &[MemberKind], faulty: u64, fault: Fault) -> StopVerdict {
     let member = |(node, &kind)| MemberStatus {
         node: NodeId(node),
         kind,
@@ -73,16 +73,16 @@ fn a_fault_forbids_the_stop_if_a_majority_needs_the_faulty_member() {
         ] {
             let said = format!("{:?}", verdict(kinds, kinds.len() as u64, fault));
             assert!(said.contains(reason), "{kinds:?}, {reason}: {said}");
-            assert_eq!(verdict(kinds, u64::MAX, fault), Verdict::Yes);
+            assert_eq!(verdict(kinds, u64::MAX, fault), StopVerdict::Yes);
         }
-        assert_eq!(verdict(&[Voter; 5], 5, fault), Verdict::Yes);
+        assert_eq!(verdict(&[Voter; 5], 5, fault), StopVerdict::Yes);
     }
 }
 
 #[test]
 fn the_others_must_be_enough_and_connected_but_may_be_older() {
-    assert_eq!(verdict(&[Voter; 3], 1, |_, health| *health = Err(InspectError::OldRelease)), Verdict::Yes);
-    assert_eq!(verdict(&[Voter, Voter, Learner], 1, |_, _| {}), Verdict::TooFewVoters);
+    assert_eq!(verdict(&[Voter; 3], 1, |_, health| *health = Err(InspectError::OldRelease)), StopVerdict::Yes);
+    assert_eq!(verdict(&[Voter, Voter, Learner], 1, |_, _| {}), StopVerdict::TooFewVoters);
     let apart = verdict(&[Voter; 3], 2, |group, _| group.members[2].connection = Connection::Down);
     assert!(format!("{apart:?}").contains("reach each other"), "{apart:?}");
 }

@@ -1,0 +1,55 @@
+//! The cluster version, and the limit of codecs that depends on it.
+
+use blockraft_blocks::Codec;
+use blockraft_table::memory::MemoryTable;
+
+use super::gradual::{basic, carry_out, graph, leaf, link, node};
+use super::history::{Log, image, open, pin_records, put, vertex};
+use super::snapshot::take_over;
+use crate::ClusterVersion::{Initial, Requests, Upkeep};
+use crate::RequestCommand::{Enable, RaiseVersion};
+use crate::pins::totals::TotalsRecord;
+use crate::record::DecodeRecordError;
+use crate::{AnyCommand, AnyOutcome, AnyRequest, Outcome};
+
+fn alone(command: impl Into<AnyCommand>) -> AnyRequest {
+    AnyRequest { turn: None, command: command.into() }
+}
+
+#[test]
+fn the_version_only_rises_and_travels_in_a_record_that_earlier_releases_refuse() {
+    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    assert_eq!(catalog.reader().cluster_version().unwrap().value, Initial);
+    let steps =
+        [(Enable, Requests), (RaiseVersion(Upkeep), Upkeep), (Enable, Upkeep), (RaiseVersion(Requests), Upkeep)];
+    for (command, version) in steps {
+        graph(&mut catalog, &mut log, alone(command));
+        let mut copy = open(&MemoryTable::new());
+        take_over(&mut copy, &catalog);
+        assert_eq!(copy.reader().cluster_version().unwrap().value, version);
+    }
+    assert_eq!(log.any([alone(RaiseVersion(Upkeep))]).body[..], [7, 1, 0, 13, 7, 12, 2]);
+    let mut record = pin_records(&catalog)[0].value.to_vec();
+    assert_eq!(record, [7, 0, 0, 0, 0, 0, 0, 0, 0]);
+    record[0] = 8;
+    assert_eq!(TotalsRecord::decode(&record), Err(DecodeRecordError::Version { found: 8, supported: 7 }));
+}
+
+#[test]
+fn codecs_without_links_take_no_place_from_the_raise_on() {
+    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let marked = |codec: Codec| Codec(codec.0 | 1 << 63);
+    let plain = [Codec::JSON, Codec::CBOR, marked(Codec::RAW), marked(Codec::CBOR)];
+    catalog.apply(&log.commands([put(1)].into_iter().chain(plain.map(|codec| link(vertex(1, codec), []))))).unwrap();
+    assert_eq!(basic(&mut catalog, &mut log, link(node(1), [])), Outcome::TooManyCodecs);
+    let outcomes = carry_out(&mut catalog, log.any([alone(RaiseVersion(Upkeep)), alone(link(node(1), []))]));
+    assert!(matches!(outcomes[1], AnyOutcome::Basic(settled) if settled.outcome == Outcome::Linked));
+
+    for codec in [Codec::DAG_CBOR, Codec::DAG_JSON, marked(Codec::JSON)] {
+        assert_eq!(basic(&mut catalog, &mut log, link(vertex(1, codec), [leaf(2)])), Outcome::Linked);
+    }
+    assert_eq!(basic(&mut catalog, &mut log, link(vertex(1, Codec(0x78)), [])), Outcome::TooManyCodecs);
+    let mut copy = open(&MemoryTable::new());
+    take_over(&mut copy, &catalog);
+    assert_eq!(image(&copy), image(&catalog));
+}

@@ -1,0 +1,36 @@
+//! Ends an upload whose token is removed. A stalled upload would keep its import, and so all newer garbage.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use blockraft_node::{ChargeError, Consistency, Node};
+use futures::{StreamExt, stream};
+use tokio::time::sleep;
+
+use crate::caller::Caller;
+use crate::token::{Token, TokenName};
+
+/// The same body, which ends with an error once the caller's token is gone.
+pub(crate) fn until_revoked(body: Body, node: &Node, caller: &Caller) -> Body {
+    let Caller::Holder(name, token) = caller else { return body };
+    let pieces = body.into_data_stream().take_until(Box::pin(removal(node.clone(), name.clone(), token.clone())));
+    let checked = stream::unfold(pieces, |mut pieces| async move {
+        let piece = pieces.next().await;
+        let piece = piece.or_else(|| pieces.take_result().map(|()| Err(axum::Error::new(ChargeError::Ended))))?;
+        Some((piece, pieces))
+    });
+    Body::from_stream(checked.fuse())
+}
+
+async fn removal(node: Node, name: TokenName, token: Token) {
+    loop {
+        sleep(LOOK_PERIOD).await;
+        if let Ok(found) = node.reference(name.token_label(), Consistency::Local).await
+            && found.value.is_none_or(|reference| reference.target != token.to_target())
+        {
+            return;
+        }
+    }
+}
+
+const LOOK_PERIOD: Duration = Duration::from_secs(1);

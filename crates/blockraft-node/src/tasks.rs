@@ -1,0 +1,98 @@
+//! Background tasks. A node without one of them would look alive and leave work undone, so a dead task stops the node.
+
+use core::panic::AssertUnwindSafe;
+use core::time::Duration;
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use thiserror::Error;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use crate::driver::NodeDriver;
+
+/// Stops a node when a task dies. The [reason](crate::Node::stopped) has the task's name in its source.
+///
+/// Dropping or aborting a watched task stops nothing.
+#[derive(Clone, Debug)]
+pub struct TaskWatch {
+    driver: NodeDriver,
+    /// Cancelled when the node begins to stop, or has no handles any more.
+    may_end: CancellationToken,
+}
+
+/// The tasks that a node aborts at its stop.
+#[derive(Debug)]
+pub(crate) struct Tasks {
+    pub(crate) watch: TaskWatch,
+    running: Mutex<Vec<JoinHandle<()>>>,
+}
+
+#[derive(Debug, Error)]
+enum Death {
+    #[error("the task `{0}` panicked, which is a bug; start the node again")]
+    Panicked(&'static str),
+    #[error("the task `{0}` ended unexpectedly; start the node again")]
+    Ended(&'static str),
+}
+
+impl TaskWatch {
+    /// Wraps a task that has to run until the node stops.
+    pub fn endless(
+        &self,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) -> BoxFuture<'static, ()> {
+        let (watch, task) = (self.clone(), task.boxed());
+        self.finite(name, async move {
+            task.await;
+            if timeout(CAUSE_PATIENCE, watch.may_end.run_until_cancelled(watch.driver.stopped())).await.is_err() {
+                watch.driver.fail_member(Arc::new(Death::Ended(name)));
+            }
+        })
+    }
+
+    /// Wraps a task that may return: only a panic stops the node.
+    pub fn finite(
+        &self,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) -> BoxFuture<'static, ()> {
+        let driver = self.driver.clone();
+        let fail = move |_| driver.fail_member(Arc::new(Death::Panicked(name)));
+        AssertUnwindSafe(task).catch_unwind().map(|ended| ended.unwrap_or_else(fail)).boxed()
+    }
+}
+
+impl Tasks {
+    pub(crate) fn new(driver: NodeDriver, closing: &CancellationToken) -> Self {
+        Self { watch: TaskWatch { driver, may_end: closing.child_token() }, running: Mutex::default() }
+    }
+
+    pub(crate) fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.running.lock().push(tokio::spawn(self.watch.endless(name, task)));
+    }
+
+    pub(crate) fn spawn_finite(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.running.lock().push(tokio::spawn(self.watch.finite(name, task)));
+    }
+
+    pub(crate) fn abort(&self) {
+        self.running.lock().drain(..).for_each(|task| task.abort());
+    }
+}
+
+impl Drop for Tasks {
+    fn drop(&mut self) {
+        self.watch.may_end.cancel();
+    }
+}
+
+/// A task may end because the node is failing. That failure is the better reason, and has this long to be reported.
+const CAUSE_PATIENCE: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests;

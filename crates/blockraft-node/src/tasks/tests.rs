@@ -1,0 +1,52 @@
+//! The tasks of a lone node.
+
+use core::error::Error;
+use core::time::Duration;
+
+use blockraft_catalog::ClusterVersion;
+use blockraft_driver::StopReason;
+use tokio::time::timeout;
+
+use crate::node::Node;
+use crate::start::tests::{Kept, lone};
+
+async fn started() -> Node {
+    Kept::nothing().start(lone(1, 1)).await.unwrap()
+}
+
+async fn cause_of_stop(node: &Node) -> String {
+    timeout(PATIENCE, node.stopped()).await.unwrap().source().unwrap().to_string()
+}
+
+#[tokio::test]
+async fn a_task_that_panics_or_ends_stops_the_node_with_its_name() {
+    let node = started().await;
+    node.shared.tasks.spawn_finite("doomed", async { panic!("planted") });
+    assert!(cause_of_stop(&node).await.contains("`doomed` panicked"));
+
+    let node = started().await;
+    node.shared.transport.close().await;
+    assert!(cause_of_stop(&node).await.contains("inbox` ended"));
+}
+
+#[tokio::test]
+async fn expected_ends_stop_nothing() {
+    let node = started().await;
+    node.task_watch().finite("short", async {}).await;
+    node.finish(Duration::ZERO).await;
+    node.task_watch().endless("late", async {}).await;
+    assert!(matches!(node.shutdown().await, StopReason::Shutdown));
+}
+
+#[tokio::test]
+async fn a_leader_raises_the_cluster_version_unasked() {
+    let node = started().await;
+    let driver = &node.shared.driver;
+    let mut applied = driver.applied_index();
+    while node.cluster_version() < ClusterVersion::NEWEST {
+        applied = timeout(PATIENCE, driver.wait_applied(applied.next())).await.unwrap().unwrap();
+    }
+    node.shutdown().await;
+}
+
+const PATIENCE: Duration = Duration::from_secs(20);

@@ -1,0 +1,115 @@
+//! Makes, lists and removes the tokens for HTTP. Changes need the client `admin`.
+
+use blockraft_catalog::Target;
+use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
+use blockraft_node::token::{Scope, TOKENS, Token, TokenName};
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use rand::random;
+use thiserror::Error;
+
+/// The rights of a new token.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Grant {
+    /// The permissions.
+    pub scope: Scope,
+    /// The limit for the bytes stored with the token in all.
+    pub quota: Option<u64>,
+    /// The end in seconds since 1970.
+    pub end: Option<u64>,
+}
+
+/// A token of the cluster.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ListedToken {
+    /// The name.
+    pub name: TokenName,
+    /// The record, without the secret.
+    pub token: Token,
+    /// The bytes stored with the token, which are counted only for a quota.
+    pub used: Option<u64>,
+}
+
+/// Why a token wasn't made, listed or removed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum HttpTokenError {
+    /// The name is taken.
+    #[error("there is a token called {0} already")]
+    Exists(TokenName),
+    /// The reference with this name is no token of this release.
+    #[error("{}: made by a later release, and can't be read", blockraft_input::shown::escaped(.0))]
+    Foreign(String),
+    /// A request failed.
+    #[error(transparent)]
+    Cluster(#[from] GraphError),
+}
+
+impl Grant {
+    /// Rights without a quota and without an end.
+    #[must_use]
+    pub const fn new(scope: Scope) -> Self {
+        Self { scope, quota: None, end: None }
+    }
+}
+
+/// Makes a token, and returns its text. The cluster keeps only a hash of the secret.
+///
+/// # Errors
+/// See [`HttpTokenError`]. After an unknown outcome, remove the token and make it again.
+pub async fn add(client: &Client, name: &TokenName, grant: Grant) -> Result<String, HttpTokenError> {
+    let (token, text) = Token::issue(name, random(), grant.scope, grant.quota, grant.end);
+    let change = ReferenceChange { name: name.token_label().into(), expected: None, target: Some(token.to_target().0) };
+    match client.change_reference(change).await {
+        Ok(()) => Ok(text),
+        Err(GraphError::ReferenceDiffers) => Err(HttpTokenError::Exists(name.clone())),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// All tokens in the order of their names. The stream goes on after [`HttpTokenError::Foreign`].
+#[must_use]
+pub fn list(client: &Client) -> BoxStream<'_, Result<ListedToken, HttpTokenError>> {
+    let pages = stream::try_unfold(Some(None::<String>), move |next| async move {
+        let Some(after) = next else { return Ok::<_, HttpTokenError>(None) };
+        let page = client.references(TOKENS, after.as_deref(), u32::MAX, Consistency::Linearizable).await?;
+        Ok(Some((stream::iter(page.references).then(move |listed| read(client, listed)), page.next.map(Some))))
+    });
+    pages.try_flatten().boxed()
+}
+
+/// Removes a token, which also ends its uploads. Returns whether the token existed.
+///
+/// # Errors
+/// See [`HttpTokenError`]. The call may be repeated after any error.
+pub async fn remove(client: &Client, name: &TokenName) -> Result<bool, HttpTokenError> {
+    let existed = clear(client, name.token_label().as_str()).await?;
+    clear(client, name.usage_label().as_str()).await?;
+    Ok(existed)
+}
+
+async fn read(client: &Client, listed: ListedReference) -> Result<ListedToken, HttpTokenError> {
+    let name: Option<TokenName> = listed.name.strip_prefix(TOKENS).and_then(|name| name.parse().ok());
+    let (Some(name), Ok(token)) = (name, Token::from_target(&Target(listed.current.target))) else {
+        return Err(HttpTokenError::Foreign(listed.name));
+    };
+    let usage = client.reference(name.usage_label().as_str(), Consistency::Linearizable).await?;
+    let usage = usage.map(|usage| Target(usage.current.target));
+    let used = token.quota.and_then(|_| token.used(usage.as_ref()).ok());
+    Ok(ListedToken { name, token, used })
+}
+
+/// Deletes a reference. Returns whether the reference existed.
+async fn clear(client: &Client, name: &str) -> Result<bool, GraphError> {
+    loop {
+        let Some(found) = client.reference(name, Consistency::Linearizable).await? else { return Ok(false) };
+        let change = ReferenceChange { name: name.to_owned(), expected: Some(found.current.target), target: None };
+        match client.change_reference(change).await {
+            // A write with the token was faster.
+            Err(GraphError::ReferenceDiffers) => {}
+            changed => return changed.map(|()| true),
+        }
+    }
+}

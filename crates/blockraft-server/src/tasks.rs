@@ -1,0 +1,29 @@
+//! The background tasks of a server. A task that dies stops the node, and so the server.
+
+use blockraft_node::{Node, TaskWatch};
+use tokio::task::JoinSet;
+
+pub(crate) struct Tasks {
+    watch: TaskWatch,
+    running: JoinSet<()>,
+}
+
+impl Tasks {
+    pub(crate) fn of(node: &Node) -> Self {
+        Self { watch: node.task_watch(), running: JoinSet::new() }
+    }
+
+    /// Starts a task that has to run until the node stops.
+    pub(crate) fn spawn(&mut self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.running.spawn(self.watch.endless(name, task));
+    }
+
+    /// Starts a task that may return.
+    pub(crate) fn spawn_finite(&mut self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.running.spawn(self.watch.finite(name, task));
+    }
+
+    pub(crate) async fn shutdown(&mut self) {
+        self.running.shutdown().await;
+    }
+}
