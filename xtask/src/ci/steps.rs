@@ -69,7 +69,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "cluster",
-        about: "processes under kills, pauses and changes of members keep every promise",
+        about: "processes under kills, pauses, cut links and changes of members keep every promise",
         when: When::Waiting,
         run: runs::cluster,
     },
@@ -92,6 +92,12 @@ pub(crate) const STEPS: &[Step] = &[
         about: "2,000 simulated clusters break no law and meet every situation",
         when: When::TimeAllows { percent: 5 },
         run: seeds,
+    },
+    Step {
+        name: "files",
+        about: "clients that race for the same pins under faults lose none",
+        when: When::TimeAllows { percent: 5 },
+        run: runs::files,
     },
     Step {
         name: "seeded",

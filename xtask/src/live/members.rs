@@ -1,6 +1,6 @@
 //! A cluster of processes in a single folder: formed, started, watched.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
@@ -31,6 +31,7 @@ pub struct Members {
     threads: Vec<u16>,
     settings: Option<String>,
     nodes: Vec<Option<Node>>,
+    addresses: BTreeMap<usize, SocketAddr>,
     /// Places without a member, mostly of removed nodes.
     gone: BTreeSet<usize>,
 }
@@ -66,7 +67,8 @@ impl Members {
     ) -> Result<Self> {
         let mut init = Command::new(&programs.blockraft);
         init.arg("init").arg("--dir").arg(folder).args(["--nodes", &count.to_string()]);
-        for address in network.spread(free_addresses(count)?) {
+        let addresses = network.spread(free_addresses(count)?);
+        for address in &addresses {
             init.args(["--address", &address.to_string()]);
         }
         process::capture(&mut init).context("can't form a cluster")?;
@@ -82,6 +84,7 @@ impl Members {
             threads: Vec::new(),
             settings: None,
             nodes,
+            addresses: addresses.into_iter().enumerate().collect(),
             gone: BTreeSet::new(),
         })
     }
@@ -103,7 +106,7 @@ impl Members {
 
     /// The places of nodes that run the older release.
     pub fn old(&self) -> impl Iterator<Item = usize> {
-        self.old.iter().flat_map(|old| old.places.iter().copied())
+        self.old.iter().flat_map(|old| old.places.difference(&self.gone).copied())
     }
 
     /// Stops a node and starts it with the newer release, as in an upgrade of the cluster.
@@ -138,7 +141,8 @@ impl Members {
 
     /// Adds a node as a learner, and creates its data directory. The node doesn't run yet.
     pub fn join(&mut self) -> Result<usize> {
-        let address = free_addresses(1)?.first().context("one was asked for")?.to_string();
+        let free = *free_addresses(1)?.first().context("one was asked for")?;
+        let address = free.to_string();
         let token = self.folder.join("node.token").to_string_lossy().into_owned();
         let ca = self.folder.to_string_lossy().into_owned();
         let invited =
@@ -146,6 +150,7 @@ impl Members {
         let invited: serde_json::Value = serde_json::from_str(&invited).context("`members invite` prints no JSON")?;
         let place = invited["node"].as_u64().and_then(|id| usize::try_from(id).ok()?.checked_sub(1));
         let place = place.context("`members invite` names no node")?;
+        self.addresses.insert(place, free);
         // Places of skipped ids have no node.
         self.gone.extend(self.nodes.len()..place);
         self.nodes.resize_with(self.nodes.len().max(place + 1), || None);
@@ -209,6 +214,11 @@ impl Members {
         let old = self.old.as_ref().filter(|old| old.load == Load::Old);
         let programs = old.map_or(&self.programs, |old| &old.programs);
         Loader { program: programs.load.clone(), cluster: self.folder.clone() }
+    }
+
+    /// The address of a node, as members and clients know it.
+    pub fn address(&self, place: usize) -> Option<SocketAddr> {
+        self.addresses.get(&place).copied()
     }
 
     /// The data directory of a node.

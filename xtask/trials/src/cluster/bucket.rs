@@ -32,33 +32,34 @@ use crate::s3::tenant::Tenant;
 #[command(next_help_heading = "With a bucket")]
 pub(crate) struct BucketRun {
     /// Instead of histories, check a cluster with a bucket: more data than the nodes hold, under kills and an outage;
-    /// then a join, a restore, and the return of space (needs micromamba and curl)
-    #[arg(long, conflicts_with_all = OTHER_RUNS)]
+    /// then a join, a restore, and the return of space (needs micromamba and curl). With options for load or faults: the
+    /// features blocks, bucket and eviction, with a folder as the bucket
+    #[arg(long)]
     pub(crate) bucket: bool,
 
     /// The S3 server, which micromamba installs from conda-forge
-    #[arg(long, value_enum, default_value = "garage", requires = "bucket")]
+    #[arg(long, value_enum, default_value = "garage", requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     server: Kind,
 
     /// The setting `local_bytes` of the nodes, in MiB
-    #[arg(long, default_value_t = 1_024, value_parser = value_parser!(u64).range(256..=1 << 20), requires = "bucket")]
+    #[arg(long, default_value_t = 1_024, value_parser = value_parser!(u64).range(256..=1 << 20), requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     local_mib: u64,
 
     /// How much is put, in MiB: at least four times --local-mib
-    #[arg(long, default_value_t = 10_240, value_parser = value_parser!(u64).range(..=1 << 22), requires = "bucket")]
+    #[arg(long, default_value_t = 10_240, value_parser = value_parser!(u64).range(..=1 << 22), requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     data_mib: u64,
 
     /// How much of the data stays for the restore and the five rounds, in MiB. These write about eight times as much
     /// to the server, and Garage frees space late
-    #[arg(long, default_value_t = 1_024, value_parser = value_parser!(u64).range(64..), requires = "bucket")]
+    #[arg(long, default_value_t = 1_024, value_parser = value_parser!(u64).range(64..), requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     part_mib: u64,
 
     /// How long the bucket is out, in seconds
-    #[arg(long, default_value_t = 60, value_parser = value_parser!(u64).range(1..=600), requires = "bucket")]
+    #[arg(long, default_value_t = 60, value_parser = value_parser!(u64).range(1..=600), requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     outage_seconds: u64,
 
     /// Instead of the cluster, test a check: succeed only if the check detects this fault
-    #[arg(long, value_enum, value_name = "WHAT", requires = "bucket")]
+    #[arg(long, value_enum, value_name = "WHAT", requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     bucket_control: Option<BucketControl>,
 }
 
@@ -166,8 +167,20 @@ const fn blocks(mib: u64) -> u64 {
     (mib << 20) / BLOCK_BYTES
 }
 
-/// The options that a run with a bucket would ignore.
-const OTHER_RUNS: [&str; 9] =
-    ["seconds", "clients", "nodes", "log_entries", "members", "files", "power_cut", "old", "control"];
+/// The options that the stages would ignore.
+const OTHER_RUNS: [&str; 12] = [
+    "all",
+    "features",
+    "faults",
+    "seconds",
+    "clients",
+    "nodes",
+    "log_entries",
+    "members",
+    "files",
+    "power_cut",
+    "old",
+    "control",
+];
 
 const WARNINGS_MAX: usize = 8;

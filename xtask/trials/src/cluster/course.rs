@@ -26,6 +26,7 @@ pub(crate) struct Course {
     dice: Dice,
     members: usize,
     planned: std::slice::Iter<'static, Step>,
+    is_alone: bool,
 }
 
 impl Step {
@@ -49,7 +50,17 @@ impl Step {
 impl Course {
     /// The course of a cluster that begins with `members` members, at least three.
     pub(crate) fn draw(seed: u64, members: usize) -> Self {
-        Self { dice: Dice::new(seed), members, planned: PLANNED.iter() }
+        Self { dice: Dice::new(seed), members, planned: PLANNED.iter(), is_alone: true }
+    }
+
+    /// Single steps between other faults, without a plan and without mere elections.
+    pub(crate) fn between_faults(seed: u64, members: usize) -> Self {
+        Self { dice: Dice::new(seed), members, planned: [].iter(), is_alone: false }
+    }
+
+    /// Whether the steps are the run's only faults.
+    pub(crate) const fn is_alone(&self) -> bool {
+        self.is_alone
     }
 
     /// Whether the next step is among the planned steps, with which every course begins.
@@ -60,6 +71,8 @@ impl Course {
     /// The next step.
     pub(crate) fn next(&mut self) -> Step {
         let fit: &[Step] = match self.members {
+            0..=3 if !self.is_alone => &[Step::Add, Step::Add, Step::ReplaceWiped],
+            _ if !self.is_alone => &[Step::RemoveLeader, Step::RemoveFollower],
             0..=3 => &[Step::Add, Step::Election, Step::ReplaceWiped],
             4..=5 => &[Step::Add, Step::RemoveLeader, Step::RemoveFollower, Step::Election, Step::ReplaceWiped],
             _ => &[Step::RemoveLeader, Step::RemoveFollower],

@@ -2,8 +2,10 @@
 
 use core::fmt;
 
+use clap::ValueEnum;
+
 /// A kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ValueEnum)]
 pub(crate) enum Fault {
     /// SIGKILL, and started again later.
     Kill,
@@ -13,6 +15,14 @@ pub(crate) enum Fault {
     Pause,
     /// The node's disk loses all unsynced data. The node is killed, and started again later.
     PowerCut,
+    /// No datagram passes between a node and one or all of its peers.
+    Cut,
+    /// The same in one direction.
+    OneWay,
+    /// A node is added, removed, or wiped and replaced.
+    Members,
+    /// A node is killed, and rebuilds its catalog.
+    Rebuild,
 }
 
 /// The target of a fault.
@@ -26,6 +36,12 @@ pub(crate) enum Victim {
     All,
 }
 
+impl Fault {
+    pub(crate) const fn is_of_links(self) -> bool {
+        matches!(self, Self::Cut | Self::OneWay)
+    }
+}
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -33,6 +49,10 @@ impl fmt::Display for Fault {
             Self::Stop => "stop",
             Self::Pause => "pause",
             Self::PowerCut => "power cut",
+            Self::Cut => "cut",
+            Self::OneWay => "one-way cut",
+            Self::Members => "change of members",
+            Self::Rebuild => "rebuild",
         })
     }
 }

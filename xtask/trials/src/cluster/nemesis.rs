@@ -2,52 +2,50 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
-use xtask::live::disk::Disk;
-use xtask::live::members::Members;
+use anyhow::Result;
 use xtask::live::signal::Signal;
 use xtask::live::words;
 
+use crate::cluster::chronicle::Chronicle;
+use crate::cluster::course::Course;
 use crate::cluster::faults::{Fault, Victim};
-use crate::cluster::operator::unix_ms;
+use crate::cluster::operator::{self, unix_ms};
 use crate::cluster::outcome::Outcome;
 use crate::cluster::schedule::{Schedule, Stroke};
+use crate::cluster::stage::Stage;
 
 /// A schedule under way.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
     begun: Instant,
+    time: Duration,
     /// Coming faults, with the next at the end.
     strokes: Vec<Stroke>,
     /// Faults to end, with the times.
     wounds: Vec<Wound>,
-    outages: String,
+    /// Further attempts for the chosen faults that have had no effect when the schedule ends.
+    spare: Vec<Fault>,
+    course: Course,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct Wound {
     from_unix_ms: u64,
     until: Duration,
     fault: Fault,
     place: usize,
+    /// Sender and receiver of each cut direction.
+    cuts: Vec<[usize; 2]>,
 }
 
 impl Nemesis {
-    pub(crate) fn new(schedule: Schedule) -> Self {
-        let mut strokes = schedule.strokes;
-        strokes.reverse();
-        Self { begun: Instant::now(), strokes, wounds: Vec::new(), outages: String::new() }
+    pub(crate) fn new(schedule: Schedule, chosen: &[Fault], course: Course, time: Duration) -> Self {
+        let strokes = schedule.strokes.into_iter().rev().collect();
+        Self { begun: Instant::now(), time, strokes, wounds: Vec::new(), spare: chosen.repeat(3), course }
     }
 
-    /// The time until the next action; `None` after the last.
-    pub(crate) fn until_next(&self) -> Option<Duration> {
-        let wounds = self.wounds.iter().map(|wound| wound.until);
-        let next = wounds.chain(self.strokes.last().map(|stroke| stroke.at)).min()?;
-        Some(next.saturating_sub(self.begun.elapsed()))
-    }
-
-    pub(crate) const fn is_over(&self) -> bool {
-        self.strokes.is_empty() && self.wounds.is_empty()
+    pub(crate) fn is_over(&self) -> bool {
+        self.strokes.is_empty() && self.wounds.is_empty() && self.spare.is_empty() && !self.has_steps()
     }
 
     /// Whether the node suffers from a fault now.
@@ -55,99 +53,144 @@ impl Nemesis {
         self.wounds.iter().any(|wound| wound.place == place)
     }
 
-    /// A line of JSON for each ended fault of a node.
-    pub(crate) fn outages(&self) -> &str {
-        &self.outages
-    }
-
     /// Carries out the due actions.
-    pub(crate) fn act(&mut self, members: &mut Members, disks: &[Disk], outcome: &mut Outcome) -> Result<()> {
+    pub(crate) fn act(&mut self, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
         let now = self.begun.elapsed();
-        outcome.fallen.extend(members.fallen());
-        let (due, later) = self.wounds.drain(..).partition::<Vec<_>, _>(|wound| wound.until <= now);
-        self.wounds = later;
-        for wound in due {
-            self.mend(wound, members)?;
-        }
-        if self.strokes.last().is_some_and(|stroke| stroke.at <= now)
-            && let Some(stroke) = self.strokes.pop()
-        {
-            self.strike(stroke, members, disks, outcome)?;
+        outcome.fallen.extend(stage.members.fallen());
+        self.wounds.extract_if(.., |wound| wound.until <= now).try_for_each(|wound| wound.mend(stage, outcome))?;
+        self.spare.retain(|fault| !outcome.has_struck(*fault));
+        if self.has_steps() {
+            operator::step(&mut self.course, stage, &mut outcome.chronicle)?;
+            outcome.struck(Fault::Members);
+        } else if let Some(stroke) = self.strokes.pop_if(|stroke| stroke.at <= now) {
+            self.strike(stroke, stage, outcome)?;
+        } else if self.strokes.is_empty() && self.wounds.is_empty() {
+            let stroke = |fault| Stroke { at: now + SPARE_TIME, lasts: SPARE_TIME, fault, victim: Victim::Leader };
+            self.strokes.extend(self.spare.pop().map(stroke));
         }
         Ok(())
     }
 
-    /// Ends all lasting faults.
-    pub(crate) fn heal(&mut self, members: &mut Members) -> Result<()> {
-        for wound in std::mem::take(&mut self.wounds) {
-            self.mend(wound, members)?;
+    /// Ends all lasting faults, and reports those that are missing.
+    pub(crate) fn finish(mut self, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+        if self.course.is_planned() {
+            outcome.fallen.push("the load ended before the course did: give it more --seconds".to_owned());
         }
-        members.start_all()
+        self.heal(stage, outcome)
     }
 
-    fn strike(&mut self, stroke: Stroke, members: &mut Members, disks: &[Disk], outcome: &mut Outcome) -> Result<()> {
-        let places = match stroke.victim {
-            Victim::All => (0..members.count()).collect(),
-            Victim::Node(place) => vec![place],
+    /// A course without other faults takes the planned steps, and further steps while there is time.
+    fn has_steps(&self) -> bool {
+        self.course.is_alone() && (self.course.is_planned() || self.begun.elapsed() + STEP_TIME_USUAL < self.time)
+    }
+
+    fn heal(&mut self, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+        outcome.fallen.extend(stage.members.fallen());
+        self.wounds.drain(..).try_for_each(|wound| wound.mend(stage, outcome))?;
+        stage.members.start_all()
+    }
+
+    fn strike(&mut self, stroke: Stroke, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+        let Stroke { fault, victim, lasts, .. } = stroke;
+        if matches!(fault, Fault::Members | Fault::Rebuild) {
+            return self.operate(stroke, stage, outcome);
+        }
+        let present = stage.members.present();
+        let mut hurt = match victim {
+            Victim::All => present.clone(),
+            Victim::Node(place) => vec![present[place % present.len()]],
             // Between two leaders, no node is hit.
-            Victim::Leader => members.leader(Duration::ZERO).into_iter().collect(),
+            Victim::Leader => stage.members.leader(Duration::ZERO).into_iter().collect(),
         };
-        let hurt: Vec<usize> = places.into_iter().filter(|place| !self.is_hurt(*place)).collect();
+        hurt.retain(|place| !self.is_hurt(*place));
         if hurt.is_empty() {
             return Ok(());
         }
         let nodes: Vec<String> = hurt.iter().map(|place| (place + 1).to_string()).collect();
-        println!(
-            "{:>9}  {} {} (node {}) for {}",
-            words::time(self.begun.elapsed()),
-            stroke.fault,
-            stroke.victim,
-            nodes.join(", "),
-            words::time(stroke.lasts)
-        );
-        outcome.struck(stroke.fault);
+        let now = words::time(self.begun.elapsed());
+        println!("{now:>9}  {fault} {victim} (node {}) for {}", nodes.join(", "), words::time(lasts));
+        if !fault.is_of_links() {
+            outcome.struck(fault);
+        }
         let from_unix_ms = unix_ms();
         // A power cut hits all affected disks at the same moment.
-        if stroke.fault == Fault::PowerCut {
-            for &place in &hurt {
-                own_disk(disks, place)?.cut_power()?;
-            }
+        if fault == Fault::PowerCut {
+            hurt.iter().try_for_each(|place| stage.disk(*place)?.cut_power())?;
         }
         for place in hurt {
-            match stroke.fault {
-                Fault::Kill => members.kill(place),
+            let mut cuts = Vec::new();
+            match fault {
+                Fault::Kill => stage.members.kill(place),
                 Fault::PowerCut => {
-                    members.kill(place);
-                    own_disk(disks, place)?.restore_power()?;
+                    stage.members.kill(place);
+                    stage.disk(place)?.restore_power()?;
                 }
                 Fault::Stop => {
-                    if let Some(node) = members.node(place) {
-                        node.stop()?;
-                    }
-                    members.kill(place);
+                    stage.members.node(place).map_or(Ok(()), |node| node.stop())?;
+                    stage.members.kill(place);
                 }
-                Fault::Pause => {
-                    if let Some(node) = members.node(place) {
-                        node.signal(Signal::Stop)?;
-                    }
+                Fault::Pause => stage.members.node(place).map_or(Ok(()), |node| node.signal(Signal::Stop))?,
+                Fault::Cut | Fault::OneWay => {
+                    cuts = self.directions(fault, place, &present);
+                    cuts.iter().for_each(|direction| stage.links.cut(*direction));
+                    let shown: Vec<String> =
+                        cuts.iter().map(|[from, to]| format!("{} to {}", from + 1, to + 1)).collect();
+                    println!("{:>9}  nothing passes from {}", "", shown.join(", "));
                 }
+                Fault::Members | Fault::Rebuild => {}
             }
-            let until = self.begun.elapsed() + stroke.lasts;
-            self.wounds.push(Wound { from_unix_ms, until, fault: stroke.fault, place });
+            self.wounds.push(Wound { from_unix_ms, until: self.begun.elapsed() + lasts, fault, place, cuts });
         }
         Ok(())
     }
 
-    fn mend(&mut self, wound: Wound, members: &mut Members) -> Result<()> {
-        let outage = serde_json::json!({ "node": wound.place + 1, "unix_ms": [wound.from_unix_ms, unix_ms()] });
-        self.outages.push_str(&format!("{outage}\n"));
-        match wound.fault {
-            Fault::Kill | Fault::Stop | Fault::PowerCut => members.start(wound.place),
-            Fault::Pause => members.node(wound.place).map_or(Ok(()), |node| node.signal(Signal::Continue)),
+    /// The directions between a node and all its peers, or one of them.
+    fn directions(&mut self, fault: Fault, place: usize, present: &[usize]) -> Vec<[usize; 2]> {
+        let mut peers: Vec<usize> = present.iter().copied().filter(|peer| *peer != place).collect();
+        if self.course.any(3) == 0 {
+            peers = peers.get(self.course.any(peers.len())).copied().into_iter().collect();
+        }
+        let both = peers.into_iter().flat_map(|peer| [[place, peer], [peer, place]]);
+        if fault == Fault::Cut { both.collect() } else { both.skip(self.course.any(2)).step_by(2).collect() }
+    }
+
+    /// An operator begins once the other faults have ended. The schedule waits meanwhile.
+    fn operate(&mut self, stroke: Stroke, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+        if !self.wounds.is_empty() {
+            self.strokes.push(stroke);
+            return Ok(());
+        }
+        self.heal(stage, outcome)?;
+        println!("{:>9}  {}", words::time(self.begun.elapsed()), stroke.fault);
+        if stroke.fault == Fault::Rebuild {
+            let present = stage.members.present();
+            operator::rebuild(stage, present[self.course.any(present.len())])?;
+        } else {
+            // Beside other faults, failed writes aren't the cost of a step.
+            operator::step(&mut self.course, stage, &mut Chronicle::default())?;
+        }
+        outcome.struck(stroke.fault);
+        let delay = self.begun.elapsed().saturating_sub(stroke.at);
+        self.strokes.iter_mut().for_each(|later| later.at += delay);
+        self.strokes.retain(|later| later.at + later.lasts < self.time);
+        Ok(())
+    }
+}
+
+impl Wound {
+    fn mend(self, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+        let outage = serde_json::json!({ "node": self.place + 1, "unix_ms": [self.from_unix_ms, unix_ms()] });
+        outcome.outages.push_str(&format!("{outage}\n"));
+        if 0 < self.cuts.iter().map(|direction| stage.links.mend(*direction)).sum::<u64>() {
+            outcome.struck(self.fault);
+        }
+        match stage.members.node(self.place) {
+            Some(node) => node.signal(Signal::Continue),
+            None => stage.members.start(self.place),
         }
     }
 }
 
-fn own_disk(disks: &[Disk], place: usize) -> Result<&Disk> {
-    disks.get(place).context("power is cut only where the disks are our own")
-}
+/// The time that must be left to begin a step: its effect on writes shows only while clients write.
+const STEP_TIME_USUAL: Duration = Duration::from_secs(10);
+const SPARE_TIME: Duration = Duration::from_secs(2);

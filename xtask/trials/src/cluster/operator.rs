@@ -17,15 +17,16 @@ use xtask::process;
 
 use crate::cluster::chronicle::{Chronicle, Taken};
 use crate::cluster::course::{Course, Step};
+use crate::cluster::stage::Stage;
 
 /// Takes the next step of `course` and records the step.
-pub(crate) fn step(course: &mut Course, members: &mut Members, chronicle: &mut Chronicle) -> Result<()> {
+pub(crate) fn step(course: &mut Course, stage: &mut Stage, chronicle: &mut Chronicle) -> Result<()> {
     let step = course.next();
     let (begun, begun_unix_ms) = (Instant::now(), unix_ms());
-    let what = take(step, course, members).with_context(|| format!("can't {step}"))?;
+    let what = take(step, course, stage).with_context(|| format!("can't {step}"))?;
     let lasted = begun.elapsed();
     // Running clients have learnt of the change; clients that start later read the file.
-    members.blockraft(["members", "save"])?;
+    stage.members.blockraft(["members", "save"])?;
     println!("{:>9}  {step}: {what}", words::time(lasted));
     chronicle.took(Taken { step, what, begun_unix_ms, lasted });
     // Writes flow between two steps, to give every step a gap of its own.
@@ -33,7 +34,8 @@ pub(crate) fn step(course: &mut Course, members: &mut Members, chronicle: &mut C
     Ok(())
 }
 
-fn take(step: Step, course: &mut Course, members: &mut Members) -> Result<String> {
+fn take(step: Step, course: &mut Course, stage: &mut Stage) -> Result<String> {
+    let members = &mut stage.members;
     let leader = members.leader(LEADER_TIME_MAX)?;
     let followers: Vec<usize> = members.present().into_iter().filter(|place| *place != leader).collect();
     let drawn = course.any(followers.len());
@@ -46,20 +48,23 @@ fn take(step: Step, course: &mut Course, members: &mut Members) -> Result<String
             Ok(format!("node {} led, node {} leads", leader + 1, next + 1))
         }
         Step::Add => {
-            let place = take_in(members)?;
-            members.promote(place, CHANGE_TIME_MAX)?;
+            let place = stage.take_in()?;
+            stage.members.promote(place, CHANGE_TIME_MAX)?;
             Ok(format!("node {}", place + 1))
         }
-        Step::RemoveLeader => remove(members, leader),
-        Step::RemoveFollower => remove(members, follower()?),
+        Step::RemoveLeader => remove(stage, leader),
+        Step::RemoveFollower => remove(stage, follower()?),
         Step::ReplaceWiped => {
             let place = follower()?;
-            roll_back(members, place)?;
+            stage.apis.lock().remove(&place);
+            roll_back(stage, place)?;
+            let members = &mut stage.members;
             ends(members, place, ROLLED_BACK, "is behind its own past")?;
             fs::remove_dir_all(members.data(place)).context("can't wipe a data directory")?;
             members.start(place)?;
             ends(members, place, FAILED, "is no data directory")?;
-            let newcomer = take_in(members)?;
+            let newcomer = stage.take_in()?;
+            let members = &mut stage.members;
             changed(&members.blockraft(["members", "replace", &id(place), "--with", &id(newcomer), "--json"])?)?;
             members.let_go(place);
             Ok(format!("node {} by node {}", place + 1, newcomer + 1))
@@ -67,14 +72,20 @@ fn take(step: Step, course: &mut Course, members: &mut Members) -> Result<String
     }
 }
 
-/// Invites a node and starts it.
-fn take_in(members: &mut Members) -> Result<usize> {
-    let place = members.join()?;
-    members.start(place)?;
-    Ok(place)
+/// Kills a node, and has it rebuild its catalog.
+pub(crate) fn rebuild(stage: &mut Stage, place: usize) -> Result<()> {
+    stage.members.leader(LEADER_TIME_MAX)?;
+    let before = stage.said("catalog_rebuilt").len();
+    stage.members.kill(place);
+    fs::write(stage.members.data(place).join("catalog.damaged"), "").context("can't ask for a rebuild")?;
+    stage.members.start(place)?;
+    let rebuilt = wait::until(2 * CHANGE_TIME_MAX, || (before < stage.said("catalog_rebuilt").len()).then_some(()));
+    rebuilt.with_context(|| format!("node {} doesn't rebuild its catalog", place + 1))
 }
 
-fn remove(members: &mut Members, place: usize) -> Result<String> {
+fn remove(stage: &mut Stage, place: usize) -> Result<String> {
+    stage.apis.lock().remove(&place);
+    let members = &mut stage.members;
     changed(&members.blockraft(["members", "remove", &id(place), "--json"])?)?;
     ends(members, place, REMOVED, "was removed from the cluster")?;
     members.start(place)?;
@@ -84,7 +95,8 @@ fn remove(members: &mut Members, place: usize) -> Result<String> {
 }
 
 /// Restarts a node from an old copy of its directory, without the node's promises since then.
-fn roll_back(members: &mut Members, place: usize) -> Result<()> {
+fn roll_back(stage: &mut Stage, place: usize) -> Result<()> {
+    let members = &mut stage.members;
     let (data, copy) = (members.data(place), members.folder().join("copy"));
     members.kill(place);
     copy_folder(&data, &copy)?;
@@ -96,6 +108,7 @@ fn roll_back(members: &mut Members, place: usize) -> Result<()> {
     });
     went_on.with_context(|| format!("node {} does not go on", place + 1))?;
     members.kill(place);
+    stage.disks.remove(&place);
     fs::remove_dir_all(&data).context("can't wipe a data directory")?;
     fs::rename(&copy, &data).context("can't put the copy in place")?;
     members.start(place)

@@ -22,6 +22,12 @@ pub(crate) struct Outcome {
     judged: Option<Judged>,
     /// In a run with files, the verdict takes the place of `verified` and `judged`.
     files: Option<FilesVerdict>,
+    /// So do the named lines of a run against the model.
+    pub(crate) model: Vec<(&'static str, String)>,
+    /// Each has a first line that says what is wrong, and may have an account below.
+    pub(crate) violations: Vec<String>,
+    /// A line of JSON for each ended fault of a node.
+    pub(crate) outages: String,
     bytes: u64,
     /// Membership changes, with their costs.
     pub(crate) chronicle: Chronicle,
@@ -36,6 +42,10 @@ pub(crate) struct Outcome {
 impl Outcome {
     pub(crate) fn struck(&mut self, fault: Fault) {
         *self.faults.entry(fault).or_default() += 1;
+    }
+
+    pub(crate) fn has_struck(&self, fault: Fault) -> bool {
+        self.faults.contains_key(&fault)
     }
 
     pub(crate) fn see(&mut self, event: &Event) {
@@ -89,13 +99,21 @@ impl Outcome {
                 }
             }
             Some(_) => {}
+            None if !self.model.is_empty() => {}
             None => match &self.files {
                 Some(verdict) => broken.extend(verdict.broken()),
                 None => broken.push("nothing was judged".to_owned()),
             },
         }
-        if self.verified.is_empty() && self.files.is_none() {
+        if self.verified.is_empty() && self.files.is_none() && self.model.is_empty() {
             broken.push("nothing was read back".to_owned());
+        }
+        if let Some(first) = self.violations.first() {
+            broken.push(format!(
+                "{} violations, first: {}",
+                self.violations.len(),
+                first.lines().next().unwrap_or_default()
+            ));
         }
         broken.extend(self.chronicle.broken());
         broken.extend(self.fallen.iter().chain(&self.panics).cloned());
@@ -151,6 +169,8 @@ impl Outcome {
         for (name, value) in self.files.iter().flat_map(FilesVerdict::lines) {
             line(name, value);
         }
+        self.model.iter().for_each(|(name, value)| line(name, value.clone()));
+        self.violations.iter().for_each(|violation| line("violation", violation.clone()));
         for sentence in self.fallen.iter().chain(&self.panics) {
             line("", sentence.clone());
         }
@@ -210,6 +230,7 @@ mod tests {
         assert!(Outcome { verified: vec![resurrected], ..clean() }.broken().is_some());
         assert!(Outcome { fallen: vec!["node 1 ended".to_owned()], ..clean() }.broken().is_some());
         assert!(Outcome { panics: vec!["node 1: panicked at".to_owned()], ..clean() }.broken().is_some());
+        assert!(Outcome { violations: vec!["lost".to_owned()], ..clean() }.broken().is_some());
         let undecided = Judged { undecided: 1, ..Judged::default() };
         assert!(Outcome { judged: Some(undecided), ..clean() }.broken().is_some());
     }

@@ -41,10 +41,7 @@ impl Schedule {
                 45..85 => Victim::Node(dice.below(nodes as u64) as usize),
                 _ => Victim::All,
             };
-            let lasts = Duration::from_millis(match fault {
-                Fault::Pause => 100 + dice.below(3_000),
-                Fault::Kill | Fault::Stop | Fault::PowerCut => 200 + dice.below(3_000),
-            });
+            let lasts = length(fault, &mut dice);
             if time < at + lasts + LAST_WORDS {
                 return Self { strokes };
             }
@@ -53,12 +50,27 @@ impl Schedule {
             at += Duration::from_millis(500 + dice.below(5_000));
         }
     }
-}
 
-impl Schedule {
-    /// No faults.
-    pub(crate) const fn nothing() -> Self {
-        Self { strokes: Vec::new() }
+    /// Rounds in which each of `faults` happens once.
+    pub(crate) fn among(faults: &[Fault], seed: u64, time: Duration, nodes: usize) -> Self {
+        let (mut dice, mut strokes, mut round) = (Dice::new(seed), Vec::new(), Vec::new());
+        let mut at = Duration::from_secs(3);
+        while !faults.is_empty() && at < time {
+            if round.is_empty() {
+                round = faults.to_vec();
+            }
+            let fault = round.swap_remove(dice.below(round.len() as u64) as usize);
+            let victim = match dice.below(100) {
+                0..40 if fault == Fault::PowerCut => Victim::All,
+                0..12 if !fault.is_of_links() => Victim::All,
+                0..60 => Victim::Leader,
+                _ => Victim::Node(dice.below(nodes as u64) as usize),
+            };
+            strokes.push(Stroke { at, lasts: length(fault, &mut dice), fault, victim });
+            at += Duration::from_millis(1_000 + dice.below(6_000));
+        }
+        strokes.retain(|stroke| stroke.at + stroke.lasts + LAST_WORDS <= time);
+        Self { strokes }
     }
 
     /// A single power cut, for all nodes at once in the middle of the run, but before the system writes unsynced data
@@ -68,6 +80,15 @@ impl Schedule {
         let lasts = Duration::from_millis(500);
         Self { strokes: vec![Stroke { at, lasts, fault: Fault::PowerCut, victim: Victim::All }] }
     }
+}
+
+fn length(fault: Fault, dice: &mut Dice) -> Duration {
+    let least = match fault {
+        Fault::Pause => 100,
+        Fault::Kill | Fault::Stop | Fault::PowerCut | Fault::Members | Fault::Rebuild => 200,
+        Fault::Cut | Fault::OneWay => 1_500,
+    };
+    Duration::from_millis(least + dice.below(3_000))
 }
 
 /// How long clients go on at least after the last fault.

@@ -11,18 +11,19 @@ use xtask::live::words;
 
 use crate::cluster::nemesis::Nemesis;
 
-/// The rest of an upgrade, beginning at half time.
+/// The rest of an upgrade.
 #[derive(Debug)]
 pub(crate) struct Upgrade {
     begun: Instant,
     next: Duration,
+    pause: Duration,
     upgraded: usize,
 }
 
 impl Upgrade {
     /// Lets every second node run the older release, beginning with the first or the second, depending on the seed. Of
     /// four seeds in a row, two use the old load generator, and two the new one.
-    pub(crate) fn begin(old: &Path, members: &mut Members, seed: u64, time: Duration) -> Result<Self> {
+    pub(crate) fn mix(old: &Path, members: &mut Members, seed: u64) -> Result<()> {
         let programs = Programs::inside(&old.canonicalize().context("can't find the folder of --old")?)?;
         let places = old_places(members.count(), seed);
         if places.is_empty() {
@@ -35,13 +36,15 @@ impl Upgrade {
             names.join(", "),
             if load == Load::Old { " and the load" } else { "" }
         );
-        members.run_old(programs, places, load)?;
-        Ok(Self { begun: Instant::now(), next: time / 2, upgraded: 0 })
+        members.run_old(programs, places, load)
     }
 
-    /// The time until the next upgrade; `None` if every node is new.
-    pub(crate) fn until_next(&self, members: &Members) -> Option<Duration> {
-        members.old().next().map(|_| self.next.saturating_sub(self.begun.elapsed()))
+    /// A mixed cluster is upgraded from half time on. An old cluster is new by then, so that the new rules meet faults too.
+    pub(crate) fn begin(members: &Members, time: Duration) -> Option<Self> {
+        let old = members.old().count();
+        let share = (time / 2).checked_div(old as u32)?;
+        let (next, pause) = if old == members.count() { (share, share.max(PAUSE)) } else { (time / 2, PAUSE) };
+        Some(Self { begun: Instant::now(), next, pause, upgraded: 0 })
     }
 
     /// Upgrades a node if it is time and no fault affects the node.
@@ -50,9 +53,9 @@ impl Upgrade {
         if now < self.next {
             return Ok(());
         }
-        self.next = now + PAUSE;
         let Some(place) = members.old().find(|place| !nemesis.is_hurt(*place)) else { return Ok(()) };
         println!("{:>9}  upgrade node {}", words::time(now), place + 1);
+        self.next = now + self.pause;
         self.upgraded += 1;
         members.upgrade(place)
     }

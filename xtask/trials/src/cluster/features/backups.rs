@@ -1,0 +1,42 @@
+//! Backups, made and pruned under load, and restored at the end.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+
+use crate::cluster::control::Control;
+use crate::cluster::model::endpoint::{first, text};
+use crate::cluster::model::history::Facts;
+use crate::cluster::model::judge;
+use crate::cluster::model::world::{Case, Feature, World};
+
+pub(crate) const FEATURE: Feature =
+    Feature { name: NAME, scripts: &[create], pause: Some(Duration::from_secs(4)), check, ..Feature::EMPTY };
+
+fn create(case: &mut Case<'_>) -> Result<()> {
+    let begun = Instant::now();
+    let made = first(case.ask("backup create", |at| at.cli(&format!("backup create {TARGET}")))?);
+    if case.is_under_load {
+        case.took_effect();
+        case.world.records().notes.insert(NAME, (begun, text(&made["id"]).to_owned()));
+        case.ask("backup prune", |at| at.run("backup prune --keep-last 2", &[TARGET]))?;
+    }
+    Ok(())
+}
+
+/// The last backup under load has all that was acknowledged before it, and a new backup equals the cluster.
+fn check(world: &World, facts: &Facts) -> Result<()> {
+    let (begun, id) = world.records().notes.get(NAME).cloned().context("no backup succeeded under load")?;
+    judge::restored(world, "restored-from-load", &[TARGET, "--id", &id], |at| {
+        judge::read(world, at, &judge::facts(world, at, begun)?)
+    })?;
+    if world.control != Some(Control::StaleBackup) {
+        world.any()?.run("backup create", &[TARGET])?;
+    }
+    world.any()?.run("backup verify", &[TARGET])?;
+    judge::restored(world, "restored-backup", &[TARGET], |at| judge::node(world, at, facts))
+}
+
+const NAME: &str = "backups";
+/// Relative to the client folder.
+const TARGET: &str = "../backups";

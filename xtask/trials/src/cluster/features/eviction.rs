@@ -1,0 +1,54 @@
+//! Eviction: before the load, ballast pushes the oldest blocks off every disk. New pins then link to those blocks.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use xtask::live::wait;
+
+use crate::cluster::model::endpoint::{Endpoint, first, text};
+use crate::cluster::model::graph::Graph;
+use crate::cluster::model::world::{Case, Feature};
+
+pub(crate) const FEATURE: Feature = Feature {
+    name: "eviction",
+    needs: Some("bucket"),
+    settings: "local_bytes = \"256MiB\"\n",
+    prepare,
+    scripts: &[read_cold],
+    pause: Some(Duration::from_secs(2)),
+    ..Feature::EMPTY
+};
+
+fn prepare(case: &mut Case<'_>) -> Result<()> {
+    let (mut block, mut arguments) = (vec![0; 1 << 20], String::new());
+    for number in 0..BALLAST_MIB {
+        block[0] = number;
+        let put = first(case.ask("put ballast", |at| at.upload("block/put?pin=true", &block))?);
+        arguments.push_str(&format!("&arg={}", text(&put["Key"])));
+    }
+    for at in case.world.endpoints() {
+        let evicted = wait::until(EVICTION_TIME_MAX, || {
+            wait::pause(Duration::from_millis(300));
+            traffic(&at, "evicted_bytes").ok().filter(|bytes| 0 < *bytes)
+        });
+        evicted.with_context(|| format!("node {} evicts nothing", at.node))?;
+    }
+    case.ask("unpin the ballast", |at| at.rpc(&format!("pin/rm?recursive=true{arguments}")))?;
+    case.ask("remove the ballast", |at| at.rpc(&format!("block/rm?force=true{arguments}")))?;
+    Ok(())
+}
+
+fn read_cold(case: &mut Case<'_>) -> Result<()> {
+    if 0 < case.ask("dag/export", |at| at.export(&Graph::oldest().root).and_then(|_| traffic(at, "cold_reads")))? {
+        case.took_effect();
+    }
+    Ok(())
+}
+
+fn traffic(at: &Endpoint, counter: &str) -> Result<u64> {
+    first(at.cli("bucket status")?)["traffic"][counter].as_u64().context("the status lacks a counter")
+}
+
+/// Just above 5/8 of the smallest room.
+const BALLAST_MIB: u8 = 162;
+const EVICTION_TIME_MAX: Duration = Duration::from_secs(120);

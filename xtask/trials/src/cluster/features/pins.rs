@@ -1,0 +1,53 @@
+//! Direct, recursive, named and updated pins of overlapping graphs.
+
+use anyhow::{Result, ensure};
+
+use crate::cluster::model::endpoint::unless;
+use crate::cluster::model::graph::Graph;
+use crate::cluster::model::pin;
+use crate::cluster::model::world::{Case, Feature};
+
+pub(crate) const FEATURE: Feature = Feature { name: "pins", scripts: &[updated, named, over_rpc], ..Feature::EMPTY };
+
+fn updated(case: &mut Case<'_>) -> Result<()> {
+    let (old, new) = (case.graph("old"), case.graph("new"));
+    let (before, after) = (case.pin(&old, ""), case.pin(&new, ""));
+    case.change("dag/import", &[&before], |at| at.upload("dag/import", &old.car()))?;
+    protected(case, &old)?;
+    case.allow(&[&before, &after]);
+    let update = format!("pin/update?arg={}&arg={}", old.root, new.root);
+    case.change_with(&new, &update, &[&after], |at| at.rpc(&update))?;
+    protected(case, &new)?;
+    case.change("pin/rm", &[], |at| at.rpc(&format!("pin/rm?arg={}", new.root))).map(drop)
+}
+
+/// Other cases pin the same root under their names.
+fn named(case: &mut Case<'_>) -> Result<()> {
+    let graph = Graph::shared(case.shared_number());
+    let whole = case.pin(&graph, &case.name);
+    let direct = pin::fact(&graph.root, "direct", &format!("{}-root", case.name));
+    case.change_with(&graph, "pin add", &[&whole], |at| pin::add(at, &whole.0))?;
+    case.change("pin add --direct", &[&whole, &direct], |at| pin::add(at, &direct.0))?;
+    protected(case, &graph)?;
+    case.change("pin rm", &[&direct], |at| pin::remove(at, &whole.0))?;
+    case.change("pin rm --direct", &[], |at| pin::remove(at, &direct.0))
+}
+
+fn over_rpc(case: &mut Case<'_>) -> Result<()> {
+    let (graph, is_recursive) = (case.graph("root"), case.dice.below(3) != 0);
+    let pinned = if is_recursive { case.pin(&graph, &case.name) } else { pin::fact(&graph.root, "direct", &case.name) };
+    let add = format!("pin/add?arg={}&recursive={is_recursive}&name={}", graph.root, case.name);
+    for _ in 0..2 {
+        case.change_with(&graph, &add, &[&pinned], |at| at.rpc(&add))?;
+        case.change("pin/rm", &[], |at| at.rpc(&format!("pin/rm?arg={}", graph.root)))?;
+    }
+    Ok(())
+}
+
+/// A pinned graph can be read, and none of its blocks can be removed.
+fn protected(case: &mut Case<'_>, graph: &Graph) -> Result<()> {
+    let block = graph.blocks.keys().nth(case.dice.below(graph.blocks.len() as u64) as usize).unwrap_or(&graph.root);
+    let removed = case.ask("block/rm", |at| at.rpc(&format!("block/rm?arg={block}")));
+    ensure!(unless(&["pinned"], removed)?.is_none(), "the pinned block {block} was removed");
+    case.ask("dag/export", |at| at.export(&graph.root)).map(drop)
+}

@@ -1,0 +1,42 @@
+//! References: published with their pins, moved by rivals, and removed.
+
+use anyhow::{Result, bail};
+
+use crate::cluster::model::endpoint::{Endpoint, text, unless};
+use crate::cluster::model::graph::Graph;
+use crate::cluster::model::history::{Facts, Keys};
+use crate::cluster::model::world::{Case, Feature};
+use crate::cluster::model::{judge, pin};
+
+pub(crate) const FEATURE: Feature =
+    Feature { name: "references", scripts: &[published], key: "reference", observe, ..Feature::EMPTY };
+
+fn published(case: &mut Case<'_>) -> Result<()> {
+    let (name, graph) = (case.name.clone(), case.graph("site"));
+    let target = |graph: &Graph| (format!("reference {name}"), graph.root.to_string());
+    let (pinned, root) = (case.pin(&graph, ""), graph.root);
+    case.allow(&[&pinned]);
+    case.change_with(&graph, "ref set", &[&pinned, &target(&graph)], |at| at.cli(&format!("ref set {name} {root}")))?;
+
+    let mut rivals = Vec::new();
+    for block in graph.blocks.keys().filter(|block| **block != root).take(2) {
+        let moved = (format!("reference {name}"), block.to_string());
+        case.allow(&[&pinned, &moved]);
+        rivals.push((case.endpoint()?, moved));
+    }
+    let moves = case.ask("ref set --expect, twice at once", |_| {
+        judge::each(&rivals, |(at, moved)| {
+            let answer = at.cli(&format!("ref set {name} {} --no-pin --expect {root}", moved.1));
+            Ok(unless(&["wasn't changed: its CID"], answer)?.map(|_| moved.clone()))
+        })
+    })?;
+    let ([Some(winner), None] | [None, Some(winner)]) = &moves[..] else { bail!("exactly one must win: {moves:?}") };
+    case.reach(&[&pinned, winner])?;
+    case.change("pin rm", &[winner], |at| pin::remove(at, &pinned.0))?;
+    case.change("ref rm", &[], |at| at.cli(&format!("ref rm {name}"))).map(drop)
+}
+
+fn observe(at: &Endpoint, _: &Keys) -> Result<Facts> {
+    let all = at.cli("ref ls case- --consistency linearizable")?.into_iter();
+    Ok(all.map(|line| (format!("reference {}", text(&line["name"])), text(&line["cid"]).to_owned())).collect())
+}

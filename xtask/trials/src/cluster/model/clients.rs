@@ -1,0 +1,140 @@
+//! The clients that play the scripts of the chosen features.
+
+use std::fs;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use xtask::live::wait;
+
+use crate::cluster::control::Control;
+use crate::cluster::model::world::{Case, Feature, Script, World};
+use crate::cluster::model::{judge, pin};
+use crate::cluster::outcome::Outcome;
+use crate::cluster::stage::Stage;
+use crate::cluster::workload::{Progress, Workload};
+
+/// Stopped when dropped.
+pub(crate) struct Clients {
+    world: Arc<World>,
+    threads: Vec<JoinHandle<()>>,
+    end: Instant,
+}
+
+impl Clients {
+    pub(crate) fn start(world: World, count: u32, time: Duration) -> Result<Self> {
+        ready(&world)?;
+        for feature in &world.features {
+            world.play(feature.name, feature.prepare);
+            let violations = world.records().violations.join("\n");
+            ensure!(violations.is_empty(), "can't prepare the run: {violations}");
+        }
+        world.records().is_under_load = true;
+        let world = Arc::new(world);
+        let mut clients = Self { world: Arc::clone(&world), threads: Vec::new(), end: Instant::now() + time };
+        let mut common = Vec::new();
+        for feature in &world.features {
+            match feature.pause {
+                Some(pause) => clients.spawn(1, &scripts(feature), pause),
+                None => common.extend(scripts(feature)),
+            }
+        }
+        clients.spawn(count, &common, Duration::ZERO);
+        Ok(clients)
+    }
+
+    fn spawn(&mut self, count: u32, scripts: &[(&'static str, Script)], pause: Duration) {
+        let turn = Arc::new(AtomicUsize::new(0));
+        for _ in (0..count).filter(|_| !scripts.is_empty()) {
+            let (world, scripts, turn) = (Arc::clone(&self.world), scripts.to_vec(), Arc::clone(&turn));
+            self.threads.push(thread::spawn(move || {
+                while wait::until(pause, || (!world.records().is_under_load).then_some(())).is_none() {
+                    let (feature, script) = scripts[turn.fetch_add(1, Ordering::Relaxed) % scripts.len()];
+                    world.play(feature, script);
+                }
+            }));
+        }
+    }
+
+    /// The features without an effect under load.
+    fn idle(&self) -> Vec<&'static str> {
+        let records = self.world.records();
+        let names = self.world.features.iter().map(|feature| feature.name);
+        names.filter(|name| records.effects.get(name).is_none_or(|count| *count == 0)).collect()
+    }
+}
+
+impl Workload for Clients {
+    fn watch(&mut self, time: Duration, _: &mut Outcome) -> Progress {
+        wait::pause(time);
+        let overtime = if self.idle().is_empty() { Duration::ZERO } else { OVERTIME_MAX };
+        if Instant::now() < self.end + overtime { Progress::Working } else { Progress::Enough }
+    }
+
+    fn judge(mut self: Box<Self>, _: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+        self.world.records().is_under_load = false;
+        for thread in self.threads.drain(..) {
+            ensure!(thread.join().is_ok(), "a client panicked");
+        }
+        let world = &*self.world;
+        let judged = ready(world).and_then(|()| {
+            // A healed cluster has to answer every request of every script.
+            judge::each(&world.features, |feature| {
+                feature.scripts.iter().for_each(|script| world.play(feature.name, *script));
+                Ok(())
+            })?;
+            world.play("the end", last_change);
+            judge::cluster(world)
+        });
+        outcome.violations.extend(self.idle().iter().map(|name| format!("the feature `{name}` never took effect")));
+        let records = world.records();
+        let effects = records.effects.iter().filter(|(_, count)| 0 < **count);
+        let effects: Vec<String> = effects.map(|(name, count)| format!("{name} {count}")).collect();
+        outcome.model.push(("effects", effects.join(", ")));
+        outcome.model.push(("cases", format!("{}, {} ended by a fault", records.histories.len(), records.unknown)));
+        outcome.violations.extend(records.violations.iter().cloned());
+        match judged {
+            Ok(summary) => outcome.model.push(("judged", summary)),
+            Err(error) => outcome.violations.push(format!("{error:#}")),
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Clients {
+    fn drop(&mut self) {
+        let mut records = self.world.records();
+        records.is_under_load = false;
+        let accounts: String = records.histories.iter().map(|history| history.account.join("\n  ") + "\n").collect();
+        if let Err(error) = fs::write(self.world.folder.join("cases.txt"), accounts) {
+            println!("can't write cases.txt: {error}");
+        }
+    }
+}
+
+/// Sets a pin that no backup has yet. A control changes the cluster without telling the model.
+fn last_change(case: &mut Case<'_>) -> Result<()> {
+    let graph = case.graph("last");
+    let pinned = case.pin(&graph, "");
+    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &graph.car()))?;
+    if case.world.control == Some(Control::LostPin) {
+        case.ask("the control", |at| pin::remove(at, &pinned.0))?;
+    }
+    Ok(())
+}
+
+fn scripts(feature: &Feature) -> Vec<(&'static str, Script)> {
+    feature.scripts.iter().map(|script| (feature.name, *script)).collect()
+}
+
+fn ready(world: &World) -> Result<()> {
+    world.endpoints().iter().try_for_each(|at| {
+        wait::until(READY_TIME_MAX, || at.catch_up().ok()).with_context(|| format!("node {} isn't ready", at.node))
+    })
+}
+
+/// How much longer the load goes on while a feature has had no effect, as on a busy machine.
+const OVERTIME_MAX: Duration = Duration::from_secs(60);
+const READY_TIME_MAX: Duration = Duration::from_secs(90);

@@ -1,0 +1,182 @@
+//! A node as a user reaches it: over HTTP and through the command line.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::net::SocketAddr;
+use std::process::Stdio;
+use std::time::Duration;
+use std::{io, thread};
+
+use anyhow::{Context, Error, Result, anyhow, ensure};
+use cid::Cid;
+use serde_json::Value;
+use xtask::process;
+
+use crate::cluster::model::graph::{self, Graph};
+use crate::reply::Reply;
+use crate::s3::tenant::Tenant;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Endpoint {
+    pub(crate) node: usize,
+    pub(crate) api: SocketAddr,
+    pub(crate) tenant: Tenant,
+}
+
+/// The context of an error that a fault can explain. The request may have taken effect.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unavailable;
+
+impl Endpoint {
+    /// Sends a request in the form of [`Reply::send`]. A failure of the server is an error.
+    pub(crate) fn http(&self, request: &str, body: &[u8]) -> Result<Reply> {
+        let reply = Reply::send(self.api, request, body, PATIENCE).context(Unavailable)?;
+        if reply.status < 500 {
+            return Ok(reply);
+        }
+        Err(failure(format!("status {}: {}", reply.status, String::from_utf8_lossy(&reply.body)), reply.status == 503))
+    }
+
+    /// The body of an answer that must have `status`.
+    pub(crate) fn expect(&self, status: u16, request: &str, body: &[u8]) -> Result<Vec<u8>> {
+        let reply = self.http(request, body)?;
+        ensure!(reply.status == status, "status {}: {}", reply.status, String::from_utf8_lossy(&reply.body).trim());
+        match reply.header("x-stream-error") {
+            "" => Ok(reply.body),
+            error => Err(failure(format!("{error} {:.300}", String::from_utf8_lossy(&reply.body)), false)),
+        }
+    }
+
+    /// Calls a command of the RPC that answers with bytes.
+    pub(crate) fn read(&self, command: &str) -> Result<Vec<u8>> {
+        self.expect(200, &format!("POST /api/v0/{command} | TE: trailers"), &[]).context(command.to_owned())
+    }
+
+    /// Calls a command of the RPC that answers with lines of JSON.
+    pub(crate) fn rpc(&self, command: &str) -> Result<Vec<Value>> {
+        lines(&self.read(command)?)
+    }
+
+    pub(crate) fn upload(&self, command: &str, file: &[u8]) -> Result<Vec<Value>> {
+        let kind = "Content-Type: multipart/form-data; boundary=EDGE7f3a";
+        let head = b"--EDGE7f3a\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\n";
+        let body = [head, file, b"\r\n--EDGE7f3a--\r\n"].concat();
+        lines(&self.expect(200, &format!("POST /api/v0/{command} | TE: trailers | {kind}"), &body)?)
+    }
+
+    /// Stores a graph without a pin.
+    pub(crate) fn store(&self, graph: &Graph) -> Result<Vec<Value>> {
+        self.upload("dag/import?pin-roots=false", &graph.car())
+    }
+
+    /// Runs a command that asks this node first.
+    pub(crate) fn cli(&self, line: &str) -> Result<Vec<Value>> {
+        self.run(&format!("{line} --node {}", self.node), &[])
+    }
+
+    /// Runs `blockraft` in the client folder, with the words of `line` and further arguments.
+    pub(crate) fn run(&self, line: &str, arguments: &[&str]) -> Result<Vec<Value>> {
+        let mut command = self.tenant.command(line);
+        let mut child = command.args(arguments).arg("--json").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let (output, errors) = child.stdout.take().zip(child.stderr.take()).context("no pipes")?;
+        let readers = [thread::spawn(|| io::read_to_string(output)), thread::spawn(|| io::read_to_string(errors))];
+        let status = process::wait(child, 2 * PATIENCE).context(line.to_owned())?;
+        let [output, errors] = readers.map(|reader| reader.join().ok().and_then(Result::ok).unwrap_or_default());
+        if status.success() {
+            return lines(output.as_bytes());
+        }
+        Err(failure(format!("`{line}`: {status}: {errors} {output:.600}"), matches!(status.code(), Some(4 | 5))))
+    }
+
+    pub(crate) fn is_alive(&self) -> bool {
+        Reply::send(self.api, "GET /health", &[], Duration::from_secs(1)).is_ok()
+    }
+
+    /// Afterwards the node has applied all changes that were acknowledged before.
+    pub(crate) fn catch_up(&self) -> Result<()> {
+        self.expect(200, "GET /ready", &[]).map(drop)
+    }
+
+    pub(crate) fn stored(&self) -> Result<BTreeSet<Cid>> {
+        self.rpc("refs/local")?.iter().map(|line| Ok(text(&line["Ref"]).parse()?)).collect()
+    }
+
+    /// Reads all blocks below a root, and returns their raw names.
+    pub(crate) fn export(&self, root: &Cid) -> Result<BTreeSet<Cid>> {
+        Ok(graph::blocks_in(&self.read(&format!("dag/export?arg={root}"))?)?.into_iter().collect())
+    }
+}
+
+impl fmt::Display for Unavailable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("unavailable")
+    }
+}
+
+/// Empty for anything but a string.
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// The first line of an answer.
+pub(crate) fn first(lines: Vec<Value>) -> Value {
+    lines.into_iter().next().unwrap_or_default()
+}
+
+/// `None` for a refusal with one of `words`.
+pub(crate) fn unless<T>(words: &[&str], result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if words.iter().any(|words| format!("{error:#}").contains(words)) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// The RPC reports some failures within an answer with status 200.
+fn lines(body: &[u8]) -> Result<Vec<Value>> {
+    let lines = serde_json::Deserializer::from_slice(body).into_iter().collect::<Result<Vec<Value>, _>>()?;
+    let errors = lines
+        .iter()
+        .flat_map(|line| [line, &line["Message"], &line["Error"], &line["Err"], &line["Root"]["PinErrorMsg"]]);
+    let error: String = errors.map(text).collect();
+    if error.is_empty() { Ok(lines) } else { Err(failure(error, false)) }
+}
+
+fn failure(message: String, is_outage: bool) -> Error {
+    let error = anyhow!(message.trim().replace('\n', " "));
+    if is_outage || OUTAGES.iter().any(|words| message.contains(words)) { error.context(Unavailable) } else { error }
+}
+
+/// Status 500 and exit code 1 stand for all kinds of failures. A fault explains only those with these words.
+const OUTAGES: &[&str] = &[
+    "no leader",
+    "leadership",
+    "another leader",
+    "does not lead",
+    "no quorum",
+    "outcome unknown",
+    "outcome is unknown",
+    "no outcome came back",
+    "no up-to-date answer",
+    "not done within",
+    "no node was available",
+    "no good copy could be had in time",
+    "is away",
+    "is stopping",
+    "has stopped",
+    "shutting down",
+];
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::{Unavailable, lines};
+
+    #[test]
+    fn a_failure_within_an_answer_counts_and_no_fault_explains_a_missing_block() {
+        let is_excused = |body: &str| lines(body.as_bytes()).err().map(|error| error.is::<Unavailable>());
+        assert_eq!(is_excused(r#"{"Root":{"PinErrorMsg":""}}"#), None);
+        assert_eq!(is_excused(r#"{} {"Root":{"PinErrorMsg":"ipld: could not find it"}}"#), Some(false));
+        assert_eq!(is_excused(r#"{"Message":"no leader is known"}"#), Some(true));
+    }
+}

@@ -1,0 +1,138 @@
+//! Graphs of blocks, made and read without the code under test.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, ensure};
+use cid::Cid;
+use multihash_codetable::{Code, MultihashDigest};
+
+use crate::cluster::dice::Dice;
+
+/// A root with all blocks below.
+#[derive(Clone, Debug)]
+pub(crate) struct Graph {
+    pub(crate) root: Cid,
+    pub(crate) blocks: BTreeMap<Cid, Vec<u8>>,
+}
+
+impl Graph {
+    pub(crate) fn leaf(bytes: impl Into<Vec<u8>>) -> Self {
+        Self::block(RAW, bytes.into())
+    }
+
+    /// A list in DAG-CBOR, of `label` and links.
+    pub(crate) fn above(label: &str, children: &[Self]) -> Self {
+        let mut bytes = [head(4, children.len() + 1), head(3, label.len()), label.into()].concat();
+        bytes.extend(children.iter().flat_map(|child| link(&child.root)));
+        let mut graph = Self::block(DAG_CBOR, bytes);
+        graph.blocks.extend(children.iter().flat_map(|child| child.blocks.clone()));
+        graph
+    }
+
+    /// One of an endless series, in which neighbours share blocks. Some have a block under two codecs, and a few take
+    /// several steps to pin.
+    pub(crate) fn shared(number: u64) -> Self {
+        let mut dice = Dice::new(number);
+        let branch = |at: u64| Self::above("branch", &[at, at + 1, at].map(Self::shared_leaf));
+        let mut children = vec![branch(number), branch(number + dice.below(3))];
+        match number % 24 {
+            13 => children.extend((0..1_100).map(|leaf| Self::leaf(format!("tiny {leaf}")))),
+            rest if rest % 3 == 0 => children.push(Self::leaf(branch(number + 1).bytes())),
+            rest if rest % 3 == 1 => children.push(Self::oldest()),
+            _ => {}
+        }
+        Self::above("shared", &children)
+    }
+
+    pub(crate) fn shared_leaf(number: u64) -> Self {
+        Self::leaf(format!("leaf {number};").repeat([1, 70, 3_000][(number % 3) as usize]))
+    }
+
+    /// The part of the shared graphs that nodes evict first.
+    pub(crate) fn oldest() -> Self {
+        Self::above("oldest", &[Self::leaf("old"), Self::above("older", &[Self::leaf("older")])])
+    }
+
+    /// The bytes of the root.
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.blocks[&self.root]
+    }
+
+    pub(crate) fn car(&self) -> Vec<u8> {
+        let header = [b"\xa2\x65roots\x81", &link(&self.root)[..], b"\x67version\x01"].concat();
+        let sections = self.blocks.iter().map(|(cid, bytes)| [&cid.to_bytes()[..], bytes].concat());
+        let mut car = Vec::new();
+        for section in [header].into_iter().chain(sections) {
+            let mut length = section.len();
+            while 128 <= length {
+                car.push(length as u8 | 128);
+                length >>= 7;
+            }
+            car.push(length as u8);
+            car.extend(section);
+        }
+        car
+    }
+
+    fn block(codec: u64, bytes: Vec<u8>) -> Self {
+        let root = Cid::new_v1(codec, Code::Sha2_256.digest(&bytes));
+        Self { root, blocks: [(root, bytes)].into() }
+    }
+}
+
+/// The name of a block in `refs/local`.
+pub(crate) fn raw(cid: &Cid) -> Cid {
+    Cid::new_v1(RAW, *cid.hash())
+}
+
+/// The [`raw`] names of the blocks in a CAR file, whose bytes are verified.
+pub(crate) fn blocks_in(mut car: &[u8]) -> Result<Vec<Cid>> {
+    section(&mut car)?;
+    let mut blocks = Vec::new();
+    while !car.is_empty() {
+        let mut bytes = section(&mut car)?;
+        let cid = Cid::read_bytes(&mut bytes)?;
+        ensure!(*cid.hash() == Code::Sha2_256.digest(bytes), "wrong bytes for {cid}");
+        blocks.push(raw(&cid));
+    }
+    Ok(blocks)
+}
+
+fn section<'a>(car: &mut &'a [u8]) -> Result<&'a [u8]> {
+    let last = car.iter().take(4).position(|byte| *byte < 128).context("a CAR file lacks a length")?;
+    let (digits, rest) = car.split_at(last + 1);
+    let length = digits.iter().rev().fold(0, |length, byte| length << 7 | usize::from(byte & 127));
+    let (section, rest) = rest.split_at_checked(length).context("a CAR file breaks off")?;
+    *car = rest;
+    Ok(section)
+}
+
+fn link(cid: &Cid) -> Vec<u8> {
+    [vec![0xd8, 42], head(2, cid.encoded_len() + 1), vec![0], cid.to_bytes()].concat()
+}
+
+fn head(major: u8, number: usize) -> Vec<u8> {
+    match number {
+        0..24 => vec![major << 5 | number as u8],
+        24..256 => vec![major << 5 | 24, number as u8],
+        _ => vec![major << 5 | 25, (number >> 8) as u8, number as u8],
+    }
+}
+
+const RAW: u64 = 0x55;
+const DAG_CBOR: u64 = 0x71;
+
+#[cfg(test)]
+mod tests {
+    use super::{Graph, blocks_in};
+
+    #[test]
+    fn a_cut_or_altered_export_is_noticed() {
+        let mut car = Graph::shared(2).car();
+        assert_eq!(blocks_in(&car).unwrap().len(), Graph::shared(2).blocks.len());
+        let last = car.pop().unwrap();
+        assert!(blocks_in(&car).is_err());
+        car.push(!last);
+        assert!(blocks_in(&car).is_err());
+    }
+}

@@ -1,0 +1,169 @@
+//! The judge of a healed cluster, and of the nodes that are restored from it.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use anyhow::{Context, Result, anyhow, ensure};
+use cid::Cid;
+use xtask::live::members::free_addresses;
+use xtask::live::wait;
+
+use crate::cluster::control::Control;
+use crate::cluster::model::endpoint::{Endpoint, unless};
+use crate::cluster::model::graph::{Graph, raw};
+use crate::cluster::model::history::{self, Facts, History};
+use crate::cluster::model::pin;
+use crate::cluster::model::world::World;
+use crate::s3::daemon::Daemon;
+use crate::s3::tenant::Tenant;
+
+/// Judges all nodes, and returns a summary.
+pub(crate) fn cluster(world: &World) -> Result<String> {
+    let at = &world.any()?;
+    facts(world, at, Instant::now())?;
+    let incomplete = world.remove_open_pins(at)?;
+    ensure!(incomplete.is_empty(), "no request explains these incomplete pins: {incomplete:?}");
+    at.cli("imports end --all")?;
+    for history in &mut world.records().histories {
+        history.keys().iter().filter(|key| key.starts_with("block ")).for_each(|key| history.allow_without(key));
+    }
+    let found = collect(world, at)?;
+    if world.control == Some(Control::KeptGarbage) {
+        at.store(&Graph::leaf("garbage"))?;
+    }
+    each(&world.endpoints(), |at| node(world, at, &found).with_context(|| format!("node {}", at.node)))?;
+    let replicas = replicas(at, world.endpoints().len())?;
+    each(&world.features, |feature| (feature.check)(world, &found).context(feature.name))?;
+    Ok(format!("{} facts and exactly {} blocks at every node; {replicas}", found.len(), at.stored()?.len()))
+}
+
+/// The node must have exactly the `expected` facts, and exactly the blocks that these reach.
+pub(crate) fn node(world: &World, at: &Endpoint, expected: &Facts) -> Result<()> {
+    let found = facts(world, at, Instant::now())?;
+    let differing: Vec<_> =
+        found.keys().chain(expected.keys()).filter(|key| found.get(*key) != expected.get(*key)).collect();
+    ensure!(differing.is_empty(), "the nodes differ in {differing:?}");
+    read(world, at, &found)?;
+    let garbage = garbage(world, at, &found)?;
+    ensure!(garbage.is_empty(), "{GARBAGE}: {}", some(&garbage));
+    Ok(())
+}
+
+/// The facts at a node, if the model allows them for a moment after `since`.
+pub(crate) fn facts(world: &World, at: &Endpoint, since: Instant) -> Result<Facts> {
+    let keys = world.records().histories.iter().flat_map(History::keys).collect();
+    let facts = world.observe(at, &keys)?;
+    let objections = history::objections(&world.records().histories, &facts, since);
+    let shown = &objections[..objections.len().min(EXAMPLES_MAX)];
+    ensure!(shown.is_empty(), "wrong facts ({}): {}", objections.len(), shown.join("\n    "));
+    Ok(facts)
+}
+
+/// Reads every byte below the pins.
+pub(crate) fn read(world: &World, at: &Endpoint, facts: &Facts) -> Result<()> {
+    for [root, kind, _] in facts.keys().filter_map(|key| pin::parts(key)) {
+        let found = match kind {
+            "direct" => [Graph::leaf(at.read(&format!("block/get?arg={root}"))?).root].into(),
+            _ => at.export(&root.parse()?)?,
+        };
+        ensure!(found == covered(world, root, kind)?, "wrong blocks below {root}");
+    }
+    Ok(())
+}
+
+/// Restores a lone node into the folder `name`, and has it judged. `source` has the arguments that choose the backup.
+pub(crate) fn restored(
+    world: &World,
+    name: &str,
+    source: &[&str],
+    judge: impl FnOnce(&Endpoint) -> Result<()>,
+) -> Result<()> {
+    let (folder, addresses) = (world.folder.join(name), free_addresses(2)?);
+    world.any()?.run(&format!("backup restore --with-tokens --data ../{name} --address {}", addresses[0]), source)?;
+    fs::write(folder.join("blockraft.toml"), format!("http_api = \"{}\"\n", addresses[1]))?;
+    let tenant = Tenant { client: folder.join("client"), ..world.tenant.clone() };
+    let at = Endpoint { node: 1, api: addresses[1], tenant };
+    let log = world.folder.join(format!("logs/{name}.log"));
+    let mut daemon = Daemon::start(at.tenant.command("serve --data").arg(&folder), log)?;
+    daemon.until(|_| at.catch_up().ok())?;
+    judge(&at).and_then(|()| replicas(&at, 1).map(drop)).context(name.to_owned())
+}
+
+/// Works on all items at once.
+pub(crate) fn each<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> Result<R> + Sync) -> Result<Vec<R>> {
+    thread::scope(|scope| {
+        let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
+        threads.into_iter().map(|thread| thread.join().map_err(|_| anyhow!("a thread panicked"))?).collect()
+    })
+}
+
+/// Waits until the garbage is gone, and late effects have ended. Continuous collection gets no help.
+fn collect(world: &World, at: &Endpoint) -> Result<Facts> {
+    let end = Instant::now() + COLLECTION_TIME_MAX;
+    let mut before = Facts::new();
+    loop {
+        if !world.collects() {
+            unless(PAUSED, at.rpc("repo/gc"))?;
+        }
+        let left = garbage(world, at, &before);
+        let found = facts(world, at, Instant::now())?;
+        if found == before {
+            let left = left?;
+            if left.is_empty() {
+                return Ok(found);
+            }
+            ensure!(Instant::now() < end, "{GARBAGE}: {}", some(&left));
+            wait::pause(Duration::from_secs(1));
+        } else {
+            ensure!(Instant::now() < end, "the facts go on changing without requests");
+        }
+        before = found;
+    }
+}
+
+/// The stored blocks that nothing reaches. A reachable block that isn't stored is an error.
+fn garbage(world: &World, at: &Endpoint, facts: &Facts) -> Result<BTreeSet<Cid>> {
+    let mut reachable = BTreeSet::new();
+    for [root, kind, _] in facts.keys().filter_map(|key| pin::parts(key)) {
+        reachable.extend(covered(world, root, kind)?);
+    }
+    for feature in &world.features {
+        reachable.extend((feature.keeps)(at)?);
+    }
+    at.catch_up()?;
+    let stored = at.stored()?;
+    ensure!(reachable.is_subset(&stored), "lost: {}", some(&(&reachable - &stored)));
+    Ok(&stored - &reachable)
+}
+
+fn covered(world: &World, root: &str, kind: &str) -> Result<BTreeSet<Cid>> {
+    let root = root.parse()?;
+    if kind == "direct" {
+        return Ok([raw(&root)].into());
+    }
+    world.records().graphs.get(&root).cloned().with_context(|| format!("no client made {root}"))
+}
+
+/// Has the cluster check its copies, compare its catalogs and recount its holds.
+fn replicas(at: &Endpoint, count: usize) -> Result<&'static str> {
+    if let Some(members) = unless(&["unexpected argument"], at.run("scrub --holds", &[]))? {
+        let sound = members.iter().filter(|told| told["catalog"]["state"] == "equal" && told["catalog"]["faults"] == 0);
+        ensure!(sound.count() == count, "expected {count} equal catalogs without faults: {members:?}");
+        return Ok("equal digests, holds recounted");
+    }
+    println!("skipped: this release neither compares digests nor recounts holds");
+    at.run("scrub", &[]).map(|_| "digests and holds NOT checked")
+}
+
+fn some(blocks: &BTreeSet<Cid>) -> String {
+    let names: Vec<String> = blocks.iter().take(EXAMPLES_MAX).map(Cid::to_string).collect();
+    format!("{} blocks, such as {}", blocks.len(), names.join(", "))
+}
+
+const GARBAGE: &str = "garbage stays";
+/// How `repo/gc` says that collection waits.
+pub(crate) const PAUSED: &[&str] = &["being pinned", "being imported or pinned", "an import is open"];
+
+const EXAMPLES_MAX: usize = 3;
+const COLLECTION_TIME_MAX: Duration = Duration::from_secs(90);

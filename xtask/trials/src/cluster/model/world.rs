@@ -1,0 +1,296 @@
+//! The features of a run, their cases, and the state that all clients share.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow, bail};
+use cid::Cid;
+use xtask::live::wait;
+
+use crate::cluster::control::Control;
+use crate::cluster::dice::Dice;
+use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
+use crate::cluster::model::graph::{Graph, raw};
+use crate::cluster::model::history::{Facts, History, Keys};
+use crate::cluster::model::pin;
+use crate::cluster::operator::unix_ms;
+use crate::cluster::stage::Apis;
+use crate::s3::tenant::Tenant;
+
+/// A feature's part in workload and judge.
+#[derive(Debug)]
+pub(crate) struct Feature {
+    pub(crate) name: &'static str,
+    /// Another feature that comes with this one.
+    pub(crate) needs: Option<&'static str>,
+    /// Lines for the settings of all nodes.
+    pub(crate) settings: &'static str,
+    /// Runs once, before the load.
+    pub(crate) prepare: Script,
+    pub(crate) scripts: &'static [Script],
+    /// With a pause, one further client runs the scripts in turn. Otherwise all clients do.
+    pub(crate) pause: Option<Duration>,
+    /// The first word of the feature's keys.
+    pub(crate) key: &'static str,
+    /// The feature's facts at a node. Only those with the given keys need their values.
+    pub(crate) observe: fn(&Endpoint, &Keys) -> Result<Facts>,
+    /// The blocks that the feature keeps without a listed pin.
+    pub(crate) keeps: fn(&Endpoint) -> Result<BTreeSet<Cid>>,
+    /// A further check, after the cluster has passed the judge with these facts.
+    pub(crate) check: fn(&World, &Facts) -> Result<()>,
+}
+
+/// The requests of a case.
+pub(crate) type Script = fn(&mut Case<'_>) -> Result<()>;
+
+/// A run.
+pub(crate) struct World {
+    pub(crate) seed: u64,
+    pub(crate) features: Vec<&'static Feature>,
+    pub(crate) control: Option<Control>,
+    pub(crate) folder: PathBuf,
+    pub(crate) tenant: Tenant,
+    pub(crate) apis: Apis,
+    pub(crate) has_faults: bool,
+    pub(crate) is_upgrade: bool,
+    pub(crate) records: Mutex<Records>,
+}
+
+#[derive(Default)]
+pub(crate) struct Records {
+    pub(crate) is_under_load: bool,
+    cases: u64,
+    /// Of the cases that have ended.
+    pub(crate) histories: Vec<History>,
+    /// The raw names of the blocks below each root.
+    pub(crate) graphs: BTreeMap<Cid, BTreeSet<Cid>>,
+    /// The beginnings of the requests under way, by case.
+    pub(crate) requests: BTreeMap<u64, Instant>,
+    /// The effects under load, by feature.
+    pub(crate) effects: BTreeMap<&'static str, u64>,
+    pub(crate) unknown: u64,
+    pub(crate) violations: Vec<String>,
+    /// What a feature's scripts leave for its check.
+    pub(crate) notes: BTreeMap<&'static str, (Instant, String)>,
+}
+
+/// A script under way.
+pub(crate) struct Case<'a> {
+    pub(crate) world: &'a World,
+    pub(crate) dice: Dice,
+    /// Unique within the run.
+    pub(crate) name: String,
+    pub(crate) history: History,
+    /// Otherwise no request may fail.
+    pub(crate) is_under_load: bool,
+    number: u64,
+    feature: &'static str,
+}
+
+/// A key with its value.
+pub(crate) type Fact = (String, String);
+
+/// Ends a case early, and leaves its state to the judge.
+#[derive(Debug)]
+struct Left;
+
+impl Feature {
+    pub(crate) const EMPTY: Self = Self {
+        name: "",
+        needs: None,
+        settings: "",
+        prepare: |_| Ok(()),
+        scripts: &[],
+        pause: None,
+        key: "",
+        observe: |_, _| Ok(Facts::new()),
+        keeps: |_| Ok(BTreeSet::new()),
+        check: |_, _| Ok(()),
+    };
+}
+
+impl World {
+    pub(crate) fn records(&self) -> MutexGuard<'_, Records> {
+        self.records.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether blocks without a pin may go at any time.
+    pub(crate) fn collects(&self) -> bool {
+        self.features.iter().any(|feature| feature.name == "collection")
+    }
+
+    pub(crate) fn endpoints(&self) -> Vec<Endpoint> {
+        let endpoint =
+            |(place, api): (&usize, &_)| Endpoint { node: place + 1, api: *api, tenant: self.tenant.clone() };
+        self.apis.lock().iter().map(endpoint).collect()
+    }
+
+    pub(crate) fn any(&self) -> Result<Endpoint> {
+        self.endpoints().pop().context("the cluster has no member")
+    }
+
+    /// All facts of the kinds of `keys`.
+    pub(crate) fn observe(&self, at: &Endpoint, keys: &Keys) -> Result<Facts> {
+        let has = |kind: &str| keys.iter().any(|key| key.split(' ').next() == Some(kind));
+        let mut facts = if has("pin") { pin::observe(at)? } else { Facts::new() };
+        for feature in self.features.iter().filter(|feature| has(feature.key)) {
+            facts.extend((feature.observe)(at, keys)?);
+        }
+        Ok(facts)
+    }
+
+    /// Runs a script as a new case, and records the end.
+    pub(crate) fn play(&self, feature: &'static str, script: Script) {
+        let mut records = self.records();
+        records.cases += 1;
+        let (number, is_under_load) = (records.cases, records.is_under_load);
+        drop(records);
+        let (name, dice) = (format!("case-{number}"), Dice::new(self.seed << 32 ^ number));
+        let history = History::new(format!("{name} of {feature}"));
+        let mut case = Case { world: self, dice, name, history, is_under_load, number, feature };
+        let error = script(&mut case).err().filter(|error| !error.is::<Left>());
+        let mut records = self.records();
+        if let Some(error) = error {
+            case.history.is_open = true;
+            if is_under_load && self.has_faults && error.is::<Unavailable>() {
+                records.unknown += 1;
+            } else {
+                records.violations.push(case.history.explain(&format!("{error:#}")));
+            }
+        }
+        records.histories.push(case.history);
+    }
+
+    /// Removes the incomplete pins that cases have left open, and returns the keys of all other incomplete pins.
+    pub(crate) fn remove_open_pins(&self, at: &Endpoint) -> Result<Vec<String>> {
+        let mut others = Vec::new();
+        for (key, _) in pin::list(at)?.into_iter().filter(|(_, is_complete)| !is_complete) {
+            let owns = |history: &&mut History| history.is_open && history.keys().contains(&key);
+            let owner = self.records().histories.iter_mut().find(owns).map(|history| history.allow_without(&key));
+            match owner {
+                Some(()) => pin::remove(at, &key)?,
+                None => others.push(key),
+            }
+        }
+        Ok(others)
+    }
+}
+
+impl Case<'_> {
+    /// Sends a request to any node that runs, cut off or not.
+    pub(crate) fn ask<T>(&mut self, what: &str, request: impl FnOnce(&Endpoint) -> Result<T>) -> Result<T> {
+        if self.is_under_load {
+            wait::pause(PACE);
+        }
+        let at = self.endpoint()?;
+        let (begun, time) = (Instant::now(), unix_ms() % 86_400_000);
+        self.world.records().requests.insert(self.number, begun);
+        let answer = request(&at);
+        self.world.records().requests.remove(&self.number);
+        let told = answer.as_ref().map_or_else(|error| format!("{error:#}"), |_| "answered".to_owned());
+        let time = format!("{:02}:{:02}:{:06.3}", time / 3_600_000, time / 60_000 % 60, (time % 60_000) as f64 / 1e3);
+        self.history.account.push(format!(
+            "{time} node {}, {} ms: {what}: {told}",
+            at.node,
+            begun.elapsed().as_millis()
+        ));
+        answer
+    }
+
+    pub(crate) fn endpoint(&mut self) -> Result<Endpoint> {
+        let found = wait::until(Duration::from_secs(30), || {
+            let all = self.world.endpoints();
+            all.get(self.dice.below(all.len() as u64) as usize).filter(|at| at.is_alive()).cloned()
+        });
+        found.context("no node answers").context(Unavailable)
+    }
+
+    /// Sends a request that leads to `state`.
+    pub(crate) fn change<T>(
+        &mut self,
+        what: &str,
+        state: &[&Fact],
+        request: impl FnOnce(&Endpoint) -> Result<T>,
+    ) -> Result<T> {
+        self.allow(state);
+        let answer = self.ask(what, request)?;
+        self.reach(state).map(|()| answer)
+    }
+
+    /// Stores `graph` without a pin, and then sends a request that needs the blocks. Collection may come in between.
+    pub(crate) fn change_with<T>(
+        &mut self,
+        graph: &Graph,
+        what: &str,
+        state: &[&Fact],
+        request: impl FnOnce(&Endpoint) -> Result<T>,
+    ) -> Result<()> {
+        self.ask("store the blocks", |at| at.store(graph))?;
+        self.allow(state);
+        let excuses = if self.world.collects() { ABSENT } else { &[] };
+        if unless(excuses, self.ask(what, request))?.is_none() {
+            self.history.is_open = true;
+            bail!(Left);
+        }
+        self.reach(state)
+    }
+
+    /// Allows a state that the next request may lead to, or pass through.
+    pub(crate) fn allow(&mut self, state: &[&Fact]) {
+        self.history.allow(state.iter().copied().cloned().collect());
+    }
+
+    /// Records an acknowledged state. Sometimes looks for the state at any node, and sometimes ends the case.
+    pub(crate) fn reach(&mut self, state: &[&Fact]) -> Result<()> {
+        self.history.settle(state.iter().copied().cloned().collect());
+        self.took_effect();
+        if !self.is_under_load {
+            return Ok(());
+        }
+        let world = self.world;
+        if self.dice.below(6) == 0 || !world.records().is_under_load {
+            bail!(Left);
+        }
+        if self.dice.below(2) == 0 {
+            let keys = self.history.keys();
+            let facts = self.ask("look", |at| world.observe(at, &keys))?;
+            return self.history.objection(&facts, Instant::now()).map_or(Ok(()), |objection| Err(anyhow!(objection)));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn took_effect(&self) {
+        *self.world.records().effects.entry(self.feature).or_default() += u64::from(self.is_under_load);
+    }
+
+    /// A number that concurrent cases draw too, and later cases don't.
+    pub(crate) fn shared_number(&mut self) -> u64 {
+        self.number / 3 + self.dice.below(3)
+    }
+
+    /// A root of this case alone, above blocks that other cases use.
+    pub(crate) fn graph(&mut self, label: &str) -> Graph {
+        let label = format!("{} {label}", self.name);
+        Graph::above(&label, &[Graph::shared(self.shared_number()), Graph::leaf(label.as_str())])
+    }
+
+    /// The fact of a complete recursive pin.
+    pub(crate) fn pin(&self, graph: &Graph, name: &str) -> Fact {
+        self.world.records().graphs.insert(graph.root, graph.blocks.keys().map(raw).collect());
+        pin::fact(&graph.root, "recursive", name)
+    }
+}
+
+impl fmt::Display for Left {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the case ends early")
+    }
+}
+
+/// How the RPC and the command line say that a block is absent.
+pub(crate) const ABSENT: &[&str] = &["could not find", "exit status: 3"];
+
+const PACE: Duration = Duration::from_millis(100);

@@ -1,0 +1,210 @@
+//! The features and faults of a run, from the options and the seed.
+
+use anyhow::{Result, ensure};
+use clap::builder::PossibleValuesParser;
+use clap::{Args, ValueEnum};
+
+use crate::cluster::control::Control;
+use crate::cluster::dice::Dice;
+use crate::cluster::faults::Fault;
+use crate::cluster::features;
+use crate::cluster::model::world::Feature;
+
+/// The options that choose features and faults.
+#[derive(Debug, Default, PartialEq, Args)]
+pub(crate) struct Selection {
+    /// Check features together against a model. The seed picks the features and the faults that no option names
+    #[arg(long)]
+    all: bool,
+
+    /// Check these features together against the model, separated by commas
+    #[arg(long, value_delimiter = ',', value_name = "NAMES", value_parser = feature_names())]
+    features: Vec<String>,
+
+    /// Cause these faults, separated by commas; none if the option has no value. Each has to take effect
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "NAMES", num_args = 0..)]
+    faults: Option<Vec<Fault>>,
+
+    /// Change the members: add nodes, remove the leader, replace nodes that lost their disks. Alone, the option causes
+    /// no other fault, and the run also fails if a write fails in a step that kills no node
+    #[arg(long)]
+    members: bool,
+
+    /// Instead of blocks, check files, pins and references: HTTP and native clients beside continuous collection. With
+    /// --old, all nodes begin old, and are upgraded under load before the faults begin
+    #[arg(long)]
+    files: bool,
+
+    /// Cut the power of the nodes' disks too (as root, on Linux: each node gets its own ext4)
+    #[arg(long)]
+    power_cut: bool,
+
+    /// Instead of the cluster, test the check itself: succeed only if the check detects this fault
+    #[arg(long, value_enum, value_name = "WHAT")]
+    pub(crate) control: Option<Control>,
+}
+
+/// What else decides a plan.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Setting {
+    pub(crate) seed: u64,
+    pub(crate) nodes: usize,
+    pub(crate) has_bucket: bool,
+    pub(crate) is_upgrade: bool,
+    pub(crate) can_cut_power: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Plan {
+    pub(crate) load: Load,
+    /// Those of the model.
+    pub(crate) features: Vec<&'static Feature>,
+    pub(crate) pattern: Pattern,
+    /// The faults that have to take effect.
+    pub(crate) faults: Vec<Fault>,
+    pub(crate) cuts_power: bool,
+}
+
+/// A workload with its judge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Load {
+    Blocks,
+    Files,
+    Model,
+}
+
+/// How the faults follow each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pattern {
+    /// Mostly kills, some stops and pauses.
+    Crashes,
+    /// Changes of members alone, each with its cost for writes.
+    Course,
+    OnePowerCut,
+    /// The chosen faults, equally often.
+    Chosen,
+}
+
+impl Selection {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(crate) fn plan(&self, setting: Setting) -> Result<Plan> {
+        let mut dice = Dice::new(!setting.seed);
+        let features = self.features(setting, &mut dice);
+        let load = match (features.is_empty(), self.files) {
+            (false, _) => Load::Model,
+            (true, true) => Load::Files,
+            (true, false) => Load::Blocks,
+        };
+        let is_preset = load != Load::Model && self.faults.is_none();
+        let pattern = if self.control == Some(Control::SwallowedSyncs) {
+            ensure!(
+                is_preset && !self.files && !self.members && !setting.is_upgrade,
+                "run swallowed-syncs without other features, faults and releases"
+            );
+            Pattern::OnePowerCut
+        } else if is_preset && !self.members {
+            Pattern::Crashes
+        } else if is_preset && !self.power_cut && !setting.is_upgrade {
+            Pattern::Course
+        } else {
+            Pattern::Chosen
+        };
+        let faults = if pattern == Pattern::Chosen { self.faults(setting, &mut dice)? } else { Vec::new() };
+        let cuts_power = self.power_cut || pattern == Pattern::OnePowerCut || faults.contains(&Fault::PowerCut);
+        let plan = Plan { load, features, pattern, faults, cuts_power };
+        let collects = plan.features.iter().any(|feature| feature.name == "collection");
+        ensure!(
+            !collects || self.control != Some(Control::KeptGarbage),
+            "name --features without collection, which would remove the garbage"
+        );
+        Ok(plan)
+    }
+
+    fn features(&self, setting: Setting, dice: &mut Dice) -> Vec<&'static Feature> {
+        let mut names: Vec<&str> = self.features.iter().map(String::as_str).collect();
+        while self.all && names.is_empty() {
+            // A feature on top of another one is drawn half as often.
+            let drawn =
+                features::ALL.iter().filter(|feature| dice.below(8) < if feature.needs.is_some() { 3 } else { 6 });
+            names.extend(drawn.map(|feature| feature.name));
+        }
+        names.extend(self.control.and_then(Control::in_model).map(|(feature, _)| feature));
+        if setting.has_bucket {
+            names.extend(["blocks", "eviction"]);
+        }
+        // The judge of racing clients knows only crashes of fixed members.
+        if self.files && (!names.is_empty() || self.members || self.faults.is_some()) {
+            names.extend(["pins", "references", "collection"]);
+        }
+        for feature in features::ALL.iter().rev() {
+            if names.contains(&"all") || names.contains(&feature.name) {
+                names.extend(feature.needs.into_iter().chain([feature.name]));
+            }
+        }
+        features::ALL.iter().copied().filter(|feature| names.contains(&feature.name)).collect()
+    }
+
+    fn faults(&self, setting: Setting, dice: &mut Dice) -> Result<Vec<Fault>> {
+        let fits = |fault: &Fault| 3 <= setting.nodes || *fault <= Fault::PowerCut;
+        let mut faults = self.faults.clone().unwrap_or_default();
+        while self.all && self.faults.is_none() && faults.is_empty() {
+            faults.extend(Fault::value_variants().iter().filter(|_| dice.below(5) < 3));
+            faults.retain(|fault| fits(fault) && (setting.can_cut_power || *fault != Fault::PowerCut));
+        }
+        faults.extend(self.members.then_some(Fault::Members));
+        faults.extend(self.power_cut.then_some(Fault::PowerCut));
+        if faults.is_empty() && self.faults.is_none() && self.control.is_none() {
+            faults = vec![Fault::Kill, Fault::Stop, Fault::Pause];
+        }
+        ensure!(faults.iter().all(fits), "cut links, changes of members and rebuilds need at least three --nodes");
+        faults.sort_unstable();
+        faults.dedup();
+        Ok(faults)
+    }
+}
+
+impl Plan {
+    /// The options that name the features and the faults.
+    pub(crate) fn options(&self) -> String {
+        let features: Vec<&str> = self.features.iter().map(|feature| feature.name).collect();
+        let faults = self.faults.iter().filter_map(Fault::to_possible_value);
+        let faults: Vec<String> = faults.map(|value| value.get_name().to_owned()).collect();
+        format!("--features {} --faults {}", features.join(","), faults.join(","))
+    }
+}
+
+fn feature_names() -> PossibleValuesParser {
+    PossibleValuesParser::new(features::ALL.iter().map(|feature| feature.name).chain(["all"]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Fault, Load, Pattern, Selection, Setting, ValueEnum, features};
+
+    const SETTING: Setting = Setting { seed: 1, nodes: 3, has_bucket: false, is_upgrade: false, can_cut_power: true };
+
+    #[test]
+    fn twenty_seeds_bring_every_feature_together_with_every_fault() {
+        let all = Selection { all: true, ..Selection::default() };
+        let plans: Vec<_> = (1..=20).map(|seed| all.plan(Setting { seed, ..SETTING }).unwrap()).collect();
+        for feature in features::ALL {
+            let with = plans.iter().filter(|plan| plan.features.iter().any(|other| other.name == feature.name));
+            let met: Vec<Fault> = with.flat_map(|plan| plan.faults.clone()).collect();
+            assert!(Fault::value_variants().iter().all(|fault| met.contains(fault)), "{}", feature.name);
+        }
+    }
+
+    #[test]
+    fn single_flags_are_presets_and_combine() {
+        let plan = |files, members, power_cut| {
+            let plan = Selection { files, members, power_cut, ..Selection::default() }.plan(SETTING).unwrap();
+            (plan.load, plan.pattern, plan.faults)
+        };
+        assert_eq!(plan(false, true, false), (Load::Blocks, Pattern::Course, vec![]));
+        assert_eq!(plan(true, false, true), (Load::Files, Pattern::Crashes, vec![]));
+        assert_eq!(plan(true, true, true), (Load::Model, Pattern::Chosen, vec![Fault::PowerCut, Fault::Members]));
+    }
+}

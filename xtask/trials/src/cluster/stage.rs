@@ -1,0 +1,105 @@
+//! The nodes of a run, with their settings, disks and links.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use anyhow::{Context, Result};
+use xtask::live::disk::{Disk, Journal};
+use xtask::live::members::{Members, free_addresses};
+
+use crate::cluster::links::Links;
+
+pub(crate) struct Stage {
+    /// Dropped before the disks.
+    pub(crate) members: Members,
+    pub(crate) disks: BTreeMap<usize, Disk>,
+    pub(crate) links: Links,
+    pub(crate) apis: Apis,
+    equipment: Equipment,
+    taken: Vec<SocketAddr>,
+}
+
+/// What each node gets.
+pub(crate) struct Equipment {
+    pub(crate) settings: String,
+    pub(crate) disk: Option<Journal>,
+    pub(crate) has_api: bool,
+    pub(crate) has_relay: bool,
+}
+
+/// The `http_api` of each member, by place.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Apis(Arc<Mutex<BTreeMap<usize, SocketAddr>>>);
+
+impl Stage {
+    /// The nodes don't run yet.
+    pub(crate) fn new(members: Members, equipment: Equipment) -> Result<Self> {
+        let taken = (0..members.count()).filter_map(|place| members.address(place)).collect();
+        let (disks, links, apis) = Default::default();
+        let mut stage = Self { members, disks, links, apis, equipment, taken };
+        (0..stage.members.count()).try_for_each(|place| stage.equip(place))?;
+        Ok(stage)
+    }
+
+    /// Invites a node and starts it.
+    pub(crate) fn take_in(&mut self) -> Result<usize> {
+        let place = self.members.join()?;
+        self.taken.extend(self.members.address(place));
+        self.equip(place)?;
+        self.members.start(place)?;
+        Ok(place)
+    }
+
+    /// The lines with `words` in the nodes' logs.
+    pub(crate) fn said(&self, words: &str) -> Vec<String> {
+        let mut found = Vec::new();
+        for place in 0..self.members.count() {
+            let log = fs::read_to_string(self.members.log(place)).unwrap_or_default();
+            let lines = log.lines().filter(|line| line.contains(words));
+            found.extend(lines.map(|line| format!("node {}: {line}", place + 1)));
+        }
+        found
+    }
+
+    pub(crate) fn disk(&self, place: usize) -> Result<&Disk> {
+        self.disks.get(&place).context("power is cut only where the disks are our own")
+    }
+
+    fn equip(&mut self, place: usize) -> Result<()> {
+        let (mut settings, data) = (self.equipment.settings.clone(), self.members.data(place));
+        if self.equipment.has_relay {
+            let front = UdpSocket::bind(self.members.address(place).context("no such node")?)?;
+            let listener = self.free_address()?;
+            self.links.relay(place, front, listener)?;
+            settings.push_str(&format!("listen = \"{listener}\"\n"));
+        }
+        if self.equipment.has_api {
+            let api = self.free_address()?;
+            self.apis.lock().insert(place, api);
+            settings.push_str(&format!("http_api = \"{api}\"\n"));
+        }
+        if !settings.is_empty() {
+            fs::write(data.join("blockraft.toml"), settings).context("can't write settings")?;
+        }
+        if let Some(journal) = self.equipment.disk {
+            let image = self.members.folder().with_file_name(format!("disk-{}.img", place + 1));
+            self.disks.insert(place, Disk::in_place_of(&data, image, journal)?);
+        }
+        Ok(())
+    }
+
+    /// The ports of nodes that don't run look free.
+    fn free_address(&mut self) -> Result<SocketAddr> {
+        let found = free_addresses(self.taken.len() + 1)?.into_iter().find(|address| !self.taken.contains(address));
+        self.taken.extend(found);
+        found.context("no port is free")
+    }
+}
+
+impl Apis {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, BTreeMap<usize, SocketAddr>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
