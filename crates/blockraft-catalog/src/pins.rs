@@ -1,5 +1,6 @@
 //! Pins: their records, rules, steps and listings.
 
+pub(crate) mod claims;
 pub mod gradual;
 pub mod gradual_pin;
 pub mod label;
@@ -9,6 +10,7 @@ pub mod pin_changes;
 pub mod pin_id;
 pub mod pin_reader;
 pub mod root_reader;
+mod succession;
 
 pub(crate) mod pin_root;
 pub(crate) mod pin_rules;

@@ -7,7 +7,6 @@
 //! names the missing blocks: `ipfs pin remote add` would wait for ever on a pin that stays `queued`. `failed` isn't final:
 //! the pin goes on as soon as the missing blocks are uploaded and a client asks again.
 
-use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use blockraft_catalog::PinId;
-use blockraft_node::{Node, PinError};
+use blockraft_node::{ChargeError, Node};
 use tokio::time::timeout;
 
 use crate::caller::Caller;
@@ -35,18 +34,15 @@ mod listing;
 mod offer;
 mod order;
 mod refusal;
-mod replacement;
 mod status;
-mod successors;
 mod when;
 
 pub(crate) use refusal::explained;
-pub(crate) use replacement::sweep;
 
 use entry::{Entry, parse_id};
 use filter::Filter;
 use offer::Offer;
-use order::Order;
+use order::{Posted, refusal_of};
 use refusal::Refusal;
 use status::Status;
 
@@ -89,14 +85,8 @@ async fn add(
     Extension(caller): Extension<Caller>,
     request: Request,
 ) -> Result<Response, Refusal> {
-    let order = read(request.into_body(), &served.node, &caller).await?;
-    let (node, ignored) = (served.node.clone(), order.ignored.clone());
-    // In a task, so that the pin gets its fetch also after a disconnect.
-    let opening = tokio::spawn(async move {
-        let id = order.open(&node, None).await?;
-        order.fetch_missing(&node, id).await.map(|_| id)
-    });
-    let id = opening.await.map_err(|_| Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "the node is stopping"))??;
+    let Posted { order, cid, ignored } = read(request.into_body(), &served.node, &caller).await?;
+    let id = served.node.pin_set().place(order).await.map_err(|error| refusal_of(error, &cid))?;
     answer(&served, id, StatusCode::ACCEPTED, ignored).await
 }
 
@@ -110,24 +100,30 @@ async fn replace(
     Extension(caller): Extension<Caller>,
     request: Request,
 ) -> Result<Response, Refusal> {
-    let order = read(request.into_body(), &served.node, &caller).await?;
-    let old = Entry::read(&served.node, parse_id(&id)?).await?;
-    let ignored = order.ignored.clone();
-    let id = replacement::replace(&served.node, served.filling.successors(), old, order).await?;
+    let Posted { order, cid, ignored } = read(request.into_body(), &served.node, &caller).await?;
+    let old = Entry::read(&served.node, parse_id(&id)?).await?.id;
+    let id = served.node.pin_set().place_instead(old, order).await.map_err(|error| refusal_of(error, &cid))?;
     answer(&served, id, StatusCode::ACCEPTED, ignored).await
 }
 
 async fn remove(State(served): State<Arc<Served>>, Path(id): Path<String>) -> Result<Response, Refusal> {
     let id = Entry::read(&served.node, parse_id(&id)?).await?.id;
-    served.node.release_pin(id, RELEASE_TIME_MAX).await?;
+    served.node.pin_set().cancel(id).await?;
     Ok(StatusCode::ACCEPTED.into_response())
 }
 
-async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Order, Refusal> {
+async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusal> {
     let late = |_| Refusal::new(StatusCode::REQUEST_TIMEOUT, format!("the pin didn't come within {BODY_PATIENCE:?}"));
     let bytes = timeout(BODY_PATIENCE, to_bytes(body, BODY_BYTES_MAX)).await.map_err(late)?;
     let bytes = bytes.map_err(|_| Refusal::bad_request(format!("a pin has at most {BODY_BYTES_MAX} bytes")))?;
-    Order::parse(&bytes, node, caller)
+    let order = Posted::parse(&bytes, node, caller)?;
+    if let Some(account) = caller.account(node) {
+        account.pay_for_roots(std::slice::from_ref(&order.cid)).await.map_err(|error| match error {
+            ChargeError::UsedUp { .. } => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
+            error => error.into(),
+        })?;
+    }
+    Ok(order)
 }
 
 /// Tells the state of a pin, after some work if there is some.
@@ -140,12 +136,13 @@ async fn answer(served: &Served, id: PinId, code: StatusCode, ignored: Option<St
         // The work goes on behind the answer.
         let ended = timeout(PATIENCE, work).await;
         entry = Entry::read(&served.node, id).await?;
-        if let Ok(Ok(Err(error @ (PinError::Links { .. } | PinError::TooLarge | PinError::TooManyCodecs)))) = ended {
-            let source = error.source().map(|source| format!(": {source}")).unwrap_or_default();
-            entry.status = Status::Unfit { reason: format!("{error}{source}") };
+        if let Ok(Ok(Err(error))) = ended
+            && error.is_unfit()
+        {
+            entry.status = Status::unfit(&error);
         }
     }
-    replacement::finish(&served.node, &entry.pin).await;
+    served.node.pin_set().settle(&entry.pin).await;
     let mut told = entry.to_json(&Offer::of(&served.node));
     if let Some(obstacle) = served.filling.obstacle(id).filter(|_| entry.status.goes_on()) {
         told["info"]["status_details"] = format!("the pin goes on once the bucket works: {obstacle}").into();
@@ -158,9 +155,6 @@ async fn answer(served: &Served, id: PinId, code: StatusCode, ignored: Option<St
 
 /// How long an answer waits for a pin. Most pins are complete by then.
 const PATIENCE: Duration = Duration::from_secs(1);
-
-/// How long a request gives blocks back. The leader does the rest.
-const RELEASE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The longest description of a pin.
 const BODY_BYTES_MAX: usize = 64 << 10;

@@ -143,9 +143,7 @@ impl Server {
             }
             None => std::future::pending().await,
         };
-        let has_api = self.api.is_some();
         tokio::select! {
-            _ = pinning::sweep(&self.served.node, self.served.filling.successors()), if has_api => {}
             _ = routing::announce(&self.served) => {}
             _ = self.served.node.stopped() => {}
             () = serve(self.api, api) => {}

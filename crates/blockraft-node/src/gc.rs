@@ -2,9 +2,9 @@
 
 pub mod collection;
 pub mod collection_policy;
-pub(crate) mod filling_pins;
 pub mod import;
 pub mod import_watch;
+pub(crate) mod pause;
 pub(crate) mod paused_imports;
 pub(crate) mod renewals;
 pub(crate) mod scoped_import;

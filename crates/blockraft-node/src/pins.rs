@@ -1,20 +1,22 @@
 //! Pins and references. Only this folder tells immediate pins from gradual pins.
 
-pub(crate) mod abandoned_pins;
 pub(crate) mod attempt;
 pub(crate) mod beside_old;
 pub(crate) mod cover;
 pub mod gradual_pins;
 pub mod graph;
 pub(crate) mod inline_roots;
+pub(crate) mod keeper;
 pub(crate) mod leaf;
 pub mod linking;
 pub(crate) mod listing;
 pub mod named_pins;
 pub(crate) mod options;
+pub(crate) mod order;
 pub(crate) mod orders;
 pub(crate) mod pin_info;
 pub(crate) mod pin_set;
-pub(crate) mod pin_watch;
+pub(crate) mod placing;
 pub mod references;
+pub(crate) mod replacing;
 pub(crate) mod sharing;

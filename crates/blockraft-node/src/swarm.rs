@@ -6,7 +6,7 @@ pub(crate) mod attachment;
 mod config;
 mod descent;
 mod fetch;
-mod fetch_orders;
+pub(crate) mod fetch_orders;
 mod fetch_records;
 mod fetches;
 pub(crate) mod janitor;

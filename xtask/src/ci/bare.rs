@@ -67,6 +67,7 @@ const BARE: &[&str] = &[
     "blockraft-driver",
     "blockraft-member",
     "blockraft-cold",
+    "blockraft-keeper",
     "blockraft-sim",
 ];
 

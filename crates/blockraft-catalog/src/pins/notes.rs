@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::pins::label::Label;
+use crate::pins::pin_id::PinId;
 
 /// A few labelled texts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -33,6 +35,14 @@ impl Notes {
         others.0.iter().all(|(key, value)| self.0.get(key) == Some(value))
     }
 
+    /// The pin that the [`ORDER_NOTE`] names as replaced.
+    #[must_use]
+    pub fn replaced_pin(&self) -> Option<PinId> {
+        let (_, note) = self.0.iter().find(|(key, _)| key.as_str() == ORDER_NOTE)?;
+        let (opened, number) = note.as_str().split(' ').nth(2)?.split_once('.')?;
+        Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
+    }
+
     /// All notes.
     #[must_use]
     pub const fn as_map(&self) -> &BTreeMap<Label, Label> {
@@ -53,6 +63,9 @@ impl From<Notes> for BTreeMap<Label, Label> {
         notes.0
     }
 }
+
+/// The key of the note about an order. Its words are the time in milliseconds, the CID, and the id of a replaced pin if any.
+pub const ORDER_NOTE: &str = "blockraft.order";
 
 /// The most notes of a pin.
 pub const NOTES_MAX: usize = 8;

@@ -53,6 +53,7 @@ impl PinRules<'_, '_> {
             self.gradual.open(self.dag, id, pin)?
         } else {
             self.gradual.set_pin(&id, &pin);
+            self.gradual.note_request(self.dag, id, new_id, &request.notes)?;
             GraphOutcome::PinExists { pin: id }
         };
         Ok(if was_pinned { GraphOutcome::AlreadyPinned { pin: id } } else { outcome })
@@ -120,6 +121,12 @@ impl PinRules<'_, '_> {
     }
 
     pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<GraphOutcome, RowError> {
+        // A node may have proposed the end of a replacement before the catalog began to record claims.
+        if self.gradual.pin(self.dag, old)?.is_some_and(|pin| !pin.claims.allow(*new))
+            && self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.notes.replaced_pin().is_some())
+        {
+            return Ok(GraphOutcome::PinAbsent);
+        }
         let is_complete = self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.phase == PinPhase::Complete);
         if is_complete && old != new { self.gradual.release(self.dag, old) } else { Ok(GraphOutcome::PinIncomplete) }
     }

@@ -1,13 +1,14 @@
 //! A pin as the API tells it.
 
+use std::collections::BTreeMap;
+
 use axum::http::StatusCode;
 use blockraft_catalog::PinId;
-use blockraft_node::{Consistency, Node, PinExtent, PinInfo, ReadError};
+use blockraft_node::{Consistency, Node, PinInfo, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
 use crate::pinning::offer::Offer;
-use crate::pinning::order::{Noted, name_of};
 use crate::pinning::refusal::Refusal;
 use crate::pinning::status::{MISSING_MAX, Status};
 use crate::pinning::when::{self, When};
@@ -17,14 +18,7 @@ use crate::pinning::when::{self, When};
 pub(crate) struct Entry {
     pub(crate) id: PinId,
     pub(crate) pin: PinInfo,
-    pub(crate) noted: Noted,
     pub(crate) status: Status,
-}
-
-/// The `requestid` of a pin that the API knows: a recursive pin that was ordered or has a name.
-pub(crate) fn request_id(pin: &PinInfo) -> Option<PinId> {
-    let has_face = !pin.name.as_str().is_empty() || Noted::of(pin).milliseconds.is_some();
-    pin.id.filter(|_| has_face && pin.extent == PinExtent::Recursive)
 }
 
 /// Reads a `requestid`, such as `123.0`.
@@ -42,25 +36,24 @@ impl Entry {
     /// Reads a pin as of now, through whichever node the pin was ordered.
     pub(crate) async fn read(node: &Node, id: PinId) -> Result<Self, Refusal> {
         let pin = node.pin_set().get(id, Consistency::Linearizable).await?;
-        let pin = pin.filter(|pin| request_id(pin).is_some()).ok_or_else(|| absent(&id.to_string()))?;
-        let noted = Noted::of(&pin);
-        Ok(Self::with_status(node, id, pin, noted).await?)
+        let pin = pin.filter(|pin| pin.order_id().is_some()).ok_or_else(|| absent(&id.to_string()))?;
+        Ok(Self::with_status(node, id, pin).await?)
     }
 
-    pub(crate) async fn with_status(node: &Node, id: PinId, pin: PinInfo, noted: Noted) -> Result<Self, ReadError> {
+    pub(crate) async fn with_status(node: &Node, id: PinId, pin: PinInfo) -> Result<Self, ReadError> {
         let status = Status::of(node, id, &pin, when::now()).await?;
-        Ok(Self { id, pin, noted, status })
+        Ok(Self { id, pin, status })
     }
 
     pub(crate) fn created(&self) -> When {
-        When::of(self.id, self.noted.milliseconds)
+        When::of(self.id, self.pin.ordered_at())
     }
 
     pub(crate) fn to_json(&self, offer: &Offer) -> Value {
-        let cid = self.noted.cid.clone().unwrap_or_else(|| self.pin.cid.to_string());
-        let mut pin = json!({ "cid": cid, "meta": self.noted.meta });
-        if !name_of(&self.pin).is_empty() {
-            pin["name"] = json!(name_of(&self.pin));
+        let cid = self.pin.ordered_cid().map_or_else(|| self.pin.cid.to_string(), str::to_owned);
+        let mut pin = json!({ "cid": cid, "meta": BTreeMap::from_iter(self.pin.meta()) });
+        if !self.pin.ordered_name().is_empty() {
+            pin["name"] = json!(self.pin.ordered_name());
         }
         json!({
             "requestid": self.id.to_string(),

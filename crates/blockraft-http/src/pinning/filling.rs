@@ -2,15 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use blockraft_catalog::PinId;
-use blockraft_node::{Node, PinError, PinProgress, ReadError, WriteError};
+use blockraft_node::{Node, PinError, ReadError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
-
-use crate::pinning::successors::Successors;
 
 /// The pins that this node works on, at most [`PINS_MAX`].
 ///
@@ -20,7 +16,6 @@ pub(crate) struct Filling {
     pins: Arc<Mutex<BTreeSet<PinId>>>,
     /// The pins whose last work here ended with a failure of the bucket, at most [`PINS_MAX`].
     stalled: Arc<Mutex<BTreeMap<PinId, ReadError>>>,
-    successors: Arc<Successors>,
 }
 
 /// A place among the pins under way.
@@ -41,7 +36,7 @@ impl Filling {
         Some(tokio::spawn(async move {
             // The closure takes the whole place, which stays taken until the end of the work.
             let place = place;
-            let filled = fill(&node, place.pin).await;
+            let filled = node.pin_set().fill(place.pin).await;
             place.filling.note(place.pin, &filled);
             filled
         }))
@@ -50,11 +45,6 @@ impl Filling {
     /// The failure of the bucket that ended the last work on the pin here.
     pub(crate) fn obstacle(&self, pin: PinId) -> Option<ReadError> {
         self.stalled.lock().get(&pin).cloned()
-    }
-
-    /// The replacements that wait for a fetch.
-    pub(crate) const fn successors(&self) -> &Arc<Successors> {
-        &self.successors
     }
 
     fn note(&self, pin: PinId, filled: &Result<(), PinError>) {
@@ -79,21 +69,4 @@ impl Drop for Place {
     }
 }
 
-/// Works on a pin until the pin is complete, or blocks are missing. Another leader changes nothing.
-pub(crate) async fn fill(node: &Node, pin: PinId) -> Result<(), PinError> {
-    loop {
-        match node.advance_pin(pin, STRETCH).await {
-            Ok(PinProgress::GoesOn { .. }) => {}
-            Ok(PinProgress::Complete { .. }) => return Ok(()),
-            Err(PinError::Write(WriteError::NotProposed { .. } | WriteError::Unknown { .. })) => sleep(STRETCH).await,
-            Err(error) => {
-                tracing::debug!(%pin, error = &error as &dyn std::error::Error, "pin_not_complete");
-                return Err(error);
-            }
-        }
-    }
-}
-
 const PINS_MAX: usize = 64;
-
-const STRETCH: Duration = Duration::from_secs(1);

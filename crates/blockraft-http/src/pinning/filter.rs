@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Cid;
 use blockraft_node::PinInfo;
 
-use crate::pinning::order::{Noted, name_of, parse_cid};
+use crate::pinning::order::parse_cid;
 use crate::pinning::refusal::Refusal;
 use crate::pinning::status::NAMES;
 use crate::pinning::when::When;
@@ -96,11 +96,11 @@ impl Filter {
     }
 
     /// Whether a pin passes all filters but those of root and status.
-    pub(crate) fn takes(&self, pin: &PinInfo, noted: &Noted, created: When) -> bool {
-        self.name.as_ref().is_none_or(|name| self.matching.is_match(name, name_of(pin)))
+    pub(crate) fn takes(&self, pin: &PinInfo, created: When) -> bool {
+        self.name.as_ref().is_none_or(|name| self.matching.is_match(name, pin.ordered_name()))
             && self.before.is_none_or(|before| created < before)
             && self.after.is_none_or(|after| after < created)
-            && self.meta.iter().all(|(key, value)| noted.meta.get(key) == Some(value))
+            && self.meta.iter().all(|(key, value)| pin.meta().any(|note| note == (key.as_str(), value.as_str())))
     }
 }
 

@@ -13,10 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_node::{Consistency, Node, PinInfo};
 use serde_json::{Value, json};
 
-use crate::pinning::entry::{Entry, request_id};
+use crate::pinning::entry::Entry;
 use crate::pinning::filter::Filter;
 use crate::pinning::offer::Offer;
-use crate::pinning::order::Noted;
 use crate::pinning::refusal::Refusal;
 use crate::pinning::when::When;
 
@@ -73,17 +72,16 @@ pub(crate) async fn list(node: &Node, filter: &Filter) -> Result<Listing, Refusa
 
 impl Newest<'_> {
     async fn look_at(&mut self, pin: PinInfo) -> Result<(), Refusal> {
-        let Some(id) = request_id(&pin) else { return Ok(()) };
-        let noted = Noted::of(&pin);
-        let created = When::of(id, noted.milliseconds);
-        if !self.filter.takes(&pin, &noted, created) {
+        let Some(id) = pin.order_id() else { return Ok(()) };
+        let created = When::of(id, pin.ordered_at());
+        if !self.filter.takes(&pin, created) {
             return Ok(());
         }
         let wants = |status: &str| self.filter.statuses.iter().any(|wanted| wanted == status);
         if !pin.is_complete && !["queued", "pinning", "failed"].into_iter().any(wants) {
             return Ok(());
         }
-        let entry = Entry::with_status(self.node, id, pin, noted).await?;
+        let entry = Entry::with_status(self.node, id, pin).await?;
         if wants(entry.status.name()) {
             self.count += 1;
             self.entries.entry(created.millisecond()).or_default().push(entry);

@@ -1,10 +1,11 @@
 //! The status of a pin, derived from what the catalog says.
 
+use std::error::Error;
+
 use blockraft_catalog::PinId;
-use blockraft_node::{Consistency, Node, PinInfo, PinState, ReadError};
+use blockraft_node::{Consistency, Node, PinError, PinInfo, PinState, ReadError};
 
 use crate::fetching::awaited;
-use crate::pinning::order::Noted;
 use crate::rpc::cid_text::cid_of;
 
 #[cfg(test)]
@@ -64,7 +65,7 @@ impl Status {
             _ => return Ok(Self::Pinning),
         };
         let missing: Vec<String> = lacking.iter().map(|vertex| cid_of(vertex).to_string()).collect();
-        let is_new = || Noted::of(pin).milliseconds.is_some_and(|ordered| ordered.abs_diff(now) < NEW_MILLISECONDS);
+        let is_new = || pin.ordered_at().is_some_and(|ordered| ordered.abs_diff(now) < NEW_MILLISECONDS);
         Ok(match fetch {
             Some(fetch) if fetch.node.is_some() => {
                 Self::Fetching { is_queued, missing, awaited: awaited(&fetch, &lacking) }
@@ -76,8 +77,13 @@ impl Status {
             }
             None if !missing.is_empty() => Self::Failed { missing },
             None if is_queued => Self::Queued,
-            None => Self::Pinning,
+            None => node.pin_set().defect(id).await.as_ref().map_or(Self::Pinning, Self::unfit),
         })
+    }
+
+    pub(crate) fn unfit(error: &PinError) -> Self {
+        let source = error.source().map(|source| format!(": {source}")).unwrap_or_default();
+        Self::Unfit { reason: format!("{error}{source}") }
     }
 
     pub(crate) const fn name(&self) -> &'static str {

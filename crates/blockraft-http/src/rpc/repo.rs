@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_node::{Consistency, ReadError};
+use blockraft_node::{CollectError, Consistency, ReadError};
 use serde_json::json;
 
 use crate::rpc::call::{Call, json};
@@ -28,7 +28,13 @@ pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
     call.stream(Form::Lines, |output| async move {
         let (mut after, mut spared) = (None, 0);
         loop {
-            let (sweep, removed) = node.sweep(after, PAGE).await?.value;
+            let (sweep, removed) = match node.sweep(after, PAGE).await {
+                Err(error @ CollectError::Pinning) => {
+                    let advice = node.collection_pause().await.unwrap_or_else(|| "ask again".to_owned());
+                    return Err(Failure::new(format!("{error}; {advice}")));
+                }
+                swept => swept?.value,
+            };
             for multihash in removed.into_iter().filter(|_| !quiet) {
                 output.line(&json!({ "Key": { "/": text.text(&Cid::v1(Codec::RAW, multihash)) } })).await?;
             }
@@ -63,7 +69,11 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
         if damaged != 0 {
             return Err(Failure::new(format!("verify complete, {damaged} blocks were corrupt")));
         }
-        output.line(&json!({ "Msg": "verify complete, all blocks validated.", "Progress": 0 })).await
+        let message = match node.bucket_status().cold_blocks {
+            0 => "verify complete, all blocks validated.".to_owned(),
+            cold => format!("verify complete, all blocks validated. {cold} copies in the bucket were not read."),
+        };
+        output.line(&json!({ "Msg": message, "Progress": 0 })).await
     })
     .await
 }

@@ -415,16 +415,29 @@ async fn replaced_pins_go_when_the_blocks_of_the_last_replacement_come() {
 }
 
 #[tokio::test]
-async fn a_pin_that_waits_for_its_replacement_is_not_confirmed_again() {
+async fn an_order_of_a_malformed_block_is_listed_as_failed() {
     let site = Site::new().await;
+    let cid = site.add_block(Codec::DAG_PB, "no protobuf").await;
+    assert_eq!(order(&site, json!({ "cid": cid.to_string() })).await["status"], "failed");
+    assert_eq!(get(&site, "/pins?status=failed").await["count"], 1);
+    assert_eq!(get(&site, "/pins?status=queued,pinning").await["count"], 0);
+}
+
+#[tokio::test]
+async fn a_pin_that_is_ordered_again_outlasts_its_replacement() {
+    let site = Site::new().await;
+    site.access.node.require_version(blockraft_catalog::ClusterVersion::Upkeep).await.unwrap();
     let first = json!({ "cid": site.add_block(Codec::RAW, "old").await.to_string() });
     let second = json!({ "cid": Block::hash(HashCode::Sha2_256, "later").cid(Codec::RAW).to_string() });
     let old = address_of(&order(&site, first.clone()).await);
     let new = address_of(&read(&send(&site, "POST", &old, &second).await, 202));
     for address in ["/pins", &old] {
-        let refusal = read(&send(&site, "POST", address, &first).await, 409);
-        assert!(refusal.to_string().contains(&new), "{refusal}");
+        assert_eq!(address_of(&read(&send(&site, "POST", address, &first).await, 202)), old);
     }
+    site.add_block(Codec::RAW, "later").await;
+    let pinned = async { while get(&site, &new).await["status"] != "pinned" {} };
+    timeout(Duration::from_secs(30), pinned).await.unwrap();
+    assert_eq!(get(&site, &old).await["status"], "pinned");
     assert_eq!(address_of(&read(&send(&site, "POST", &new, &first).await, 202)), old, "the way back stays open");
 }
 

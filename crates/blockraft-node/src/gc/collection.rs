@@ -87,6 +87,7 @@ pub(crate) struct Collector {
 #[derive(Debug, Default)]
 struct Walk {
     stage: Stage,
+    is_paused: bool,
     after: Option<Multihash>,
     blocks: u64,
     bytes: u64,
@@ -152,18 +153,20 @@ impl Collector {
                 }
             };
             // Every node follows the pins: any node may be asked to collect.
-            let is_pinning = self.is_pinning().await;
+            if let Err(error @ ReadError::Storage { .. }) = self.reader.follow_pins().await {
+                warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
+            }
             if policy.mode == CollectionMode::Off || self.driver.roles().borrow().role != Role::Leader {
                 (walk, pause) = (Walk::default(), Pause::default());
                 continue;
             }
-            if !is_pinning {
+            if !walk.is_paused {
                 pause = Pause::default();
             } else if let Some(length) = pause.overdue(Instant::now()) {
-                warn!(seconds = length.as_secs(), "collection_paused_by_pins");
+                let advice = self.reader.pause_advice().await.unwrap_or_default();
+                warn!(seconds = length.as_secs(), advice, "collection_paused_by_pins");
             }
-            // A graph that is being pinned may consist of old blocks.
-            if self.writer.is_busy() || is_pinning {
+            if self.writer.is_busy() {
                 continue;
             }
             match self.go_on(&mut walk, policy).await {
@@ -201,14 +204,15 @@ impl Collector {
         }
         let mut room = policy.blocks_per_second.max(1) as usize;
         for _ in 0..PAGES_PER_LOOK {
-            if self.is_pinning().await {
-                return Ok(());
-            }
             let page = self.reader.collectable(walk.after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
             let is_old = |(_, row): &&(Multihash, Row)| row.created.index < before;
             let names: Vec<Multihash> = page.rows.iter().filter(is_old).map(|(name, _)| *name).take(room).collect();
-            if !names.is_empty() {
-                let Some((blocks, bytes)) = self.collect(&names, before).await? else { return Ok(()) };
+            // A graph that is being pinned may consist of old blocks.
+            let unneeded = self.reader.unneeded(names.iter().copied().collect()).await?;
+            walk.is_paused = unneeded.is_none();
+            let Some(unneeded) = unneeded.map(Vec::from_iter) else { return Ok(()) };
+            if !unneeded.is_empty() {
+                let Some((blocks, bytes)) = self.collect(&unneeded, before).await? else { return Ok(()) };
                 walk.blocks += blocks;
                 walk.bytes += bytes;
             }
@@ -247,23 +251,6 @@ impl Collector {
         let imports = self.reader.rows.imports()?;
         let oldest = imports.value.iter().map(|(import, _)| import.opened).min();
         Ok(oldest.map_or(imports.position.index, LogIndex::previous))
-    }
-
-    /// Whether a pin takes hold of its blocks, as far as is known.
-    async fn is_pinning(&self) -> bool {
-        let (collection, bucket) = (Arc::clone(&self.collection), Arc::clone(&self.reader.bucket));
-        let is_pinning = self.reader.read_aside(move |rows| {
-            if bucket.gauge.take_failure() {
-                collection.note_bucket_failure();
-            }
-            collection.is_pinning(rows)
-        });
-        is_pinning.await.unwrap_or_else(|error| {
-            if let ReadError::Storage { .. } = error {
-                warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
-            }
-            true
-        })
     }
 }
 

@@ -2,18 +2,14 @@
 
 use core::time::Duration;
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use blockraft_catalog::moment::RowError;
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, PinId};
+use blockraft_catalog::PinId;
+use blockraft_keeper::Guard;
 use blockraft_member::ages::Ages;
 use blockraft_member::freshness::Moment;
 use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::time::Instant;
-
-use crate::gc::filling_pins::FillingPins;
 
 /// Whether and how fast a node collects blocks while it leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,14 +49,16 @@ pub(crate) struct Collection {
     ages: Mutex<Ages>,
     /// Read indexes, each with a moment before the request: later entries are younger.
     read_indexes: Mutex<VecDeque<(Instant, LogIndex)>>,
-    pins: Mutex<FillingPins>,
+    pub(crate) guard: Guard,
+    /// The pin that paused the last attempt to collect.
+    pub(crate) paused_by: Mutex<Option<PinId>>,
     pub(crate) begun: Instant,
 }
 
 impl Collection {
     pub(crate) fn begin() -> Self {
-        let (policy, ages) = (Mutex::default(), Mutex::default());
-        Self { policy, ages, read_indexes: Mutex::default(), pins: Mutex::default(), begun: Instant::now() }
+        let (policy, ages, guard, paused_by) = Default::default();
+        Self { policy, ages, read_indexes: Mutex::default(), guard, paused_by, begun: Instant::now() }
     }
 
     /// Blocks from before the returned entry are old enough to be collected.
@@ -96,21 +94,6 @@ impl Collection {
         let age = renewed_after(self.policy.lock().grace);
         let notes = self.read_indexes.lock();
         notes.iter().find(|(noted, _)| noted.elapsed() < age).map_or(LogIndex(u64::MAX), |(_, index)| *index)
-    }
-
-    /// Whether a pin takes hold of blocks, possibly old blocks.
-    pub(crate) fn is_pinning(&self, rows: &CatalogReader<Arc<dyn Table>>) -> Result<bool, RowError> {
-        self.pins.lock().is_any_moving(rows, Instant::now())
-    }
-
-    /// See [`FillingPins::note_bucket_failure`].
-    pub(crate) fn note_bucket_failure(&self) {
-        self.pins.lock().note_bucket_failure(Instant::now());
-    }
-
-    /// Incomplete pins behind `after` that haven't got on for a while, as far as is known.
-    pub(crate) fn idle_pins(&self, after: Option<PinId>, limit: usize) -> Vec<PinId> {
-        self.pins.lock().idle(after, Instant::now(), limit)
     }
 
     fn now(&self) -> Moment {

@@ -1,7 +1,5 @@
 //! Collection on request, page by page.
 
-use std::sync::Arc;
-
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{AsOf, CatalogReader, CollectOutcome, Command, GraphCommand, GraphOutcome, Names, RowPage};
 use blockraft_member::consistency::Consistency;
@@ -33,11 +31,14 @@ pub enum CollectError {
     /// An import is open that may need any block. Try again later.
     #[error("an import is open that may need any block: nothing is collected until it has ended")]
     Held,
-    /// A pin takes hold of its blocks, which nothing else may protect. Try again later.
+    /// A large pin takes hold of its blocks, which nothing else may protect. [`Node::collection_pause`] names the pin.
     #[error(
         "a graph is being pinned: nothing is collected until the pin is complete, or hasn't got on for two minutes"
     )]
     Pinning,
+    /// A [comparison](Node::catalog_audit) has found the members' catalogs unequal or miscounted.
+    #[error("collection is stopped, since the members' catalogs differ or miscount: `blockraft status` names the cure")]
+    Suspect,
     /// The outcome for a block is unknown.
     #[error(transparent)]
     Write(#[from] WriteError),
@@ -61,7 +62,8 @@ impl Node {
     ///
     /// Writes go on meanwhile. **Every block that isn't pinned goes**, also a block put a moment ago. Blocks stay that
     /// were put or found while a still open [import](Self::open_import) was open. While a member of an earlier release
-    /// takes part, or an import from before the first collection is open, or a pin takes hold of its blocks, nothing goes.
+    /// takes part, or an import from before the first collection is open, or a large pin takes hold of its blocks,
+    /// nothing goes. The blocks of a small incomplete pin stay.
     ///
     /// # Errors
     /// See [`CollectError`].
@@ -103,26 +105,27 @@ impl Node {
     async fn collect_page(
         &self,
         after: Option<Multihash>,
-        AsOf { position, value: page }: AsOf<RowPage>,
+        AsOf { position, value: mut page }: AsOf<RowPage>,
     ) -> Result<Collected, CollectError> {
         let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
         if names.is_empty() && after.is_some() {
             return Ok(Collected { next: page.next, ..Collected::default() });
         }
-        let collection = Arc::clone(&self.shared.collection);
-        if self.shared.reader.read_aside(move |rows| collection.is_pinning(rows)).await? {
-            return Err(CollectError::Pinning);
-        }
+        let unneeded = self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(CollectError::Pinning)?;
+        page.rows.retain(|(name, _)| unneeded.contains(name));
         // A page has no more rows than a command has names. The first page makes a command in any case: imports that
         // are opened later then protect only what they find.
-        let names = Names::new(names).unwrap_or_default();
+        let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
         // A block that is put again after this look stays.
         let command = GraphCommand::CollectOlder { names, before: position.index.next() };
         match self.graph_command(command).await {
             Ok((GraphOutcome::Collected { blocks, bytes }, _)) => {
                 Ok(Collected { blocks: blocks.into(), bytes, next: page.next })
             }
-            Ok((GraphOutcome::CollectionHeld, _)) => Err(CollectError::Held),
+            Ok((GraphOutcome::CollectionHeld, _)) => {
+                let is_suspect = self.shared.reader.read_aside(CatalogReader::is_suspect).await?;
+                Err(if is_suspect { CollectError::Suspect } else { CollectError::Held })
+            }
             Ok(_) => Err(foreign_outcome().into()),
             Err(WriteError::MemberTooOld { .. } | WriteError::NotProposed { reason: Obstacle::Invalid, .. }) => {
                 self.collect_singly(page).await

@@ -54,6 +54,15 @@ pub enum PinError {
     /// The root has links and pins under [as many](blockraft_catalog::bond::CODECS_MAX) other codecs as allowed.
     #[error("the block is known under too many other codecs")]
     TooManyCodecs,
+    /// As [`TooManyCodecs`](Self::TooManyCodecs), for any block whose links the pin needs.
+    #[error(
+        "block {cid} is known under too many other codecs: remove the pins that `blockraft pin ls {cid}` lists, delete the block, and put it again",
+        cid = Cid::v1(blockraft_blocks::stand_in::StandIn::unmarked(vertex.codec), vertex.multihash)
+    )]
+    CodecsFull {
+        /// The block, and the codec that found no place.
+        vertex: Vertex,
+    },
     /// The links of a block can't be read.
     #[error("reading the links of block {}", Cid::v1(vertex.codec, vertex.multihash))]
     Links {
@@ -117,6 +126,12 @@ pub enum PinError {
 }
 
 impl PinError {
+    /// Whether the graph can't be pinned, whatever is uploaded: a block is malformed, or exceeds a limit.
+    #[must_use]
+    pub const fn is_unfit(&self) -> bool {
+        matches!(self, Self::Links { .. } | Self::TooLarge | Self::TooManyCodecs | Self::CodecsFull { .. })
+    }
+
     /// The error of a request whose first command is committed. The leader may complete the pin later.
     pub(crate) fn after_first_step(self) -> Self {
         const BUCKET: &str = "the request was begun, and goes on once the bucket works: run `blockraft bucket status`";

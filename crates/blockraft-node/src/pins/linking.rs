@@ -217,7 +217,7 @@ impl Node {
         match self.link(vertex, found.clone()).await {
             Ok(written) => Ok(Some((written.position, found))),
             Err(LinkError::Absent) => Ok(None),
-            Err(LinkError::TooManyCodecs) => Err(PinError::TooManyCodecs),
+            Err(LinkError::TooManyCodecs) => Err(PinError::CodecsFull { vertex }),
             Err(LinkError::Write(WriteError::MemberTooOld { node })) => Err(PinError::WideBlock { vertex, node }),
             Err(LinkError::Write(error)) => Err(error.into()),
         }

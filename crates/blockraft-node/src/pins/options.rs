@@ -66,4 +66,4 @@ fn invalid(reason: impl Display) -> PinError {
 }
 
 /// The key of the note that a pinning service keeps about an [order](crate::PinSet::order). Metadata can't use the key.
-pub const ORDER_NOTE: &str = "blockraft.order";
+pub const ORDER_NOTE: &str = blockraft_catalog::ORDER_NOTE;

@@ -34,8 +34,7 @@ impl PinSet {
     /// Opens a recursive pin that stays while blocks are missing, or finds the pin with this root, spelling and name.
     ///
     /// The leader completes the pin a few seconds after its blocks have come, and
-    /// [`Node::advance_pin`](crate::Node::advance_pin) at once. [`Node::release_pin`](crate::Node::release_pin) removes
-    /// the pin.
+    /// [`fill`](Self::fill) at once. [`cancel`](Self::cancel) removes the pin.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -67,7 +66,8 @@ impl PinSet {
         }
     }
 
-    /// Removes the pin `old` if the pin `new` is complete at that moment.
+    /// Removes the pin `old` if the pin `new` is complete at that moment. If `new` was ordered as a replacement, and `old`
+    /// was requested again since, `old` stays.
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.

@@ -54,8 +54,8 @@ impl Node {
 impl PinSet {
     /// Pins `root`, and waits until the pin is complete. All blocks have to be present.
     ///
-    /// A pin that somebody removes during the call is set again. If the future is dropped, the leader may complete the
-    /// pin.
+    /// A pin that somebody removes during the call is set again. If the future is dropped, the leader completes the pin,
+    /// or removes it if blocks are missing.
     ///
     /// Until all members run release 0.2.0, an identity CID gets no pin: the call fails if the CID leads to stored blocks.
     ///

@@ -1,7 +1,7 @@
 //! The fetch of one pin: the common state of descent and watch.
 //!
-//! The pin is the replicated list of work: a step tells the missing blocks. Collection pauses while the pin moves, so a
-//! fetch needs no import.
+//! The pin is the replicated list of work: a step tells the missing blocks. Collection spares the blocks below a moving
+//! pin, so a fetch needs no import. A block that is collected before its parent is stored is fetched again.
 
 use core::error::Error;
 use core::time::Duration;

@@ -196,7 +196,7 @@ fn label(name: String) -> Label {
 
 pub(super) const PAGE: usize = 1_000;
 
-const JOBS: &str = "blockraft/fetch/";
+pub(super) const JOBS: &str = "blockraft/fetch/";
 
 pub(super) const NOTES: &str = "blockraft/fetch-note/";
 

@@ -3,35 +3,38 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
-use std::sync::Weak;
 
 use blockraft_catalog::Label;
 use blockraft_member::consistency::Consistency;
-use tokio::time::sleep;
 
-use crate::node::{Node, Shared};
-use crate::swarm::fetch_records::{NOTES, Notes, PAGE, pin_of};
+use crate::node::Node;
+use crate::swarm::fetch_records::{JOBS, NOTES, Notes, PAGE, pin_of};
 use crate::swarm::silence::Silence;
 
-/// Runs until the node has stopped or has no handle any more.
-pub(crate) async fn tidy_fetches(shared: Weak<Shared>) {
-    let Some(writer) = shared.upgrade().map(|shared| shared.writer.clone()) else { return };
-    let (mut silence, mut after) = (Silence::of(SILENCE), None);
-    loop {
-        tokio::select! {
-            () = sleep(LOOK_PERIOD) => {}
-            () = writer.closed() => return,
+/// The place of a leader in the records of fetches.
+pub(crate) struct Janitor {
+    silence: Silence,
+    after: Option<Label>,
+}
+
+impl Janitor {
+    pub(crate) const fn new() -> Self {
+        Self { silence: Silence::of(SILENCE), after: None }
+    }
+
+    /// Looks at a page of jobs and a page of notes. Returns whether any records may be left.
+    pub(crate) async fn tidy(&mut self, node: &Node) -> bool {
+        for (pin, job) in self.silence.look(node).await {
+            job.fail(node, pin, "no member fetches: set swarm_fetch = true in blockraft.toml", &[]).await;
         }
-        let Some(shared) = shared.upgrade() else { return };
-        let node = Node { shared };
-        if !node.is_leader() {
-            silence = Silence::of(SILENCE);
-            continue;
+        sweep_notes(node, &mut self.after).await;
+        for prefix in [JOBS, NOTES] {
+            let first = node.references(prefix.to_owned(), None, 1, Consistency::Local).await;
+            if !first.is_ok_and(|page| page.value.references.is_empty()) {
+                return true;
+            }
         }
-        for (pin, job) in silence.look(&node).await {
-            job.fail(&node, pin, "no member fetches: set swarm_fetch = true in blockraft.toml", &[]).await;
-        }
-        sweep_notes(&node, &mut after).await;
+        false
     }
 }
 
@@ -49,8 +52,6 @@ async fn sweep_notes(node: &Node, after: &mut Option<Label>) {
         }
     }
 }
-
-const LOOK_PERIOD: Duration = Duration::from_secs(5);
 
 /// Long after a member that fetches would have taken the job over, and longer than a restart.
 const SILENCE: Duration = Duration::from_secs(30);

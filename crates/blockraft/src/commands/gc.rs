@@ -5,9 +5,10 @@ use std::time::Duration;
 use blockraft_client::{Client, CollectionMode, GraphError, Survey, Sweep};
 use clap::Args;
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::commands::pin::failure;
+use crate::commands::status::{asked, catalogs};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -92,22 +93,31 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Sw
     loop {
         tally.show("removed", all.blocks, all.bytes);
         let page = client.sweep(all.next).await;
+        if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds == 0 {
+            let nodes = client.status_all().await;
+            if let Some(fault) = catalogs::fault(&nodes, &asked::audits(client, &nodes).await) {
+                return Err(Failure { exit: Exit::Failed, ..Failure::usage(fault) });
+            }
+        }
         if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds < wait_seconds {
             if waited_seconds == 0 {
                 let remark = format!("Blocks are being imported or pinned: waiting up to {wait_seconds} s.");
-                tally.suspend(|| output.remark(format_args!("{remark} {ABOUT_IMPORTS}")));
+                let advice = how_to_go_on(client).await;
+                tally.suspend(|| output.remark(format_args!("{remark} {advice}")));
             }
             sleep(Duration::from_secs(1)).await;
             waited_seconds += 1;
             continue;
         }
         waited_seconds = 0;
+        let advice =
+            if matches!(page, Err(GraphError::HeldByImport)) { Some(how_to_go_on(client).await) } else { None };
         let page = page.map_err(|error| {
             let mut failure = failure(&error);
             if 0 < all.blocks {
                 failure.hint = Some(format!("{} blocks were removed before, and perhaps some more", all.blocks));
-            } else if matches!(error, GraphError::HeldByImport) {
-                failure.hint = Some(ABOUT_IMPORTS.to_owned());
+            } else if advice.is_some() {
+                failure.hint = advice;
             }
             failure
         })?;
@@ -120,6 +130,23 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Sw
             return Ok(all);
         }
     }
+}
+
+/// Names the first incomplete pins, and the commands that end a pause. The node's refusal names no pin.
+async fn how_to_go_on(client: &Client) -> String {
+    let (mut pins, mut found) = (client.pin_set().list(), Vec::new());
+    let search = async {
+        while found.len() < NAMED_PINS_MAX
+            && let Ok(Some(pin)) = pins.next().await
+        {
+            found.extend((!pin.is_complete).then(|| pin.root.to_string()));
+        }
+    };
+    let _listed_in_part = timeout(SEARCH_TIME, search).await;
+    let found = if found.is_empty() { String::new() } else { format!(", such as {}", found.join(", ")) };
+    format!(
+        "{ABOUT_IMPORTS} `blockraft pin ls` marks incomplete pins{found}; `blockraft pin rm [--name NAME] CID` removes them."
+    )
 }
 
 async fn survey(client: &Client, tally: Tally) -> Result<Survey, GraphError> {
@@ -153,6 +180,9 @@ fn about_continuous(survey: &Survey) -> String {
     };
     format!("Continuous collection is {state}. It {verb} blocks after {grace_seconds} s: {old} now, {length}.{unknown}")
 }
+
+const NAMED_PINS_MAX: usize = 3;
+const SEARCH_TIME: Duration = Duration::from_secs(2);
 
 const ABOUT_SPACE: &str = "\
 The space returns once a node has compacted its log (within `log_seconds_max`, 10 minutes by default; sooner on a full disk),

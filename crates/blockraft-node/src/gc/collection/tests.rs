@@ -159,7 +159,7 @@ async fn the_age_of_an_imports_blocks_is_counted_from_the_end_of_the_import() {
 }
 
 #[tokio::test]
-async fn nothing_is_collected_while_a_pin_takes_hold_of_old_blocks() {
+async fn old_blocks_stay_while_a_pin_takes_hold_of_them() {
     let node = lone_node(HOUR).await;
     let mut steps = Steps::of(&node);
     assert_eq!(collect(&node).await, 0);
@@ -175,7 +175,8 @@ async fn nothing_is_collected_while_a_pin_takes_hold_of_old_blocks() {
         node.pin_with_links(root, PinMode::Recursive, Duration::ZERO).await.expect("whole")
     {
         steps.go_on().await;
-        assert!(matches!(node.collect(None, 1_000).await, Err(CollectError::Pinning)));
+        collect(&node).await;
+        assert!(!is_there(&node, leaf(200)).await);
         calls += 1;
     }
     assert!(0 < calls);
@@ -279,15 +280,14 @@ async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
 }
 
 #[tokio::test]
-async fn a_pin_stops_no_collection_until_its_root_is_there() {
+async fn the_root_of_a_waiting_pin_stays_when_it_comes() {
     let node = lone_node(HOUR).await;
     put(&node, [1]).await;
     let opened = node.open_pin(leaf(2), PinMode::Direct, Label::default(), Notes::default()).await.expect("opened");
     assert_eq!(collect(&node).await, 1);
     put(&node, [1, 2]).await;
-    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
-    node.advance_pin(opened.pin, HOUR).await.expect("complete");
     assert_eq!(collect(&node).await, 1);
+    node.advance_pin(opened.pin, HOUR).await.expect("complete");
     node.shutdown().await;
 }
 
@@ -309,8 +309,8 @@ async fn a_graph_stays_whose_links_are_read_for_a_pin() {
             until(|| !node.shared.rows.imports().expect("readable").value.is_empty()).await;
             assert!(matches!(node.collect(None, 1_000).await, Err(CollectError::Held)));
         } else {
-            until(|| node.shared.collection.is_pinning(&node.shared.rows).expect("readable")).await;
-            assert!(matches!(node.collect(None, 1_000).await, Err(CollectError::Pinning)));
+            until(|| !node.shared.rows.pins(None, 1).expect("readable").value.items.is_empty()).await;
+            assert_eq!(collect(&node).await, 0);
         }
         drop(places);
         assert!(matches!(pinning.await.expect("no panic"), Ok(Pinning::Done(_))));

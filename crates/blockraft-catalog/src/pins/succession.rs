@@ -1,0 +1,92 @@
+//! The rules of replacements: a pin goes once its successor is complete, unless the pin was requested again.
+
+use blockraft_table::table::Table;
+
+use crate::graph::dag::DagRun;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::pins::claims::Claims;
+use crate::pins::gradual::GradualRun;
+use crate::pins::gradual_pin::{GradualPin, PinPhase};
+use crate::pins::notes::Notes;
+use crate::pins::pin_id::PinId;
+use crate::reader::CatalogReader;
+use crate::storage::moment::RowError;
+
+impl<T: Table> CatalogReader<T> {
+    /// The pins that go when `new` replaces `old`: `old`, the pin that `old` was to replace, and so on.
+    ///
+    /// The list ends before `new`, and before a pin that was requested again after its replacement.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn replaced_pins(&self, old: PinId, new: PinId) -> Result<Vec<PinId>, RowError> {
+        chain(old, new, |id| Ok(self.gradual_pin(id)?.value))
+    }
+}
+
+impl GradualRun {
+    /// Records that the request at `place`, with these notes, has found the pin `id`.
+    pub(crate) fn note_request(
+        &mut self,
+        dag: &DagRun<'_>,
+        id: PinId,
+        place: PinId,
+        notes: &Notes,
+    ) -> Result<(), RowError> {
+        if !self.knows_upkeep() {
+            return Ok(());
+        }
+        if let Some(old) = notes.replaced_pin()
+            && let Some(mut pin) = self.pin(dag, &old)?.filter(|pin| !pin.claims.allow(id))
+        {
+            pin.claims.renewed = Some(id);
+            self.set_pin(&old, &pin);
+            self.changed.push(id);
+        }
+        if let Some(mut pin) = self.pin(dag, &id)?.filter(is_replaceable) {
+            pin.claims = Claims { cancelled: Some(place), renewed: None };
+            self.set_pin(&id, &pin);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn finish_replacement(
+        &mut self,
+        dag: &DagRun<'_>,
+        old: PinId,
+        new: PinId,
+    ) -> Result<GraphOutcome, RowError> {
+        if self.pin(dag, &new)?.is_none_or(|successor| successor.phase != PinPhase::Complete) {
+            return Ok(GraphOutcome::PinIncomplete);
+        }
+        let mut outcome = GraphOutcome::PinAbsent;
+        for id in chain(old, new, |id| self.pin(dag, id))? {
+            outcome = self.release(dag, &id)?;
+        }
+        Ok(outcome)
+    }
+}
+
+fn chain(
+    old: PinId,
+    new: PinId,
+    read: impl Fn(&PinId) -> Result<Option<GradualPin>, RowError>,
+) -> Result<Vec<PinId>, RowError> {
+    let (mut chain, mut next) = (Vec::new(), Some(old));
+    while let Some(id) = next.filter(|id| *id != new && chain.len() < CHAIN_MAX) {
+        let successor = chain.last().copied().unwrap_or(new);
+        let Some(pin) = read(&id)?.filter(|pin| is_replaceable(pin) && pin.claims.allow(successor)) else { break };
+        chain.push(id);
+        next = pin.notes.replaced_pin().filter(|earlier| *earlier < id);
+    }
+    Ok(chain)
+}
+
+/// A pin without name and notes is shared by all plain requests for its root.
+fn is_replaceable(pin: &GradualPin) -> bool {
+    let is_plain = pin.name.as_str().is_empty() && pin.notes.as_map().is_empty();
+    pin.phase != PinPhase::Releasing && !is_plain && !pin.is_of_folders()
+}
+
+/// The most unfinished replacements in a row that go with the last one. The number belongs to the format.
+const CHAIN_MAX: usize = 10_000;

@@ -1,0 +1,215 @@
+//! The chores of the leader: which pins need each, and one turn of the work.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::{GradualPin, GraphCommand, GraphOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand};
+use tracing::info;
+
+use crate::host::{Filled, Host, KeeperError, read};
+use crate::progress::{Progress, is_stuck};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Chore {
+    /// Completes or abandons a pin that no request fills any more.
+    Fill,
+    Replace,
+    Release,
+    /// Measures for a short time, so that large pins don't delay the sizes of others.
+    Measure,
+    MeasureLarge,
+    Convert,
+    /// Releases a pin of the mutable folders whose change broke off.
+    DropLeftover,
+}
+
+/// What a chore knows from the earlier turns of a pin.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Memory {
+    progress: Progress,
+    /// Whether the last turn brought the pin further.
+    is_under_way: bool,
+}
+
+/// When a pin needs its next turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Next {
+    Done,
+    After(Duration),
+    /// No sooner than this. The pin may stay as it is for ever.
+    Stuck(Duration),
+}
+
+impl Chore {
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Fill,
+        Self::Replace,
+        Self::Release,
+        Self::Measure,
+        Self::MeasureLarge,
+        Self::Convert,
+        Self::DropLeftover,
+    ];
+
+    pub(crate) fn is_needed_by(self, pin: &GradualPin) -> bool {
+        match self {
+            Self::Fill => pin.phase == PinPhase::Filling,
+            Self::Replace => pin.phase == PinPhase::Complete && pin.notes.replaced_pin().is_some(),
+            Self::Release => pin.phase == PinPhase::Releasing,
+            Self::Measure | Self::MeasureLarge => pin.needs_measuring(),
+            Self::Convert => pin.needs_converting(),
+            Self::DropLeftover => pin.is_of_folders() && pin.phase != PinPhase::Releasing,
+        }
+    }
+
+    /// How long the request that changed a pin may do the work itself.
+    pub(crate) const fn delay(self) -> Duration {
+        match self {
+            Self::Fill | Self::Replace | Self::Release | Self::Convert => Duration::ZERO,
+            Self::Measure | Self::DropLeftover => LOOK,
+            Self::MeasureLarge => IDLE_TIME,
+        }
+    }
+
+    /// The pins that have their turn at once.
+    pub(crate) const fn width(self) -> usize {
+        match self {
+            Self::Fill | Self::Replace | Self::Release | Self::DropLeftover => 32,
+            Self::Measure | Self::MeasureLarge | Self::Convert => 1,
+        }
+    }
+
+    pub(crate) async fn turn(self, host: &Arc<dyn Host>, id: PinId, memory: &mut Memory) -> Result<Next, KeeperError> {
+        let (pin, knows_requests) =
+            read(&**host, move |rows| Ok((rows.gradual_pin(&id)?.value, rows.knows_requests()?.value))).await?;
+        let Some(pin) = pin.filter(|pin| self.is_needed_by(pin)) else { return Ok(Next::Done) };
+        memory.progress.note(&pin, host.now());
+        match self {
+            Self::Fill => fill(&**host, id, pin, memory).await,
+            Self::Replace => match pin.notes.replaced_pin() {
+                Some(old) => finish_replacement(&**host, old, id).await.map(|()| Next::Done),
+                None => Ok(Next::Done),
+            },
+            Self::Release => release(&**host, id).await,
+            Self::Convert | Self::DropLeftover if !knows_requests => Ok(Next::Stuck(LOOK)),
+            Self::Measure => measure(host, id, LOOK).await,
+            Self::MeasureLarge => measure(host, id, Duration::MAX).await,
+            Self::Convert => {
+                if !core::mem::replace(&mut memory.is_under_way, true) {
+                    info!(pins = 1, pin = %id, "converting_pins");
+                }
+                convert(&**host, id).await
+            }
+            Self::DropLeftover => drop_leftover(&**host, id, &pin, memory).await,
+        }
+    }
+}
+
+async fn fill(host: &dyn Host, id: PinId, pin: GradualPin, memory: &mut Memory) -> Result<Next, KeeperError> {
+    if !core::mem::take(&mut memory.is_under_way) && memory.progress.standstill(host.now()) < IDLE_TIME {
+        return Ok(Next::After(LOOK));
+    }
+    if pin.waits_for_blocks() && read(host, move |rows| is_stuck(rows, id, LACKING_MAX)).await? {
+        return Ok(Next::Stuck(LOOK));
+    }
+    Ok(match host.fill(id).await? {
+        Filled::Complete => {
+            info!(pin = %id, "finished_pin");
+            Next::Done
+        }
+        Filled::Gone => Next::Done,
+        Filled::InPart => {
+            memory.is_under_way = true;
+            Next::After(Duration::ZERO)
+        }
+        Filled::Lacks | Filled::Unfit if !pin.waits_for_blocks() => {
+            host.commit(GraphCommand::Request(RequestCommand::AbandonPin { pin: id, notes: pin.notes })).await?;
+            // The pin stays if an order has joined it meanwhile.
+            Next::After(LOOK)
+        }
+        Filled::Lacks => Next::Stuck(LOOK),
+        Filled::Unfit => Next::Stuck(UNFIT_REST),
+    })
+}
+
+/// Releases `old` and the pins that `old` was to replace, if `new` is complete. A pin that was requested again stays.
+///
+/// # Errors
+/// The call may be repeated after any error.
+pub async fn finish_replacement(host: &dyn Host, old: PinId, new: PinId) -> Result<(), KeeperError> {
+    let (chain, is_complete, knows_requests, knows_upkeep) = read(host, move |rows| {
+        let is_complete = rows.gradual_pin(&new)?.value.is_some_and(|pin| pin.phase == PinPhase::Complete);
+        Ok((rows.replaced_pins(old, new)?, is_complete, rows.knows_requests()?.value, rows.knows_upkeep()?.value))
+    })
+    .await?;
+    if chain.is_empty() || !is_complete {
+        return Ok(());
+    }
+    if knows_upkeep {
+        return host.commit(GraphCommand::Request(RequestCommand::FinishReplacement { old, new })).await.map(drop);
+    }
+    // The oldest first, so that the rest is found after a failure.
+    for old in chain.into_iter().rev() {
+        let replace = GraphCommand::Request(RequestCommand::ReplacePin { old, new });
+        host.commit(if knows_requests { replace } else { GraphCommand::ReleasePin { pin: old } }).await?;
+    }
+    Ok(())
+}
+
+async fn release(host: &dyn Host, pin: PinId) -> Result<Next, KeeperError> {
+    if let GraphOutcome::PinGoesOn { .. } = host.commit(GraphCommand::AdvancePin { pin }).await? {
+        return Ok(Next::After(Duration::ZERO));
+    }
+    info!(%pin, "released_pin");
+    Ok(Next::Done)
+}
+
+async fn measure(host: &Arc<dyn Host>, pin: PinId, time_max: Duration) -> Result<Next, KeeperError> {
+    // The blocking work ends when this future is dropped.
+    let clock = Arc::new(Arc::clone(host));
+    let (alive, deadline) = (Arc::downgrade(&clock), host.now().saturating_add(time_max));
+    let goes_on = move || alive.upgrade().is_some_and(|clock| clock.now() < deadline);
+    if let Some(size) = read(&**host, move |rows| rows.measure_pin(&pin, goes_on)).await? {
+        host.commit(GraphCommand::Request(RequestCommand::SetPinSize { pin, size })).await?;
+    }
+    Ok(Next::Done)
+}
+
+async fn convert(host: &dyn Host, pin: PinId) -> Result<Next, KeeperError> {
+    let begun = host.now();
+    let outcome = host.commit(GraphCommand::Request(RequestCommand::ConvertPin(pin))).await?;
+    host.sleep(PAUSE_PER_STEP * host.now().saturating_sub(begun)).await;
+    Ok(if matches!(outcome, GraphOutcome::PinGoesOn { .. }) { Next::After(Duration::ZERO) } else { Next::Done })
+}
+
+/// A release that comes too early only costs a change an attempt, and the catalog keeps the pin of the root.
+async fn drop_leftover(host: &dyn Host, id: PinId, pin: &GradualPin, memory: &Memory) -> Result<Next, KeeperError> {
+    let root = read(host, |rows| rows.reference(&Label::folders_reference())).await?.value;
+    if root.and_then(|root| PinRoot::of(&root.target.0)) == Some(pin.spelled_root()) {
+        return Ok(Next::Done);
+    }
+    let patience = if pin.phase == PinPhase::Complete { LEFTOVER_TIME } else { FILLING_LEFTOVER_TIME };
+    if memory.progress.standstill(host.now()) < patience {
+        return Ok(Next::After(LOOK));
+    }
+    host.commit(GraphCommand::ReleasePin { pin: id }).await.map(|_| Next::Done)
+}
+
+/// The time between two looks at a pin that waits.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// How long a pin has to stand still until the leader goes on with the pin: clients and other nodes come first.
+const IDLE_TIME: Duration = Duration::from_secs(5);
+
+/// The time between two attempts on a malformed graph. Each attempt is an entry in the log.
+const UNFIT_REST: Duration = Duration::from_secs(60);
+
+/// The standstill after which a pin of the mutable folders counts as left over.
+const LEFTOVER_TIME: Duration = Duration::from_secs(10);
+const FILLING_LEFTOVER_TIME: Duration = Duration::from_secs(120);
+
+/// Lacking vertices that are looked at to see whether a pin can go on.
+const LACKING_MAX: u64 = 100;
+
+/// A conversion pauses so many times as long as its last step took. Meanwhile clients write, and slower members catch up.
+const PAUSE_PER_STEP: u32 = 3;

@@ -1,0 +1,218 @@
+//! Keeps a collection away from the blocks that incomplete pins have yet to hold. Such blocks may be old.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::{GradualPin, PinId, PinMode, PinPhase, RowError, Vertex};
+use parking_lot::Mutex;
+
+use crate::host::{KeeperError, Replica, Rows, read};
+use crate::progress::{Progress, is_stuck};
+use crate::scan::page;
+
+/// The incomplete pins of a replica. A collection spares the graph of a small pin, and pauses for a large pin.
+///
+/// A pin doesn't count while it lacks only absent blocks, or once it has stood still for two minutes.
+#[derive(Debug, Default)]
+pub struct Guard {
+    /// Locked only outside the runtime.
+    pins: Arc<Mutex<Filling>>,
+    /// When the bucket last failed. A pin that stands still may have been waiting for cold links.
+    hindered: Mutex<Option<Duration>>,
+    /// The last pin whose graph proved too large, so that a pause costs one walk.
+    large: Mutex<Option<PinId>>,
+}
+
+/// The reason why no block may be collected now.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Pause {
+    /// The pin whose graph is too large for a walk, or can't be read.
+    pub pin: PinId,
+}
+
+impl Guard {
+    /// Notes the progress of pins. Call it about once a second.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    pub async fn follow(&self, replica: &dyn Replica) -> Result<(), KeeperError> {
+        loop {
+            let (pins, now) = (Arc::clone(&self.pins), replica.now());
+            if read(replica, move |rows| pins.lock().follow(rows, now)).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Lets pins count that stand still, for two minutes from `now`.
+    pub fn note_bucket_failure(&self, now: Duration) {
+        *self.hindered.lock() = Some(now);
+    }
+
+    /// Takes the blocks that pins need out of `garbage`. The rest may be collected at once, unless there is a pause.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    pub async fn spare(
+        &self,
+        replica: &dyn Replica,
+        garbage: &mut BTreeSet<Multihash>,
+    ) -> Result<Option<Pause>, KeeperError> {
+        let mut walked = BTreeSet::new();
+        // Further rounds are for the pins that are opened during the walks.
+        for _ in 0..ROUNDS_MAX {
+            if garbage.is_empty() {
+                break;
+            }
+            self.follow(replica).await?;
+            let (pins, now, hindered) = (Arc::clone(&self.pins), replica.now(), *self.hindered.lock());
+            let mut moving = read(replica, move |rows| pins.lock().moving(rows, now, hindered)).await?;
+            moving.retain(|(pin, _)| walked.insert(*pin));
+            if moving.is_empty() {
+                break;
+            }
+            let large = *self.large.lock();
+            for (pin, need) in moving {
+                match need {
+                    Need::Block(name) => drop(garbage.remove(&name)),
+                    Need::Graph(root) if large != Some(pin) => match spare_graph(replica, root, garbage).await {
+                        Ok(true) => {}
+                        walk => {
+                            *self.large.lock() = walk.ok().map(|_| pin);
+                            return Ok(Some(Pause { pin }));
+                        }
+                    },
+                    Need::Graph(_) | Need::Unknown => return Ok(Some(Pause { pin })),
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Takes the blocks below `root` out of `garbage`. Returns false if the graph is too large.
+async fn spare_graph(
+    replica: &dyn Replica,
+    root: Vertex,
+    garbage: &mut BTreeSet<Multihash>,
+) -> Result<bool, KeeperError> {
+    let (mut met, mut ahead, mut reads) = (BTreeSet::from([root]), vec![root], 0);
+    while let Some(vertex) = ahead.pop() {
+        garbage.remove(&vertex.multihash);
+        if vertex.is_raw() {
+            continue;
+        }
+        reads += 1;
+        if READS_MAX < reads {
+            return Ok(false);
+        }
+        let links = match read(replica, move |rows| rows.links(&vertex)).await?.value {
+            Some(links) => links,
+            None => replica.read_links(vertex).await?,
+        };
+        ahead.extend(links.as_slice().iter().filter(|link| met.insert(**link)));
+        if VERTICES_MAX < met.len() as u64 {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// What a pin may yet take hold of.
+enum Need {
+    Block(Multihash),
+    Graph(Vertex),
+    Unknown,
+}
+
+#[derive(Debug, Default)]
+struct Filling {
+    known: BTreeMap<PinId, Progress>,
+    /// The last pin of the listing. Newer pins come behind.
+    listed: Option<PinId>,
+    /// The place of the last look at the changes of pins.
+    seen: Option<u64>,
+    /// Whether known pins may have changed unnoticed.
+    has_missed: bool,
+    /// The last pin that lost its place to another.
+    forgotten: Option<(PinId, Progress)>,
+}
+
+impl Filling {
+    /// Reads the changed pins, and a page of new pins. Returns whether that page was the last.
+    fn follow(&mut self, rows: &Rows, now: Duration) -> Result<bool, RowError> {
+        let changes = rows.changed_pins(self.seen);
+        self.has_missed |= changes.pins.is_none();
+        let listed = self.listed;
+        for id in changes.pins.into_iter().flatten().filter(|id| Some(*id) <= listed) {
+            self.note(id, rows.gradual_pin(&id)?.value.as_ref(), now);
+        }
+        self.seen = Some(changes.seen);
+        let new = page(rows, listed)?;
+        for (id, pin) in &new {
+            self.note(*id, Some(pin), now);
+            self.listed = Some(*id);
+        }
+        Ok(new.len() < LIST_LIMIT_MAX)
+    }
+
+    fn note(&mut self, id: PinId, pin: Option<&GradualPin>, now: Duration) {
+        match pin.filter(|pin| pin.phase == PinPhase::Filling) {
+            Some(pin) => self.known.entry(id).or_default().note(pin, now),
+            None => drop(self.known.remove(&id)),
+        }
+        if KNOWN_MAX < self.known.len() {
+            let pins = self.known.pop_first().into_iter().chain(self.forgotten);
+            self.forgotten = pins.min_by_key(|(_, progress)| progress.standstill(now));
+        }
+    }
+
+    /// The pins that count.
+    fn moving(
+        &mut self,
+        rows: &Rows,
+        now: Duration,
+        hindered: Option<Duration>,
+    ) -> Result<Vec<(PinId, Need)>, RowError> {
+        let is_hindered = hindered.is_some_and(|then| now.saturating_sub(then) < PATIENCE);
+        let counts = |progress: &Progress| is_hindered || progress.standstill(now) < PATIENCE;
+        let forgotten = self.forgotten.filter(|(_, progress)| counts(progress));
+        let mut moving = Vec::from_iter(forgotten.map(|(id, _)| (id, Need::Unknown)));
+        let ids = self.known.iter().filter(|(_, progress)| self.has_missed || counts(progress)).map(|(id, _)| *id);
+        for id in Vec::from_iter(ids) {
+            let pin = rows.gradual_pin(&id)?.value;
+            self.note(id, pin.as_ref(), now);
+            let Some(pin) = pin.filter(|_| self.known.get(&id).is_some_and(counts)) else { continue };
+            // The import of a small change of the mutable folders protects its blocks, and such changes may never end.
+            let is_small_change = pin.is_of_folders() && pin.vertices <= SMALL_CHANGE_MAX;
+            if is_small_change || (pin.frontier.lacking <= VERTICES_MAX && is_stuck(rows, id, VERTICES_MAX)?) {
+                continue;
+            }
+            moving.push(match pin.mode {
+                PinMode::Direct => (id, Need::Block(pin.root.multihash)),
+                PinMode::Recursive => (id, Need::Graph(pin.root)),
+            });
+        }
+        self.has_missed = false;
+        Ok(moving)
+    }
+}
+
+/// How long a pin may take for a step before it no longer counts: longer than links are read between two steps.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// The largest graph that is spared without a pause: its blocks that aren't raw, and all its vertices.
+const READS_MAX: usize = 256;
+const VERTICES_MAX: u64 = 65_536;
+
+const ROUNDS_MAX: usize = 4;
+
+/// The vertices from which on a pin of the mutable folders counts, as for a copy of a large old graph.
+const SMALL_CHANGE_MAX: u64 = 1_000;
+
+/// The most incomplete pins that are remembered.
+const KNOWN_MAX: usize = 100_000;

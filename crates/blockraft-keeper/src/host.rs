@@ -1,0 +1,88 @@
+//! The seam between the work on pins and the surrounding process.
+
+use core::fmt::Display;
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_catalog::{CatalogReader, GraphCommand, GraphOutcome, Links, PinId, RowError, Table, Vertex};
+use futures::channel::oneshot;
+use thiserror::Error;
+
+/// The catalog of the member.
+pub type Rows = CatalogReader<Arc<dyn Table>>;
+
+/// A catalog with its blocks, and a clock.
+#[async_trait]
+pub trait Replica: Send + Sync {
+    /// The catalog.
+    fn rows(&self) -> &Rows;
+
+    /// The time since any fixed moment.
+    fn now(&self) -> Duration;
+
+    /// Runs blocking work.
+    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
+
+    /// Reads the links from a block. An absent or malformed block has none.
+    async fn read_links(&self, vertex: Vertex) -> Result<Links, KeeperError>;
+}
+
+/// A running member.
+#[async_trait]
+pub trait Host: Replica {
+    /// Waits, by the clock of [`now`](Replica::now).
+    async fn sleep(&self, time: Duration);
+
+    /// Commits a command. The local catalog may show the effect later.
+    async fn commit(&self, command: GraphCommand) -> Result<GraphOutcome, KeeperError>;
+
+    /// Advances a pin for a moment, by one step at least, and records the links that the pin lacks.
+    async fn fill(&self, pin: PinId) -> Result<Filled, KeeperError>;
+
+    /// Removes some outdated records of fetches. Tells whether any records may be left.
+    async fn tidy_fetches(&self) -> bool {
+        false
+    }
+}
+
+/// The result of some steps of a pin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Filled {
+    /// The pin holds all its blocks.
+    Complete,
+    /// Further steps can hold more blocks.
+    InPart,
+    /// Only absent blocks are left.
+    Lacks,
+    /// A block is malformed, or exceeds a limit.
+    Unfit,
+    /// The pin was removed.
+    Gone,
+}
+
+/// A failure that a later attempt may not have.
+#[derive(Clone, Debug, Error)]
+#[error("{0}")]
+pub struct KeeperError(String);
+
+impl KeeperError {
+    /// A failure with the text of `cause`.
+    pub fn new(cause: impl Display) -> Self {
+        Self(cause.to_string())
+    }
+}
+
+/// Reads records outside the runtime.
+pub(crate) async fn read<T: Send + 'static>(
+    replica: &(impl Replica + ?Sized),
+    read: impl FnOnce(&Rows) -> Result<T, RowError> + Send + 'static,
+) -> Result<T, KeeperError> {
+    let (rows, (done, result)) = (replica.rows().clone(), oneshot::channel());
+    replica.run_aside(Box::new(move || drop(done.send(read(&rows))))).await;
+    result
+        .await
+        .map_err(|_| KeeperError::new("the node is too busy to read the pins, or is stopping"))?
+        .map_err(KeeperError::new)
+}

@@ -1,0 +1,136 @@
+//! Hands changed pins to the chores, and runs the chores side by side.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::{GradualPin, PinId};
+use futures::StreamExt;
+use futures::future::{Either, join, join_all, join3, select};
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use tracing::{debug, warn};
+
+use crate::agenda::Agenda;
+use crate::chores::{Chore, Next};
+use crate::host::{Host, KeeperError, read};
+use crate::scan::{Pins, Scan};
+
+/// The chores of a leader. Never ends: drop the future when the member no longer leads.
+///
+/// The call reads all pins once, and then only the pins that change, unless it has missed changes.
+pub async fn lead(host: Arc<dyn Host>) {
+    let lanes = Chore::ALL.map(|chore| Lane { chore, agenda: Mutex::default() });
+    join3(
+        follow(&*host, &lanes),
+        join_all(lanes.iter().map(|lane| join(lane.run(&host), lane.refill(&*host)))),
+        tidy_fetches(&*host, &lanes),
+    )
+    .await;
+}
+
+async fn follow(host: &dyn Host, lanes: &[Lane]) {
+    let (mut seen, mut scan) = (None, Scan::default());
+    loop {
+        let changes = host.rows().changed_pins(seen);
+        scan.is_wanted |= seen.replace(changes.seen).is_none() || changes.pins.is_none();
+        let (mut pins, mut rest) = (Pins::new(), BEAT);
+        if let Some(changed) = changes.pins.filter(|changed| !changed.is_empty()) {
+            let records =
+                read(host, move |rows| Ok(Vec::from_iter(changed.into_iter().map(|id| (id, rows.gradual_pin(&id))))));
+            for (id, record) in records.await.inspect_err(|_| scan.is_wanted = true).unwrap_or_default() {
+                scan.is_wanted |= record.is_err();
+                pins.extend(record.ok().and_then(|record| record.value).map(|pin| (id, pin)));
+            }
+        }
+        if scan.goes_on() {
+            let page = scan.next(host).await.inspect_err(report);
+            rest = if page.is_ok() { PAGE_PAUSE } else { FAILURE_REST };
+            pins.extend(page.unwrap_or_default());
+        }
+        for lane in lanes {
+            lane.offer(&pins, host.now());
+        }
+        host.sleep(rest).await;
+    }
+}
+
+/// A chore with its own queue, so that no chore delays another.
+struct Lane {
+    chore: Chore,
+    agenda: Mutex<Agenda>,
+}
+
+impl Lane {
+    fn offer(&self, pins: &[(PinId, GradualPin)], now: Duration) {
+        let mut agenda = self.agenda.lock();
+        for (id, _) in pins.iter().filter(|(_, pin)| self.chore.is_needed_by(pin)) {
+            agenda.add(*id, now + self.chore.delay());
+        }
+    }
+
+    /// Finds the pins that a full agenda has left out.
+    async fn refill(&self, host: &dyn Host) {
+        let mut scan = Scan::default();
+        loop {
+            host.sleep(REFILL_PERIOD).await;
+            scan.is_wanted |= core::mem::take(&mut self.agenda.lock().has_overflowed);
+            if scan.goes_on() && self.agenda.lock().has_room() {
+                let page = scan.next(host).await.inspect_err(report);
+                self.offer(&page.unwrap_or_default(), host.now());
+            }
+        }
+    }
+
+    async fn run(&self, host: &Arc<dyn Host>) {
+        let mut turns = FuturesUnordered::new();
+        loop {
+            let mut beat = host.sleep(BEAT);
+            loop {
+                while turns.len() < self.chore.width() {
+                    let Some((pin, mut memory)) = self.agenda.lock().take(host.now()) else { break };
+                    turns.push(async move {
+                        let next = self.chore.turn(host, pin, &mut memory).await.unwrap_or_else(|error| {
+                            debug!(%pin, chore = ?self.chore, %error, "pin_not_finished");
+                            Next::Stuck(FAILURE_REST)
+                        });
+                        self.agenda.lock().settle(pin, memory, next, host.now());
+                    });
+                }
+                if turns.is_empty() {
+                    beat.await;
+                    break;
+                }
+                if let Either::Left(_) = select(&mut beat, turns.next()).await {
+                    break;
+                }
+            }
+        }
+    }
+}
+
+/// Only incomplete pins get records of fetches, so this chore rests while there are neither.
+async fn tidy_fetches(host: &dyn Host, lanes: &[Lane]) {
+    let (mut seen, mut has_records) = (None, true);
+    loop {
+        host.sleep(FETCH_PERIOD).await;
+        let before = seen.replace(host.rows().changed_pins(None).seen);
+        let is_filling = lanes.iter().any(|lane| lane.chore == Chore::Fill && !lane.agenda.lock().is_empty());
+        if has_records || is_filling || before != seen {
+            has_records = host.tidy_fetches().await;
+        }
+    }
+}
+
+fn report(error: &KeeperError) {
+    warn!(%error, "pins_unreadable");
+}
+
+/// How often the changes and the queues are looked at. Both are in memory.
+const BEAT: Duration = Duration::from_millis(500);
+
+/// The time between two pages of a scan.
+const PAGE_PAUSE: Duration = Duration::from_millis(20);
+
+const REFILL_PERIOD: Duration = Duration::from_secs(1);
+const FAILURE_REST: Duration = Duration::from_secs(5);
+const FETCH_PERIOD: Duration = Duration::from_secs(5);

@@ -1,0 +1,48 @@
+//! The progress of an incomplete pin.
+
+use core::time::Duration;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::{GradualPin, Lack, PinId, RowError};
+
+use crate::host::Rows;
+
+/// The counts of a pin, and the time of their last change.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Progress {
+    counts: Option<[u64; 3]>,
+    since: Duration,
+}
+
+impl Progress {
+    pub(crate) fn note(&mut self, pin: &GradualPin, now: Duration) {
+        let counts = Some([pin.vertices, pin.frontier.ahead, pin.frontier.lacking]);
+        if self.counts != counts {
+            *self = Self { counts, since: now };
+        }
+    }
+
+    pub(crate) const fn standstill(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.since)
+    }
+}
+
+/// Whether a pin waits for absent blocks alone, judged by its first `limit` lacking vertices.
+pub(crate) fn is_stuck(rows: &Rows, id: PinId, limit: u64) -> Result<bool, RowError> {
+    let Some(GradualPin { frontier, .. }) = rows.gradual_pin(&id)?.value else { return Ok(false) };
+    if frontier.ahead != 0 || frontier.lacking == 0 {
+        return Ok(false);
+    }
+    let (mut left, mut after) = (frontier.lacking.min(limit) as usize, None);
+    while 0 < left {
+        let count = left.min(LIST_LIMIT_MAX);
+        let page = rows.lacking(&id, after, count)?.value;
+        // The page omits the blocks that have come.
+        if page.items.iter().filter(|missing| missing.lack == Lack::Block).count() < count {
+            return Ok(false);
+        }
+        (left, after) = (left - count, page.next);
+    }
+    // A step between the reads may have found further vertices.
+    Ok(rows.gradual_pin(&id)?.value.is_some_and(|pin| pin.frontier == frontier))
+}

@@ -1,0 +1,38 @@
+//! A pass over all gradual pins, page by page.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::{GradualPin, ListedPin, PinCursor, PinId, RowError};
+
+use crate::host::{KeeperError, Replica, Rows, read};
+
+#[derive(Debug, Default)]
+pub(crate) struct Scan {
+    /// Whether a further pass is needed. The current pass ends first, so that the last pins get their turn.
+    pub(crate) is_wanted: bool,
+    after: Option<PinId>,
+}
+
+impl Scan {
+    pub(crate) const fn goes_on(&self) -> bool {
+        self.is_wanted || self.after.is_some()
+    }
+
+    pub(crate) async fn next(&mut self, replica: &(impl Replica + ?Sized)) -> Result<Pins, KeeperError> {
+        let after = self.after;
+        let pins = read(replica, move |rows| page(rows, after)).await?;
+        self.is_wanted &= after.is_some();
+        self.after = pins.last().map(|(id, _)| *id).filter(|_| pins.len() == LIST_LIMIT_MAX);
+        Ok(pins)
+    }
+}
+
+pub(crate) type Pins = Vec<(PinId, GradualPin)>;
+
+/// The next [`LIST_LIMIT_MAX`] gradual pins.
+pub(crate) fn page(rows: &Rows, after: Option<PinId>) -> Result<Pins, RowError> {
+    let gradual = |listed| match listed {
+        ListedPin::Gradual { id, pin } => Some((id, *pin)),
+        ListedPin::Immediate { .. } => None,
+    };
+    Ok(rows.pins(after.map(PinCursor::Gradual), LIST_LIMIT_MAX)?.value.items.into_iter().filter_map(gradual).collect())
+}

@@ -1,0 +1,63 @@
+//! Asks the guard of incomplete pins which blocks may be collected, and explains a pause.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::PinMode;
+use blockraft_keeper::KeeperError;
+use blockraft_member::consistency::Consistency;
+
+use crate::node::Node;
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
+
+impl Node {
+    /// Names the pin behind this node's last [`CollectError::Pinning`](crate::CollectError::Pinning), and the command that
+    /// ends the pause. `None` if that pin is gone, or a collection has succeeded since.
+    pub async fn collection_pause(&self) -> Option<String> {
+        self.shared.reader.pause_advice().await
+    }
+}
+
+impl Reader {
+    /// Those of the unpinned blocks that no incomplete pin needs; `None` during a pause.
+    pub(crate) async fn unneeded(
+        &self,
+        mut names: BTreeSet<Multihash>,
+    ) -> Result<Option<BTreeSet<Multihash>>, ReadError> {
+        let pause = self.collection.guard.spare(self, &mut names).await.map_err(|error| self.unfollowed(&error))?;
+        *self.collection.paused_by.lock() = pause.as_ref().map(|pause| pause.pin);
+        Ok(pause.is_none().then_some(names))
+    }
+
+    pub(crate) async fn follow_pins(&self) -> Result<(), ReadError> {
+        if self.bucket.gauge.take_failure() {
+            self.collection.guard.note_bucket_failure(self.collection.begun.elapsed());
+        }
+        self.collection.guard.follow(self).await.map_err(|error| self.unfollowed(&error))
+    }
+
+    pub(crate) async fn pause_advice(&self) -> Option<String> {
+        let id = (*self.collection.paused_by.lock())?;
+        let pin = self.look_up(Consistency::Local, move |rows| rows.gradual_pin(&id)).await.ok()?.value?;
+        let cid = pin.spelled_root().cid();
+        if pin.is_of_folders() {
+            return Some(format!(
+                "a change of the mutable folders pins {cid}; the pause ends with that `files` command"
+            ));
+        }
+        let direct = if pin.mode == PinMode::Direct { " --direct" } else { "" };
+        if pin.name.as_str().is_empty() {
+            return Some(format!("to end the pause now, remove all pins of that root: blockraft pin rm{direct} {cid}"));
+        }
+        let name = pin.name.as_str().replace(char::is_control, "?").replace('\'', r"'\''");
+        Some(format!("to end the pause now, remove pin {id}: blockraft pin rm{direct} --name='{name}' {cid}"))
+    }
+
+    fn unfollowed(&self, error: &KeeperError) -> ReadError {
+        if self.scans.is_closed() { ReadError::Stopping } else { ReadError::Storage { what: error.to_string() } }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,173 @@
+//! Collection beside incomplete pins.
+
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_catalog::{GraphCommand, Label, Links, Notes, PinId, PinRoot, Vertex};
+use blockraft_keeper::{Guard, KeeperError, Replica, Rows};
+use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
+use blockraft_wire::client::PinOptions;
+use futures::future::{join, join_all};
+use tokio::time::{self, timeout};
+
+use crate::node::Node;
+use crate::pins::graph::tests::{block, file, is_there, leaf, root};
+use crate::pins::graph::{CollectError, PinError};
+use crate::pins::linking::LINK_READS_MAX;
+use crate::pins::placing::tests::{cid, order, upgraded_node};
+use crate::{BucketOpener, BucketOperation, ColdPolicy};
+
+async fn put_json(node: &Node, text: String) -> Vertex {
+    let block = Block::hash(HashCode::Sha2_256, text);
+    let multihash = *block.multihash();
+    node.put(block).await.expect("put");
+    Vertex { multihash, codec: Codec::DAG_JSON }
+}
+
+async fn put_parent(node: &Node, child: Vertex) -> Vertex {
+    put_json(node, format!(r#"[{{"/":"{}"}}]"#, cid(child))).await
+}
+
+#[tokio::test]
+async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_stay() {
+    let (node, is_over) = (&upgraded_node().await, &AtomicBool::new(false));
+    let (pins, (old_root, old_blocks)) = (&node.pin_set(), file());
+    node.collect(None, 1_000).await.expect("the first collection");
+    for block in old_blocks {
+        node.put(block).await.expect("put");
+    }
+    let old = pins.place(order(old_root)).await.expect("placed");
+    let upload = |client| async move {
+        for number in (0..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
+            let import = node.open_import().await.expect("opened");
+            let root = put_parent(node, put_json(node, format!("[{client},{number}]")).await).await;
+            pins.add(&cid(root), &PinOptions::default()).await.expect("pinned");
+            import.end().await.expect("ended");
+        }
+    };
+    let collect = async {
+        for seed in 1..6 {
+            node.put(block(seed)).await.expect("put");
+            let failing = pins.place(order(put_parent(node, leaf(100 + seed)).await)).await.expect("placed");
+            assert!(matches!(pins.fill(failing).await, Err(PinError::Incomplete { .. })));
+            // An import that is older than the garbage spares it for a moment.
+            let mut after = None;
+            while node.shared.rows.visible(&leaf(seed).multihash).expect("readable").value.is_some() {
+                after = node.sweep(after, 1_000).await.expect("no pause").value.0.next;
+            }
+        }
+        is_over.store(true, Ordering::Relaxed);
+    };
+    timeout(Duration::from_secs(60), join(join_all((0..4).map(upload)), collect)).await.expect("in time");
+    pins.fill(old).await.expect("no block was collected");
+    node.shutdown().await;
+}
+
+/// Opens a pin whose root has 300 absent children, beside the garbage `leaf(1)`.
+async fn large_pin(node: &Node, name: Label) -> PinId {
+    let multihash = |number: u32| *Block::hash(HashCode::Blake3, number.to_string()).multihash();
+    let children = (0..300).map(|number| Vertex { multihash: multihash(number), codec: Codec::DAG_JSON });
+    node.put(block(1)).await.expect("put");
+    node.link(root(), Links::new(children).expect("few")).await.expect("linked");
+    node.pin_set().order(PinRoot::for_cid(&cid(root())), name, Notes::default()).await.expect("opened").pin
+}
+
+#[tokio::test]
+async fn a_large_pin_pauses_collection_by_name_until_it_lacks_only_absent_blocks() {
+    let node = upgraded_node().await;
+    let pin = large_pin(&node, Label::new("site").expect("short")).await;
+    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
+    let advice = node.collection_pause().await.expect("paused");
+    assert!(advice.ends_with(&format!("pin {pin}: blockraft pin rm --name='site' {}", cid(root()))), "{advice}");
+    assert!(matches!(node.pin_set().fill(pin).await, Err(PinError::Incomplete { .. })));
+    node.collect(None, 100).await.expect("no pause");
+    assert!(!is_there(&node, leaf(1)).await && node.collection_pause().await.is_none());
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_small_change_of_the_mutable_folders_stops_no_collection() {
+    let node = upgraded_node().await;
+    large_pin(&node, Label::folders_pin()).await;
+    node.collect(None, 100).await.expect("no pause");
+    node.shutdown().await;
+}
+
+/// A replica at a time in seconds, whose blocks can't be read.
+struct At(Rows, u64);
+
+#[async_trait]
+impl Replica for At {
+    fn rows(&self) -> &Rows {
+        &self.0
+    }
+
+    fn now(&self) -> Duration {
+        Duration::from_secs(self.1)
+    }
+
+    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+        work();
+    }
+
+    async fn read_links(&self, _: Vertex) -> Result<Links, KeeperError> {
+        Err(KeeperError::new("down"))
+    }
+}
+
+#[tokio::test]
+async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
+    let (node, guard) = (upgraded_node().await, Guard::default());
+    let pin = node.pin_set().place(order(root())).await.expect("placed");
+    let pause = async |seconds| {
+        let (replica, mut garbage) = (At(node.shared.rows.clone(), seconds), [leaf(1).multihash].into());
+        guard.spare(&replica, &mut garbage).await.expect("readable").map(|pause| pause.pin)
+    };
+    assert_eq!([pause(0).await, pause(119).await, pause(120).await], [Some(pin), Some(pin), None]);
+    node.graph_command(GraphCommand::AdvancePin { pin }).await.expect("advanced");
+    assert_eq!([pause(200).await, pause(320).await], [Some(pin), None]);
+    node.shutdown().await;
+}
+
+#[derive(Debug, Default)]
+struct Server {
+    objects: MemoryObjects,
+    is_down: AtomicBool,
+}
+
+#[async_trait]
+impl BucketOpener for Server {
+    async fn open(&self, _: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        match self.is_down.load(Ordering::Relaxed) {
+            true => Err(ObjectError::new(ErrorKind::Refused, "down")),
+            false => Ok(Arc::new(self.objects.clone())),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_pin_that_stands_still_counts_while_the_bucket_fails() {
+    let (node, server, mut policy) = (upgraded_node().await, Arc::<Server>::default(), ColdPolicy::default());
+    policy.beat = Duration::from_millis(1);
+    node.set_cold_policy(policy);
+    node.set_bucket_opener(server.clone());
+    node.bucket(BucketOperation::Attach("s3://bucket/prefix".into())).await.expect("attached");
+    let no_reads = node.shared.link_reads.acquire_many(LINK_READS_MAX as u32).await.expect("open");
+    let pin = node.pin_set().place(order(put_parent(&node, leaf(0)).await)).await.expect("placed");
+    node.graph_command(GraphCommand::AdvancePin { pin }).await.expect("advanced");
+    let is_spared = async || node.shared.reader.unneeded([leaf(0).multihash].into()).await == Ok(Some([].into()));
+    assert!(is_spared().await);
+    time::pause();
+    time::advance(Duration::from_secs(120)).await;
+    time::resume();
+    assert!(!is_spared().await);
+
+    server.is_down.store(true, Ordering::Relaxed);
+    node.set_bucket_opener(server);
+    timeout(Duration::from_secs(30), async { while !is_spared().await {} }).await.expect("in time");
+    drop(no_reads);
+    node.shutdown().await;
+}

@@ -1,0 +1,139 @@
+//! An order as a pinning service takes it, and its note in the pin.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::label::LABEL_BYTES_MAX;
+use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
+use blockraft_catalog::{FOLDERS_PIN, Label, Notes, ORDER_NOTE, PinId, PinRoot};
+use blockraft_member::write_error::WriteError;
+use blockraft_types::LogIndex;
+use blockraft_wire::client::graph::PinExtent;
+use thiserror::Error;
+
+use crate::pins::graph::PinError;
+use crate::pins::pin_info::PinInfo;
+use crate::read::read_error::ReadError;
+use crate::swarm::fetch_orders::{FetchError, FetchRequest};
+
+/// A request for a recursive pin that waits for its blocks. See [`PinSet::place`](crate::PinSet::place).
+#[derive(Clone, Debug)]
+pub struct Order {
+    pub(crate) cid: Cid,
+    pub(crate) name: Label,
+    meta: BTreeMap<Label, Label>,
+    milliseconds: u64,
+    pub(crate) fetch: Option<FetchRequest>,
+}
+
+/// Why an order wasn't placed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum OrderError {
+    /// The name is reserved.
+    #[error("the name {0} is taken; use another")]
+    NameTaken(Label),
+    /// The metadata has the key [`ORDER_NOTE`].
+    #[error("the key {ORDER_NOTE} of `meta` is taken; use another")]
+    KeyTaken,
+    /// The metadata leaves no room for the note about the order.
+    #[error("`meta` has at most {} keys, and {} bytes in all", NOTES_MAX - 1, NOTES_BYTES_MAX - OWN_BYTES_MAX)]
+    TooMuchMeta,
+    /// This pin has the root and the name, and other metadata.
+    #[error("pin {0} has this root and name with other metadata: replace that pin, or choose another name")]
+    OtherMeta(PinId),
+    /// This pin will replace the ordered pin. Once all members run release 0.3.0, the order cancels the replacement instead.
+    #[error("the pin goes once its replacement {0} is complete; to keep the pin, remove the replacement")]
+    BeingReplaced(PinId),
+    /// The fetch wasn't recorded.
+    #[error(transparent)]
+    Fetch(#[from] FetchError),
+    /// The replaced pin is gone, or its blocks couldn't be held meanwhile.
+    #[error(transparent)]
+    Pin(#[from] PinError),
+    /// The pins couldn't be read.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// A write isn't known to have happened.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+impl Order {
+    /// An order from the time `milliseconds` since 1970. The name may be empty.
+    ///
+    /// # Errors
+    /// The name or a key is reserved, or the metadata is too large.
+    pub fn new(cid: Cid, name: Label, meta: BTreeMap<Label, Label>, milliseconds: u64) -> Result<Self, OrderError> {
+        if [NAMELESS, FOLDERS_PIN].contains(&name.as_str()) {
+            return Err(OrderError::NameTaken(name));
+        }
+        if meta.keys().any(|key| key.as_str() == ORDER_NOTE) {
+            return Err(OrderError::KeyTaken);
+        }
+        let order = Self { cid, name, meta, milliseconds, fetch: None };
+        // Any order has room for the id of a replaced pin.
+        order.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))?;
+        Ok(order)
+    }
+
+    /// Lets the cluster fetch missing blocks from the IPFS network.
+    #[must_use]
+    pub fn fetching(self, request: FetchRequest) -> Self {
+        Self { fetch: Some(request), ..self }
+    }
+
+    pub(crate) fn has_meta_of(&self, pin: &PinInfo) -> bool {
+        pin.meta().eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())))
+    }
+
+    pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, OrderError> {
+        let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
+        // An identity CID may be too long for a note, and has only one version.
+        let cid = if PinRoot::for_cid(&self.cid).is_stand_in() { String::new() } else { self.cid.to_string() };
+        let mut notes = self.meta.clone();
+        notes.insert(label(ORDER_NOTE)?, label(&format!("{} {cid}{replaces}", self.milliseconds))?);
+        Notes::new(notes).map_err(|_| OrderError::TooMuchMeta)
+    }
+}
+
+impl PinInfo {
+    /// The id, if a pinning service knows the pin: a recursive pin that was ordered or has a name.
+    #[must_use]
+    pub fn order_id(&self) -> Option<PinId> {
+        let is_known = !self.name.as_str().is_empty() || self.ordered_at().is_some();
+        self.id.filter(|_| is_known && self.extent == PinExtent::Recursive)
+    }
+
+    /// The name as the client gave it; empty without a name.
+    #[must_use]
+    pub fn ordered_name(&self) -> &str {
+        if self.name.as_str() == NAMELESS { "" } else { self.name.as_str() }
+    }
+
+    /// The time of the [`Order`], in milliseconds since 1970.
+    #[must_use]
+    pub fn ordered_at(&self) -> Option<u64> {
+        self.order_word(0)?.parse().ok()
+    }
+
+    /// The CID of the [`Order`], unless it is an identity CID.
+    #[must_use]
+    pub fn ordered_cid(&self) -> Option<&str> {
+        self.order_word(1).filter(|word| !word.is_empty())
+    }
+
+    fn order_word(&self, number: usize) -> Option<&str> {
+        self.notes.as_map().iter().find(|(key, _)| key.as_str() == ORDER_NOTE)?.1.as_str().split(' ').nth(number)
+    }
+}
+
+pub(crate) fn label(text: &str) -> Result<Label, OrderError> {
+    Label::new(text).map_err(|_| OrderError::TooMuchMeta)
+}
+
+/// The name in the catalog for orders without a name.
+pub(crate) const NAMELESS: &str = "blockraft.order";
+
+/// The most bytes of the note about an order.
+const OWN_BYTES_MAX: usize = ORDER_NOTE.len() + LABEL_BYTES_MAX;

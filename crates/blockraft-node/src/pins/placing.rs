@@ -1,0 +1,157 @@
+//! Places, fills and cancels orders.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Cid;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::{Label, Lack, PinId, PinRoot};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use tokio::time::{sleep, timeout};
+
+use crate::pins::gradual_pins::PinProgress;
+use crate::pins::graph::PinError;
+use crate::pins::order::{NAMELESS, Order, OrderError, label};
+use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_set::PinSet;
+use crate::read::read_error::ReadError;
+
+impl PinSet {
+    /// Opens the pin of an order, or finds the pin of the same order. No earlier replacement takes that pin away.
+    ///
+    /// The leader completes the pin a few seconds after its blocks have come, and [`fill`](Self::fill) at once.
+    ///
+    /// # Errors
+    /// See [`OrderError`].
+    pub async fn place(&self, order: Order) -> Result<PinId, OrderError> {
+        let pins = self.clone();
+        // In a task, so that the pin gets its fetch also if the caller leaves.
+        let opening = tokio::spawn(async move {
+            let id = pins.open_order(&order, None).await?;
+            pins.fetch_missing(&order, id).await.map(|_| id)
+        });
+        opening.await.map_err(|_| WriteError::Stopping)?
+    }
+
+    /// Works on a pin until the pin is complete, also across a change of leader.
+    ///
+    /// # Errors
+    /// See [`PinError`]. The pin keeps what it holds.
+    pub async fn fill(&self, pin: PinId) -> Result<(), PinError> {
+        loop {
+            match self.node.advance_pin(pin, STRETCH).await {
+                Ok(PinProgress::GoesOn { .. }) => {}
+                Err(PinError::Write(WriteError::NotProposed { .. } | WriteError::Unknown { .. })) => {
+                    sleep(STRETCH).await;
+                }
+                ended => return ended.map(drop),
+            }
+        }
+    }
+
+    /// Removes the pin with this id, if it exists. The blocks of a large graph become collectable a while later.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. The call may be repeated after any error.
+    pub async fn cancel(&self, pin: PinId) -> Result<(), WriteError> {
+        self.node.release_pin(pin, 2 * STRETCH).await.map(drop)
+    }
+
+    /// Why a pin can never be complete, if a short look at the next few blocks of the pin finds a malformed block.
+    pub async fn defect(&self, pin: PinId) -> Option<PinError> {
+        let look = async {
+            let missing = self.node.missing_for_pin(pin, None, LOOKS_MAX, Consistency::Local).await.ok()?.value.items;
+            for missing in missing.into_iter().filter(|missing| missing.lack == Lack::Links) {
+                let _place = self.node.shared.link_reads.acquire().await.ok()?;
+                if let Err(error) = self.node.shared.reader.links_in_block(missing.vertex).await {
+                    return Some(error).filter(PinError::is_unfit);
+                }
+            }
+            None
+        };
+        timeout(STRETCH, look).await.ok()?
+    }
+
+    pub(crate) async fn open_order(&self, order: &Order, replaces: Option<PinId>) -> Result<PinId, OrderError> {
+        let cancels_claims = self.node.shared.releases.knows_upkeep();
+        let known = self.of(&order.cid).await?;
+        let name = stored_name(order, &known)?;
+        // An order that reaches the catalog cancels the claims on its pin, so a refusal comes before.
+        let mut alike = known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&order.cid)));
+        if !alike.clone().any(|pin| order.has_meta_of(pin))
+            && let Some(pin) = alike.find_map(PinInfo::order_id)
+        {
+            return Err(OrderError::OtherMeta(pin));
+        }
+        let root = self.prepare_root(&order.cid).await?;
+        let opened = self.order(root, name, order.notes(replaces)?).await?;
+        // A collection may have taken the stand-in of an identity CID before the pin was open.
+        self.prepare_root(&order.cid).await?;
+        if opened.existed {
+            if self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.has_meta_of(&pin)) {
+                return Err(OrderError::OtherMeta(opened.pin));
+            }
+            if !cancels_claims && let Some(successor) = self.successor_of(opened.pin, replaces).await? {
+                return Err(OrderError::BeingReplaced(successor));
+            }
+        }
+        Ok(opened.pin)
+    }
+
+    /// Records the fetch of an order, unless the pin is complete in a moment. Returns whether there is a fetch.
+    pub(crate) async fn fetch_missing(&self, order: &Order, pin: PinId) -> Result<bool, OrderError> {
+        let Some(request) = &order.fetch else { return Ok(false) };
+        if self.get(pin, Consistency::Linearizable).await?.is_some_and(|pin| pin.is_complete) {
+            return Ok(false);
+        }
+        // A step without the root would only make the pin look failed until the fetch is recorded.
+        if self.has_root(&order.cid).await?
+            && let Ok(Ok(PinProgress::Complete { .. })) = timeout(2 * MOMENT, self.node.advance_pin(pin, MOMENT)).await
+        {
+            return Ok(false);
+        }
+        self.fetch(pin, request.clone()).await?;
+        Ok(true)
+    }
+
+    /// Whether the block of a root is in the cluster, or inside of the CID.
+    pub(crate) async fn has_root(&self, root: &Cid) -> Result<bool, ReadError> {
+        let Some(name) = root.multihash() else { return Ok(true) };
+        Ok(self.node.has(*name, Consistency::default()).await?.value)
+    }
+
+    /// A pin that will replace `pin`, apart from `leaving` and the pins that go with `leaving`. Reads all pins.
+    async fn successor_of(&self, pin: PinId, mut leaving: Option<PinId>) -> Result<Option<PinId>, ReadError> {
+        let (mut replaced, mut after) = (BTreeMap::new(), None);
+        loop {
+            let page = self.list_by_id(after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
+            replaced.extend(page.items.iter().filter_map(|pin| pin.id.zip(pin.notes.replaced_pin())));
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+        while let Some(id) = leaving {
+            leaving = replaced.remove(&id);
+        }
+        Ok(replaced.into_iter().find(|(_, old)| *old == pin).map(|(successor, _)| successor))
+    }
+}
+
+/// The name in the catalog. The pin without a name there is the operator's, unless an order has opened that pin.
+fn stored_name(order: &Order, known: &[PinInfo]) -> Result<Label, OrderError> {
+    let is_ordered = known.iter().any(|pin| pin.name.as_str().is_empty() && pin.ordered_at().is_some());
+    if is_ordered || !order.name.as_str().is_empty() { Ok(order.name.clone()) } else { label(NAMELESS) }
+}
+
+/// How long an order looks for its blocks in the cluster. Kubo dials the delegates only after the answer.
+const MOMENT: Duration = Duration::from_millis(250);
+
+const STRETCH: Duration = Duration::from_secs(1);
+
+/// The blocks that are read in search of a defect.
+const LOOKS_MAX: usize = 4;
+
+#[cfg(test)]
+pub(crate) mod tests;
