@@ -11,6 +11,14 @@ groups:
           summary: Node {{ $labels.instance }} doesn't answer.
           action: Start the node again; it catches up by itself. If its disk is lost, replace the member.
 
+      - alert: BlockraftAllNodesDown
+        expr: max by (job) (up{job="blockraft"}) == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: No node answers.
+          action: Start the members. If `blockraft status` reaches them, check the token and the network of Prometheus.
+
       - alert: BlockraftNoLeader
         expr: max by (job) (blockraft_leader_known) == 0
         for: 30s
@@ -120,6 +128,28 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} gets no good copy of {{ $value }} blocks.
           action: Start members that are away, and free a full disk. Otherwise put the blocks again; `blockraft scrub` names them.
+
+      - alert: BlockraftCatalogSuspect
+        expr: max by (job) (blockraft_catalog_suspect) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The members' catalogs differ or have wrong counts, and collection is stopped.
+          action: Run `blockraft status`, which names the member and the cure.
+
+      - alert: BlockraftCatalogNotCompared
+        expr: max by (job) (blockraft_catalog_uncompared_members) > 0
+        for: 2d
+        labels: { severity: warning }
+        annotations:
+          summary: The catalogs of {{ $value }} members couldn't be compared.
+          action: Start members that are away, and run `blockraft scrub`.
+
+      - alert: BlockraftCatalogUnderflow
+        expr: increase(blockraft_catalog_underflows_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A count in the catalog of node {{ $labels.instance }} was too low.
+          action: Run `blockraft scrub --holds`.
 
       - alert: BlockraftScrubOverdue
         expr: time() - blockraft_scrub_last_pass_timestamp_seconds > 2 * (blockraft_scrub_period_seconds > 0)

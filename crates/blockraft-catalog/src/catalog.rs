@@ -317,7 +317,8 @@ impl<T: Table> Catalog<T> {
         Ok(applied.into_iter().next().expect("apply_many answers for each entry"))
     }
 
-    /// Applies committed entries in one batch of the table, together with the new position.
+    /// Applies committed entries in one batch of the table, together with the new position. Only an entry that begins an
+    /// [audit](crate::audit) ends a batch early.
     ///
     /// The first entry must follow the last applied entry. The result does not depend on how entries are split over
     /// calls.
@@ -361,9 +362,20 @@ impl<T: Table> Catalog<T> {
         if self.writes == Writes::Failed || self.shared.flush_failed() {
             return Err(ApplyError::Stopped);
         }
-        let Some(last) = entries.last() else {
-            return Ok(Vec::new());
-        };
+        let mut applied = Vec::with_capacity(entries.len());
+        while applied.len() < entries.len() {
+            self.apply_batch(&entries[applied.len()..], &mut requests, &mut applied)?;
+        }
+        Ok(applied)
+    }
+
+    /// Applies the entries up to the first that begins an audit, and appends their results to `applied`.
+    fn apply_batch(
+        &mut self,
+        mut entries: &[Entry],
+        requests: &mut impl FnMut(&Entry) -> Option<Vec<AnyRequest>>,
+        applied: &mut Vec<AppliedAny>,
+    ) -> Result<(), ApplyError> {
         let mut run = Run {
             keys: self.keys,
             state: self.state,
@@ -375,7 +387,15 @@ impl<T: Table> Catalog<T> {
             imports: ImportsRun::on(&self.imports, self.import_limits),
             collects_since: self.collects_since,
         };
-        let applied = entries.iter().map(|entry| run.apply(entry, requests(entry))).collect::<Result<Vec<_>, _>>()?;
+        for (place, entry) in entries.iter().enumerate() {
+            applied.push(run.apply(entry, requests(entry))?);
+            if run.begins_audit() {
+                entries = &entries[..=place];
+                break;
+            }
+        }
+        let begins_audit = run.begins_audit();
+        self.shared.note(run.underflows());
         let Ran { state, graphs, sessions, imports, collects_since, newest_import, changed_pins, tier, mut batch } =
             run.finish(self.genesis, self.shared.slot());
         let membership = entries.iter().rev().find_map(membership_of);
@@ -389,7 +409,7 @@ impl<T: Table> Catalog<T> {
         self.shared.set_collects_since(collects_since);
         if let Err(source) = self.write(batch) {
             self.writes = Writes::Failed;
-            return Err(ApplyError::Write { position: last.head.position, source });
+            return Err(ApplyError::Write { position: state.position, source });
         }
         self.shared.set_import(newest_import);
         self.shared.change_pins(&changed_pins);
@@ -398,8 +418,11 @@ impl<T: Table> Catalog<T> {
         self.sessions.take(sessions);
         self.imports.take(imports);
         self.membership = membership.or_else(|| self.membership.take());
+        if begins_audit {
+            self.shared.begin_audit();
+        }
         self.shared.advance(state);
-        Ok(applied)
+        Ok(())
     }
 
     /// The entry that opened the newest open import, once rows have to be renewed for imports.

@@ -1,12 +1,13 @@
 //! Reading a catalog while entries are applied to it.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_types::{LogIndex, Position};
 
+use crate::audit::underflows::Underflows;
 use crate::callers::imports::Imports;
 use crate::copies::snapshot::Export;
 use crate::graph::bond::Bond;
@@ -301,6 +302,24 @@ impl<T: Table> CatalogReader<T> {
     #[must_use]
     pub fn collects_since(&self) -> Option<LogIndex> {
         self.shared.collects_since()
+    }
+
+    /// How often a stored count was too low for a subtraction since the catalog was opened; 0 in a sound catalog.
+    #[must_use]
+    pub fn underflows(&self) -> u64 {
+        self.shared.underflows()
+    }
+
+    /// Sets the function that the apply calls right after an entry that begins an [audit](crate::audit), before
+    /// [`state`](Self::state) shows the entry. An [export](Self::export) begun during the call is of that entry.
+    ///
+    /// The apply waits for the call, so read the export on another thread.
+    pub fn on_audit(&self, hook: Weak<dyn Fn() + Send + Sync>) {
+        self.shared.on_audit(hook);
+    }
+
+    pub(crate) fn note(&self, underflows: Underflows) {
+        self.shared.note(underflows);
     }
 
     pub(crate) fn view(&self) -> Box<dyn View + '_> {

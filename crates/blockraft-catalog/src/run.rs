@@ -3,6 +3,8 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Position, SessionId, Turn};
 
+use crate::audit::names::{AUDIT_ALARM, AUDIT_ROUND};
+use crate::audit::underflows::Underflows;
 use crate::callers::imports::{ChangedImports, ImportsRun};
 use crate::callers::session::Known;
 use crate::callers::sessions::{ChangedSessions, SessionsRun};
@@ -229,6 +231,9 @@ impl Run<'_> {
         effects: &mut Vec<PayloadChange>,
     ) -> Result<GraphOutcome, RowError> {
         let since = *self.collects_since.get_or_insert(position.index);
+        if self.gradual.knows_upkeep() && self.gradual.store.has(self.dag.view(), &self.keys.reference(AUDIT_ALARM))? {
+            return Ok(GraphOutcome::CollectionHeld);
+        }
         let oldest_import = self.imports.oldest().unwrap_or(position.index);
         if oldest_import < since {
             // Nodes reported blocks to this import without renewing the rows.
@@ -299,10 +304,19 @@ impl Run<'_> {
             Removal::Held => return Ok((Outcome::HeldByPin, None)),
         };
         self.cold.unplace(self.dag.view(), multihash, length)?;
-        // Saturating, since a damaged table must not panic: each row was counted when the put created it.
-        self.state.blocks = self.state.blocks.saturating_sub(1);
-        self.state.bytes = self.state.bytes.saturating_sub(u64::from(length));
+        self.dag.underflows.take(&mut self.state.blocks, 1);
+        self.dag.underflows.take(&mut self.state.bytes, u64::from(length));
         Ok((done, Some(PayloadChange::Dead { multihash, length })))
+    }
+
+    /// Whether an entry so far has begun a comparison of the members' catalogs.
+    pub(crate) fn begins_audit(&self) -> bool {
+        let store = &self.gradual.store;
+        store.totals.is_some() && store.records.changed(&self.keys.reference(AUDIT_ROUND)).is_some()
+    }
+
+    pub(crate) const fn underflows(&self) -> Underflows {
+        Underflows(self.dag.underflows.0 + self.gradual.store.underflows.0 + self.cold.underflows.0)
     }
 
     pub(crate) fn finish(self, genesis: ChainDigest, slot: Slot) -> Ran {

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use blockraft_types::NodeId;
 use blockraft_wire::client::{
-    BucketStatus, GiveUpReason, Inspection, InspectionAnswer, NodeHealth, Refusal, Response, ScrubCursor, ScrubPage,
+    AuditScope, BucketStatus, CatalogAudit, GiveUpReason, Inspection, InspectionAnswer, NodeHealth, Refusal, Response,
+    ScrubCursor, ScrubPage,
 };
 use thiserror::Error;
 use tokio::time::timeout;
@@ -80,6 +81,24 @@ impl Client {
         }
     }
 
+    /// Lets a node begin a comparison of all members' catalogs. For the client `admin` alone.
+    ///
+    /// # Errors
+    ///
+    /// [`InspectError`]; `OldRelease` if any member is too old.
+    pub async fn begin_catalog_audit(&self, node: NodeId, scope: AuditScope) -> Result<CatalogAudit, InspectError> {
+        audit_in(self.inspect(node, Inspection::Audit(Some(scope)), self.pool.options.request_time_max).await?)
+    }
+
+    /// The latest comparison of the members' catalogs, as far as one node knows it.
+    ///
+    /// # Errors
+    ///
+    /// As [`health_of`](Self::health_of).
+    pub async fn catalog_audit_of(&self, node: NodeId) -> Result<CatalogAudit, InspectError> {
+        audit_in(self.inspect(node, Inspection::Audit(None), self.pool.options.connect_time_max).await?)
+    }
+
     async fn inspect(
         &self,
         node: NodeId,
@@ -101,6 +120,14 @@ impl Client {
                 Ok(Response::Answered { .. }) | Err(_) => Trouble::Malformed.into(),
             }
         })
+    }
+}
+
+fn audit_in(answer: InspectionAnswer) -> Result<CatalogAudit, InspectError> {
+    match answer {
+        InspectionAnswer::Audit(audit) => Ok(audit),
+        InspectionAnswer::Failed(cause) => Err(InspectError::Failed { cause }),
+        _ => Err(Trouble::Malformed.into()),
     }
 }
 

@@ -56,7 +56,8 @@ pub enum GraphError {
         /// The reason, as the node says.
         reason: String,
     },
-    /// An import is open that may need any block, or a graph is being pinned, so nothing is collected.
+    /// An import is open that may need any block, or a graph is being pinned, so nothing is collected. Also the answer during
+    /// an [alarm](crate::CatalogAudit::alarm).
     #[error("blocks are being imported or pinned: they can be collected once that has ended")]
     HeldByImport,
     /// Too many imports are open.

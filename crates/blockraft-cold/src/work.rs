@@ -59,6 +59,12 @@ impl Round<'_> {
         self.host.folder(&self.tier).await
     }
 
+    /// Fails while the catalog proves no object to be unneeded.
+    pub(crate) fn trust_catalog(&self) -> Result<(), ColdError> {
+        let cause = "the members' catalogs differ or miscount: `blockraft status` names the cure";
+        if self.host.rows().is_suspect()? { Err(ColdError::Local(cause.to_owned())) } else { Ok(()) }
+    }
+
     /// The record of the bucket as it is now, and its state.
     pub(crate) fn tier_now(&self) -> Result<(Tier, Stamp), ColdError> {
         let found = self.host.rows().tier()?;

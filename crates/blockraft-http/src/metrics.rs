@@ -32,6 +32,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
     let measured = Measured {
         put_times: node.put_times(),
         scrub: node.scrub_status(),
+        audit: timeout(DISK_PATIENCE, node.catalog_audit()).await.ok().and_then(Result::ok),
         gets: node.gets(),
         last_backup: last_backup(node).await,
         bucket: node.bucket_status(),

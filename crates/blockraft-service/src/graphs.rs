@@ -114,7 +114,7 @@ async fn collect(served: &Served, after: Option<Multihash>, limit: u32, purpose:
 fn uncollected(served: &Served, error: &CollectError) -> Done {
     match error {
         // Earlier clients know no answer for pins.
-        CollectError::Held | CollectError::Pinning => {
+        CollectError::Held | CollectError::Pinning | CollectError::Suspect => {
             Ok((served.node.status().last_applied(), GraphAnswer::HeldByImport))
         }
         CollectError::Write(error) => Err(unwritten(served, error)),

@@ -1,6 +1,6 @@
 //! Requests about this node's own storage.
 
-use blockraft_node::Node;
+use blockraft_node::{CatalogAudit, Node, ReadError, WriteError};
 use blockraft_transport_quic::ClientName;
 use blockraft_wire::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};
 use blockraft_wire::frame::{EncodeError, Frame};
@@ -18,7 +18,16 @@ pub(crate) async fn perform(
     let refuse = |reason| Response::Refused(Refusal::GiveUp { reason }).encode();
     match inspection {
         Inspection::Health => InspectionAnswer::Health(node.health().await).encode(),
-        Inspection::Scrub(_) if client.as_str() != ADMINISTRATOR => refuse(GiveUpReason::Forbidden),
+        Inspection::Scrub(_) | Inspection::Audit(Some(_)) if client.as_str() != ADMINISTRATOR => {
+            refuse(GiveUpReason::Forbidden)
+        }
+        Inspection::Audit(None) => audit(node.catalog_audit().await).encode(),
+        Inspection::Audit(Some(scope)) => match Box::pin(node.begin_catalog_audit(scope)).await {
+            Ok(()) => audit(node.catalog_audit().await).encode(),
+            // As the old member would answer.
+            Err(WriteError::MemberTooOld { .. }) => refuse(GiveUpReason::Malformed),
+            Err(error) => InspectionAnswer::failed(&error.to_string()).encode(),
+        },
         Inspection::Scrub(cursor) => Box::pin(scrub(node, cursor)).await.encode(),
         Inspection::Bucket => InspectionAnswer::Bucket(Box::new(node.bucket_status())).encode(),
         Inspection::BucketFailure(block) => {
@@ -26,6 +35,10 @@ pub(crate) async fn perform(
         }
         _ => refuse(GiveUpReason::Malformed),
     }
+}
+
+fn audit(read: Result<CatalogAudit, ReadError>) -> InspectionAnswer {
+    read.map_or_else(|error| InspectionAnswer::failed(&error.to_string()), InspectionAnswer::Audit)
 }
 
 async fn scrub(node: &Node, cursor: Option<ScrubCursor>) -> InspectionAnswer {

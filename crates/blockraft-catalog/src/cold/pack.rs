@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::audit::underflows::Underflows;
 use crate::cold::stamp::Stamp;
 
 /// The record of a pack, from before its upload until after its removal.
@@ -76,9 +77,8 @@ impl Amount {
         self.bytes += u64::from(length);
     }
 
-    /// Saturates, since a damaged table must not panic.
-    pub(crate) fn take(&mut self, length: u32) {
-        self.blocks = self.blocks.saturating_sub(1);
-        self.bytes = self.bytes.saturating_sub(length.into());
+    pub(crate) fn take(&mut self, length: u32, underflows: &mut Underflows) {
+        underflows.take(&mut self.blocks, 1);
+        underflows.take(&mut self.bytes, length.into());
     }
 }

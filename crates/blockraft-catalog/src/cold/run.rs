@@ -4,6 +4,7 @@ use blockraft_blocks::Multihash;
 use blockraft_table::table::{Change, View};
 use serde::de::DeserializeOwned;
 
+use crate::audit::underflows::Underflows;
 use crate::cold::pack::Pack;
 use crate::cold::place::Place;
 use crate::cold::stamp::Stamp;
@@ -22,11 +23,19 @@ pub(crate) struct ColdRun {
     records: Overlay,
     /// Whether the places and packs in the view are gone.
     is_wiped: bool,
+    pub(crate) underflows: Underflows,
 }
 
 impl ColdRun {
     pub(crate) fn on(keys: Keys, tier: Option<Tier>) -> Self {
-        Self { keys, tier, now: Stamp::ZERO, records: Overlay::default(), is_wiped: false }
+        Self {
+            keys,
+            tier,
+            now: Stamp::ZERO,
+            records: Overlay::default(),
+            is_wiped: false,
+            underflows: Underflows::default(),
+        }
     }
 
     /// Prepares for a command.
@@ -62,13 +71,13 @@ impl ColdRun {
         self.records.remove(self.keys.place(&name));
         self.records.remove(place.of(name, length).key(self.keys));
         match place {
-            Place::Queued { .. } => self.count(|tier| tier.queued.take(length)),
+            Place::Queued { .. } => self.count_down(|tier, underflows| tier.queued.take(length, underflows)),
             Place::Packed { pack, .. } => {
-                self.count(|tier| tier.packed.take(length));
+                self.count_down(|tier, underflows| tier.packed.take(length, underflows));
                 if let Some(before) = self.pack(view, pack)? {
                     let dead_since = before.dead_since.or(Some(self.now));
                     let mut after = Pack { changed: self.now, dead_since, ..before };
-                    after.live.take(length);
+                    after.live.take(length, &mut self.underflows);
                     self.replace_pack(Some(before), Some(after));
                 }
             }
@@ -100,10 +109,10 @@ impl ColdRun {
     pub(super) fn replace_pack(&mut self, before: Option<Pack>, after: Option<Pack>) {
         if let Some(pack) = before {
             self.records.remove(self.keys.pack(pack.id));
-            self.count(|tier| {
-                tier.packs = tier.packs.saturating_sub(1);
-                tier.pack_bytes = tier.pack_bytes.saturating_sub(pack.length.into());
-                tier.damaged_packs = tier.damaged_packs.saturating_sub(pack.needs_healing().into());
+            self.count_down(|tier, underflows| {
+                underflows.take(&mut tier.packs, 1);
+                underflows.take(&mut tier.pack_bytes, pack.length.into());
+                underflows.take(&mut tier.damaged_packs, pack.needs_healing().into());
             });
         }
         if let Some(pack) = after {
@@ -123,6 +132,12 @@ impl ColdRun {
 
     pub(super) fn count(&mut self, change: impl FnOnce(&mut Tier)) {
         self.tier.as_mut().map(change);
+    }
+
+    fn count_down(&mut self, change: impl FnOnce(&mut Tier, &mut Underflows)) {
+        if let Some(tier) = &mut self.tier {
+            change(tier, &mut self.underflows);
+        }
     }
 
     /// The tier after the last entry, and the changes to write.

@@ -10,6 +10,7 @@ use blockraft_types::ChainDigest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::audit::names::AUDIT_REFERENCES;
 use crate::copies::pin_records::PinRecord;
 use crate::copies::snapshot::{Export, ExportRow, Manifest, SnapshotImportError, SnapshotImporter};
 use crate::graph::bond::CarriedBond;
@@ -214,6 +215,7 @@ impl<T: Table> DumpImporter<T> {
     pub fn seal(self, chain: ChainDigest, left_out: &[&str]) -> Result<CatalogState, SnapshotImportError> {
         let state = CatalogState { chain, ..self.state.ok_or(SnapshotImportError::OutOfOrder)? };
         self.importer.seal(&Manifest { state, membership: None })?;
+        self.importer.remove_references(AUDIT_REFERENCES)?;
         left_out.iter().try_for_each(|prefix| self.importer.remove_references(prefix))?;
         Ok(state)
     }

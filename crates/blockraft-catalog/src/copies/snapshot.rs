@@ -445,7 +445,8 @@ impl<T: Table> SnapshotImporter<T> {
             };
             drop(view);
             let mut record = TotalsRecord::decode(&totals).map_err(|source| SnapshotImportError::Pins { source })?;
-            record.totals.references = record.totals.references.saturating_sub(found.len() as u64);
+            let left = record.totals.references.checked_sub(found.len() as u64);
+            record.totals.references = left.ok_or(SnapshotImportError::PinTotals)?;
             let removals = found.into_iter().map(|(key, _)| Change::Remove { key });
             self.write(removals.chain([Change::Set { key: keys.totals(), value: record.encode() }]).collect())?;
         }

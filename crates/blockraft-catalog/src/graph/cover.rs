@@ -6,6 +6,7 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::Table;
 
+use crate::audit::underflows::Underflows;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
@@ -47,7 +48,10 @@ impl<T: Table> CatalogReader<T> {
         if after.is_none() {
             let bond = bond_in(view.as_ref(), keys, multihash)?.unwrap_or_default();
             if cover.next.is_none() {
-                cover.untraced = bond.holders.saturating_sub((counted + bond.pins.len()) as u64);
+                let mut underflows = Underflows::default();
+                cover.untraced = bond.holders;
+                underflows.take(&mut cover.untraced, (counted + bond.pins.len()) as u64);
+                self.note(underflows);
             }
             cover.immediate = bond.pins;
         }

@@ -7,12 +7,15 @@ use blockraft_types::{LogIndex, Position};
 use foldhash::fast::RandomState;
 use indexmap::IndexMap;
 
-use crate::graph::bond::Bond;
+use crate::audit::underflows::Underflows;
+use crate::commands::cluster_version::ClusterVersion;
+use crate::graph::bond::{Bond, CODECS_MAX, is_plain};
 use crate::graph::links::Links;
 use crate::graph::reach::{Extent, Lack, Reach, Sight};
 use crate::graph::vertex::Vertex;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
+use crate::pins::totals::version_in;
 use crate::storage::keys::Keys;
 use crate::storage::moment::{RowError, bond_in, links_in, row_in, rows_of};
 use crate::storage::row::Row;
@@ -23,6 +26,8 @@ pub(crate) struct DagRun<'a> {
     view: Box<dyn View + 'a>,
     keys: Keys,
     limits: PinLimits,
+    /// The version that these entries have brought. The view may have a higher one.
+    pub(crate) raised: ClusterVersion,
     /// The rows that were changed or looked up ahead, in order of insertion: the hasher's seed affects no result.
     rows: IndexMap<Multihash, KnownRow, RandomState>,
     bonds: BTreeMap<Multihash, Option<Bond>>,
@@ -30,6 +35,7 @@ pub(crate) struct DagRun<'a> {
     /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
     /// age.
     renewal: Option<Position>,
+    pub(crate) underflows: Underflows,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -53,10 +59,12 @@ impl<'a> DagRun<'a> {
             view,
             keys,
             limits,
+            raised: ClusterVersion::Initial,
             rows: IndexMap::default(),
             bonds: BTreeMap::new(),
             links: BTreeMap::new(),
             renewal: None,
+            underflows: Underflows::default(),
         }
     }
 
@@ -129,7 +137,7 @@ impl<'a> DagRun<'a> {
         if parent.is_raw() || bond.linked.contains(&parent.codec) {
             return Ok(Outcome::AlreadyPresent);
         }
-        if !bond.has_room_for(parent.codec) {
+        if !self.has_room(&bond, parent, &links)? {
             return Ok(Outcome::TooManyCodecs);
         }
         bond.linked.insert(parent.codec);
@@ -144,7 +152,7 @@ impl<'a> DagRun<'a> {
         if bond.pins.contains(&(root.codec, mode)) {
             return Ok(Outcome::AlreadyPinned);
         }
-        if !bond.has_room_for(root.codec) {
+        if !self.has_room(&bond, root, &Links::default())? {
             return Ok(Outcome::TooManyCodecs);
         }
         let reach = self.reach(root, mode)?;
@@ -175,8 +183,7 @@ impl<'a> DagRun<'a> {
         self.set_bond(root.multihash, bond);
         for multihash in self.reach(root, mode)?.found {
             let mut bond = self.bond(&multihash)?;
-            // Saturating, since a damaged table must not panic: the block was counted when the pin was set.
-            bond.holders = bond.holders.saturating_sub(1);
+            self.count_down(&mut bond);
             self.let_go(multihash, bond)?;
         }
         Ok(Outcome::Unpinned)
@@ -208,8 +215,7 @@ impl<'a> DagRun<'a> {
     /// A gradual pin gives a block back. Returns the length of the block.
     pub(crate) fn give_back(&mut self, multihash: Multihash) -> Result<u64, RowError> {
         let mut bond = self.bond(&multihash)?;
-        // Saturating, since a damaged table must not panic: the block was counted when the pin took hold of it.
-        bond.holders = bond.holders.saturating_sub(1);
+        self.count_down(&mut bond);
         self.let_go(multihash, bond)?;
         self.length(&multihash)
     }
@@ -236,7 +242,7 @@ impl<'a> DagRun<'a> {
 
     /// The changes to write to the table, with room for `further` changes.
     pub(crate) fn finish(self, further: usize) -> Vec<Change> {
-        let Self { view: _, keys, limits: _, rows, bonds, links, renewal: _ } = self;
+        let Self { view: _, keys, limits: _, raised: _, rows, bonds, links, renewal: _, underflows: _ } = self;
         let changed = |key, value| match value {
             Some(value) => Change::Set { key, value },
             None => Change::Remove { key },
@@ -248,6 +254,21 @@ impl<'a> DagRun<'a> {
         let links = links.iter().map(|(vertex, links)| changed(keys.links(vertex), links.as_ref().map(Links::encode)));
         changes.extend(rows.chain(bonds).chain(links));
         changes
+    }
+
+    /// Whether the block stays within [`CODECS_MAX`] if `new` is recorded with `links`.
+    fn has_room(&self, bond: &Bond, new: Vertex, links: &Links) -> Result<bool, RowError> {
+        let mut codecs = bond.codecs();
+        codecs.insert(new.codec);
+        let mut places = codecs.len();
+        if CODECS_MAX < places && ClusterVersion::Upkeep <= self.raised.max(version_in(self.view(), self.keys)?) {
+            for codec in codecs.into_iter().filter(|codec| is_plain(*codec)) {
+                let recorded = self.links(&Vertex { codec, ..new })?;
+                let links = recorded.as_ref().or((codec == new.codec).then_some(links));
+                places -= usize::from(links.is_none_or(|links| links.as_slice().is_empty()));
+            }
+        }
+        Ok(places <= CODECS_MAX)
     }
 
     /// The blocks that a pin of `root` covers, and the missing parts.
@@ -273,6 +294,11 @@ impl<'a> DagRun<'a> {
             None => bond_in(self.view.as_ref(), self.keys, multihash)?,
         };
         Ok(bond.unwrap_or_default())
+    }
+
+    /// A bond with fewer holders than pins couldn't be decoded again.
+    fn count_down(&mut self, bond: &mut Bond) {
+        self.underflows.take_above(bond.pins.len() as u64, &mut bond.holders, 1);
     }
 
     /// Records a bond with one holder less. Without a holder, the block has the age of a new one: imports may have

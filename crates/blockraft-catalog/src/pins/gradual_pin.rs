@@ -5,6 +5,7 @@ use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
 use crate::graph::vertex::Vertex;
+use crate::pins::claims::Claims;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
@@ -42,6 +43,8 @@ pub struct GradualPin {
     pub(crate) terms: Terms,
     #[serde(skip)]
     pub(crate) holding: Holding,
+    #[serde(skip)]
+    pub(crate) claims: Claims,
 }
 
 /// How a pin holds its blocks. The order of the variants belongs to the format.
@@ -147,6 +150,7 @@ impl GradualPin {
             frontier,
             terms,
             holding: Holding::Private,
+            claims: Claims::default(),
         }
     }
 
@@ -158,17 +162,25 @@ impl GradualPin {
 
     /// Encodes in the oldest version that can represent the record.
     pub(crate) fn encode(&self) -> Vec<u8> {
+        let Frontier { visited, after_visited, .. } = self.frontier;
+        if self.claims != Claims::default() {
+            return encode_as(CLAIMS_VERSION, &((self, self.terms, self.holding, visited, after_visited), self.claims));
+        }
         if self.holding != Holding::Private {
-            let Frontier { visited, after_visited, .. } = self.frontier;
             return encode_as(SHARED_VERSION, &(self, self.terms, self.holding, visited, after_visited));
         }
         if self.terms == Terms::default() { encode(self) } else { encode_as(TERMS_VERSION, &(self, self.terms)) }
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
-        if record.first() == Some(&SHARED_VERSION) {
-            let (pin, terms, holding, visited, after_visited): (Self, _, _, _, _) = decode_as(SHARED_VERSION, record)?;
-            return Ok(Self { terms, holding, frontier: Frontier { visited, after_visited, ..pin.frontier }, ..pin });
+        if let Some(version @ (SHARED_VERSION | CLAIMS_VERSION)) = record.first().copied() {
+            let (shared, claims) = match version {
+                SHARED_VERSION => (decode_as(version, record)?, Claims::default()),
+                _ => decode_as(version, record)?,
+            };
+            let (pin, terms, holding, visited, after_visited): (Self, _, _, _, _) = shared;
+            let frontier = Frontier { visited, after_visited, ..pin.frontier };
+            return Ok(Self { terms, holding, claims, frontier, ..pin });
         }
         if record.first() != Some(&TERMS_VERSION) {
             return decode(record);
@@ -187,6 +199,13 @@ impl GradualPin {
     #[must_use]
     pub fn needs_measuring(&self) -> bool {
         self.phase == PinPhase::Complete && self.holding == Holding::Unmeasured && !self.is_of_folders()
+    }
+
+    /// Whether the pin stays while blocks are missing. Otherwise the pin goes when its request fails.
+    #[must_use]
+    pub fn waits_for_blocks(&self) -> bool {
+        // `OpenPin` records no terms, and its pins wait.
+        self.terms.waits || (self.terms.version.is_none() && self.holding == Holding::Private)
     }
 
     /// Whether the pin belongs to the [mutable folders](FOLDERS_PIN). Nobody asks for the size of such a pin.
@@ -257,20 +276,11 @@ impl Frontier {
         }
     }
 
-    pub(crate) const fn add(&mut self, part: Part) {
+    pub(crate) const fn count_mut(&mut self, part: Part) -> &mut u64 {
         match part {
-            Part::Ahead => self.ahead += 1,
-            Part::Lacking => self.lacking += 1,
-            Part::Visited => self.visited += 1,
-        }
-    }
-
-    /// Saturating, since a damaged table must not panic.
-    pub(crate) const fn take(&mut self, part: Part) {
-        match part {
-            Part::Ahead => self.ahead = self.ahead.saturating_sub(1),
-            Part::Lacking => self.lacking = self.lacking.saturating_sub(1),
-            Part::Visited => self.visited = self.visited.saturating_sub(1),
+            Part::Ahead => &mut self.ahead,
+            Part::Lacking => &mut self.lacking,
+            Part::Visited => &mut self.visited,
         }
     }
 
@@ -284,3 +294,5 @@ impl Frontier {
 const TERMS_VERSION: u8 = 2;
 /// The record of a pin with shared holds.
 const SHARED_VERSION: u8 = 3;
+/// The record of a pin with [`Claims`].
+const CLAIMS_VERSION: u8 = 4;

@@ -4,6 +4,7 @@ use blockraft_blocks::Multihash;
 use blockraft_table::table::{KeyRange, View};
 use serde::de::DeserializeOwned;
 
+use crate::audit::underflows::Underflows;
 use crate::graph::dag::DagRun;
 use crate::graph::vertex::Vertex;
 use crate::pins::gradual_pin::{Frontier, Part};
@@ -20,9 +21,14 @@ pub(crate) struct PinStore {
     pub(crate) records: Overlay,
     /// `None` until the first command for a gradual pin.
     pub(crate) totals: Option<TotalsRecord>,
+    pub(crate) underflows: Underflows,
 }
 
 impl PinStore {
+    pub(crate) fn on(keys: Keys) -> Self {
+        Self { keys, records: Overlay::default(), totals: None, underflows: Underflows::default() }
+    }
+
     pub(crate) fn has(&self, view: &dyn View, key: &[u8]) -> Result<bool, RowError> {
         Ok(self.records.get(view, key).map_err(|source| RowError::Table { source })?.is_some())
     }
@@ -43,20 +49,20 @@ impl PinStore {
     /// Removes an existing record.
     pub(crate) fn take(&mut self, kind: Kind, key: Vec<u8>) {
         if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
-            *total = total.saturating_sub(1);
+            self.underflows.take(total, 1);
         }
         self.records.remove(key);
     }
 
     /// Puts a vertex on the frontier that isn't there yet.
     pub(crate) fn want(&mut self, id: &PinId, frontier: &mut Frontier, part: Part, vertex: &Vertex) {
-        frontier.add(part);
+        *frontier.count_mut(part) += 1;
         self.add(Kind::Frontiers, self.keys.frontier(id, part, vertex), encode(&()));
     }
 
     /// Takes a vertex from the frontier.
     pub(crate) fn unwant(&mut self, id: &PinId, frontier: &mut Frontier, part: Part, vertex: &Vertex) {
-        frontier.take(part);
+        self.underflows.take(frontier.count_mut(part), 1);
         self.take(Kind::Frontiers, self.keys.frontier(id, part, vertex));
     }
 

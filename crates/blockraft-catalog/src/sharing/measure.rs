@@ -111,8 +111,14 @@ impl Difference {
     pub(crate) fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<Progress, RowError> {
         Ok(match (self.added.go_on(shares, reads)?, self.removed.go_on(shares, reads)?) {
             (Progress::Done(added), Progress::Done(removed)) => {
-                let sum = |of: fn(PinSize) -> u64| of(self.base).saturating_add(of(added)).saturating_sub(of(removed));
-                Progress::Done(PinSize::new(sum(|size| size.vertices), sum(|size| size.blocks), sum(|size| size.bytes)))
+                let sum = |of: fn(PinSize) -> u64| of(self.base).saturating_add(of(added)).checked_sub(of(removed));
+                match (sum(|size| size.vertices), sum(|size| size.blocks), sum(|size| size.bytes)) {
+                    (Some(vertices), Some(blocks), Some(bytes)) => {
+                        Progress::Done(PinSize::new(vertices, blocks, bytes))
+                    }
+                    // The size of the base is wrong, so only the plain count will do.
+                    _ => Progress::TooCostly,
+                }
             }
             (Progress::TooCostly, _) | (_, Progress::TooCostly) => Progress::TooCostly,
             _ => Progress::GoesOn,

@@ -182,6 +182,7 @@ impl<'run, 'view> Step<'run, 'view> {
         }
         if share.is_held() {
             let length = self.dag.give_back(vertex.multihash)?;
+            // Only a sign of progress: a release also gives back vertices that other pins have counted.
             self.pin.vertices = self.pin.vertices.saturating_sub(1);
             self.pin.blocks = self.pin.blocks.saturating_sub(1);
             self.pin.bytes = self.pin.bytes.saturating_sub(length);

@@ -1,9 +1,11 @@
 //! The table and the progress of a catalog, shared by the catalog, its readers and its flushers.
 
 use core::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Weak;
 
 use blockraft_types::{LogIndex, Position};
 
+use crate::audit::underflows::Underflows;
 use crate::pins::pin::PinLimits;
 use crate::pins::pin_changes::{ChangedPins, PinChanges};
 use crate::pins::pin_id::PinId;
@@ -22,6 +24,8 @@ pub(crate) struct Shared<T> {
     /// The entry with the first collection by age; 0 before. Known before the table shows the entry.
     collects_since: AtomicU64,
     pin_changes: Mutex<PinChanges>,
+    underflows: AtomicU64,
+    on_audit: Mutex<Option<Weak<dyn Fn() + Send + Sync>>>,
 }
 
 /// `flushed <= applied.position`, always.
@@ -51,6 +55,8 @@ impl<T: Table> Shared<T> {
             newest_import: AtomicU64::new(0),
             collects_since: AtomicU64::new(0),
             pin_changes: Mutex::new(PinChanges::default()),
+            underflows: AtomicU64::new(0),
+            on_audit: Mutex::new(None),
         }
     }
 
@@ -104,6 +110,25 @@ impl<T: Table> Shared<T> {
     /// A reader calls this method before reading the pins.
     pub(crate) fn changed_pins(&self, seen: Option<u64>) -> ChangedPins {
         self.pin_changes.lock().since(seen)
+    }
+
+    pub(crate) fn note(&self, Underflows(count): Underflows) {
+        self.underflows.fetch_add(count, Ordering::Relaxed);
+    }
+
+    pub(crate) fn underflows(&self) -> u64 {
+        self.underflows.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn on_audit(&self, hook: Weak<dyn Fn() + Send + Sync>) {
+        *self.on_audit.lock() = Some(hook);
+    }
+
+    pub(crate) fn begin_audit(&self) {
+        let hook = self.on_audit.lock().as_ref().and_then(Weak::upgrade);
+        if let Some(hook) = hook {
+            hook();
+        }
     }
 
     pub(crate) fn pin_limits(&self) -> PinLimits {

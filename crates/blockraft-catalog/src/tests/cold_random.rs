@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::cold::{cold, offsets, reserve};
 use super::golden::lines;
 use super::history::{Log, delete, name, open, put};
-use super::snapshot::take_over;
+use super::snapshot::{sound_digest, take_over};
 use crate::catalog::Catalog;
 use crate::cold::ColdChange::*;
 use crate::cold::{Amount, Backfill, Pack, PackState, Placed, Stamp, Tier};
@@ -96,5 +96,6 @@ proptest! {
         }
         prop_assert_eq!(lines(&together), lines(&singly));
         prop_assert_eq!(image(&copy), image(&catalog));
+        prop_assert_eq!(sound_digest(&copy), sound_digest(&catalog));
     }
 }

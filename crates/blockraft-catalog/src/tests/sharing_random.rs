@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use super::gradual::{carry_out, link, open_pin, pin_id, settle};
 use super::history::{Log, delete, image, name, open, pin_records, put, vertex};
 use super::sharing::add_pin;
-use super::snapshot::take_over;
+use super::snapshot::{sound_digest, take_over};
 use crate::RequestCommand::{ConvertPin, SetPinSize};
 use crate::pins::gradual_pin::Holding;
 use crate::sharing::ancestry::Ancestry;
@@ -116,6 +116,7 @@ fn check(catalog: &Catalog<MemoryTable>) {
         }
     }
     assert_eq!(holds, BTreeMap::new());
+    sound_digest(catalog);
     for vertex in (0..BLOCKS).flat_map(|block| shares.held(name(block), &shares.bond(&name(block)).unwrap()).unwrap()) {
         let ancestry = Ancestry { vertex, first: pin_id(9, 0), limit: 3 };
         assert_eq!(ancestry.walk_up(&shares, usize::MAX).unwrap(), ancestry.walk_down(&shares, usize::MAX).unwrap());
@@ -167,6 +168,7 @@ proptest! {
         }
         let mut at_once = limited();
         at_once.apply_many(&entries).unwrap();
+        assert_eq!(sound_digest(&at_once), sound_digest(&catalog));
         assert_eq!((image(&at_once), pin_records(&at_once)), (image(&catalog), pin_records(&catalog)));
         check_at_rest(&mut catalog, &mut log);
         for pin in pins(&catalog).into_keys() {

@@ -64,6 +64,15 @@ pub(super) fn take_over(target: &mut Catalog<MemoryTable>, source: &Catalog<Memo
     importer.seal(&manifest).unwrap();
     target.install(manifest.state.position, manifest.state.chain).unwrap();
     importer.clear().unwrap();
+    assert_eq!(sound_digest(target), sound_digest(source));
+}
+
+/// The digest of a catalog that passes a recount.
+pub(super) fn sound_digest(catalog: &Catalog<MemoryTable>) -> [u8; 16] {
+    let reader = catalog.reader();
+    let export = reader.export().unwrap();
+    assert_eq!((export.recount_in_windows(3, &|| true).unwrap().examples, reader.underflows()), (Vec::new(), 0));
+    export.digest(&|| true).unwrap()
 }
 
 proptest! {

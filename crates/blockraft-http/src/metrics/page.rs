@@ -3,7 +3,9 @@
 use std::time::UNIX_EPOCH;
 
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
-use blockraft_node::{BucketStatus, CertificateEnds, NodeHealth, Reserve, ScrubStatus, Status, StoreStatus};
+use blockraft_node::{
+    BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, Reserve, ScrubStatus, Status, StoreStatus,
+};
 use blockraft_types::Role;
 use blockraft_wire::client::{Histogram, PutTimes};
 
@@ -15,6 +17,7 @@ use crate::overview::store_word;
 pub(crate) struct Measured {
     pub(crate) put_times: PutTimes,
     pub(crate) scrub: ScrubStatus,
+    pub(crate) audit: Option<CatalogAudit>,
     pub(crate) gets: u64,
     pub(crate) health: NodeHealth,
     pub(crate) reserve: Option<Reserve>,
@@ -61,6 +64,7 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.troubles(status, measured.reserve.as_ref());
     page.snapshot(measured.health.snapshot_blocks);
     page.scrub(&measured.scrub);
+    measured.audit.iter().for_each(|audit| page.audit(audit));
     page.space(status, measured.health.free_bytes);
     page.certificates(measured.certificate_ends, measured.https_end);
     page.members(status);
@@ -118,6 +122,15 @@ impl Page {
         if let Some(end) = scrub.last_pass.and_then(|end| end.duration_since(UNIX_EPOCH).ok()) {
             self.sample(LAST, &[], end.as_secs());
         }
+    }
+
+    fn audit(&mut self, audit: &CatalogAudit) {
+        let help = "Whether the members' catalogs were found unequal or miscounted, which stops the collection.";
+        self.gauge("blockraft_catalog_suspect", help, u8::from(audit.alarm.is_some()));
+        let help = "Members without a digest in the latest comparison of the catalogs.";
+        self.gauge("blockraft_catalog_uncompared_members", help, audit.uncompared());
+        let help = "Counts in the catalog that were too low for a subtraction.";
+        self.counter("blockraft_catalog_underflows_total", help, audit.underflows);
     }
 
     fn space(&mut self, status: &Status, free_bytes: Option<u64>) {

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Completeness, PinRoot, Vertex};
-use blockraft_node::{Consistency, Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
+use blockraft_catalog::{PinRoot, Vertex};
+use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -117,10 +117,7 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
     let (verbose, quiet) = (call.query.flag("verbose", false)?, call.query.flag("quiet", false)?);
     call.stream(Form::Lines, |output| async move {
         for root in recursive_roots(&node).await? {
-            let missing = match node.reach(vertex_of(&root), Consistency::default()).await?.value {
-                Completeness::Complete { .. } | Completeness::TooLarge => Vec::new(),
-                Completeness::Incomplete { missing } => missing,
-            };
+            let missing = node.missing_below(vertex_of(&root)).await?;
             if missing.is_empty() && !verbose {
                 continue;
             }

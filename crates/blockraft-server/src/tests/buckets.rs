@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
-use blockraft_node::{BucketOpener, BucketOperation, ColdPolicy, Consistency};
+use blockraft_catalog::audit::AUDIT_ALARM;
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::{AuditScope, BucketOpener, BucketOperation, ColdPolicy, Consistency};
 use blockraft_objects::{MemoryObjects, ObjectError, ObjectStore};
 use futures::StreamExt;
 
@@ -133,6 +135,27 @@ async fn a_recovered_cluster_reads_its_packs_and_awaits_their_adoption() {
     assert!(before.iter().all(|pack| pack.exists()));
     assert!(!server.node().bucket(BucketOperation::Adopt).await.unwrap().awaits_adoption);
     until(|| before.iter().all(|pack| !pack.exists())).await;
+    stop([server]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_purge_waits_until_a_suspect_catalog_has_passed_a_comparison() {
+    let [dir, bucket] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let server = builder(dir.path()).create_if_missing().start().await.unwrap();
+    let has_pack = || files(bucket.path()).iter().any(|path| path.extension().is_some_and(|end| end == "car"));
+    let node = server.node();
+    hurry(&server);
+    attach(&server, bucket.path()).await;
+    put(&server, blocks(0..1)).await;
+    checkpoint(&server).await;
+    let (name, target) = (Label::new(AUDIT_ALARM).unwrap(), Target::of_record(&()).ok());
+    node.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
+    node.delete_once(*blocks(0..1)[0].multihash()).await.unwrap();
+    node.bucket(BucketOperation::Purge).await.unwrap();
+    until(|| format!("{:?}", node.bucket_status()).contains("catalogs differ")).await;
+    assert!(has_pack());
+    node.begin_catalog_audit(AuditScope::Digests).await.unwrap();
+    until(|| !has_pack()).await;
     stop([server]).await;
 }
 

@@ -4,6 +4,7 @@ use blockraft_blocks::Multihash;
 use serde::{Deserialize, Serialize};
 
 use crate::bounded;
+use crate::client::audit::{AuditScope, CatalogAudit};
 use crate::client::bucket::BucketStatus;
 use crate::client::health::NodeHealth;
 use crate::client::limits::BLOCKS_MAX;
@@ -23,6 +24,9 @@ pub enum Inspection {
     /// Asks why the node has just called this block unreadable, or else why it has just refused a request as
     /// [unreadable](crate::client::RetryElsewhereReason::Unreadable). Those answers have no room for a cause.
     BucketFailure(Option<Multihash>),
+    /// Asks for the latest comparison of the members' catalogs. With a scope, which is for the administrator alone,
+    /// begins a comparison first.
+    Audit(Option<AuditScope>),
 }
 
 /// The answer to an [`Inspection`].
@@ -42,6 +46,8 @@ pub enum InspectionAnswer {
     /// The failure of the bucket; empty if the read had another cause, or is forgotten. See
     /// [`bucket_failure`](Self::bucket_failure).
     BucketFailure(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
+    /// The latest comparison of the members' catalogs.
+    Audit(CatalogAudit),
 }
 
 impl InspectionAnswer {

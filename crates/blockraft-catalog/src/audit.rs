@@ -1,0 +1,17 @@
+//! Checks of a catalog: its digest, a recount of its holds, and the completeness of a graph.
+//!
+//! Members compare their catalogs through references. The entry that sets [`AUDIT_ROUND`] is the position at which each
+//! member [takes a view](crate::CatalogReader::on_audit). While [`AUDIT_ALARM`] exists, no block is collected.
+
+mod digest;
+mod graph_check;
+mod marks;
+pub(crate) mod names;
+mod recount;
+mod scan;
+pub(crate) mod underflows;
+
+pub use graph_check::GraphCheck;
+pub use names::{AUDIT_ALARM, AUDIT_REFERENCES, AUDIT_ROUND};
+pub use recount::Recount;
+pub use scan::AuditError;

@@ -1,0 +1,43 @@
+//! The digest of the replicated state.
+
+use blockraft_blocks::{HashCode, Multihash};
+
+use crate::audit::scan::{AuditError, Scan};
+use crate::copies::snapshot::Export;
+use crate::storage::keys::Kind;
+use crate::storage::record::encode;
+
+impl Export<'_> {
+    /// A digest that is equal on all sound replicas at this position. `goes_on` is asked before each record.
+    ///
+    /// The digest covers position, chain, totals and all records in force. It leaves out what depends on a replica's own
+    /// past: the slot, the format of the state record, and a snapshot under way. The chain covers the configuration.
+    ///
+    /// # Errors
+    /// See [`AuditError`].
+    pub fn digest(&self, goes_on: &dyn Fn() -> bool) -> Result<[u8; 16], AuditError> {
+        let scan = Scan { view: self.view.as_ref(), keys: self.keys, goes_on };
+        let mut pending = encode(&self.manifest().state);
+        for kind in Kind::ALL {
+            scan.all(kind, &mut |key, record| {
+                pending.push(kind.name());
+                for part in [key, record] {
+                    pending.extend_from_slice(&(part.len() as u64).to_le_bytes());
+                    pending.extend_from_slice(part);
+                }
+                if CHUNK_BYTES <= pending.len() {
+                    pending = hash(&pending).to_vec();
+                }
+                Ok(())
+            })?;
+        }
+        Ok(hash(&pending))
+    }
+}
+
+fn hash(bytes: &[u8]) -> [u8; 16] {
+    *Multihash::of(HashCode::Blake3, bytes).as_bytes().last_chunk().expect("BLAKE3 gives 32 bytes")
+}
+
+/// Belongs to the format: members of different releases compare their digests.
+const CHUNK_BYTES: usize = 64 << 10;

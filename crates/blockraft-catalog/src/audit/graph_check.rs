@@ -1,0 +1,66 @@
+//! The search for missing parts in a graph of any size.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_table::table::Table;
+
+use crate::graph::reach::{Missing, Sight};
+use crate::graph::vertex::Vertex;
+use crate::reader::CatalogReader;
+use crate::storage::moment::{RowError, sight_in};
+
+/// A walk along the recorded links, depth first and in short steps.
+///
+/// The walk keeps the links along one path, and remembers up to 2^19 parents. In a graph with more parents, a repeated
+/// subgraph may be read again.
+#[derive(Debug)]
+pub struct GraphCheck {
+    ahead: Vec<Vertex>,
+    /// The newer and the older half of the remembered parents.
+    followed: [BTreeSet<Vertex>; 2],
+    missing: Vec<Missing>,
+}
+
+impl GraphCheck {
+    /// A walk that begins at `root`.
+    #[must_use]
+    pub fn new(root: Vertex) -> Self {
+        Self { ahead: vec![root], followed: Default::default(), missing: Vec::new() }
+    }
+
+    /// The missing parts, at most [`LIST_LIMIT_MAX`]; `None` while steps are left.
+    #[must_use]
+    pub fn missing(&self) -> Option<&[Missing]> {
+        (self.ahead.is_empty() || LIST_LIMIT_MAX <= self.missing.len()).then_some(&self.missing)
+    }
+
+    /// Examines the next vertices in the present state.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read.
+    pub fn step<T: Table>(mut self, reader: &CatalogReader<T>) -> Result<Self, RowError> {
+        let view = reader.view();
+        let (_, keys) = reader.moment(view.as_ref())?;
+        for _ in 0..STEP_VERTICES {
+            let Some(vertex) = self.ahead.pop().filter(|_| self.missing.len() < LIST_LIMIT_MAX) else { break };
+            let [newer, older] = &mut self.followed;
+            if newer.contains(&vertex) || older.contains(&vertex) {
+                continue;
+            }
+            match sight_in(view.as_ref(), keys, &vertex)? {
+                Sight::Known(links) if links.as_slice().is_empty() => continue,
+                Sight::Known(links) => self.ahead.extend(links.as_slice().iter().rev()),
+                Sight::Lacks(lack) => self.missing.push(Missing { vertex, lack }),
+            }
+            newer.insert(vertex);
+            if HALF_MAX <= newer.len() {
+                *older = core::mem::take(newer);
+            }
+        }
+        Ok(self)
+    }
+}
+
+const STEP_VERTICES: usize = 4_096;
+const HALF_MAX: usize = 1 << 18;

@@ -1,0 +1,351 @@
+//! Recomputes holds and totals from pins and links.
+//!
+//! Each record is checked against its neighbours: a pin refers to its root, a held parent to its links, and a bond counts
+//! the holds on its block. Sums show the records that no neighbour accounts for. Since graphs have no cycles, that needs
+//! no marks. Only immediate pins, which leave no record below their roots, are walked.
+
+use core::fmt::{Arguments, Debug};
+use std::collections::BTreeMap;
+
+use blockraft_blocks::{Codec, Multihash};
+
+use crate::audit::scan::{AuditError, Scan};
+use crate::cold::pack::{Amount, Pack};
+use crate::cold::stamp::Stamp;
+use crate::cold::tier::Tier;
+use crate::copies::snapshot::Export;
+use crate::graph::bond::Bond;
+use crate::graph::reach::{Reach, Sight};
+use crate::graph::vertex::Vertex;
+use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase};
+use crate::pins::pin::{PinLimits, PinMode};
+use crate::pins::totals::{Totals, TotalsRecord};
+use crate::sharing::share::{Referrer, Share, ShareState};
+use crate::sharing::view::SharesView;
+use crate::storage::keys::Kind;
+use crate::storage::moment::{RowError, cold_record_in, sight_in};
+use crate::storage::record::{DecodeRecordError, decode};
+use crate::storage::row::{CatalogState, Row};
+
+/// The contradictions in a catalog.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Recount {
+    /// The number of contradictions.
+    pub faults: u64,
+    /// The first 16 of them, in words.
+    pub examples: Vec<String>,
+}
+
+impl Export<'_> {
+    /// Checks all holds and totals against pins, links and rows, in bounded memory. `goes_on` is asked before each record.
+    ///
+    /// # Errors
+    /// See [`AuditError`]. A record that can't be decoded is a fault, and no error.
+    pub fn recount(&self, goes_on: &dyn Fn() -> bool) -> Result<Recount, AuditError> {
+        self.recount_in_windows(WINDOW_BLOCKS, goes_on)
+    }
+
+    /// Counts the immediate pins for `window` blocks at a time.
+    pub(crate) fn recount_in_windows(&self, window: usize, goes_on: &dyn Fn() -> bool) -> Result<Recount, AuditError> {
+        let (view, keys) = (self.view.as_ref(), self.keys);
+        let (scan, shares) = (Scan { view, keys, goes_on }, SharesView::new(view, keys));
+        let mut counter = Counter { scan, shares, found: Recount::default() };
+        let counted = counter.all(self.manifest().state, window);
+        counter.note_damage(counted)?;
+        Ok(counter.found)
+    }
+}
+
+struct Counter<'a> {
+    scan: Scan<'a>,
+    shares: SharesView<'a>,
+    found: Recount,
+}
+
+/// What the records of pins account for.
+#[derive(Default)]
+struct PinSums {
+    referrers: u64,
+    private_holds: u64,
+    /// The vertices that wait to be given back.
+    releasing: u64,
+}
+
+impl Counter<'_> {
+    fn all(&mut self, state: CatalogState, window: usize) -> Result<(), AuditError> {
+        let sums = self.pins()?;
+        let has_private_holds = 0 < self.private_holds(&sums)?;
+        self.shared_holds(&sums)?;
+        let mut after = None;
+        while let Some(last) = self.bonds(after, window, has_private_holds)? {
+            after = Some(last);
+        }
+        self.totals(state)?;
+        self.packs()
+    }
+
+    fn pins(&mut self) -> Result<PinSums, AuditError> {
+        let (keys, mut sums) = (self.scan.keys, PinSums::default());
+        self.each(Kind::Pins, |this, key, record| {
+            let id = keys.pin_id(&[&keys.first(Kind::Pins), key].concat()).map_err(damaged)?;
+            let pin = GradualPin::decode(record).map_err(damaged)?;
+            let root = pin.root.multihash;
+            for part in [Part::Ahead, Part::Lacking, Part::Visited].into_iter().filter(|_| !pin.frontier.is_empty()) {
+                let listed = this.scan.below(&keys.frontier_of(&id, part), &mut |_, _| Ok(()))?;
+                this.compare(pin.frontier.count(part), listed, format_args!("the frontier of a pin of {root}"));
+            }
+            let keeps_root = if pin.holding == Holding::Private {
+                sums.private_holds = sums.private_holds.saturating_add(pin.vertices);
+                pin.phase == PinPhase::Filling || this.has(&keys.hold(&pin.root, &id))?
+            } else {
+                let refers = this.shares.has_referrer(&pin.root, Referrer::Pin(id))?;
+                sums.referrers += u64::from(refers);
+                let is_under_way = pin.phase == PinPhase::Filling || pin.holding == Holding::Converting;
+                refers && (is_under_way || this.shares.share(&pin.root)?.is_whole())
+            };
+            if pin.phase == PinPhase::Releasing {
+                sums.releasing = sums.releasing.saturating_add(pin.wanted());
+            } else {
+                this.demand(keeps_root, format_args!("a pin of {root} doesn't hold its root"));
+            }
+            Ok(())
+        })?;
+        Ok(sums)
+    }
+
+    /// Returns the number of private holds.
+    fn private_holds(&mut self, sums: &PinSums) -> Result<u64, AuditError> {
+        let (keys, mut of_private_pins) = (self.scan.keys, 0);
+        let count = self.each(Kind::Holds, |this, key, _| {
+            let (multihash, _) = split::<HOLDER_BYTES>(key)?;
+            let (id, codec) = keys.holder(&multihash, &[&keys.first(Kind::Holds), key].concat()).map_err(damaged)?;
+            this.demand_bond(&multihash)?;
+            let pin = this.shares.pin(&id)?.filter(|pin| matches!(pin.holding, Holding::Private | Holding::Converting));
+            this.demand(pin.is_some(), format_args!("block {multihash} has a hold without a pin"));
+            let Some(pin) = pin.filter(|pin| pin.holding == Holding::Private) else { return Ok(()) };
+            of_private_pins += 1;
+            if pin.mode == PinMode::Direct || pin.phase == PinPhase::Releasing {
+                return Ok(());
+            }
+            for link in &this.links(&Vertex { multihash, codec })? {
+                let is_known = this.has(&keys.hold(link, &id))?
+                    || this.has(&keys.frontier(&id, Part::Ahead, link))?
+                    || this.has(&keys.frontier(&id, Part::Lacking, link))?;
+                this.demand(is_known, format_args!("block {} lacks the hold of its parent's pin", link.multihash));
+            }
+            Ok(())
+        })?;
+        self.compare(sums.private_holds, of_private_pins, format_args!("the private holds of all pins"));
+        Ok(count)
+    }
+
+    fn shared_holds(&mut self, sums: &PinSums) -> Result<(), AuditError> {
+        let (mut recorded, mut justified, mut orphans) = (0_u64, sums.referrers, 0);
+        self.each(Kind::Shares, |this, key, record| {
+            let (multihash, codec) = split(key)?;
+            let vertex = Vertex { multihash, codec: Codec(u64::from_be_bytes(codec)) };
+            let share: Share = decode(record).map_err(damaged)?;
+            recorded = recorded.saturating_add(share.referrers());
+            orphans += u64::from(share.referrers() == 0);
+            if 0 < share.far {
+                let far = this.scan.below(&this.scan.keys.referrers_of(&vertex), &mut |_, _| Ok(()))?;
+                this.compare(share.far, far, format_args!("the further referrers of block {multihash}"));
+            }
+            if !share.is_held() {
+                return Ok(());
+            }
+            this.demand_bond(&multihash)?;
+            for link in &this.links(&vertex)? {
+                let refers = this.shares.has_referrer(link, Referrer::Parent(vertex))?;
+                justified += u64::from(refers);
+                let is_kept = refers && (share.state == ShareState::Open || this.shares.share(link)?.is_held());
+                this.demand(is_kept, format_args!("block {} isn't held for its parent {multihash}", link.multihash));
+            }
+            Ok(())
+        })?;
+        self.compare(recorded, justified, format_args!("the referrers of all blocks"));
+        self.demand(orphans <= sums.releasing, format_args!("blocks without a referrer aren't being released"));
+        Ok(())
+    }
+
+    /// Checks the bonds of the window behind `after`. Returns the end of the window, unless it is the last.
+    fn bonds(
+        &mut self,
+        after: Option<Multihash>,
+        window: usize,
+        has_private_holds: bool,
+    ) -> Result<Option<Multihash>, AuditError> {
+        let (keys, mut immediate) = (self.scan.keys, self.immediate_holds(after, window)?);
+        let last = immediate.keys().next_back().copied().filter(|_| immediate.len() == window);
+        self.each(Kind::Bonds, |this, key, record| {
+            let (name, []) = split(key)?;
+            if Some(name) <= after || last.is_some_and(|last| last < name) {
+                return Ok(());
+            }
+            let bond = Bond::decode(record).map_err(|source| RowError::Bond { multihash: name, source })?;
+            let mut holders = immediate.remove(&name).unwrap_or(0) + this.shares.held(name, &bond)?.len() as u64;
+            if has_private_holds {
+                // A pin counts once, under however many codecs it holds the block.
+                let mut previous = None;
+                this.scan.below(&keys.holds_of(&name), &mut |holder, _| {
+                    let pin = holder.first_chunk::<PIN_BYTES>().copied();
+                    holders += u64::from(core::mem::replace(&mut previous, pin) != pin);
+                    Ok(())
+                })?;
+            }
+            this.compare(bond.holders, holders, format_args!("the holders of block {name}"));
+            this.demand(this.has(&keys.row(&name))?, format_args!("block {name} is absent, but has links or holders"));
+            Ok(())
+        })?;
+        immediate.keys().try_for_each(|name| self.demand_bond(name))?;
+        Ok(last)
+    }
+
+    /// The first `window` blocks behind `after` that immediate pins cover, each with the number of these pins.
+    fn immediate_holds(
+        &mut self,
+        after: Option<Multihash>,
+        window: usize,
+    ) -> Result<BTreeMap<Multihash, u64>, AuditError> {
+        let (Scan { view, keys, .. }, mut holds) = (self.scan, BTreeMap::new());
+        self.each(Kind::Bonds, |this, key, record| {
+            let (multihash, []) = split(key)?;
+            // The pass over the window reports a damaged bond.
+            for (codec, mode) in Bond::decode(record).unwrap_or_default().pins {
+                let covered = if mode == PinMode::Direct {
+                    [multihash].into()
+                } else {
+                    let look = |vertex: &Vertex| sight_in(view, keys, vertex);
+                    let reach = Reach::from(Vertex { multihash, codec }, PinLimits::FORMAT, look)?;
+                    let is_whole = after.is_some() || reach.missing.is_empty();
+                    this.demand(is_whole, format_args!("a pin of {multihash} lacks blocks"));
+                    reach.found
+                };
+                for name in covered.into_iter().filter(|name| after < Some(*name)) {
+                    *holds.entry(name).or_default() += 1;
+                    if window < holds.len() {
+                        holds.pop_last();
+                    }
+                }
+            }
+            Ok(())
+        })?;
+        Ok(holds)
+    }
+
+    fn totals(&mut self, CatalogState { blocks, bytes, .. }: CatalogState) -> Result<(), AuditError> {
+        let (mut rows, mut recorded, mut counted) = (Amount::default(), Totals::default(), Totals::default());
+        self.each(Kind::Rows, |_, _, row| Row::decode(row).map(|row| rows.add(row.length)).map_err(damaged))?;
+        self.compare(Amount { blocks, bytes }, rows, format_args!("the visible blocks"));
+        self.each(Kind::Totals, |_, _, record| {
+            recorded = TotalsRecord::decode(record).map_err(damaged)?.totals;
+            Ok(())
+        })?;
+        for kind in Kind::ALL {
+            if let Some(count) = counted.of(kind) {
+                *count = self.scan.all(kind, &mut |_, _| Ok(()))?;
+            }
+        }
+        self.compare(recorded, counted, format_args!("the records of pins and references"));
+        Ok(())
+    }
+
+    fn packs(&mut self) -> Result<(), AuditError> {
+        let tier: Tier = cold_record_in(self.scan.view, &self.scan.keys.first(Kind::Tier))?.unwrap_or_default();
+        let (mut packed, mut bytes, mut unhealed) = (Amount::default(), 0, 0);
+        let packs = self.each(Kind::Packs, |this, _, record| {
+            let pack: Pack = decode(record).map_err(damaged)?;
+            let live = this.contents(Some(pack.id))?;
+            this.compare(pack.live, live, format_args!("the blocks of pack {}", pack.id.0));
+            packed = Amount { blocks: packed.blocks + live.blocks, bytes: packed.bytes + live.bytes };
+            bytes += u64::from(pack.length);
+            unhealed += u64::from(pack.needs_healing());
+            Ok(())
+        })?;
+        let (queued, places) = (self.contents(None)?, self.scan.all(Kind::Places, &mut |_, _| Ok(()))?);
+        let recorded = (tier.queued, tier.packed, tier.packs, tier.pack_bytes, tier.damaged_packs, places);
+        let counted = (queued, packed, packs, bytes, unhealed, queued.blocks + packed.blocks);
+        self.compare(recorded, counted, format_args!("the totals of the bucket"));
+        Ok(())
+    }
+
+    fn contents(&self, pack: Option<Stamp>) -> Result<Amount, AuditError> {
+        let (prefix, mut amount) = (self.scan.keys.contents_of(pack), Amount::default());
+        self.scan.below(&prefix, &mut |_, length| decode(length).map(|length| amount.add(length)).map_err(damaged))?;
+        Ok(amount)
+    }
+
+    /// The links of a held vertex.
+    fn links(&mut self, vertex: &Vertex) -> Result<Vec<Vertex>, AuditError> {
+        if let Sight::Known(links) = sight_in(self.scan.view, self.scan.keys, vertex)? {
+            return Ok(links.as_slice().to_vec());
+        }
+        self.fault(format_args!("block {} is held, but it or its links are absent", vertex.multihash));
+        Ok(Vec::new())
+    }
+
+    fn demand_bond(&mut self, name: &Multihash) -> Result<(), AuditError> {
+        self.demand(self.has(&self.scan.keys.bond(name))?, format_args!("block {name} is pinned, but has no holder"));
+        Ok(())
+    }
+
+    fn has(&self, key: &[u8]) -> Result<bool, RowError> {
+        Ok(self.scan.view.get(key).map_err(|source| RowError::Table { source })?.is_some())
+    }
+
+    /// Checks all records of a kind, also behind a damaged one, and returns their number.
+    fn each(
+        &mut self,
+        kind: Kind,
+        mut check: impl FnMut(&mut Self, &[u8], &[u8]) -> Result<(), AuditError>,
+    ) -> Result<u64, AuditError> {
+        let scan = self.scan;
+        scan.all(kind, &mut |key, record| {
+            let checked = check(self, key, record);
+            self.note_damage(checked)
+        })
+    }
+
+    fn note_damage(&mut self, checked: Result<(), AuditError>) -> Result<(), AuditError> {
+        match checked {
+            Ok(()) | Err(AuditError::Cancelled | AuditError::Read(RowError::Table { .. })) => return checked,
+            Err(AuditError::Read(damage)) => self.fault(format_args!("{damage}")),
+        }
+        Ok(())
+    }
+
+    fn compare<N: PartialEq + Debug>(&mut self, recorded: N, counted: N, what: Arguments<'_>) {
+        self.demand(recorded == counted, format_args!("{what}: {recorded:?} recorded, {counted:?} counted"));
+    }
+
+    fn demand(&mut self, holds: bool, fault: Arguments<'_>) {
+        if !holds {
+            self.fault(fault);
+        }
+    }
+
+    fn fault(&mut self, fault: Arguments<'_>) {
+        self.found.faults += 1;
+        if self.found.examples.len() < EXAMPLES_MAX {
+            self.found.examples.push(fault.to_string());
+        }
+    }
+}
+
+/// The multihash of a key, and the `N` bytes behind it.
+fn split<const N: usize>(key: &[u8]) -> Result<(Multihash, [u8; N]), AuditError> {
+    let (name, rest) = key.split_last_chunk().ok_or(damaged(DecodeRecordError::Pin))?;
+    Ok((Multihash::from_bytes(name).map_err(|source| damaged(DecodeRecordError::Key { source }))?, *rest))
+}
+
+const fn damaged(source: DecodeRecordError) -> AuditError {
+    AuditError::Read(RowError::State { source })
+}
+
+const EXAMPLES_MAX: usize = 16;
+const WINDOW_BLOCKS: usize = 1 << 19;
+
+/// The id of a pin in the key of a hold, and that id with the codec.
+const PIN_BYTES: usize = 12;
+const HOLDER_BYTES: usize = PIN_BYTES + 8;

@@ -1,0 +1,63 @@
+//! A pass over records in pages, which its caller can end.
+
+use blockraft_table::table::View;
+use thiserror::Error;
+
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::{RowError, scan};
+use crate::storage::overlay::{after_prefix, behind};
+
+/// Why a catalog wasn't checked to its end.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum AuditError {
+    /// The caller ended the check.
+    #[error("the check of the catalog was cancelled")]
+    Cancelled,
+    /// The table couldn't be read.
+    #[error(transparent)]
+    Read(#[from] RowError),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Scan<'a> {
+    pub(super) view: &'a dyn View,
+    pub(super) keys: Keys,
+    pub(super) goes_on: &'a dyn Fn() -> bool,
+}
+
+/// Takes the rest of a key behind the prefix, and the record.
+pub(super) type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), AuditError>;
+
+impl Scan<'_> {
+    /// Visits all records of a kind, and returns their number.
+    pub(super) fn all(self, kind: Kind, visit: Visit<'_>) -> Result<u64, AuditError> {
+        self.pages(&self.keys.first(kind), if kind == Kind::Links { LINKS_PAGE } else { PAGE }, visit)
+    }
+
+    /// As [`all`](Self::all), for the keys with a prefix.
+    pub(super) fn below(self, prefix: &[u8], visit: Visit<'_>) -> Result<u64, AuditError> {
+        self.pages(prefix, PAGE, visit)
+    }
+
+    fn pages(self, prefix: &[u8], limit: usize, visit: Visit<'_>) -> Result<u64, AuditError> {
+        let (mut first, end, mut count) = (prefix.to_vec(), after_prefix(prefix.to_vec()), 0);
+        loop {
+            let pairs = scan(self.view, &first, &end, limit)?;
+            for (key, record) in &pairs {
+                if !(self.goes_on)() {
+                    return Err(AuditError::Cancelled);
+                }
+                visit(key.get(prefix.len()..).unwrap_or_default(), record)?;
+                count += 1;
+            }
+            let Some((last, _)) = pairs.into_iter().nth(limit - 1) else { return Ok(count) };
+            first = behind(last);
+        }
+    }
+}
+
+const PAGE: usize = 1_024;
+
+/// A record of links may take 4 MiB.
+const LINKS_PAGE: usize = 16;

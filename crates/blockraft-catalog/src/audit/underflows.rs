@@ -1,0 +1,25 @@
+//! Subtraction from stored counts.
+
+/// How often a count was too low for a subtraction.
+///
+/// An underflow is no error of the apply, since every replica would stop at that entry after each start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Underflows(pub(crate) u64);
+
+impl Underflows {
+    /// Subtracts `amount`. A count that is too low becomes 0, and is noted.
+    pub(crate) const fn take(&mut self, count: &mut u64, amount: u64) {
+        self.take_above(0, count, amount);
+    }
+
+    /// As [`take`](Self::take), for a count that can't be less than `floor`.
+    pub(crate) const fn take_above(&mut self, floor: u64, count: &mut u64, amount: u64) {
+        *count = match count.checked_sub(amount) {
+            Some(rest) if floor <= rest => rest,
+            _ => {
+                self.0 += 1;
+                floor
+            }
+        };
+    }
+}

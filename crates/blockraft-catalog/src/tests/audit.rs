@@ -1,0 +1,133 @@
+//! Digests, recounts, underflows and checks of graphs, each with planted faults.
+
+use std::sync::Arc;
+
+use blockraft_table::{Change, KeyRange, MemoryTable, Table, WriteBatch};
+use parking_lot::Mutex;
+
+use super::gradual::{basic, graph, leaf, link, node, open_pin, pin_id, settle};
+use super::history::{Log, delete, name, open, put};
+use super::sharing::add_pin;
+use crate::audit::{AUDIT_ALARM, AUDIT_ROUND, AuditError, GraphCheck};
+use crate::storage::keys::Keys;
+use crate::{
+    Bond, Catalog, ClusterVersion, Command, Completeness, GraphCommand, GraphOutcome, Label, Names, PinMode,
+    ReferenceChange, RequestCommand, Target,
+};
+
+/// A shared pin (entry 2), a private pin (entry 3) and an immediate pin, on overlapping graphs.
+fn pinned() -> (MemoryTable, Catalog<MemoryTable>, Log) {
+    let table = MemoryTable::new();
+    let (mut catalog, mut log) = (open(&table), Log::new());
+    let links = [1, 2, 3].map(|root| link(node(root), [leaf(root + 3), leaf(7)]));
+    catalog.apply(&log.commands((1..=8).map(put).chain(links))).unwrap();
+    graph(&mut catalog, &mut log, add_pin(node(1), "shared"));
+    graph(&mut catalog, &mut log, open_pin(node(2), PinMode::Recursive, "private"));
+    basic(&mut catalog, &mut log, Command::Pin { root: node(3), mode: PinMode::Recursive });
+    for opened in [2, 3] {
+        assert_eq!(settle(&mut catalog, &mut log, pin_id(opened, 0)), Some(GraphOutcome::PinComplete));
+    }
+    (table, catalog, log)
+}
+
+fn audit(catalog: &Catalog<MemoryTable>) -> ([u8; 16], Vec<String>) {
+    let reader = catalog.reader();
+    let export = reader.export().unwrap();
+    (export.digest(&|| true).unwrap(), export.recount_in_windows(2, &|| true).unwrap().examples)
+}
+
+fn keys(catalog: &Catalog<MemoryTable>) -> Keys {
+    catalog.reader().export().unwrap().keys
+}
+
+fn plant(table: &MemoryTable, change: Change) {
+    table.write(WriteBatch { changes: vec![change] }).unwrap();
+}
+
+fn set(name: &str) -> GraphCommand {
+    let (name, target) = (Label::new(name).unwrap(), Target::of_record(&()).ok());
+    GraphCommand::MoveReference(ReferenceChange { name, expected: None, target })
+}
+
+#[test]
+fn the_loss_of_any_record_changes_the_digest_and_fails_the_recount() {
+    let (table, catalog, _) = pinned();
+    let (sound, faults) = audit(&catalog);
+    assert_eq!(faults, [""; 0]);
+    let records = table.view().scan(KeyRange { first: &[], end: &[0xff] }, 1_000).unwrap();
+    assert!(25 < records.len());
+    for (key, value) in records.into_iter().filter(|(key, _)| *key != keys(&catalog).state()) {
+        plant(&table, Change::Remove { key: key.clone() });
+        let (digest, faults) = audit(&catalog);
+        assert!(digest != sound && !faults.is_empty(), "{key:?}");
+        plant(&table, Change::Set { key, value });
+    }
+    assert!(matches!(catalog.reader().export().unwrap().recount(&|| false), Err(AuditError::Cancelled)));
+}
+
+#[test]
+fn a_recount_names_a_block_with_too_few_or_too_many_holders() {
+    let (table, catalog, _) = pinned();
+    for holders in [2, 4] {
+        let value = Bond { holders, ..Bond::default() }.encode();
+        plant(&table, Change::Set { key: keys(&catalog).bond(&name(7)), value });
+        assert_eq!(audit(&catalog).1, [format!("the holders of block {}: {holders} recorded, 3 counted", name(7))]);
+    }
+}
+
+#[test]
+fn an_underflow_is_counted_and_stops_no_replica() {
+    let (table, mut catalog, mut log) = pinned();
+    basic(&mut catalog, &mut log, Command::Pin { root: leaf(7), mode: PinMode::Direct });
+    let bond = Bond { holders: 1, ..catalog.reader().bond(&name(7)).unwrap().value.unwrap() };
+    plant(&table, Change::Set { key: keys(&catalog).bond(&name(7)), value: bond.encode() });
+    plant(&table, Change::Remove { key: keys(&catalog).bond(&name(4)) });
+    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin: pin_id(2, 0) });
+    assert_eq!(catalog.reader().underflows(), 0);
+    assert_eq!(settle(&mut catalog, &mut log, pin_id(2, 0)), Some(GraphOutcome::PinReleased));
+    assert_eq!(catalog.reader().underflows(), 2);
+    assert_eq!(catalog.reader().bond(&name(7)).unwrap().value, Some(bond));
+}
+
+#[test]
+fn a_round_is_seen_at_its_own_entry_amid_others() {
+    let (_, mut catalog, mut log) = pinned();
+    let (reader, seen) = (catalog.reader(), Arc::new(Mutex::new(Vec::new())));
+    let noted = Arc::clone(&seen);
+    let hook: Arc<dyn Fn() + Send + Sync> =
+        Arc::new(move || noted.lock().push(reader.export().unwrap().manifest().state.position));
+    catalog.reader().on_audit(Arc::downgrade(&hook));
+    let entries = [log.commands([put(9)]), log.any([set(AUDIT_ROUND)]), log.commands([put(10)])];
+    assert_eq!(catalog.apply_many(&entries).unwrap().len(), 3);
+    assert_eq!(*seen.lock(), [entries[1].head.position]);
+}
+
+#[test]
+fn an_alarm_holds_the_collection_once_all_members_know_the_rule() {
+    let (_, mut catalog, mut log) = pinned();
+    let collect = GraphCommand::CollectOlder { names: Names::default(), before: log.position.index };
+    graph(&mut catalog, &mut log, set(AUDIT_ALARM));
+    assert_ne!(graph(&mut catalog, &mut log, collect.clone()), GraphOutcome::CollectionHeld);
+    graph(&mut catalog, &mut log, GraphCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::Upkeep)));
+    assert_eq!(graph(&mut catalog, &mut log, collect), GraphOutcome::CollectionHeld);
+}
+
+#[test]
+fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
+    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    catalog.limit_pins(crate::PinLimits { vertices_max: 100, links_max: 100 });
+    for hundred in 0..50 {
+        catalog.apply(&log.commands((hundred * 100..hundred * 100 + 100).map(put))).unwrap();
+    }
+    basic(&mut catalog, &mut log, link(node(0), (1..5_000).map(leaf)));
+    let reader = catalog.reader();
+    assert_eq!(reader.reach(node(0), 1).unwrap().value, Completeness::TooLarge);
+    let missing = || {
+        let half = GraphCheck::new(node(0)).step(&reader).unwrap();
+        assert_eq!(half.missing(), None);
+        half.step(&reader).unwrap().missing().unwrap().iter().map(|missing| missing.vertex).collect::<Vec<_>>()
+    };
+    assert_eq!(missing(), []);
+    basic(&mut catalog, &mut log, delete(4_999));
+    assert_eq!(missing(), [leaf(4_999)]);
+}

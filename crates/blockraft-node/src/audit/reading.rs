@@ -1,0 +1,95 @@
+//! Reads this member's catalog as of the entry of a round, on a thread of its own.
+
+use core::error::Error;
+use std::sync::{Arc, OnceLock, Weak, mpsc};
+use std::thread;
+
+use blockraft_catalog::audit::AuditError;
+use blockraft_catalog::{CatalogReader, Table};
+use blockraft_types::LogIndex;
+use blockraft_wire::client::{AuditFinding, AuditScope};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tracing::{error, warn};
+
+use crate::audit::records::Records;
+use crate::work_tracker::WorkToken;
+
+/// The latest reading. A thread ends as soon as the place for its finding is gone.
+#[derive(Debug, Default)]
+pub(crate) struct Readings {
+    latest: Mutex<Option<(LogIndex, Arc<OnceLock<AuditFinding>>)>>,
+    pub(super) ended: Arc<Notify>,
+}
+
+/// Begins readings, and cancels the latest when dropped.
+pub(super) struct Starter {
+    pub(super) readings: Arc<Readings>,
+    pub(super) rows: CatalogReader<Arc<dyn Table>>,
+    pub(super) work_token: WorkToken,
+}
+
+impl Readings {
+    /// The finding for an applied round; `None` during the reading, and once a later round has begun.
+    pub(super) fn finding(&self, round: LogIndex) -> Option<AuditFinding> {
+        match &*self.latest.lock() {
+            Some((index, finding)) if round <= *index => finding.get().copied().filter(|_| round == *index),
+            _ => Some(AuditFinding::Missed),
+        }
+    }
+
+    pub(super) fn is_reading(&self) -> bool {
+        self.latest.lock().as_ref().is_some_and(|(_, finding)| finding.get().is_none())
+    }
+}
+
+impl Starter {
+    /// Called by the apply, which waits only until the thread has its view: a view can't move between threads.
+    pub(super) fn begin(&self) {
+        let Some(round) = Records::read(&self.rows).ok().and_then(|records| records.value.round()) else { return };
+        let (finding, (viewing, viewed)) = (Arc::new(OnceLock::new()), mpsc::sync_channel(0));
+        let (rows, place, ended) = (self.rows.clone(), Arc::downgrade(&finding), Arc::clone(&self.readings.ended));
+        let work_token = self.work_token.clone();
+        let spawned = thread::Builder::new().name("audit".to_owned()).spawn(move || {
+            let read = read(rows, round.scope, viewing, &place);
+            drop(work_token);
+            if let Some(place) = place.upgrade() {
+                place.get_or_init(|| read.unwrap_or_else(|error| unreadable(&error)));
+                ended.notify_one();
+            }
+        });
+        if let Err(error) = spawned {
+            finding.get_or_init(|| unreadable(&error));
+        }
+        let _closed = viewed.recv();
+        *self.readings.latest.lock() = Some((round.index, finding));
+    }
+}
+
+impl Drop for Starter {
+    fn drop(&mut self) {
+        *self.readings.latest.lock() = None;
+    }
+}
+
+fn read(
+    rows: CatalogReader<Arc<dyn Table>>,
+    scope: AuditScope,
+    viewing: mpsc::SyncSender<()>,
+    place: &Weak<OnceLock<AuditFinding>>,
+) -> Result<AuditFinding, AuditError> {
+    let export = rows.export()?;
+    drop(viewing);
+    let goes_on = || 0 < place.strong_count();
+    let digest = export.digest(&goes_on)?;
+    let recount = (scope == AuditScope::Holds).then(|| export.recount(&goes_on)).transpose()?;
+    for fault in recount.iter().flat_map(|recount| &recount.examples) {
+        error!(%fault, "holds_miscounted");
+    }
+    Ok(AuditFinding::Read { digest, faults: recount.map(|recount| recount.faults) })
+}
+
+fn unreadable(error: &(dyn Error + 'static)) -> AuditFinding {
+    warn!(error, "catalog_unreadable");
+    AuditFinding::Unreadable
+}

@@ -1,0 +1,125 @@
+//! The references of a comparison, and the verdict that follows from them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::audit::{AUDIT_ALARM, AUDIT_REFERENCES, AUDIT_ROUND};
+use blockraft_catalog::{AsOf, CatalogReader, Label, Reference, ReferenceChange, RowError, Table, Target};
+use blockraft_types::{LogIndex, NodeId};
+use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// All references of comparisons at one moment.
+pub(super) struct Records(BTreeMap<String, Reference>);
+
+#[derive(Clone, Copy)]
+pub(super) struct Round {
+    pub(super) index: LogIndex,
+    pub(super) scope: AuditScope,
+    /// In seconds since 1970.
+    pub(super) begun: u64,
+}
+
+impl Records {
+    pub(super) fn read(rows: &CatalogReader<Arc<dyn Table>>) -> Result<AsOf<Self>, RowError> {
+        let AsOf { position, value } = rows.references(AUDIT_REFERENCES, None, LIST_LIMIT_MAX)?;
+        let named = value.references.into_iter().map(|(name, reference)| (name.into(), reference));
+        Ok(AsOf { position, value: Self(named.collect()) })
+    }
+
+    pub(super) fn round(&self) -> Option<Round> {
+        let (scope, begun) = self.record(AUDIT_ROUND)?;
+        Some(Round { index: self.0.get(AUDIT_ROUND)?.set.index, scope, begun })
+    }
+
+    /// The change that begins a round.
+    pub(super) fn begin(&self, scope: AuditScope, now: u64) -> ReferenceChange {
+        let scope = if scope == AuditScope::Digests && self.alarm().is_some() { AuditScope::Holds } else { scope };
+        self.change(AUDIT_ROUND, Some((scope, now)))
+    }
+
+    pub(super) fn report(&self, node: NodeId, round: LogIndex, finding: AuditFinding) -> ReferenceChange {
+        self.change(&report_name(node), Some((round, finding)))
+    }
+
+    /// The latest round, with the alarm that its reports call for.
+    pub(super) fn audit(&self, members: &[NodeId]) -> CatalogAudit {
+        let mut audit = CatalogAudit::default();
+        audit.alarm = self.alarm();
+        if let Some(Round { index, scope, begun }) = self.round() {
+            let finding = |node| match self.record::<(LogIndex, AuditFinding)>(&report_name(node)) {
+                Some((round, finding)) if round == index => finding,
+                _ => AuditFinding::Awaited,
+            };
+            (audit.index, audit.begun) = (index, begun);
+            audit.members = members.iter().map(|node| (*node, finding(*node))).collect();
+            // Equal digests alone don't refute wrong counts.
+            let is_refuted = audit.uncompared() == 0 && scope != AuditScope::Digests;
+            audit.alarm = fault_among(&audit.members).or(self.alarm().filter(|_| !is_refuted));
+        }
+        audit.is_in_force = audit.alarm == self.alarm();
+        audit
+    }
+
+    /// The change that puts the verdict in force. The index keeps a late change from ending a later alarm.
+    pub(super) fn verdict(&self, audit: &CatalogAudit) -> ReferenceChange {
+        self.change(AUDIT_ALARM, audit.alarm.as_ref().map(|alarm| (audit.index, alarm)))
+    }
+
+    /// The change that removes the report of a former member.
+    pub(super) fn leftover(&self, members: &[NodeId]) -> Option<ReferenceChange> {
+        let mut reporters =
+            self.0.keys().filter_map(|name| name.strip_prefix(AUDIT_REFERENCES)?.parse().ok().map(NodeId));
+        reporters.find(|node| !members.contains(node)).map(|node| self.change(&report_name(node), None::<()>))
+    }
+
+    fn alarm(&self) -> Option<CatalogAlarm> {
+        let record = self.0.get(AUDIT_ALARM)?.target.record::<(LogIndex, CatalogAlarm)>();
+        Some(record.map_or(CatalogAlarm::Undecided, |(_, alarm)| alarm))
+    }
+
+    fn record<R: DeserializeOwned>(&self, name: &str) -> Option<R> {
+        self.0.get(name)?.target.record().ok()
+    }
+
+    fn change(&self, name: &str, record: Option<impl Serialize>) -> ReferenceChange {
+        ReferenceChange {
+            name: Label::new(name).expect("the names are short"),
+            expected: self.0.get(name).map(|reference| reference.target.clone()),
+            target: record.map(|record| Target::of_record(&record).expect("the longest record has NAMED_MAX ids")),
+        }
+    }
+}
+
+/// The fault that the findings prove. A passed recount outweighs a majority.
+pub(super) fn fault_among(members: &[(NodeId, AuditFinding)]) -> Option<CatalogAlarm> {
+    let read = members.iter().filter_map(|(node, finding)| match finding {
+        AuditFinding::Read { digest, faults } => Some((*node, *digest, faults.unwrap_or(0))),
+        _ => None,
+    });
+    let mut votes = BTreeMap::new();
+    for (_, digest, _) in read.clone().filter(|(_, _, faults)| *faults == 0) {
+        *votes.entry(digest).or_insert(0) += 1;
+    }
+    if votes.is_empty() {
+        // Among wrong counts, the majority still tells which members differ.
+        read.clone().for_each(|(_, digest, _)| *votes.entry(digest).or_insert(0) += 1);
+        if votes.len() <= 1 {
+            return (votes.len() == 1).then_some(CatalogAlarm::Miscounted);
+        }
+    }
+    let Some((right, _)) = votes.iter().find(|(_, count)| votes.len() == 1 || members.len() / 2 < **count) else {
+        return Some(CatalogAlarm::Undecided);
+    };
+    let others: Vec<_> = read.filter(|(_, digest, _)| digest != right).map(|(node, ..)| node).take(NAMED_MAX).collect();
+    (!others.is_empty()).then_some(CatalogAlarm::Differs(others))
+}
+
+fn report_name(node: NodeId) -> String {
+    format!("{AUDIT_REFERENCES}{}", node.0)
+}
+
+/// So many ids of any size fit into the record of a reference.
+const NAMED_MAX: usize = 10;

@@ -1,0 +1,110 @@
+//! The task of comparisons: every member reports, and the leader judges and begins the periodic rounds.
+
+use core::error::Error;
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_types::Role;
+use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAudit};
+use tokio::time::{Instant, timeout};
+use tracing::{debug, error, info};
+
+use crate::audit::reading::Starter;
+use crate::audit::records::Records;
+use crate::node::{Node, Shared};
+use crate::scrub::state::now;
+use crate::work_tracker::WorkToken;
+
+/// Takes part in rounds from this call on, until the future or the last handle of the node is dropped.
+pub(crate) fn audit(shared: &Arc<Shared>, work_token: WorkToken) -> impl Future<Output = ()> + use<> {
+    let starter = Starter { readings: Arc::clone(&shared.readings), rows: shared.rows.clone(), work_token };
+    let hook: Arc<dyn Fn() + Send + Sync> = Arc::new(move || starter.begin());
+    shared.rows.on_audit(Arc::downgrade(&hook));
+    let (ended, shared) = (Arc::clone(&shared.readings.ended), Arc::downgrade(shared));
+    async move {
+        let (_hook, mut pause) = (hook, IDLE_PAUSE);
+        let mut auditor = Auditor { started: Instant::now(), underflows: 0, wants_recount: false };
+        loop {
+            let _or_time_is_up = timeout(pause, ended.notified()).await;
+            let Some(shared) = shared.upgrade() else { return };
+            pause = auditor.look(&Node { shared }).await.unwrap_or_else(|error| {
+                debug!(%error, "audit_interrupted");
+                IDLE_PAUSE
+            });
+        }
+    }
+}
+
+struct Auditor {
+    started: Instant,
+    /// The underflows that were traced.
+    underflows: u64,
+    wants_recount: bool,
+}
+
+impl Auditor {
+    /// Does what is due, and returns the time until the next look.
+    async fn look(&mut self, node: &Node) -> Result<Duration, Box<dyn Error + Send + Sync>> {
+        let (shared, own) = (&node.shared, node.shared.identity.node);
+        if self.underflows < shared.rows.underflows() {
+            (self.underflows, self.wants_recount) = (shared.rows.underflows(), true);
+            error!(count = self.underflows, "count_underflowed");
+        }
+        let (records, members) = (shared.reader.read_aside(Records::read).await?.value, node.audited_members());
+        let audit = records.audit(&members);
+        if audit.members.contains(&(own, AuditFinding::Awaited))
+            // The table shows the entry a moment before the reading begins.
+            && audit.index <= shared.rows.state().position.index
+            && let Some(finding) = shared.readings.finding(audit.index)
+        {
+            let is_stored = node.change_audit(records.report(own, audit.index, finding)).await?;
+            return Ok(if is_stored { BUSY_PAUSE } else { IDLE_PAUSE });
+        }
+        let leads = shared.driver.roles().borrow().role == Role::Leader;
+        if leads && !audit.is_in_force && node.change_audit(records.verdict(&audit)).await? {
+            match &audit.alarm {
+                Some(alarm) => error!(%alarm, "catalogs_suspect"),
+                None => info!("catalogs_equal_again"),
+            }
+        }
+        if leads && let Some(leftover) = records.leftover(&members) {
+            node.change_audit(leftover).await?;
+        }
+        let (period, scope) = match self.wants_recount {
+            true => (Some(Duration::ZERO), AuditScope::Holds),
+            false => (node.scrub_status().policy.period.filter(|_| leads), AuditScope::Digests),
+        };
+        let age = Duration::from_secs(now().abs_diff(audit.begun));
+        if period.is_some_and(|period| is_due(&audit, period, age, self.started.elapsed()))
+            && !shared.readings.is_reading()
+            && shared.releases.knows_upkeep()
+            && node.change_audit(records.begin(scope, now())).await?
+        {
+            self.wants_recount = false;
+        }
+        Ok(if is_awaited(&audit) && age < MINUTE { BUSY_PAUSE } else { IDLE_PAUSE })
+    }
+}
+
+/// Whether the round after `audit` is due.
+pub(super) fn is_due(audit: &CatalogAudit, period: Duration, age: Duration, uptime: Duration) -> bool {
+    let rest = match (&audit.alarm, audit.uncompared()) {
+        // A new round would cancel the reading of a slow member.
+        _ if is_awaited(audit) => period.clamp(HOUR, DAY),
+        (Some(_), _) => period.min(HOUR),
+        (None, 1..) => period.min(DAY),
+        (None, 0) => period,
+    };
+    // After a start, the other members may be starting too.
+    audit.is_in_force && rest.max(MINUTE) <= age && period.clamp(MINUTE, HOUR) <= uptime
+}
+
+fn is_awaited(audit: &CatalogAudit) -> bool {
+    audit.members.iter().any(|(_, finding)| *finding == AuditFinding::Awaited)
+}
+
+const IDLE_PAUSE: Duration = Duration::from_secs(1);
+const BUSY_PAUSE: Duration = Duration::from_millis(50);
+const MINUTE: Duration = Duration::from_secs(60);
+const HOUR: Duration = Duration::from_secs(3_600);
+const DAY: Duration = Duration::from_secs(86_400);

@@ -1,0 +1,128 @@
+//! Comparisons among nodes in memory, their verdicts and their schedule.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, HashCode, MemoryStore};
+use blockraft_catalog::{Change, ClusterVersion, KeyRange, MemoryTable, Table, WriteBatch};
+use blockraft_log::MemoryDisk;
+use blockraft_member::config::{Identity, NodeConfig};
+use blockraft_transport::{Network, Peer, Transport};
+use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
+use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
+use futures::future::join_all;
+use tokio::time::{Instant, interval};
+
+use crate::audit::records::fault_among;
+use crate::audit::task::is_due;
+use crate::gc::sweep::CollectError;
+use crate::node::Node;
+use crate::parts::Parts;
+use crate::start::start;
+
+async fn until(holds: impl AsyncFn() -> bool) {
+    let (begun, mut looks) = (Instant::now(), interval(Duration::from_millis(5)));
+    while !holds().await {
+        assert!(begun.elapsed() < Duration::from_secs(60), "not in time");
+        looks.tick().await;
+    }
+}
+
+async fn put(node: &Node, number: u64) {
+    node.put_many_once(vec![Block::hash(HashCode::Blake3, number.to_le_bytes().to_vec())]).await.remove(0).unwrap();
+}
+
+/// Three members with one block, and the changes that remove and restore its row.
+async fn trio() -> (Vec<Node>, [MemoryTable; 3], [WriteBatch; 2]) {
+    let (network, incarnation, ids) = (Network::new(), Incarnation::from_bytes([1; 16]), [1, 2, 3].map(NodeId));
+    let (mut nodes, tables) = (Vec::new(), ids.map(|_| MemoryTable::new()));
+    for (node, table) in ids.into_iter().zip(tables.clone()) {
+        let boot = BootNonce(node.0);
+        let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
+        let config = NodeConfig::new(identity, Membership::of_voters(ids.map(|id| (id, incarnation))));
+        let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
+        ids.into_iter().filter(|peer| *peer != node).for_each(|peer| transport.set_peer(peer, Some(network.address())));
+        let (log, blocks) = (Box::new(MemoryDisk::new().open()), Arc::new(MemoryStore::new()));
+        nodes.push(start(config, Parts { log, transport, blocks, table: Arc::new(table) }).await.unwrap());
+    }
+    put(&nodes[0], 0).await;
+    nodes[0].require_version(ClusterVersion::Upkeep).await.unwrap();
+    until(async || nodes.iter().all(|node| node.status().catalog.blocks == 1)).await;
+    let records = tables[0].view().scan(KeyRange { first: &[], end: &[0xff] }, 100).unwrap();
+    let (key, value) = records.into_iter().find(|(key, _)| key[4] == b'r').unwrap();
+    let changes = [Change::Remove { key: key.clone() }, Change::Set { key, value }];
+    (nodes, tables, changes.map(|change| WriteBatch { changes: vec![change] }))
+}
+
+/// The alarm after a round in which all but `away` members have reported.
+async fn compare(node: &Node, scope: AuditScope, away: usize) -> Option<CatalogAlarm> {
+    until(async || node.begin_catalog_audit(scope).await.is_ok()).await;
+    until(async || node.catalog_audit().await.is_ok_and(|audit| audit.uncompared() == away && audit.is_in_force)).await;
+    node.catalog_audit().await.unwrap().alarm
+}
+
+#[tokio::test]
+async fn a_differing_member_stops_the_collection_until_all_members_are_found_equal() {
+    let (nodes, tables, [lose, restore]) = trio().await;
+    let (node, differs) = (&nodes[0], Some(CatalogAlarm::Differs(vec![NodeId(3)])));
+    let writes = async {
+        for number in 1..u64::MAX {
+            put(&nodes[1], number).await;
+        }
+    };
+    tokio::select! {
+        alarm = compare(node, AuditScope::Holds, 0) => assert_eq!(alarm, None),
+        () = writes => {}
+    }
+    tables[2].write(lose.clone()).unwrap();
+    assert_eq!(compare(node, AuditScope::Digests, 0).await, differs);
+    assert!(matches!(nodes[1].collect(None, 10).await, Err(CollectError::Suspect)));
+    assert_eq!(compare(node, AuditScope::AcceptCounts, 0).await, differs);
+    tables[2].write(restore).unwrap();
+    assert_eq!(compare(node, AuditScope::Digests, 0).await, None);
+
+    tables[2].write(lose).unwrap();
+    assert_eq!(compare(node, AuditScope::Digests, 0).await, differs);
+    nodes[2].shutdown().await;
+    assert_eq!(compare(node, AuditScope::Digests, 1).await, differs, "an absent member isn't equal");
+    join_all(nodes.iter().map(Node::shutdown)).await;
+}
+
+#[tokio::test]
+async fn equal_wrong_counts_stop_the_collection_until_they_are_accepted() {
+    let (nodes, tables, [lose, _]) = trio().await;
+    let node = &nodes[0];
+    put(node, 1).await;
+    tables.iter().for_each(|table| table.write(lose.clone()).unwrap());
+    assert_eq!(compare(node, AuditScope::Digests, 0).await, None);
+    for scope in [AuditScope::Holds, AuditScope::Digests] {
+        assert_eq!(compare(node, scope, 0).await, Some(CatalogAlarm::Miscounted));
+    }
+    assert!(matches!(node.collect(None, 10).await, Err(CollectError::Suspect)));
+    assert_eq!(compare(node, AuditScope::AcceptCounts, 0).await, None);
+    assert_eq!(node.collect(None, 10).await.unwrap().blocks, 1);
+    join_all(nodes.iter().map(Node::shutdown)).await;
+}
+
+#[test]
+fn a_recount_outweighs_a_majority_and_a_tie_blames_nobody() {
+    let read = |digest, faults| AuditFinding::Read { digest: [digest; 16], faults: Some(faults) };
+    let fault = |findings: [AuditFinding; 3]| fault_among(&(1..).map(NodeId).zip(findings).collect::<Vec<_>>());
+    assert_eq!(fault([read(1, 1), read(1, 1), read(2, 0)]), Some(CatalogAlarm::Differs(vec![NodeId(1), NodeId(2)])));
+    assert_eq!(fault([read(1, 1), read(1, 1), read(2, 1)]), Some(CatalogAlarm::Differs(vec![NodeId(3)])));
+    assert_eq!(fault([read(1, 0), read(2, 0), AuditFinding::Missed]), Some(CatalogAlarm::Undecided));
+    assert_eq!(fault([read(1, 0), AuditFinding::Unreadable, AuditFinding::Awaited]), None);
+}
+
+#[test]
+fn a_round_that_left_a_doubt_is_repeated_before_the_period_ends() {
+    let hours = |count: u64| Duration::from_secs(count * 3_600);
+    let due_after = |audit: &CatalogAudit| (0..999).find(|age| is_due(audit, hours(100), hours(*age), hours(1)));
+    let mut audit = CatalogAudit::default();
+    audit.is_in_force = true;
+    assert_eq!(due_after(&audit), Some(100));
+    audit.members.push((NodeId(1), AuditFinding::Missed));
+    assert_eq!(due_after(&audit), Some(24));
+    audit.alarm = Some(CatalogAlarm::Undecided);
+    assert_eq!(due_after(&audit), Some(1));
+}

@@ -1,0 +1,109 @@
+//! The comparison of the members' catalogs.
+//!
+//! The order of all variants and fields is part of the wire format. Findings and alarms are stored in references too.
+
+use core::fmt;
+
+use blockraft_types::{LogIndex, NodeId};
+use serde::{Deserialize, Serialize};
+
+use crate::bounded;
+
+/// What a comparison checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum AuditScope {
+    /// The digests; during an alarm, the holds too.
+    Digests,
+    /// The digests, and each member's holds against its pins and links.
+    Holds,
+    /// Only the digests, so that an alarm ends although all members have the same wrong counts.
+    AcceptCounts,
+}
+
+/// The latest comparison, as one node knows it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CatalogAudit {
+    /// The entry at which the catalogs are compared; 0 before the first comparison.
+    pub index: LogIndex,
+    /// The begin of the comparison, in seconds since 1970.
+    pub begun: u64,
+    /// The finding of each member; empty before the first comparison.
+    #[serde(deserialize_with = "bounded::vec::<_, _, MEMBERS_MAX>")]
+    pub members: Vec<(NodeId, AuditFinding)>,
+    /// The fault that stops the collection, found by this comparison or an earlier one.
+    pub alarm: Option<CatalogAlarm>,
+    /// Whether the collection obeys `alarm` yet, or its absence. That takes a moment after a report.
+    pub is_in_force: bool,
+    /// Whether the asked node is reading its catalog for a comparison.
+    pub is_reading: bool,
+    /// How often a count of the asked node's catalog has underflowed since the node's start.
+    pub underflows: u64,
+}
+
+/// One member's part in a comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum AuditFinding {
+    /// The member hasn't reported.
+    Awaited,
+    /// The member passed the entry by a snapshot, or was restarted.
+    Missed,
+    /// The member couldn't read its catalog.
+    Unreadable,
+    /// The member has read its whole catalog.
+    Read {
+        /// The digest of the catalog.
+        digest: [u8; 16],
+        /// The contradictions among holds, pins and links; `None` without a recount.
+        faults: Option<u64>,
+    },
+}
+
+/// A fault that a comparison found. The text names the cure.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum CatalogAlarm {
+    /// The catalogs of these members differ from those of the sound members, or of the majority.
+    Differs(#[serde(deserialize_with = "bounded::vec::<_, _, MEMBERS_MAX>")] Vec<NodeId>),
+    /// The catalogs differ, and nothing tells which is right.
+    Undecided,
+    /// All compared members have the same wrong counts.
+    Miscounted,
+}
+
+impl CatalogAudit {
+    /// The number of members without a digest.
+    #[must_use]
+    pub fn uncompared(&self) -> usize {
+        self.members.iter().filter(|(_, finding)| !matches!(finding, AuditFinding::Read { .. })).count()
+    }
+}
+
+impl fmt::Display for CatalogAlarm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("collection is stopped: ")?;
+        match self {
+            Self::Differs(nodes) => {
+                let nodes: Vec<_> = nodes.iter().map(|node| format!("node {node}")).collect();
+                write!(f, "the catalog of {} differs from the others. {REBUILD}", nodes.join(" and "))
+            }
+            Self::Undecided => write!(
+                f,
+                "the members' catalogs differ, and no majority agrees. Start all members, and find the wrong one with \
+                 `blockraft scrub --holds`. {REBUILD}"
+            ),
+            Self::Miscounted => f.write_str(
+                "all compared members have the same wrong counts; see `holds_miscounted` in a trace. Save the pinned data \
+                 with `blockraft export`; then import it into a new cluster, or let collection go on with `blockraft \
+                 scrub --accept-counts`",
+            ),
+        }
+    }
+}
+
+const REBUILD: &str = "Stop that member alone, create the empty file `catalog.damaged` in its data directory and start it, or \
+replace the member; then run `blockraft scrub`";
+
+const MEMBERS_MAX: usize = 1_024;

@@ -1,0 +1,133 @@
+//! The comparison of the members' catalogs, as a part of `blockraft scrub`.
+
+use std::time::Duration;
+
+use blockraft_client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, Client, InspectError};
+use blockraft_types::NodeId;
+use clap::Args;
+use futures::future::join_all;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::commands::status::asked::{Asked, leads};
+use crate::output::Output;
+
+#[derive(Debug, Args)]
+pub(super) struct CatalogArguments {
+    /// Also recompute each member's holds from its pins and links
+    #[arg(long, conflicts_with = "node")]
+    holds: bool,
+    /// Let collection go on although all members have the same wrong counts; pinned blocks may then be collected
+    #[arg(long, conflicts_with_all = ["node", "holds"])]
+    accept_counts: bool,
+}
+
+/// A comparison that has ended.
+pub(super) struct Catalogs {
+    scope: AuditScope,
+    audit: Result<CatalogAudit, InspectError>,
+}
+
+impl CatalogArguments {
+    pub(super) async fn compare(&self, client: &Client, members: &[Asked]) -> Catalogs {
+        let scope = match (self.holds, self.accept_counts) {
+            (true, _) => AuditScope::Holds,
+            (false, true) => AuditScope::AcceptCounts,
+            (false, false) => AuditScope::Digests,
+        };
+        let mut reached: Vec<_> = members.iter().filter(|(_, status)| status.is_ok()).collect();
+        reached.sort_by_key(|(_, status)| !leads(status));
+        let reached: Vec<_> = reached.iter().map(|(member, _)| member.node).collect();
+        Catalogs { scope, audit: follow(client, &reached, scope).await }
+    }
+}
+
+/// Begins a comparison at the first node, and waits while one of the nodes works on it.
+async fn follow(client: &Client, nodes: &[NodeId], scope: AuditScope) -> Result<CatalogAudit, InspectError> {
+    let mut audit = client.begin_catalog_audit(*nodes.first().ok_or(InspectError::UnknownNode)?, scope).await?;
+    let awaited = |audit: &CatalogAudit| {
+        nodes.iter().filter(|node| audit.members.contains(&(**node, AuditFinding::Awaited))).count()
+    };
+    let progress = |audit: &CatalogAudit| (audit.index, nodes.len() - awaited(audit), audit.is_in_force);
+    let mut worked = Instant::now();
+    while (0 < awaited(&audit) || !audit.is_in_force) && worked.elapsed() < PATIENCE {
+        sleep(LOOK_PAUSE).await;
+        for told in join_all(nodes.iter().map(|node| client.catalog_audit_of(*node))).await.into_iter().flatten() {
+            if told.is_reading {
+                worked = Instant::now();
+            }
+            if progress(&audit) <= progress(&told) {
+                audit = told;
+            }
+        }
+    }
+    Ok(audit)
+}
+
+impl Catalogs {
+    /// Whether all was checked and found right. A plain scrub passes during an upgrade, when no comparison is possible.
+    pub(super) fn is_sound(&self) -> bool {
+        match &self.audit {
+            Ok(audit) => audit.alarm.is_none() && audit.members.iter().all(|(node, _)| self.read(*node).is_ok()),
+            Err(error) => matches!(error, InspectError::OldRelease) && self.scope == AuditScope::Digests,
+        }
+    }
+
+    pub(super) fn object(&self, node: NodeId) -> Value {
+        let (index, read) = (self.audit.as_ref().ok().map(|audit| audit.index.0), self.read(node));
+        let (digest, faults) = read.clone().ok().unzip();
+        json!({ "state": self.state(node), "index": index, "digest": digest, "faults": faults, "cause": read.err() })
+    }
+
+    pub(super) fn report(&self, nodes: &[NodeId], output: &Output) {
+        for node in nodes {
+            let details = match self.read(*node) {
+                Ok((digest, None)) => format!("digest {digest}"),
+                Ok((digest, Some(faults))) => format!("digest {digest}, faults in the recount: {faults}"),
+                Err(cause) => cause,
+            };
+            output.remark(format_args!("catalog of node {node}: {} ({details})", self.state(*node)));
+        }
+        if let Some(alarm) = self.alarm() {
+            output.warn(alarm);
+        }
+    }
+
+    fn alarm(&self) -> Option<&CatalogAlarm> {
+        self.audit.as_ref().ok()?.alarm.as_ref()
+    }
+
+    fn state(&self, node: NodeId) -> &'static str {
+        match (self.read(node), self.alarm()) {
+            (Err(_), _) => "not compared",
+            (_, Some(CatalogAlarm::Differs(nodes))) if nodes.contains(&node) => "differs",
+            (Ok((_, Some(1..))), _) => "miscounted",
+            (_, Some(CatalogAlarm::Undecided)) => "differs",
+            (Ok(_), _) => "equal",
+        }
+    }
+
+    /// The digest and the faults of a member, or why it wasn't compared.
+    fn read(&self, node: NodeId) -> Result<(String, Option<u64>), String> {
+        let audit = self.audit.as_ref().map_err(|error| match error {
+            InspectError::OldRelease => "not all members are known to run this release; finish the upgrade".to_owned(),
+            error => error.to_string(),
+        })?;
+        let cause = match audit.members.iter().find(|(member, _)| *member == node).map(|(_, finding)| *finding) {
+            Some(AuditFinding::Read { faults: None, .. }) if self.scope == AuditScope::Holds => {
+                "another comparison took the place of the recount; scrub again"
+            }
+            Some(AuditFinding::Read { digest, faults }) => {
+                return Ok((format!("{:032x}", u128::from_be_bytes(digest)), faults));
+            }
+            Some(AuditFinding::Missed) => "it was restarted or took a snapshot meanwhile; scrub again",
+            Some(AuditFinding::Unreadable) => "it can't read its catalog; see its trace",
+            _ => "it is away or far behind; scrub again once it has caught up",
+        };
+        Err(cause.to_owned())
+    }
+}
+
+/// How long reports are awaited while no member reads its catalog.
+const PATIENCE: Duration = Duration::from_secs(15);
+const LOOK_PAUSE: Duration = Duration::from_millis(100);
