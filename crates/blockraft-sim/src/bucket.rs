@@ -1,10 +1,8 @@
 //! The bucket of a world, and the host that runs production's chores for it.
 
 pub(crate) mod audit;
-pub(crate) mod call;
 pub(crate) mod climate;
 pub(crate) mod host;
 pub(crate) mod objects;
 pub(crate) mod operation;
-pub(crate) mod tasks;
 pub(crate) mod truth;

@@ -15,12 +15,12 @@ use blockraft_types::{MembershipChange, NodeId};
 use bytes::Bytes;
 
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::fault::Faults;
 use crate::law::{Breach, Law};
 use crate::marks::Mark;
 use crate::place::incarnation;
 use crate::trace::Lines;
+use crate::wanted::Wanted;
 use crate::weather::{Mix, Span, Weather};
 use crate::world::World;
 

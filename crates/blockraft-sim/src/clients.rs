@@ -7,7 +7,6 @@ use blockraft_member::write_course::Done;
 use blockraft_types::{Position, SessionId};
 
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::happening::What;
 use crate::importer::Importer;
 use crate::law::Verdict;
@@ -20,6 +19,7 @@ use crate::place::place_of;
 use crate::requester::Requester;
 use crate::session::Session;
 use crate::stage::{End, Heard, Stage};
+use crate::wanted::Wanted;
 use crate::weather::Weather;
 
 /// All clients of a world.
@@ -127,7 +127,7 @@ impl Clients {
     /// request, so its worlds get none.
     pub(crate) fn draw_requesters(&mut self, stage: &mut Stage, mut chance: Chance) {
         let first = self.clients.len();
-        if first == 0 || (0..first).any(|client| self.is_pinner(client)) || !chance.permille(200) {
+        if first == 0 || self.has_pinner() || !chance.permille(200) {
             return;
         }
         for client in first..first + chance.between(2, 4) as usize {
@@ -135,6 +135,15 @@ impl Clients {
             self.clients.push(Client { home: client % stage.weather.nodes, requester, ..Client::default() });
             self.think(stage, client);
         }
+    }
+
+    pub(crate) fn has_pinner(&self) -> bool {
+        self.clients.iter().any(|client| client.pinner.is_some())
+    }
+
+    /// Makes the client of gradual pins an ordinary client.
+    pub(crate) fn dismiss_pinner(&mut self) {
+        self.clients.iter_mut().for_each(|client| client.pinner = None);
     }
 
     fn is_pinner(&self, client: usize) -> bool {

@@ -2,10 +2,10 @@
 //!
 //! Production's courses make all decisions; virtual time replaces waiting.
 
-mod cold;
 mod pacing;
 mod reads;
 mod surveys;
+mod tasks;
 mod writes;
 
 use core::task::Poll;
@@ -13,16 +13,15 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{Command, GraphCommand, RequestCommand, Row, RowPage};
+use blockraft_catalog::{Row, RowPage};
 use blockraft_exchange::{Input, PutId};
 use blockraft_member::batch_course::BatchCourse;
-use blockraft_member::consistency::Consistency;
 use blockraft_member::forwarding::BatchFate;
 use blockraft_member::freshness::Moment;
 use blockraft_member::read_course::{ReadCourse, Sight, Step, Want};
 use blockraft_member::write_batch::Submission;
 use blockraft_member::write_course::{Done, WriteCourse};
-use blockraft_types::{LogIndex, NodeId, RemoteTicket, Turn};
+use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 use blockraft_wire::node::{ForwardReply, ForwardResult, NodeMessage, ReadIndexResult};
 use tokio::sync::oneshot::Sender;
 
@@ -34,32 +33,7 @@ use crate::marks::Mark;
 use crate::place::GROUP;
 use crate::stage::{End, Heard, Stage};
 use crate::time::Time;
-
-/// An operation requested by a client.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Wanted {
-    /// With a turn if the client writes in a session.
-    Put(Block, Option<Turn>),
-    Delete(Multihash, Option<Turn>),
-    OpenSession,
-    /// A command without session and payload.
-    Command(Command),
-    /// A command for gradual pins or references, without a session.
-    Graph(GraphCommand),
-    /// A whole request, whose outcome a session records.
-    Request(RequestCommand, Option<Turn>),
-    Read(Multihash, Consistency),
-    /// Several blocks together.
-    Batch(Vec<Multihash>, Consistency),
-    /// A page of the listing.
-    List {
-        after: Option<Multihash>,
-        limit: usize,
-        consistency: Consistency,
-    },
-    /// The number of blocks.
-    Count(Consistency),
-}
+use crate::wanted::Wanted;
 
 /// The open requests at a node during a life.
 #[derive(Debug, Default)]
@@ -395,37 +369,6 @@ impl Desk {
             (Some(task), End::Written(done)) => task.send(Some(done)).unwrap_or(()),
             (Some(task), End::Answered(_)) => task.send(None).unwrap_or(()),
             (Some(_), End::NothingHappened | End::Unknown | End::Expired) => {}
-        }
-    }
-}
-
-impl Wanted {
-    /// Whether the operation must happen at most once although no session ensures it.
-    const fn is_once(&self) -> bool {
-        match self {
-            Self::Put(_, turn) | Self::Delete(_, turn) | Self::Request(_, turn) => turn.is_none(),
-            Self::Command(command) => matches!(
-                command,
-                Command::EndImport { .. } | Command::Pin { .. } | Command::Unpin { .. } | Command::Collect { .. }
-            ),
-            Self::Graph(command) => !command.is_idempotent(),
-            Self::OpenSession | Self::Read(..) | Self::Batch(..) | Self::List { .. } | Self::Count(_) => false,
-        }
-    }
-
-    /// The same write with a turn of a session.
-    pub(crate) fn in_turn(self, turn: Turn) -> Self {
-        match self {
-            Self::Put(block, _) => Self::Put(block, Some(turn)),
-            Self::Delete(name, _) => Self::Delete(name, Some(turn)),
-            Self::Request(command, _) => Self::Request(command, Some(turn)),
-            Self::OpenSession
-            | Self::Command(_)
-            | Self::Graph(_)
-            | Self::Read(..)
-            | Self::Batch(..)
-            | Self::List { .. }
-            | Self::Count(_) => self,
         }
     }
 }

@@ -11,7 +11,7 @@ use blockraft_types::{LogIndex, Message, RemoteTicket};
 use blockraft_wire::node::{AskerState, NodeMessage, ReadIndex};
 use bytes::Bytes;
 
-use crate::bucket::call::{Flight, Wake};
+use crate::call::{Flight, Wake};
 use crate::chance::Chance;
 use crate::time::Time;
 

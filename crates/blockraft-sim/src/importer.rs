@@ -6,9 +6,9 @@ use blockraft_member::write_course::Done;
 use blockraft_types::{ImportId, LogIndex};
 
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::oracle::Oracle;
 use crate::stage::End;
+use crate::wanted::Wanted;
 
 /// The state of an importing client, with a single open import at a time.
 #[derive(Clone, Debug, Default)]

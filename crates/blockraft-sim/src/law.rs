@@ -59,7 +59,7 @@ pub enum Law {
     BehindItsPastIsSilent,
     /// No member sees proof of damage or wrong behaviour, in itself or in others.
     NoAlarm,
-    /// An acknowledged pin stays complete until a client's request removes or replaces it.
+    /// An acknowledged pin stays complete until a client's request removes or replaces it afterwards.
     AcknowledgedPinStays,
     /// Every committed block is at its place in a pack, or on the members.
     RowsHaveBytes,
@@ -73,6 +73,16 @@ pub enum Law {
     PurgeErases,
     /// A cold read calls a pack damaged only if it is.
     SoundPacksAreRead,
+    /// The root of the mutable folders has a complete pin.
+    FoldersArePinned,
+    /// The mutable folders have each acknowledged change once, and later requests see it.
+    FoldersKeepChanges,
+    /// A collection takes no block of an incomplete pin that could go on.
+    CollectionSparesPins,
+    /// Without faults and clients, the keeper finishes all work on pins, and garbage goes.
+    KeeperFinishes,
+    /// A catalog's holds and totals follow from its pins, links and rows.
+    HoldsRecount,
 }
 
 /// A law was broken.

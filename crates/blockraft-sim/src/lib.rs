@@ -29,7 +29,8 @@
 //!            │ ├──► operator   attaches, purges and detaches a bucket, in one world of five
 //!            │ └──► member     a node with its disks, over all its lives
 //!            │        ├─► desk  the requests at a node: what its writer and reader do
-//!            │        └─► life  replica, gate, catalog, with virtual threads around them, and the bucket's chores
+//!            │        └─► life  replica, gate, catalog, with virtual threads around them
+//!            │             └─► tasks  the chores of the bucket and of the keeper, and the keeper's users
 //!            └────► stage      time, network, and the judges:
 //!                     shadow   the log of each member, in memory and durable
 //!                     testimony  what each node must remember of the others
@@ -49,8 +50,8 @@
 //!    expire.
 //! 2. All faults end, but only a minimal quorum of every configuration that can be in force comes back. These nodes
 //!    have to acknowledge a put within bounded time.
-//! 3. The other nodes come back, except for nodes with lost disks. Clients stop, a bucket's backlog and a last purge
-//!    have to end, and all members have to reach the same state.
+//! 3. The other nodes come back, except for nodes with lost disks. Clients stop. The keeper's work, a bucket's backlog
+//!    and a last purge have to end. All members have to reach the same state and digest, and their holds are recounted.
 //! 4. Every present block is read from every member.
 //!
 //! The [laws](law::Law) are checked after every event. The same seed gives the same [trace hash](run::Report::hash) on
@@ -88,9 +89,13 @@
 //! commands. Bounds are checked every 20 ticks of a node. After a link is cut in one direction, its two ends notice and
 //! close the connection, so lasting one-way links are left to the tests of the core.
 //!
-//! Gradual pins: a client asks for the steps, in place of a node's own task. A step has one to three vertices.
+//! Gradual pins: in worlds without a keeper, a client asks for the steps. A step has one to three vertices.
 //! Clients also follow production's course of a request for a pin, so the steps of one request may go through several
 //! nodes. All members know request commands.
+//!
+//! The keeper: its clock runs faster than the node's. The simulator has its own loops for the steps of a pin, for the
+//! collection and for the raise of the cluster version. Graphs are small and well-formed, so a collection pauses only
+//! for an unreadable block. A commit of the folders has one change. A request cancels a replacement only after the raise.
 //!
 //! Rollbacks: a node with rolled-back or empty disks first meets only peers that remember more than its disks hold.
 //! Without a reachable peer of that kind, a real node would go on with the others, and no law could be demanded of it;
@@ -139,10 +144,12 @@ pub mod explore;
 mod admin;
 mod block_disk;
 mod bucket;
+mod call;
 mod clients;
 mod dag;
 mod desk;
 mod drain;
+mod ending;
 mod happening;
 mod history;
 mod importer;
@@ -168,7 +175,10 @@ mod session;
 mod shadow;
 mod shared_graph;
 mod stage;
+mod tasks;
 mod testimony;
+mod upkeep;
+mod wanted;
 mod world;
 
 #[cfg(test)]

@@ -5,12 +5,12 @@
 
 mod apply;
 mod bounds;
-mod cold;
 mod introductions;
 mod log;
 mod notices;
 mod plane;
 mod snapshot;
+mod tasks;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -44,8 +44,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::block_disk::BlockDisk;
-use crate::bucket::call::PlaneCall;
-use crate::bucket::tasks::Tasks;
+use crate::call::PlaneCall;
 use crate::chance::Chance;
 use crate::happening::{Frame, What};
 use crate::introductions::Introductions;
@@ -53,6 +52,7 @@ use crate::law::Law;
 use crate::marks::Mark;
 use crate::shadow::Change;
 use crate::stage::Stage;
+use crate::tasks::Tasks;
 use crate::time::Time;
 
 /// A running node.
@@ -110,7 +110,7 @@ pub(crate) struct Life {
     was_full: bool,
     /// The committed entries that the log lacked when the last rows of a snapshot arrived, if the store was full before.
     lacked: core::ops::Range<u64>,
-    /// In a world with a bucket, once the node takes part.
+    /// In a world with a bucket or a keeper, once the node takes part.
     pub(crate) tasks: Option<Tasks>,
     /// Until when the node does a leader's chores, even if it is deposed.
     leads_until: Time,

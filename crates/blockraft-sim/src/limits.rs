@@ -17,12 +17,14 @@ pub struct Limits {
     pub without: Faults,
     /// Whether every world has a bucket, and not only one in five.
     pub bucket: bool,
+    /// Whether every world has a keeper of pins, and not only one in seven.
+    pub keeper: bool,
 }
 
 impl fmt::Display for Limits {
     /// As command line arguments, with a space before every argument.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { nodes, clients, trouble, without, bucket } = self;
+        let Self { nodes, clients, trouble, without, bucket, keeper } = self;
         if let Some(nodes) = nodes {
             write!(f, " --nodes {nodes}")?;
         }
@@ -34,6 +36,9 @@ impl fmt::Display for Limits {
         }
         if *bucket {
             write!(f, " --bucket")?;
+        }
+        if *keeper {
+            write!(f, " --keeper")?;
         }
         without.iter().try_for_each(|fault| write!(f, " --without {fault}"))
     }

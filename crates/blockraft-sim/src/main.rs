@@ -86,6 +86,10 @@ struct Cli {
     #[arg(long)]
     bucket: bool,
 
+    /// Give every world a keeper of pins and mutable folders, instead of one world in seven
+    #[arg(long)]
+    keeper: bool,
+
     /// Let a new node catch up on so many MiB of blocks, in virtual time and with production's bandwidth; the node
     /// loses its power at nine tenths
     #[arg(long, value_name = "MIB", conflicts_with = "seed")]
@@ -226,6 +230,7 @@ impl Cli {
             trouble: self.trouble_ms.map(|milliseconds| milliseconds * 1_000),
             without,
             bucket: self.bucket,
+            keeper: self.keeper,
         })
     }
 
@@ -304,7 +309,11 @@ impl Cli {
                 to: u64::MAX,
                 within: Some(within),
                 threads: self.threads(),
-                limits: Limits { bucket: limits.bucket || source.starts_with("bucket "), ..limits },
+                limits: Limits {
+                    bucket: limits.bucket || source.starts_with("bucket "),
+                    keeper: limits.keeper || source.starts_with("keeper "),
+                    ..limits
+                },
                 planted: Planted::default(),
                 times: Times::Once,
             };

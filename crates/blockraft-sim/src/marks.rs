@@ -1,6 +1,6 @@
 //! Situations that a campaign must have met: a run without trouble proves nothing.
 
-use blockraft_catalog::{GraphCommand, GraphOutcome};
+use blockraft_catalog::{GraphCommand, GraphOutcome, RequestCommand};
 
 /// Declares every mark with its name in reports.
 macro_rules! marks {
@@ -249,9 +249,58 @@ marks! {
     WriteLandedLate = "a failed write reached the bucket later",
     /// A node stored a checkpoint after its forced recovery.
     ForkWrote = "a node stored a checkpoint after its forced recovery",
+    /// The cluster version rose after pins were set.
+    RaisedAmidPins = "the cluster version rose after pins were set",
+    /// The keeper completed a pin.
+    KeeperFilled = "the keeper completed a pin",
+    /// The keeper abandoned a pin.
+    KeeperAbandoned = "the keeper abandoned a pin",
+    /// The keeper ended a release.
+    KeeperReleased = "the keeper ended a release",
+    /// The keeper finished a replacement.
+    KeeperReplaced = "the keeper finished a replacement",
+    /// The keeper finished a replacement with the older command.
+    KeeperReplacedEarly = "the keeper finished a replacement with the older command",
+    /// The keeper measured a pin.
+    KeeperMeasured = "the keeper measured a pin",
+    /// The keeper converted a pin.
+    KeeperConverted = "the keeper converted a pin",
+    /// The keeper released a leftover pin of the folders.
+    LeftoverDropped = "the keeper released a leftover pin of the folders",
+    /// A request cancelled the replacement of its pin.
+    ReplacementCancelled = "a request cancelled the replacement of its pin",
+    /// A collection spared the blocks of an incomplete pin.
+    SparedForPin = "a collection spared the blocks of an incomplete pin",
+    /// A collection paused for a pin.
+    CollectionPaused = "a collection paused for a pin",
+    /// One command moved the root of the folders.
+    FoldersCommitted = "one command moved the root of the folders",
+    /// The root of the folders moved after the steps of its pin.
+    FoldersPinnedFirst = "the root of the folders moved after the steps of its pin",
+    /// A change of the folders lost a race.
+    FoldersRaced = "a change of the folders lost a race",
+    /// One command could not pin the root of the folders.
+    FoldersUnpinned = "one command could not pin the root of the folders",
 }
 
 impl Mark {
+    /// The situation behind the outcome of a keeper's command.
+    pub(crate) const fn of_chore(command: &GraphCommand, outcome: GraphOutcome) -> Option<Self> {
+        Some(match (command, outcome) {
+            (_, GraphOutcome::PinReleased) => Self::KeeperReleased,
+            (GraphCommand::ReleasePin { .. }, GraphOutcome::PinReleasing) => Self::LeftoverDropped,
+            (GraphCommand::Request(request), _) => match (request, outcome) {
+                (RequestCommand::AbandonPin { .. }, GraphOutcome::PinReleasing) => Self::KeeperAbandoned,
+                (RequestCommand::FinishReplacement { .. }, GraphOutcome::PinReleasing) => Self::KeeperReplaced,
+                (RequestCommand::ReplacePin { .. }, GraphOutcome::PinReleasing) => Self::KeeperReplacedEarly,
+                (RequestCommand::SetPinSize { .. }, GraphOutcome::PinComplete) => Self::KeeperMeasured,
+                (RequestCommand::ConvertPin(_), GraphOutcome::PinComplete) => Self::KeeperConverted,
+                _ => return None,
+            },
+            _ => return None,
+        })
+    }
+
     /// The situation of a gradual pin behind the outcome of a command.
     pub(crate) const fn of_pin(command: &GraphCommand, outcome: GraphOutcome) -> Option<Self> {
         match (command, outcome) {

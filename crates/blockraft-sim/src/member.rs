@@ -29,7 +29,7 @@ use futures::FutureExt;
 
 use crate::block_disk::BlockDisk;
 use crate::chance::Chance;
-use crate::desk::{Desk, Wanted};
+use crate::desk::Desk;
 use crate::fault::Fault;
 use crate::happening::{Frame, Happening, What};
 use crate::introductions::{Course, Introductions, rollback_check};
@@ -39,6 +39,7 @@ use crate::marks::Mark;
 use crate::place::{CLUSTER, GROUP, incarnation, node_at};
 use crate::stage::Stage;
 use crate::time::Time;
+use crate::wanted::Wanted;
 
 /// A node.
 #[derive(Debug)]

@@ -49,13 +49,14 @@ pub(crate) fn verify(_origin: Origin, name: Multihash, bytes: Bytes) -> Result<B
 
 /// The node crates with listed mistakes: a function that chooses a mistake, and all names.
 #[cfg(seeded_bugs)]
-pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 8] = [
+pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 9] = [
     (blockraft_blocks::planted::choose, blockraft_blocks::planted::ALL),
     (blockraft_catalog::planted::choose, blockraft_catalog::planted::ALL),
     (blockraft_cold::planted::choose, blockraft_cold::planted::ALL),
     (blockraft_core::planted::choose, blockraft_core::planted::ALL),
     (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
     (blockraft_exchange::planted::choose, blockraft_exchange::planted::ALL),
+    (blockraft_keeper::planted::choose, blockraft_keeper::planted::ALL),
     (blockraft_member::planted::choose, blockraft_member::planted::ALL),
     (crate::planted::choose, crate::planted::ALL),
 ];

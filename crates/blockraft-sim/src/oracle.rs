@@ -1,5 +1,6 @@
 //! The committed history that every replica must agree with, and the catalog derived from it.
 
+mod folders;
 mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{CatalogReader, GradualPin, ListedPin, PinId, PinMode, PinPhase, RowError, Table, Vertex};
+use blockraft_catalog::{
+    CatalogReader, GradualPin, Label, ListedPin, PinId, PinMode, PinPhase, RowError, Table, Vertex,
+};
 
 use crate::law::{Law, Verdict, demand};
 use crate::pins::{PinPicture, PinRequest};
@@ -56,6 +58,16 @@ impl PinAudit {
         Ok(audit)
     }
 
+    /// Demands that the root of the folders has its complete pin.
+    pub(crate) fn judge_folders<T: Table>(rows: &CatalogReader<T>) -> Verdict {
+        let reference = rows.reference(&Label::folders_reference()).map_err(unreadable)?.value;
+        let Some(root) = reference.and_then(|reference| Vertex::of(&reference.target.0)) else { return Ok(()) };
+        let pins = rows.find_pins(&root, PinMode::Recursive, &Label::folders_pin()).map_err(unreadable)?.value;
+        demand(pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete), Law::FoldersArePinned, || {
+            format!("the root of the folders is {root:?}, and has the pins {pins:?}")
+        })
+    }
+
     /// Whether a pin holds blocks, and has steps left.
     pub(crate) fn is_half_done(&self) -> bool {
         self.pins.values().any(|pin| pin.phase != PinPhase::Complete && 0 < pin.vertices)
@@ -71,7 +83,11 @@ impl PinAudit {
             },
             phase: pin.phase,
             held: self.holds.get(id).cloned().unwrap_or_default(),
-            counts: (pin.phase == PinPhase::Complete).then_some((pin.vertices, pin.blocks, pin.bytes)),
+            counts: (pin.phase == PinPhase::Complete && !pin.is_of_folders()).then_some((
+                pin.vertices,
+                pin.blocks,
+                pin.bytes,
+            )),
             frontier: (pin.frontier.ahead, pin.frontier.lacking),
         };
         self.pins.iter().map(|(id, pin)| (*id, picture(id, pin))).collect()

@@ -42,6 +42,7 @@ impl PinRules<'_> {
             None => (new_id, self.dag.gradual.open(new_id, PinRequest { root, mode, name, notes })),
         };
         self.dag.gradual.share(new_id);
+        self.note_request(id, new_id, request.notes.replaced_pin());
         if let Some(terms) = self.dag.gradual.terms(id) {
             terms.waits |= waits;
             if is_exclusive && mode == PinMode::Recursive {
@@ -102,10 +103,57 @@ impl PinRules<'_> {
     }
 
     pub(crate) fn replace(&mut self, old: PinId, new: PinId) -> GraphOutcome {
+        let pins = self.dag.gradual.all();
+        let is_ordered = pins.get(&new).is_some_and(|pin| pin.request.notes.replaced_pin().is_some());
+        if is_ordered && pins.get(&old).is_some_and(|pin| !pin.terms.yields_to(new)) {
+            return GraphOutcome::PinAbsent;
+        }
         if old == new || self.dag.gradual.phase(new) != Some(PinPhase::Complete) {
             return GraphOutcome::PinIncomplete;
         }
-        self.remove_gradual(old)
+        if is_ordered { self.retire(old) } else { self.remove_gradual(old) }
+    }
+
+    /// Releases `old`, and the pins that `old` was to replace.
+    pub(crate) fn finish_replacement(&mut self, old: PinId, new: PinId) -> GraphOutcome {
+        if self.dag.gradual.phase(new) != Some(PinPhase::Complete) {
+            return GraphOutcome::PinIncomplete;
+        }
+        let (mut outcome, mut successor, mut next) = (GraphOutcome::PinAbsent, new, Some(old));
+        while let Some(id) = next.filter(|id| *id != new && self.dag.gradual.may_replace(*id, successor)) {
+            (successor, next) = (id, self.dag.gradual.all()[&id].request.notes.replaced_pin());
+            outcome = self.retire(id);
+        }
+        outcome
+    }
+
+    /// Releases a replaced pin. Its promise ends only if a client has asked for that.
+    fn retire(&mut self, id: PinId) -> GraphOutcome {
+        let is_given_up = self.dag.gradual.terms(id).is_some_and(|terms| terms.is_given_up);
+        if is_given_up { self.remove_gradual(id) } else { self.dag.gradual.release(id) }
+    }
+
+    /// Notes that the request at `place` has opened or joined the pin `id`.
+    fn note_request(&mut self, id: PinId, place: PinId, replaced: Option<PinId>) {
+        let pins = &mut self.dag.gradual;
+        if let Some(terms) = replaced.and_then(|old| pins.terms(old)) {
+            terms.is_given_up = true;
+            if Some(id) <= terms.requested {
+                terms.heir = Some(id);
+            }
+        }
+        let is_replaceable = pins.all().get(&id).is_some_and(|Pin { request, .. }| {
+            request.name != Label::folders_pin()
+                && (request.name != Label::default() || request.notes != Notes::default())
+        });
+        if pins.knows_upkeep
+            && id != place
+            && is_replaceable
+            && let Some(terms) = pins.terms(id)
+        {
+            self.marks.extend(terms.is_given_up.then_some(Mark::ReplacementCancelled));
+            (terms.requested, terms.heir, terms.is_given_up) = (Some(place), None, false);
+        }
     }
 
     pub(crate) fn remove(&mut self, selection: &PinSelection) -> GraphOutcome {

@@ -10,9 +10,9 @@ use blockraft_catalog::{
 use blockraft_types::LogIndex;
 
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::oracle::{Oracle, Presence};
 use crate::pins::Pin;
+use crate::wanted::Wanted;
 
 /// The client of gradual pins. It sees the committed pins, so it goes on after any lost answer.
 ///

@@ -22,11 +22,21 @@ pub(crate) struct Pins {
     shares: Shares,
     /// The pin that ended last.
     released: Option<PinId>,
+    /// The pin of the folders' root, which no command releases.
+    pub(crate) of_folders: Option<PinId>,
+    pub(crate) knows_upkeep: bool,
 }
 
 impl Pins {
     pub(crate) fn new(limits: StepLimits) -> Self {
-        Self { limits, all: BTreeMap::new(), shares: Shares::default(), released: None }
+        Self {
+            limits,
+            all: BTreeMap::new(),
+            shares: Shares::default(),
+            released: None,
+            of_folders: None,
+            knows_upkeep: false,
+        }
     }
 
     pub(crate) const fn all(&self) -> &BTreeMap<PinId, Pin> {
@@ -44,6 +54,12 @@ impl Pins {
 
     pub(crate) fn terms(&mut self, id: PinId) -> Option<&mut Terms> {
         self.all.get_mut(&id).map(|pin| &mut pin.terms)
+    }
+
+    /// Whether `old` exists, and no request has cancelled its replacement by `new`.
+    pub(crate) fn may_replace(&self, old: PinId, new: PinId) -> bool {
+        let pin = self.all.get(&old).filter(|pin| pin.phase != PinPhase::Releasing);
+        pin.is_some_and(|pin| pin.terms.yields_to(new))
     }
 
     /// Whether a pin was ever opened.
@@ -97,7 +113,9 @@ impl Pins {
     }
 
     pub(crate) fn release(&mut self, id: PinId) -> GraphOutcome {
-        let Some(pin) = self.all.get_mut(&id) else { return GraphOutcome::PinAbsent };
+        let Some(pin) = self.all.get_mut(&id).filter(|_| self.of_folders != Some(id)) else {
+            return GraphOutcome::PinAbsent;
+        };
         pin.phase = PinPhase::Releasing;
         if pin.held.contains(&pin.request.root.vertex()) {
             pin.ahead.vertices.insert(pin.request.root.vertex());

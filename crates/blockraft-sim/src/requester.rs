@@ -12,11 +12,11 @@ use blockraft_member::write_course::Done;
 use blockraft_types::{SessionId, Turns};
 
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::law::Verdict;
 use crate::oracle::{Oracle, Presence};
 use crate::shared_graph::SharedGraph;
 use crate::stage::End;
+use crate::wanted::Wanted;
 
 /// The state of a client that requests pins.
 #[derive(Clone, Debug)]
@@ -170,6 +170,8 @@ impl Requester {
             0 => Wanted::Command(Command::Pin { root: root.vertex(), mode }),
             1 => Wanted::Graph(GraphCommand::OpenPin { root: root.vertex(), mode, name, notes }),
             2 => {
+                // The judge takes the command for the keeper's if an order has named the old pin.
+                pins.retain(|pin| oracle.pins().all()[pin].request.notes.replaced_pin().is_none());
                 Wanted::Request(RequestCommand::ReplacePin { old: chance.pick(&pins)?, new: chance.pick(&pins)? }, None)
             }
             3 | 4 => {

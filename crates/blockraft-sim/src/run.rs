@@ -8,8 +8,8 @@ use blockraft_member::consistency::Consistency;
 use crate::bucket::climate::Climate;
 use crate::chance::Chance;
 use crate::clients::Load;
-use crate::desk::Wanted;
 use crate::drain::{drain, judge_records};
+use crate::ending::{audit_catalogs, finish_upkeep};
 use crate::fault::Fault;
 use crate::law::{Breach, Law};
 use crate::limits::Limits;
@@ -20,6 +20,8 @@ use crate::place::place_of;
 use crate::stage::End;
 use crate::time::Time;
 use crate::trace::Lines;
+use crate::upkeep::plan::{Upkeep, WORLDS_PERMILLE};
+use crate::wanted::Wanted;
 use crate::weather::Weather;
 use crate::world::World;
 
@@ -60,6 +62,12 @@ pub fn run(seed: u64, limits: &Limits, planted: Planted, lines: Lines) -> Report
     let mut world = World::new(seed, weather, lines);
     if let Some(climate) = climate {
         world.stage.add_bucket(climate, Chance::new(seed, 17));
+    }
+    let chance = &mut Chance::new(seed, 27);
+    if chance.permille(WORLDS_PERMILLE) && !world.clients.has_pinner() || limits.keeper {
+        // That client releases any pin without a request.
+        world.clients.dismiss_pinner();
+        world.stage.upkeep = Some(Upkeep::draw(chance, &world.stage.weather));
     }
     // A panic in a node is a breach like any other. Afterwards the world is only inspected, never run.
     let result = catch_unwind(AssertUnwindSafe(|| phases(&mut world, seed)));
@@ -220,6 +228,7 @@ fn all_together(world: &mut World) -> Result<(), Breach> {
     }
     put_probe(world, "the healed cluster")?;
     world.clients.load = Load::Off;
+    finish_upkeep(world, 2 * patience(world))?;
     drain(world, 5 * patience(world))?;
     let deadline = world.stage.now + patience(world);
     let settled = world.run(deadline, |world| world.clients.is_idle() && is_settled(world))?;
@@ -237,7 +246,7 @@ fn all_together(world: &mut World) -> Result<(), Breach> {
             return Err(Breach { law: Law::Convergence, at: world.stage.now, what });
         }
     }
-    Ok(())
+    audit_catalogs(world, &taking_part(world))
 }
 
 fn is_settled(world: &World) -> bool {

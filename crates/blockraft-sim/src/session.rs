@@ -7,10 +7,10 @@ use blockraft_member::write_course::Done;
 use blockraft_types::{LogIndex, Sequence, SessionId, Turns};
 
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::law::{Law, Verdict, demand};
 use crate::oracle::Oracle;
 use crate::stage::End;
+use crate::wanted::Wanted;
 
 /// An open session of a client, with a single write under way at a time.
 ///

@@ -6,10 +6,10 @@ use blockraft_blocks::{Block, HashCode};
 
 use crate::catch_up::{NEW, fair, join, leader};
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::marks::Mark;
 use crate::stage::End;
 use crate::trace::Lines;
+use crate::wanted::Wanted;
 use crate::world::World;
 
 fn draw(seed: u64) -> (World, Chance) {

@@ -30,8 +30,17 @@ impl SharedGraph {
     }
 
     pub(crate) fn link(&self) -> Command {
-        let leaf = Vertex { multihash: *self.leaf.multihash(), codec: Codec::RAW };
-        Command::Link { parent: self.vertex(), links: Links::new([leaf]).unwrap_or_default() }
+        Command::Link { parent: self.vertex(), links: self.links() }
+    }
+
+    /// The links of a root that was in use by the entry `index`.
+    pub(crate) fn links_of(root: Vertex, index: LogIndex) -> Links {
+        let mut graphs = (0..=index.0 as usize).step_by(ENTRIES_PER_GRAPH).map(Self::after);
+        graphs.find(|graph| graph.vertex() == root).map(|graph| graph.links()).unwrap_or_default()
+    }
+
+    fn links(&self) -> Links {
+        Links::new([Vertex { multihash: *self.leaf.multihash(), codec: Codec::RAW }]).unwrap_or_default()
     }
 
     pub(crate) fn collection(&self) -> GraphCommand {

@@ -24,6 +24,7 @@ use crate::shadow::Shadows;
 use crate::testimony::Testimony;
 use crate::time::Time;
 use crate::trace::{Lines, Trace};
+use crate::upkeep::plan::Upkeep;
 use crate::weather::Weather;
 
 /// A world without its nodes.
@@ -51,6 +52,7 @@ pub(crate) struct Stage {
     fork: Option<Fork>,
     breach: Option<Breach>,
     pub(crate) bucket: Option<Bucket>,
+    pub(crate) upkeep: Option<Upkeep>,
 }
 
 /// The bucket of a world, with its judge.
@@ -163,6 +165,7 @@ impl Stage {
             fork: None,
             breach: None,
             bucket: None,
+            upkeep: None,
             weather,
         }
     }
@@ -386,6 +389,12 @@ impl Stage {
         if leaders.any(|leader| after.is_joint() && !after.voters.contains_key(&leader)) {
             self.meet(Mark::LeaderRemoved);
         }
+    }
+
+    /// Demands that the committed root of the folders has all acknowledged changes.
+    pub(crate) fn judge_folders(&mut self) {
+        let Some(Upkeep { library, .. }) = &self.upkeep else { return };
+        self.judge(library.judge_changes(self.oracle.folders_root(), &library.acknowledged()));
     }
 
     /// Demands that a leader holds all committed entries of earlier terms.

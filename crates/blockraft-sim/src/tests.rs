@@ -13,7 +13,6 @@ use blockraft_types::{
 
 use crate::admin::Admin;
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::history::{ReadAnswer, Survey, SurveyAnswer};
 use crate::law::Law;
 use crate::limits::Limits;
@@ -25,6 +24,7 @@ use crate::session::Session;
 use crate::stage::{End, Stage};
 use crate::time::Time;
 use crate::trace::Lines;
+use crate::wanted::Wanted;
 use crate::weather::Weather;
 
 #[test]

@@ -10,8 +10,8 @@ use blockraft_packs::chunk;
 use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS};
 use blockraft_packs::manifest::{self, Backup};
 
-use crate::bucket::call::Author;
 use crate::bucket::objects::{Object, Objects};
+use crate::call::Author;
 use crate::law::{Law, Verdict, demand};
 use crate::oracle::Oracle;
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash, Page};
 use blockraft_catalog::cold::{ColdCommand, Pack, Phase, Stamp, Tier};
-use blockraft_catalog::{GraphOutcome, RowError};
+use blockraft_catalog::{GraphCommand, GraphOutcome, RowError};
 use blockraft_cold::{
     Attempt, CheckpointPart, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts, pack_key,
 };
@@ -26,8 +26,9 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::block_disk::BlockDisk;
-use crate::bucket::call::{Call, ObjectRequest, PlaneCall, Reply, Verb};
+use crate::call::{Call, ObjectRequest, PlaneCall, Reply, Verb};
 use crate::chance::Chance;
+use crate::wanted::Wanted;
 
 /// The host for one life of a node.
 #[derive(Debug)]
@@ -64,7 +65,7 @@ impl Line {
         core::mem::take(&mut self.0.lock())
     }
 
-    async fn ask<T>(&self, call: impl FnOnce(oneshot::Sender<T>) -> Call) -> Result<T, ColdError> {
+    pub(crate) async fn ask<T>(&self, call: impl FnOnce(oneshot::Sender<T>) -> Call) -> Result<T, ColdError> {
         let (answer, answered) = oneshot::channel();
         self.tell(call(answer));
         answered.await.map_err(|_| ColdError::Cluster("the request failed".to_owned()))
@@ -148,7 +149,8 @@ impl Host for SimHost {
     }
 
     async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
-        let done = self.line.ask(|answer| Call::Commit(command, answer)).await?.ok_or(ColdError::Outdated)?;
+        let wanted = Box::new(Wanted::Graph(GraphCommand::Cold(command)));
+        let done = self.line.ask(|answer| Call::Ask(wanted, answer)).await?.ok_or(ColdError::Outdated)?;
         while self.rows.state().position.index < done.settled.position.index {
             self.sleep(self.policy.beat).await;
         }

@@ -11,7 +11,7 @@ use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo};
 use blockraft_packs::pack::scan;
 use bytes::Bytes;
 
-use crate::bucket::call::Author;
+use crate::call::Author;
 use crate::chance::Chance;
 use crate::law::{Law, Verdict, demand};
 

@@ -9,7 +9,7 @@ use blockraft_member::read_course::{Found as FoundBlock, ReadCourse, Step};
 use blockraft_types::{LogIndex, Position, Role};
 use blockraft_wire::node::{AskerState, NodeMessage, ReadIndex, ReadIndexReply, ReadIndexResult};
 
-use crate::desk::{At, Desk, Next, READ_INDEX_PAUSE_MICROS, Repair, Request, Wanted, question_micros, sight};
+use crate::desk::{At, Desk, Next, READ_INDEX_PAUSE_MICROS, Repair, Request, question_micros, sight};
 use crate::happening::{Frame, Poke, What};
 use crate::history::ReadAnswer;
 use crate::law::Law;
@@ -19,6 +19,7 @@ use crate::oracle::Presence;
 use crate::place::GROUP;
 use crate::stage::{End, Stage};
 use crate::time::Time;
+use crate::wanted::Wanted;
 
 impl Desk {
     pub(super) fn follow(

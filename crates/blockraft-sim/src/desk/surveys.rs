@@ -10,7 +10,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_types::Position;
 
 use crate::desk::reads::judge_read;
-use crate::desk::{At, Desk, Next, ReadBatch, Repair, Wanted, sight};
+use crate::desk::{At, Desk, Next, ReadBatch, Repair, sight};
 use crate::happening::{Poke, What};
 use crate::history::{Survey, SurveyAnswer};
 use crate::law::Law;
@@ -18,6 +18,7 @@ use crate::life::Life;
 use crate::marks::Mark;
 use crate::oracle::Presence;
 use crate::stage::{End, Stage};
+use crate::wanted::Wanted;
 
 impl Desk {
     pub(super) fn survey(&mut self, stage: &mut Stage, life: &mut Life, id: u64, consistency: Consistency) {

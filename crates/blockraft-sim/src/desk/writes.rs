@@ -23,7 +23,7 @@ use blockraft_types::Position;
 use blockraft_wire::node::{Forward, NodeMessage, NotProposed as WireNotProposed};
 use bytes::Bytes;
 
-use crate::desk::{At, Desk, Entry, Next, Wanted, holds_whole, reply_forward};
+use crate::desk::{At, Desk, Entry, Next, holds_whole, reply_forward};
 use crate::happening::{Frame, Poke, What};
 use crate::law::Law;
 use crate::life::{Life, Waiter};
@@ -31,6 +31,7 @@ use crate::marks::Mark;
 use crate::oracle::Presence;
 use crate::place::GROUP;
 use crate::stage::{End, Stage};
+use crate::wanted::Wanted;
 
 impl Desk {
     pub(super) fn write(&mut self, stage: &mut Stage, life: &mut Life, id: u64) {

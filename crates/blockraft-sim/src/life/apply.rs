@@ -117,6 +117,10 @@ impl Life {
         if outputs.iter().flatten().any(ends_pin) {
             self.audit_pins(stage, None);
         }
+        let is_graph = |outcome: &AnyOutcome| matches!(outcome, AnyOutcome::Graph(_));
+        if stage.upkeep.is_some() && outputs.iter().flatten().any(is_graph) {
+            stage.judge(PinAudit::judge_folders(&self.rows));
+        }
         for (entry, output) in entries.iter().zip(&outputs) {
             let position = entry.head.position;
             let Position { term, index } = position;
@@ -133,6 +137,7 @@ impl Life {
                         stage.changed(&before);
                     }
                     stage.committed(self.place, self.role.term, entry.head.position, entry.head.chain);
+                    stage.judge_folders();
                 }
                 Ok(News::Known) => {}
                 Err((law, what)) => stage.breach(law, what),

@@ -1,6 +1,8 @@
 //! Request commands in the committed history, and their repetitions.
 
-use blockraft_catalog::{GraphOutcome, Outcome, PinId, PinMode, PinRoot, RequestCommand, Settled, Vertex};
+use blockraft_catalog::{
+    ClusterVersion, GraphOutcome, Outcome, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Settled, Vertex,
+};
 use blockraft_types::{Position, Turn};
 
 use crate::law::{Law, Verdict};
@@ -64,7 +66,23 @@ impl Oracle {
             RequestCommand::AbandonPin { pin, notes } => self.rules().abandon(*pin, notes),
             RequestCommand::RemovePins(selection) => self.rules().remove(selection),
             RequestCommand::ReplacePin { old, new } => self.rules().replace(*old, *new),
-            RequestCommand::ChangeReference(change) => self.references.change(position, change),
+            RequestCommand::ChangeReference(change) => self.change_reference(position, change),
+            RequestCommand::CommitFolders(commit) => {
+                self.commit_folders(position, PinId { opened: position.index, number }, commit)
+            }
+            RequestCommand::FinishReplacement { old, new } => self.rules().finish_replacement(*old, *new),
+            RequestCommand::SetPinSize { pin, .. } => match self.pins().phase(*pin) {
+                None => GraphOutcome::PinAbsent,
+                Some(PinPhase::Complete) => GraphOutcome::PinComplete,
+                Some(PinPhase::Filling | PinPhase::Releasing) => GraphOutcome::PinIncomplete,
+            },
+            RequestCommand::RaiseVersion(ClusterVersion::Upkeep) => {
+                if !self.pins().knows_upkeep && self.pins().is_used() {
+                    self.marks.push(Mark::RaisedAmidPins);
+                }
+                self.dag.gradual.knows_upkeep = true;
+                GraphOutcome::Enabled
+            }
             RequestCommand::Publish { import, change } => {
                 let root = change.target.as_ref().and_then(|target| Vertex::of(&target.0));
                 let lacks_pin = root.is_some_and(|root| !self.rules().is_pinned_recursively(PinRoot::any(root)));

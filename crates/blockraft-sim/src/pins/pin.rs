@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Label, Links, Notes, PinMode, PinPhase, PinRoot, Row, StepLimits, Vertex};
+use blockraft_catalog::{Label, Links, Notes, PinId, PinMode, PinPhase, PinRoot, Row, StepLimits, Vertex};
 
 /// A gradual pin.
 #[derive(Clone, Debug)]
@@ -41,6 +41,11 @@ pub(crate) struct Terms {
     pub(crate) waits: bool,
     /// The root whose direct pins without a name go when the pin is complete.
     pub(crate) replaces_direct: Option<PinRoot>,
+    /// The place of the last request that joined the pin. Older pins don't replace it, except for `heir`.
+    pub(crate) requested: Option<PinId>,
+    pub(crate) heir: Option<PinId>,
+    /// Whether any client has asked for a replacement since. Only the judge reads this.
+    pub(crate) is_given_up: bool,
 }
 
 /// A gradual pin as a catalog shows it.
@@ -49,7 +54,7 @@ pub(crate) struct PinPicture {
     pub(crate) request: PinRequest,
     pub(crate) phase: PinPhase,
     pub(crate) held: BTreeSet<Vertex>,
-    /// The numbers of held vertices, blocks and bytes, for a complete pin.
+    /// The numbers of held vertices, blocks and bytes, for a complete pin that isn't of the folders.
     pub(crate) counts: Option<(u64, u64, u64)>,
     /// The numbers of vertices ahead and of lacking vertices.
     pub(crate) frontier: (u64, u64),
@@ -143,10 +148,20 @@ impl Pin {
         PinPicture {
             request: self.request.clone(),
             phase: self.phase,
-            counts: (self.phase == PinPhase::Complete).then_some((held.len() as u64, blocks.len() as u64, bytes)),
+            counts: (self.phase == PinPhase::Complete && self.request.name != Label::folders_pin()).then_some((
+                held.len() as u64,
+                blocks.len() as u64,
+                bytes,
+            )),
             held,
             frontier: (self.ahead.vertices.len() as u64, self.lacking.vertices.len() as u64),
         }
+    }
+}
+
+impl Terms {
+    pub(crate) fn yields_to(&self, successor: PinId) -> bool {
+        self.requested < Some(successor) || self.heir == Some(successor)
     }
 }
 

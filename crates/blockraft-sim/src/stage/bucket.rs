@@ -6,10 +6,10 @@ use blockraft_types::Entry;
 use bytes::Bytes;
 use tokio::sync::oneshot::Sender;
 
-use crate::bucket::call::{Author, Flight, ObjectRequest, Reply, Verb, Wake};
 use crate::bucket::climate::Climate;
 use crate::bucket::objects::{Objects, WRONG_PUT_BIT, WRONG_READ_BIT, flipped, is_pack, is_probe};
 use crate::bucket::truth::Truth;
+use crate::call::{Author, Flight, ObjectRequest, Reply, Verb, Wake};
 use crate::chance::Chance;
 use crate::happening::What;
 use crate::law::{Law, Verdict, demand};

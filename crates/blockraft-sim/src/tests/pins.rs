@@ -9,7 +9,6 @@ use blockraft_member::write_course::Done;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 
 use crate::chance::Chance;
-use crate::desk::Wanted;
 use crate::law::Law;
 use crate::marks::Mark;
 use crate::oracle::Oracle;
@@ -18,6 +17,7 @@ use crate::pinner::Pinner;
 use crate::place::genesis;
 use crate::requester::Requester;
 use crate::stage::End;
+use crate::wanted::Wanted;
 
 /// A catalog and the model, compared after every command.
 struct Pair {

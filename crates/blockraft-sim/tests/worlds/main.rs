@@ -39,6 +39,24 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
 }
 
 #[test]
+fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() {
+    let limits = Limits { keeper: true, ..Limits::default() };
+    let sum = Campaign { limits, ..campaign(0, 10, Times::Twice) }.run(|_| {});
+    assert_eq!(sum.failures, []);
+    for mark in [
+        Mark::RaisedAmidPins,
+        Mark::KeeperFilled,
+        Mark::KeeperReleased,
+        Mark::KeeperReplaced,
+        Mark::KeeperMeasured,
+        Mark::SparedForPin,
+        Mark::FoldersCommitted,
+    ] {
+        assert!(0 < sum.marks.count(mark), "{mark:?}");
+    }
+}
+
+#[test]
 fn a_seed_takes_the_same_way_each_time() {
     let sum = campaign(200, 220, Times::Twice).run(|_| {});
     assert_eq!(sum.failures, []);

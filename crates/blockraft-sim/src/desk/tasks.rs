@@ -1,10 +1,9 @@
-//! Serves the calls of a node's tasks for the bucket, and reads evicted blocks for clients.
+//! Serves the calls of a node's tasks, and reads evicted blocks for clients.
 
 use core::task::Poll;
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::GraphCommand;
 use blockraft_cold::ColdError;
 use blockraft_exchange::Input;
 use blockraft_member::consistency::Consistency;
@@ -12,13 +11,14 @@ use blockraft_member::payload::BlockPayload;
 use blockraft_member::write_course::Done;
 use tokio::sync::oneshot::Sender;
 
-use crate::bucket::call::{Call, PlaneCall, Wake};
-use crate::desk::{Desk, Wanted};
+use crate::call::{Call, PlaneCall, Wake};
+use crate::desk::Desk;
 use crate::happening::{Poke, What};
 use crate::law::Law;
 use crate::life::{Found, Life};
 use crate::marks::Mark;
 use crate::stage::Stage;
+use crate::wanted::Wanted;
 
 impl Desk {
     /// Runs the node's tasks until they all wait.
@@ -58,9 +58,17 @@ impl Desk {
                 let time = Duration::from_micros(stage.weather.store_read.draw(&mut life.chance) + hitch);
                 wake(stage, life, time, answer);
             }
-            Call::Commit(command, answer) => {
-                self.ask_for_task(stage, life, Wanted::Graph(GraphCommand::Cold(command)), answer);
+            Call::Ask(wanted, answer) => self.ask_for_task(stage, life, *wanted, answer),
+            Call::Pinned(pin) => {
+                let verdict = stage.oracle.acknowledge_pin(pin);
+                stage.judge(verdict);
             }
+            Call::Changed(change) => {
+                stage.upkeep.iter().for_each(|upkeep| upkeep.library.acknowledge(change));
+                stage.judge_folders();
+            }
+            Call::Judge(verdict) => stage.judge(verdict),
+            Call::Meet(mark) => stage.meet(mark),
             Call::CatchUp(answer) => self.ask_for_task(stage, life, Wanted::Count(Consistency::Linearizable), answer),
             Call::Repair(named, copy, answer) => {
                 self.task_repairs.entry(named.name).or_default().push(answer);

@@ -11,11 +11,14 @@ use futures::future::{AbortHandle, BoxFuture, abortable};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 
-use crate::bucket::call::Call;
 use crate::bucket::host::SimHost;
 use crate::bucket::operation::Operation;
+use crate::call::Call;
+use crate::upkeep::host::KeeperHost;
+use crate::upkeep::plan::Upkeep;
+use crate::upkeep::{collector, user};
 
-/// Production's chores, cold reads and an operator's requests.
+/// Production's chores, cold reads, and the requests of users and of an operator.
 #[derive(Debug)]
 pub(crate) struct Tasks {
     pub(crate) host: Arc<SimHost>,
@@ -23,16 +26,24 @@ pub(crate) struct Tasks {
     chores: Arc<Chores>,
     futures: FuturesUnordered<BoxFuture<'static, ()>>,
     woken: Arc<Woken>,
-    serving: Option<AbortHandle>,
-    leading: Option<AbortHandle>,
+    keeper: Option<KeeperHost>,
+    running: [Option<AbortHandle>; Duty::ALL.len()],
 }
 
-/// The chores that a node runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// Work that a node does for a while.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Duty {
-    None,
-    Member,
-    Leader,
+    ServeBucket,
+    LeadBucket,
+    KeepPins,
+    Collect,
+    RaiseVersion,
+    ServeUsers,
+}
+
+impl Duty {
+    const ALL: [Self; 6] =
+        [Self::ServeBucket, Self::LeadBucket, Self::KeepPins, Self::Collect, Self::RaiseVersion, Self::ServeUsers];
 }
 
 #[derive(Debug, Default)]
@@ -45,25 +56,36 @@ impl Wake for Woken {
 }
 
 impl Tasks {
-    pub(crate) fn new(host: SimHost) -> Self {
+    pub(crate) fn new(host: SimHost, upkeep: Option<&Upkeep>) -> Self {
         let (host, gauge) = (Arc::new(host), Arc::<Gauge>::default());
         let chores = Arc::new(Chores::new(Arc::<SimHost>::clone(&host), Arc::clone(&gauge)));
         let (futures, woken) = (FuturesUnordered::new(), Arc::default());
-        Self { host, gauge, chores, futures, woken, serving: None, leading: None }
+        let keeper =
+            upkeep.map(|it| KeeperHost { node: Arc::clone(&host), speed: it.speed, library: it.library.clone() });
+        Self { host, gauge, chores, futures, woken, keeper, running: Default::default() }
     }
 
-    /// Begins and drops chores.
-    pub(crate) fn take_on(&mut self, duty: Duty) {
-        self.serving.take_if(|_| duty < Duty::Member).iter().for_each(AbortHandle::abort);
-        self.leading.take_if(|_| duty < Duty::Leader).iter().for_each(AbortHandle::abort);
-        if Duty::Member <= duty && self.serving.is_none() {
-            let chores = Arc::clone(&self.chores);
-            self.serving = Some(self.spawn(async move { chores.serve().await }));
+    /// Begins and drops work.
+    pub(crate) fn take_on(&mut self, is_due: impl Fn(Duty) -> bool) {
+        for duty in Duty::ALL {
+            if !is_due(duty) {
+                self.running[duty as usize].take().iter().for_each(AbortHandle::abort);
+            } else if self.running[duty as usize].is_none() {
+                self.running[duty as usize] = self.begin(duty);
+            }
         }
-        if Duty::Leader <= duty && self.leading.is_none() {
-            let chores = Arc::clone(&self.chores);
-            self.leading = Some(self.spawn(async move { chores.lead().await }));
-        }
+    }
+
+    fn begin(&self, duty: Duty) -> Option<AbortHandle> {
+        let (chores, keeper) = (Arc::clone(&self.chores), self.keeper.clone());
+        Some(match duty {
+            Duty::ServeBucket => self.spawn(async move { chores.serve().await }),
+            Duty::LeadBucket => self.spawn(async move { chores.lead().await }),
+            Duty::KeepPins => self.spawn(blockraft_keeper::lead(Arc::new(keeper?))),
+            Duty::Collect => self.spawn(collector::collect(keeper?)),
+            Duty::RaiseVersion => self.spawn(keeper?.raise_version()),
+            Duty::ServeUsers => self.spawn(user::serve(keeper?)),
+        })
     }
 
     /// Reads a block from its pack, for a client's request.

@@ -5,7 +5,7 @@ use core::ops::Range;
 use core::time::Duration;
 
 use blockraft_blocks::Block;
-use blockraft_catalog::cold::ColdCommand;
+use blockraft_catalog::PinId;
 use blockraft_exchange::{Exchange, Named};
 use blockraft_member::payload::BlockPayload;
 use blockraft_member::write_course::Done;
@@ -13,13 +13,18 @@ use blockraft_objects::{ObjectError, ObjectInfo};
 use bytes::Bytes;
 use tokio::sync::oneshot::Sender;
 
+use crate::law::Verdict;
+use crate::marks::Mark;
+use crate::upkeep::library::Change;
+use crate::wanted::Wanted;
+
 /// A request of a task. A dropped sender means failure.
 #[derive(Debug)]
 pub(crate) enum Call {
     Sleep(Duration, Sender<()>),
     /// Waits for a drawn time, as for another thread.
     Yield(Sender<()>),
-    Commit(ColdCommand, Sender<Option<Done>>),
+    Ask(Box<Wanted>, Sender<Option<Done>>),
     /// Applies a read index.
     CatchUp(Sender<Option<Done>>),
     /// Repairs a copy, with a good copy at hand or from a peer.
@@ -28,6 +33,12 @@ pub(crate) enum Call {
     Object(ObjectRequest, Sender<Reply>),
     /// The cold read for a client's request has ended.
     Read(u64, Result<Option<Block>, blockraft_cold::ColdError>),
+    /// A user is told that the pin is complete.
+    Pinned(PinId),
+    /// A user is told that a change of the folders has taken effect.
+    Changed(Change),
+    Judge(Verdict),
+    Meet(Mark),
 }
 
 /// A call of the data plane, in a turn of the node's loop.

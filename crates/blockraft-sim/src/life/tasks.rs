@@ -1,4 +1,4 @@
-//! Takes the place of the tasks for a bucket, and judges the node's copies.
+//! Takes the place of the tasks for a bucket and for pins, and judges the node's copies.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -9,34 +9,41 @@ use blockraft_types::{LogIndex, Role};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use crate::bucket::call::{Call, PlaneCall};
-use crate::bucket::climate::Climate;
 use crate::bucket::host::{HostState, Line, SimHost};
-use crate::bucket::tasks::{Duty, Tasks};
+use crate::call::{Call, PlaneCall};
 use crate::chance::Chance;
 use crate::law::Law;
 use crate::life::{Item, Life};
 use crate::marks::Mark;
 use crate::oracle::Presence;
 use crate::stage::Stage;
+use crate::tasks::{Duty, Tasks};
 
 impl Life {
     /// Polls the tasks, and returns their calls; `None` if no task was due.
     pub(crate) fn poll_tasks(&mut self, stage: &Stage) -> Option<Vec<Call>> {
-        let bucket = stage.bucket.as_ref().filter(|_| !self.is_starting())?;
+        let (bucket, upkeep) = (stage.bucket.as_ref(), stage.upkeep.as_ref());
+        if bucket.is_none() && upkeep.is_none() || self.is_starting() {
+            return None;
+        }
         if self.tasks.is_none() {
-            self.tasks = Some(Tasks::new(self.host(stage, &bucket.climate)));
+            self.tasks = Some(Tasks::new(self.host(stage), upkeep));
         }
         if self.role.role == Role::Leader {
-            self.leads_until = stage.now + bucket.climate.faults.lingering;
+            let lingering = bucket.map(|it| it.climate.faults.lingering).or(upkeep.map(|it| it.lingering));
+            self.leads_until = stage.now + lingering.unwrap_or(0);
         }
         let leads = self.role.role == Role::Leader || stage.now < self.leads_until;
-        let skew = Duration::from_secs(Chance::new(self.boot, self.place as u64).between(0, bucket.climate.skew));
-        let (now, tasks) = (FIRST_DAY + skew + self.moment(stage).0, self.tasks.as_mut()?);
-        tasks.take_on(match (bucket.is_resting, leads) {
-            (true, _) => Duty::None,
-            (false, true) => Duty::Leader,
-            (false, false) => Duty::Member,
+        let skew = bucket.map_or(0, |it| Chance::new(self.boot, self.place as u64).between(0, it.climate.skew));
+        let has_bucket = bucket.is_some_and(|bucket| !bucket.is_resting);
+        let upkeep = upkeep.filter(|upkeep| !upkeep.is_resting && stage.forked() != Some(self.place));
+        let (now, tasks) = (FIRST_DAY + Duration::from_secs(skew) + self.moment(stage).0, self.tasks.as_mut()?);
+        tasks.take_on(|duty| match duty {
+            Duty::ServeBucket => has_bucket,
+            Duty::LeadBucket => has_bucket && leads,
+            Duty::KeepPins | Duty::Collect => upkeep.is_some() && leads,
+            Duty::RaiseVersion => upkeep.is_some_and(|upkeep| upkeep.raise_at <= stage.now) && leads,
+            Duty::ServeUsers => upkeep.is_some() && stage.now.0 < stage.weather.trouble,
         });
         if !tasks.is_woken() {
             return None;
@@ -81,11 +88,11 @@ impl Life {
         }
     }
 
-    fn host(&mut self, stage: &Stage, climate: &Climate) -> SimHost {
+    fn host(&mut self, stage: &Stage) -> SimHost {
         let chance = Chance::new(self.chance.draw(), 0);
         SimHost {
             identity: self.identity,
-            policy: climate.policy,
+            policy: stage.bucket.as_ref().map(|bucket| bucket.climate.policy).unwrap_or_default(),
             rows: self.rows.clone(),
             blocks: self.blocks.clone(),
             inline: Arc::clone(&self.inline),

@@ -1,0 +1,100 @@
+//! The end of a healed world: the keeper has to finish its work, and the catalogs have to pass production's audit.
+
+use blockraft_catalog::{Command, GradualPin, PinId, PinPhase};
+use blockraft_keeper::Rows;
+
+use crate::law::{Breach, Law, demand};
+use crate::oracle::{Oracle, Presence};
+use crate::pins::Pin;
+use crate::place::place_of;
+use crate::upkeep::library::Library;
+use crate::wanted::Wanted;
+use crate::world::World;
+
+/// Demands that the keeper finishes all pins without a client's help, and that garbage goes. Then the chores stop.
+pub(crate) fn finish_upkeep(world: &mut World, patience: u64) -> Result<(), Breach> {
+    let Some(upkeep) = &world.stage.upkeep else { return Ok(()) };
+    let (library, second) = (upkeep.library.clone(), 1_000_000 / u64::from(upkeep.speed));
+    let deadline = world.stage.now + patience + WAITS_SECONDS * second;
+    loop {
+        let (oracle, now) = (&world.stage.oracle, world.stage.now);
+        let awake = oracle.membership().members().filter_map(|(node, _)| world.members[place_of(node)].awake.as_ref());
+        let life = awake.map(|awake| &awake.life).find(|life| life.applied.0 == oracle.len() as u64);
+        let work =
+            life.map_or_else(|| Some("no member is up to date".to_owned()), |life| work(oracle, &life.rows, &library));
+        let Some(what) = work else { break };
+        if deadline < now {
+            return Err(Breach { law: Law::KeeperFinishes, at: now, what });
+        }
+        // A real leader lets the imports of absent clients expire.
+        if let Some(place) = life.map(|life| life.place) {
+            for import in oracle.catalog().imports.into_keys().take(IMPORTS_AT_ONCE) {
+                let (id, client) = world.clients.probe();
+                world.members[place].ask(&mut world.stage, id, client, Wanted::Command(Command::EndImport { import }));
+            }
+        }
+        world.run(now + 3 * second, |_| false)?;
+    }
+    world.stage.upkeep.iter_mut().for_each(|upkeep| upkeep.is_resting = true);
+    Ok(())
+}
+
+/// Demands that settled members have one digest, and the holds that their pins and links give.
+pub(crate) fn audit_catalogs(world: &World, places: &[usize]) -> Result<(), Breach> {
+    let mut first = None;
+    for life in places.iter().filter_map(|place| Some(&world.members[*place].awake.as_ref()?.life)) {
+        let verdict = audit(&life.rows).map_err(|what| (Law::HoldsRecount, what)).and_then(|digest| {
+            let (place, expected) = *first.get_or_insert((life.place, digest));
+            demand(digest == expected, Law::Convergence, || format!("node {} has another digest", place + 1))
+        });
+        let at = world.stage.now;
+        verdict.map_err(|(law, what)| Breach { law, at, what: format!("node {}: {what}", life.place + 1) })?;
+    }
+    Ok(())
+}
+
+/// The digest of a catalog whose counts are right.
+fn audit(rows: &Rows) -> Result<[u8; 16], String> {
+    let export = rows.export().map_err(|error| error.to_string())?;
+    let recount = export.recount(&|| true).map_err(|error| error.to_string())?;
+    if 0 < recount.faults + rows.underflows() {
+        return Err(format!("{recount:?}, and {} underflows", rows.underflows()));
+    }
+    export.digest(&|| true).map_err(|error| error.to_string())
+}
+
+/// Some work that is left. `rows` has applied all entries.
+fn work(oracle: &Oracle, rows: &Rows, library: &Library) -> Option<String> {
+    let picture = oracle.catalog();
+    for (id, pin) in oracle.pins().all() {
+        let record = rows.gradual_pin(id).ok().and_then(|record| record.value);
+        let counts = picture.pins.get(id).and_then(|pin| pin.counts);
+        let is_sized = |it: &GradualPin| counts.is_none_or(|counts| counts == (it.vertices, it.blocks, it.bytes));
+        if !record.as_ref().is_some_and(|record| is_sized(record) && is_finished(oracle, *id, pin, record)) {
+            return Some(format!("{id:?} stays {record:?}, with {counts:?} and {:?}", pin.terms));
+        }
+    }
+    let mut names = picture.rows.iter().map(|(name, _)| name).filter(|name| library.has(name));
+    let garbage = names.find(|name| picture.bonds.get(name).is_none_or(|carried| !carried.bond.is_held()))?;
+    Some(format!("{garbage} is garbage, and stays"))
+}
+
+fn is_finished(oracle: &Oracle, id: PinId, pin: &Pin, record: &GradualPin) -> bool {
+    match pin.phase {
+        _ if record.is_of_folders() => oracle.pins().of_folders == Some(id),
+        PinPhase::Releasing => false,
+        PinPhase::Filling => {
+            let lacks_all = pin.wanted().all(|vertex| oracle.presence(&vertex.multihash) == Presence::Absent);
+            record.waits_for_blocks() && 0 < pin.wanted().count() && lacks_all
+        }
+        PinPhase::Complete => {
+            let replaces = record.notes.replaced_pin().is_some_and(|old| oracle.pins().may_replace(old, id));
+            !replaces && !record.needs_measuring() && !record.needs_converting()
+        }
+    }
+}
+
+/// More than the keeper's longest wait, by its clock.
+const WAITS_SECONDS: u64 = 150;
+
+const IMPORTS_AT_ONCE: usize = 4;

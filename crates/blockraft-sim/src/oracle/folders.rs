@@ -1,0 +1,65 @@
+//! The root of the mutable folders in the committed history.
+
+use blockraft_catalog::{
+    FoldersCommit, GraphOutcome, Label, Links, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, ReferenceChange,
+    Target,
+};
+use blockraft_types::Position;
+
+use crate::oracle::Oracle;
+
+impl Oracle {
+    pub(crate) fn folders_root(&self) -> Option<&Target> {
+        Some(&self.references.named().get(&Label::folders_reference())?.first()?.0)
+    }
+
+    /// Changes a reference. That of the folders needs a complete pin, and releases the former one.
+    pub(super) fn change_reference(&mut self, position: Position, change: &ReferenceChange) -> GraphOutcome {
+        if change.name == Label::folders_reference() && self.folders_root() == change.expected.as_ref() {
+            let pin = change.target.as_ref().and_then(|root| self.rules().joined(&pin_of(root)));
+            let Some(pin) = pin.filter(|pin| self.pins().phase(*pin) == Some(PinPhase::Complete)) else {
+                return GraphOutcome::PinIncomplete;
+            };
+            if let Some(old) = self.dag.gradual.of_folders.replace(pin) {
+                self.dag.gradual.release(old);
+            }
+        }
+        self.references.change(position, change)
+    }
+
+    pub(super) fn commit_folders(&mut self, position: Position, new_id: PinId, commit: &FoldersCommit) -> GraphOutcome {
+        if self.folders_root() != commit.expected.as_ref() {
+            return GraphOutcome::ReferenceDiffers;
+        }
+        for (parent, links) in &commit.links {
+            self.dag.link(&self.catalog, *parent, &Links::new(links.clone()).unwrap_or_default());
+        }
+        let (old, request) = (self.pins().of_folders, pin_of(&commit.root));
+        self.rules().add(new_id, &request);
+        let pin = self.rules().joined(&request).unwrap_or(new_id);
+        self.take_steps(position, pin);
+        let outcome = self.change_reference(position, &commit.change());
+        if outcome != GraphOutcome::ReferenceMoved {
+            self.dag.gradual.release(new_id);
+            self.take_steps(position, new_id);
+        } else if old.is_some_and(|old| !self.take_steps(position, old)) {
+            return GraphOutcome::PinReleasing;
+        }
+        outcome
+    }
+
+    /// Whether the steps of one commit are enough for the pin.
+    fn take_steps(&mut self, position: Position, pin: PinId) -> bool {
+        let before = self.dag.held();
+        let ends = (0..STEPS).any(|_| !matches!(self.rules().advance(pin), GraphOutcome::PinGoesOn { .. }));
+        self.renew_unheld(&before, position);
+        ends
+    }
+}
+
+fn pin_of(root: &Target) -> NewPin {
+    NewPin::new(PinRoot::for_cid(&root.0), PinMode::Recursive, Label::folders_pin(), Notes::default())
+}
+
+/// The number belongs to the format.
+const STEPS: usize = 3;

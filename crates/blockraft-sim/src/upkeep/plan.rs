@@ -1,0 +1,35 @@
+//! The parameters of a world with a keeper.
+
+use crate::chance::Chance;
+use crate::time::Time;
+use crate::upkeep::library::Library;
+use crate::weather::Weather;
+
+#[derive(Debug)]
+pub(crate) struct Upkeep {
+    /// The keeper waits for seconds, so its clock runs so many times as fast as the node's.
+    pub(crate) speed: u32,
+    /// From when on leaders raise the cluster version.
+    pub(crate) raise_at: Time,
+    /// For how many microseconds a deposed leader goes on with its chores.
+    pub(crate) lingering: u64,
+    pub(crate) library: Library,
+    /// Whether the chores have stopped for the end of the world.
+    pub(crate) is_resting: bool,
+}
+
+impl Upkeep {
+    pub(crate) fn draw(chance: &mut Chance, weather: &Weather) -> Self {
+        let second = chance.between(40_000, 100_000) + weather.latency.min + weather.log_sync.min;
+        Self {
+            speed: (1_000_000 / second).max(1) as u32,
+            raise_at: Time(chance.below(weather.trouble / 2)),
+            lingering: chance.pick(&[0, 0, 300_000, 2_000_000]).unwrap_or(0),
+            library: Library::default(),
+            is_resting: false,
+        }
+    }
+}
+
+/// The share of the worlds with a keeper, among those without a client of gradual pins.
+pub(crate) const WORLDS_PERMILLE: u64 = 200;

@@ -1,0 +1,63 @@
+//! The operations that clients and tasks ask of a node.
+
+use blockraft_blocks::{Block, Multihash};
+use blockraft_catalog::{Command, GraphCommand, RequestCommand};
+use blockraft_member::consistency::Consistency;
+use blockraft_types::Turn;
+
+/// An operation requested by a client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Wanted {
+    /// With a turn if the client writes in a session.
+    Put(Block, Option<Turn>),
+    Delete(Multihash, Option<Turn>),
+    OpenSession,
+    /// A command without session and payload.
+    Command(Command),
+    /// A command for gradual pins or references, without a session.
+    Graph(GraphCommand),
+    /// A whole request, whose outcome a session records.
+    Request(RequestCommand, Option<Turn>),
+    Read(Multihash, Consistency),
+    /// Several blocks together.
+    Batch(Vec<Multihash>, Consistency),
+    /// A page of the listing.
+    List {
+        after: Option<Multihash>,
+        limit: usize,
+        consistency: Consistency,
+    },
+    /// The number of blocks.
+    Count(Consistency),
+}
+
+impl Wanted {
+    /// Whether the operation must happen at most once although no session ensures it.
+    pub(crate) const fn is_once(&self) -> bool {
+        match self {
+            Self::Put(_, turn) | Self::Delete(_, turn) | Self::Request(_, turn) => turn.is_none(),
+            Self::Command(command) => matches!(
+                command,
+                Command::EndImport { .. } | Command::Pin { .. } | Command::Unpin { .. } | Command::Collect { .. }
+            ),
+            Self::Graph(command) => !command.is_idempotent(),
+            Self::OpenSession | Self::Read(..) | Self::Batch(..) | Self::List { .. } | Self::Count(_) => false,
+        }
+    }
+
+    /// The same write with a turn of a session.
+    pub(crate) fn in_turn(self, turn: Turn) -> Self {
+        match self {
+            Self::Put(block, _) => Self::Put(block, Some(turn)),
+            Self::Delete(name, _) => Self::Delete(name, Some(turn)),
+            Self::Request(command, _) => Self::Request(command, Some(turn)),
+            Self::OpenSession
+            | Self::Command(_)
+            | Self::Graph(_)
+            | Self::Read(..)
+            | Self::Batch(..)
+            | Self::List { .. }
+            | Self::Count(_) => self,
+        }
+    }
+}
