@@ -69,9 +69,10 @@ impl Endpoint {
         self.upload("dag/import?pin-roots=false", &graph.car())
     }
 
-    /// Runs a command that asks this node first.
+    /// Runs a command that asks this node first, if the client folder names the node.
     pub(crate) fn cli(&self, line: &str) -> Result<Vec<Value>> {
-        self.run(&format!("{line} --node {}", self.node), &[])
+        let answer = self.run(&format!("{line} --node {}", self.node), &[]);
+        unless(&["is to be preferred"], answer)?.map_or_else(|| self.run(line, &[]), Ok)
     }
 
     /// Runs `blockraft` in the client folder, with the words of `line` and further arguments.

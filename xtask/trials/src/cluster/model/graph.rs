@@ -38,7 +38,7 @@ impl Graph {
         match number % 24 {
             13 => children.extend((0..1_100).map(|leaf| Self::leaf(format!("tiny {leaf}")))),
             rest if rest % 3 == 0 => children.push(Self::leaf(branch(number + 1).bytes())),
-            rest if rest % 3 == 1 => children.push(Self::oldest()),
+            rest if rest % 3 == 1 => children.push(Self::old()),
             _ => {}
         }
         Self::above("shared", &children)
@@ -48,9 +48,13 @@ impl Graph {
         Self::leaf(format!("leaf {number};").repeat([1, 70, 3_000][(number % 3) as usize]))
     }
 
-    /// The part of the shared graphs that nodes evict first.
+    /// The graph that nodes evict first. Shared graphs have a part of it, and the rest is never put again.
     pub(crate) fn oldest() -> Self {
-        Self::above("oldest", &[Self::leaf("old"), Self::above("older", &[Self::leaf("older")])])
+        Self::above("oldest", &[Self::old(), Self::leaf("cold")])
+    }
+
+    fn old() -> Self {
+        Self::above("old", &[Self::leaf("old"), Self::above("older", &[Self::leaf("older")])])
     }
 
     /// The bytes of the root.
