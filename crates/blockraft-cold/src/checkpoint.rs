@@ -11,7 +11,7 @@ use futures::TryStreamExt;
 use futures::future::join_all;
 use tracing::{info, warn};
 
-use crate::error::ColdError;
+use crate::error::{ColdError, Refusals};
 use crate::folder::{Folder, checkpoint_id};
 use crate::gather::{ASKED_MAX, Batches};
 use crate::host::CheckpointPart;
@@ -29,9 +29,10 @@ impl Checkpointer {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         // Copies of a wrong catalog mustn't displace the sound ones.
         round.trust_catalog()?;
+        let mut refusals = Refusals::default();
         for old in round.tier.checkpoints.iter().filter(|checkpoint| is_dispensable(round, checkpoint)) {
             if !self.is_last_without_gaps(round, old).await? {
-                remove(round, old).await?;
+                refusals.attempt(remove(round, old)).await?;
             }
         }
         let now = round.host.seconds();
@@ -40,9 +41,10 @@ impl Checkpointer {
             (newest.begun, known.map_or(newest.time, |(_, time)| time).min(now))
         });
         if !is_due(round, self.newest.map_or(0, |(_, time)| now - time)) {
-            return Ok(IDLE);
+            return refusals.end().map(|()| IDLE);
         }
-        let (begun, lost_blocks) = create(round).await?;
+        let created = create(round).await;
+        let (begun, lost_blocks) = refusals.end().and(created)?;
         self.has_gaps.insert(begun, 0 < lost_blocks);
         Ok(0)
     }
