@@ -7,6 +7,7 @@ use xtask::live::wait;
 
 use crate::cluster::model::endpoint::{Endpoint, first, text};
 use crate::cluster::model::graph::Graph;
+use crate::cluster::model::judge;
 use crate::cluster::model::world::{Case, Feature};
 
 pub(crate) const FEATURE: Feature = Feature {
@@ -20,11 +21,12 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    let (mut block, mut arguments) = (vec![0; 1 << 20], String::new());
-    for number in 0..BALLAST_MIB {
-        block[0] = number;
-        let put = first(case.ask("put ballast", |at| at.upload("block/put?pin=true", &block))?);
-        arguments.push_str(&format!("&arg={}", text(&put["Key"])));
+    let mut arguments = String::new();
+    for numbers in (0..BALLAST_MIB).collect::<Vec<u8>>().chunks(PUTS_AT_ONCE) {
+        let puts = case.ask("put ballast", |at| {
+            judge::each(numbers, |number| at.upload("block/put?pin=true", &vec![*number; 1 << 20]))
+        })?;
+        arguments.extend(puts.iter().flatten().map(|put| format!("&arg={}", text(&put["Key"]))));
     }
     for at in case.world.endpoints() {
         let evicted = wait::until(EVICTION_TIME_MAX, || {
@@ -51,4 +53,5 @@ fn traffic(at: &Endpoint, counter: &str) -> Result<u64> {
 
 /// Just above 5/8 of the smallest room.
 const BALLAST_MIB: u8 = 162;
+const PUTS_AT_ONCE: usize = 6;
 const EVICTION_TIME_MAX: Duration = Duration::from_secs(120);
