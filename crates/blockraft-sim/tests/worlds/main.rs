@@ -41,7 +41,7 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
 #[test]
 fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() {
     let limits = Limits { keeper: true, ..Limits::default() };
-    let sum = Campaign { limits, ..campaign(0, 10, Times::Twice) }.run(|_| {});
+    let sum = Campaign { limits, ..campaign(20, 30, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in [
         Mark::RaisedAmidPins,
@@ -75,6 +75,8 @@ fn a_seed_takes_the_same_way_on_every_build() {
     let hash = |seed| run(seed, &Limits::default(), Planted::default(), Lines::Dropped).hash;
     let (small, large) = (hash(1), hash(12));
     assert_eq!(format!("{small:016x} {large:016x}"), "113545b085d7cc4a 1f66acdb6e7eca2a");
+    let kept = run(3, &Limits { keeper: true, ..Limits::default() }, Planted::default(), Lines::Dropped);
+    assert_eq!(format!("{:016x}", kept.hash), "e1ceefc12be7f474", "with `--keeper --seed 3`");
 }
 
 #[test]
