@@ -85,6 +85,7 @@
 //! - Immediate recursive pins: 65,536 vertices with 1,048,576 links. Setting or removing a pin of this size reads and writes as
 //!   much when the command is applied.
 
+pub mod audit;
 pub mod catalog;
 pub mod cold;
 pub mod reader;
@@ -121,6 +122,7 @@ pub use callers::session::Session;
 pub use callers::sessions::{SessionLimits, Sessions};
 pub use catalog::{Catalog, OpenError};
 pub use commands::batch::{BatchBuilder, BatchLimits};
+pub use commands::cluster_version::ClusterVersion;
 pub use commands::command::{Command, Request};
 pub use commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
 pub use commands::names::Names;
@@ -146,7 +148,7 @@ pub use outcomes::outcome::{Outcome, Settled};
 pub use pins::gradual::StepLimits;
 pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use pins::label::Label;
-pub use pins::notes::Notes;
+pub use pins::notes::{Notes, ORDER_NOTE};
 pub use pins::pin::{PinLimits, PinMode};
 pub use pins::pin_changes::ChangedPins;
 pub use pins::pin_id::PinId;
@@ -154,7 +156,7 @@ pub use pins::pin_reader::{Hold, ListedPin, PinCursor, PinPage};
 pub use pins::pin_root::PinRoot;
 pub use pins::root_reader::RootPage;
 pub use reader::{AsOf, CatalogReader, Completeness, RowPage};
-pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE};
+pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE, FoldersCommit};
 pub use references::inline_record::{ForeignRecord, RecordTooLong};
 pub use references::reference::{Reference, ReferenceChange, Target};
 pub use references::reference_reader::ReferencePage;

@@ -5,3 +5,6 @@ pub mod reference;
 pub mod reference_reader;
 
 pub(crate) mod folders;
+
+mod folders_reader;
+mod folders_rules;

@@ -1,6 +1,7 @@
 //! Tests of the catalog, one file per part.
 
 mod apply;
+mod audit;
 mod batch;
 mod cold;
 mod cold_random;
@@ -29,4 +30,5 @@ mod sharing_random;
 mod snapshot;
 #[cfg(seeded_bugs)]
 mod teeth;
+mod versions;
 mod wide;

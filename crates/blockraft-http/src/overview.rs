@@ -40,6 +40,7 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
         "damaged": health.damaged,
         "repaired": health.repaired,
         "unrepairable": health.unrepairable,
+        "lacks_copies": health.lacks_copies,
         "last_scrub": health.last_scrub,
         "snapshot_blocks": health.snapshot_blocks,
         "store": store_word(status.exchange.store),

@@ -67,6 +67,7 @@ pub mod snapshot;
 
 pub mod ages;
 pub mod batch_course;
+pub mod folders_course;
 pub mod forwarding;
 pub mod freshness;
 pub mod import_watch;

@@ -20,11 +20,10 @@ use blockraft_types::{NodeId, SessionId, Term, Turn};
 use blockraft_wire::client::PutTimes;
 use futures::StreamExt;
 use futures::stream;
-use parking_lot::Mutex;
 use tokio::sync::{OnceCell, Semaphore, watch};
-use tokio::task::JoinHandle;
 
 use crate::answer::{Answer, Count, ListPage, Written};
+use crate::audit::reading::Readings;
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
 use crate::gc::collection_policy::Collection;
@@ -42,6 +41,7 @@ use crate::read::reader::Reader;
 use crate::scrub::copies::Copies;
 use crate::status::Status;
 use crate::swarm::attachment::Attachment;
+use crate::tasks::{TaskWatch, Tasks};
 use crate::work_tracker::WorkTracker;
 use crate::write::put_timer::PutTimer;
 use crate::write::register::OwnSession;
@@ -84,15 +84,17 @@ pub(crate) struct Shared {
     pub(crate) paused_imports: PausedImports,
     pub(crate) leases: Arc<Leases>,
     pub(crate) dumps: OpenDumps,
+    pub(crate) readings: Arc<Readings>,
     pub(crate) put_session: OwnSession,
     /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
     pub(crate) command_session: OwnSession,
+    pub(crate) folders_inbox: crate::folders::inbox::Inbox,
     /// Held by the change of the mutable folders that is under way.
     pub(crate) folders_turn: Arc<tokio::sync::Mutex<()>>,
     /// Turns for changes of quotas; the calls of one token share one.
     pub(crate) charging: [tokio::sync::Mutex<()>; 16],
     pub(crate) swarm: Attachment,
-    pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
+    pub(crate) tasks: Tasks,
     pub(crate) work_tracker: WorkTracker,
     /// Set once a stop has closed the parts, which a later node may open again.
     pub(crate) closed: OnceCell<()>,
@@ -493,6 +495,12 @@ impl Node {
         reason
     }
 
+    /// The watch for further tasks without which this node must not run on.
+    #[must_use]
+    pub fn task_watch(&self) -> TaskWatch {
+        self.shared.tasks.watch.clone()
+    }
+
     /// Refuses new writes, ends those that certainly aren't proposed, and waits up to `patience` until requests of
     /// other nodes are answered.
     ///
@@ -514,9 +522,7 @@ impl Node {
         shared.dumps.stop();
         tokio::join!(shared.transport.close(), write_at_stop(shared.blocks.as_ref(), shared.inline.blocks()));
         close_at_stop(shared.blocks.as_ref()).await;
-        for task in shared.tasks.lock().drain(..) {
-            task.abort();
-        }
+        shared.tasks.abort();
         shared.work_tracker.end(shared.reader.close()).await;
     }
 }

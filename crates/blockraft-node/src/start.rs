@@ -23,13 +23,11 @@ use blockraft_member::start_error::StartError;
 use blockraft_member::write_batch;
 use blockraft_transport::Transport;
 use blockraft_types::{GroupId, Membership};
-use futures::FutureExt;
-use futures::future::join3;
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
-use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
+use crate::audit::task::audit;
 use crate::cold::bucket::Bucket;
 use crate::cold::host::ColdHost;
 use crate::driver::NodeDriver;
@@ -48,10 +46,9 @@ use crate::peers::releases::Releases;
 use crate::peers::replication_lag::watch_lag;
 use crate::peers::requests::Requests;
 use crate::peers::rollback_guard::{GuardedOutbox, RollbackGuard};
-use crate::pins::abandoned_pins::finish_pins;
+use crate::peers::upgrade::finish_upgrade;
+use crate::pins::keeper::keep_pins;
 use crate::pins::linking::LINK_READS_MAX;
-use crate::pins::pin_watch::finish_releases;
-use crate::pins::sharing::do_chores;
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
@@ -67,7 +64,7 @@ use crate::scrub::background::scrub;
 use crate::scrub::copies::Copies;
 use crate::scrub::state::State as ScrubState;
 use crate::swarm::attachment::Attachment;
-use crate::swarm::janitor::tidy_fetches;
+use crate::tasks::Tasks;
 use crate::waiting::Waiting;
 use crate::work_tracker::{WorkToken, WorkTracker};
 use crate::write::distance::Distance;
@@ -333,9 +330,10 @@ impl Wiring {
             reader.scrub.send_modify(|state| state.kept.note_damage());
         }
 
-        let mut tasks = self.data_plane_tasks(&driver, data_plane, &work_token, reader.scrub.clone(), genesis);
+        let tasks = Tasks::new(driver.clone(), &writer.closing);
+        self.data_plane_tasks(&tasks, &driver, data_plane, &work_token, reader.scrub.clone(), genesis);
         let inbox = self.inbox(&driver, config, requests.clone());
-        tasks.extend((0..BULK_TASKS).map(|_| tokio::spawn(inbox.clone().run_bulk())));
+        (0..BULK_TASKS).for_each(|_| tasks.spawn("bulk inbox", inbox.clone().run_bulk()));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
         let leases = Arc::new(Leases::new(limits.import_lease));
         let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), Arc::clone(&leases));
@@ -346,10 +344,10 @@ impl Wiring {
             writer: writer.clone(),
             releases: Arc::clone(&releases),
         };
-        let released = finish_releases(driver.clone(), writer.clone(), self.rows.clone());
         let batch_limits = write_batch::limits(&limits);
         // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
-        tokio::spawn(batch_commands(commands, requests.clone(), batch_limits, distance, writer.closing.clone()));
+        let batches = batch_commands(commands, requests.clone(), batch_limits, distance, writer.closing.clone());
+        tokio::spawn(tasks.watch.endless("batches", batches));
         let cold = ColdHost {
             identity: self.identity,
             reader: reader.clone(),
@@ -357,19 +355,18 @@ impl Wiring {
             log_holds: self.log_holds.clone(),
             work_token: work_token.clone(),
         };
-        tasks.extend([
-            tokio::spawn(cold.do_chores()),
-            tokio::spawn(inbox.run()),
-            tokio::spawn(confirm_rounds(askers, requests.clone())),
-            tokio::spawn(work_token.clone().at(lag)),
-            tokio::spawn(work_token.clone().at(abandoned)),
-            tokio::spawn(work_token.clone().at(released)),
-            tokio::spawn(work_token.clone().at(collector.run())),
-            tokio::spawn(work_token.clone().at(scrub(Arc::clone(&copies)))),
-            tokio::spawn(renew_blocks(renewed, writer.clone())),
-            tokio::spawn(keep_addresses(self.identity.node, driver.memberships(), Arc::clone(&self.transport))),
-            tokio::spawn(trace_times(Arc::clone(&put_timer), driver.clone())),
-        ]);
+        tasks.spawn("bucket", cold.do_chores());
+        tasks.spawn("inbox", inbox.run());
+        let upgrade = finish_upgrade(Arc::clone(&releases), writer.clone());
+        tasks.spawn_finite("upgrade", work_token.clone().at(upgrade));
+        tasks.spawn("read index", confirm_rounds(askers, requests.clone()));
+        tasks.spawn("replication lag", work_token.clone().at(lag));
+        tasks.spawn("import expiry", work_token.clone().at(abandoned));
+        tasks.spawn("collection", work_token.clone().at(collector.run()));
+        tasks.spawn("scrub", work_token.clone().at(scrub(Arc::clone(&copies))));
+        tasks.spawn("renewals", renew_blocks(renewed, writer.clone()));
+        tasks.spawn("addresses", keep_addresses(self.identity.node, driver.memberships(), Arc::clone(&self.transport)));
+        tasks.spawn("put times", trace_times(Arc::clone(&put_timer), driver.clone()));
 
         let dumps = OpenDumps::new(work_token.clone(), self.rows.clone(), self.log_holds.clone(), exchange.clone());
         let Self { identity, transport, blocks, rows, inline, rollback_guard, verifier, .. } = self;
@@ -396,21 +393,22 @@ impl Wiring {
             verifier,
             put_timer,
             gets: AtomicU64::new(0),
+            readings: Arc::default(),
             collection,
             link_reads: Semaphore::new(LINK_READS_MAX),
             paused_imports: PausedImports::default(),
+            folders_inbox: crate::folders::inbox::Inbox::default(),
             folders_turn: Arc::default(),
             charging: Default::default(),
             swarm: Attachment::default(),
-            tasks: Mutex::new(tasks),
+            tasks,
             work_tracker,
             closed: OnceCell::new(),
         };
         let shared = Arc::new(shared);
+        shared.tasks.spawn_finite("audit", audit(&shared, work_token.clone()));
         let weak = || Arc::downgrade(&shared);
-        let pins = join3(finish_pins(weak()), do_chores(weak()), tidy_fetches(weak()));
-        let finished = tokio::spawn(work_token.at(pins.map(drop)));
-        shared.tasks.lock().push(finished);
+        shared.tasks.spawn("pins", work_token.at(keep_pins(weak())));
         Node { shared }
     }
 
@@ -469,12 +467,13 @@ impl Wiring {
     /// blocks without a copy.
     fn data_plane_tasks(
         &self,
+        tasks: &Tasks,
         driver: &NodeDriver,
         data_plane: DataPlane,
         work_token: &WorkToken,
         scrub: watch::Sender<ScrubState>,
         genesis: Membership,
-    ) -> Vec<JoinHandle<()>> {
+    ) {
         let DataPlane { importer, applied_feed, mut inputs, effects, gauges, named, .. } = data_plane;
         let (imports, import_jobs) = mpsc::unbounded_channel();
         let plane = Plane {
@@ -508,12 +507,10 @@ impl Wiring {
             rows: self.rows.clone(),
             inline: Arc::clone(&self.inline),
         };
-        vec![
-            tokio::spawn(plane.run(effects)),
-            tokio::spawn(import_all(work_token.clone(), importer, import_jobs, driver.clone(), gauges)),
-            tokio::spawn(tell),
-            tokio::spawn(work_token.clone().at(log_repair.run(named))),
-        ]
+        tasks.spawn("data plane", plane.run(effects));
+        tasks.spawn("snapshot import", import_all(work_token.clone(), importer, import_jobs, driver.clone(), gauges));
+        tasks.spawn("applied entries", tell);
+        tasks.spawn_finite("log repair", work_token.clone().at(log_repair.run(named)));
     }
 }
 

@@ -4,7 +4,9 @@ mod new_bucket;
 mod offline_host;
 mod packer;
 mod restore;
+mod root;
 mod source;
 
 pub use restore::{RestoreOptions, Restored, restore};
+pub use root::{RootRestore, RootRestoreError};
 pub use source::ClusterSource;

@@ -8,6 +8,7 @@ pub(crate) mod bench;
 pub(crate) mod bucket;
 pub(crate) mod can_stop;
 pub(crate) mod cat;
+pub(crate) mod chroot;
 pub(crate) mod client;
 pub(crate) mod config;
 pub(crate) mod dag;

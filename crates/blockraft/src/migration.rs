@@ -10,7 +10,7 @@ use crate::output::Output;
 
 mod carrier;
 mod flatfs;
-mod folders;
+pub(crate) mod folders;
 mod kubo;
 mod pin_list;
 mod rpc;

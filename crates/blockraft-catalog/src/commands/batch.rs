@@ -440,6 +440,7 @@ impl WireCommand {
                 | Self::Unpin { mode: PinMode::Recursive, .. }
                 | Self::Graph(
                     GraphCommand::AdvancePin { .. }
+                        | GraphCommand::Request(RequestCommand::CommitFolders(_))
                         | GraphCommand::CollectOlder { .. }
                         | GraphCommand::Renew { .. }
                         | GraphCommand::Cold(ColdCommand {

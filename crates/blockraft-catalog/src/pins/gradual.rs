@@ -39,7 +39,7 @@ pub(crate) struct GradualRun {
     limits: StepLimits,
     pub(crate) store: PinStore,
     /// The pins that were opened, filled or released, once per change.
-    changed: Vec<PinId>,
+    pub(super) changed: Vec<PinId>,
 }
 
 impl GradualRun {

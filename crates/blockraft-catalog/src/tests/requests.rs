@@ -107,6 +107,26 @@ fn a_failed_request_releases_only_a_pin_that_nobody_relies_on() {
 }
 
 #[test]
+fn a_request_cancels_a_replacement_only_after_the_raise_of_the_version() {
+    for (is_raised, outcome) in [(false, GraphOutcome::PinReleasing), (true, GraphOutcome::PinAbsent)] {
+        let (mut scene, label) = (Scene::new(), |text: &str| Label::new(text).unwrap());
+        scene.basic(put(2));
+        if is_raised {
+            scene.ask(RequestCommand::RaiseVersion(crate::ClusterVersion::Upkeep));
+        }
+        let first = NewPin { name: label("site"), ..recursive(v0()) };
+        let old = scene.add(first.clone());
+        let notes = Notes::new([(label(crate::ORDER_NOTE), label(&format!("1  {old}")))].into()).unwrap();
+        let new = scene.add(NewPin { notes, waits: true, ..recursive(v1()) });
+        let before = pin_records(&scene.catalog);
+        assert_eq!(scene.add(first), old);
+        assert_eq!(pin_records(&scene.catalog) != before, is_raised);
+        assert_eq!(scene.catalog.reader().replaced_pins(old, new).unwrap().is_empty(), is_raised);
+        assert_eq!(scene.ask(ReplacePin { old, new }), outcome);
+    }
+}
+
+#[test]
 fn a_leaf_is_pinned_at_once_or_not_at_all() {
     let mut scene = Scene::new();
     let pin = || RequestCommand::PinLeaf(recursive(PinRoot::any(node(3))));
@@ -117,6 +137,27 @@ fn a_leaf_is_pinned_at_once_or_not_at_all() {
     assert_eq!([scene.ask(pin()), scene.ask(pin())], [GraphOutcome::PinComplete; 2]);
     assert_eq!(scene.basic(delete(3)), Outcome::HeldByPin);
     assert_eq!(scene.ask(RequestCommand::PinLeaf(recursive(v0()))), GraphOutcome::PinIncomplete, "recorded links stay");
+}
+
+#[test]
+fn a_commit_of_the_folders_moves_root_and_pin_together_or_not_at_all() {
+    let mut scene = Scene::new();
+    let root = |number| Target(Cid::v1(Codec::DAG_PB, name(number)));
+    let commit = |expected, number| {
+        let links = vec![(node(number), vec![leaf(2)])];
+        RequestCommand::CommitFolders(Box::new(crate::FoldersCommit::new(expected, root(number), links)))
+    };
+    scene.basic(put(3));
+    assert_eq!(scene.ask(commit(None, 3)), GraphOutcome::PinIncomplete);
+    assert_eq!(scene.basic(delete(3)), Outcome::Deleted);
+    scene.basic(put(2));
+    scene.basic(put(3));
+    assert_eq!(scene.ask(commit(None, 1)), GraphOutcome::ReferenceMoved);
+    assert_eq!(scene.ask(commit(None, 3)), GraphOutcome::ReferenceDiffers);
+    assert_eq!(scene.ask(commit(Some(root(1)), 3)), GraphOutcome::ReferenceMoved);
+    assert_eq!(scene.ask(commit(Some(root(3)), 3)), GraphOutcome::ReferenceMoved);
+    let deleted = [1, 2, 3].map(|number| scene.basic(delete(number)));
+    assert_eq!(deleted, [Outcome::Deleted, Outcome::HeldByPin, Outcome::HeldByPin]);
 }
 
 #[test]

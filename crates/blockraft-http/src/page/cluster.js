@@ -104,6 +104,8 @@ function problemsOf (state, away) {
   }
   if (state.unrepairable) {
     problems.push([`This node gets no good copy of ${count(state.unrepairable, 'block')}.`, 'Start members that are away, then run: blockraft scrub'])
+  } else if (state.lacks_copies) {
+    problems.push(['This node is repairing damaged or missing copies.', 'Keep the other members running. If this stays, run: blockraft scrub'])
   }
   problems.push(...state.bucket?.problems ?? [], ...state.swarm?.problems ?? [])
   if (state.snapshot_blocks != null) {

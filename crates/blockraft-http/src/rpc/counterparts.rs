@@ -40,7 +40,7 @@ pub(crate) const NO_SWARM: &str =
     "this node has joined no IPFS network; docs/use/swarm.md has the settings, such as swarm_bootstrap";
 
 /// The first line that has a command, or a command above, counts.
-const COUNTERPARTS: [(&[&str], &str); 16] = [
+const COUNTERPARTS: [(&[&str], &str); 15] = [
     (&["config"], "settings are in blockraft.toml in the node's data directory, and take effect at the next start"),
     (
         &["shutdown"],
@@ -50,7 +50,6 @@ const COUNTERPARTS: [(&[&str], &str); 16] = [
     (&["diag", "stats", "version/deps"], "use `blockraft status`, or the metrics at /metrics"),
     (&["repo/migrate", "update", "version/check"], "install the new release node by node; stored data opens by itself"),
     (&["repo/ls"], "use `ipfs refs local`, or `blockraft ls`"),
-    (&["files/chroot"], "remove the entries with `ipfs files rm -r`, and bring others in with `ipfs files cp`"),
     (&["mount"], "use `ipfs files`, or copy a folder with `blockraft get CID/`"),
     (&["object"], "change folders with `ipfs files`, and read blocks with `ipfs dag get`"),
     (&["filestore"], "the cluster keeps its own copy of every file: use `ipfs add`"),

@@ -166,15 +166,16 @@ async fn pins_wait_for_a_failing_bucket_and_say_so() {
 }
 
 #[tokio::test]
-async fn evicted_blocks_count_as_stored_and_sound() {
+async fn evicted_blocks_count_as_stored_and_only_their_verification_needs_the_bucket() {
     let cold = ColdSite::new().await;
     let [_, folder, block] = fill(&cold).await;
     body(&cold.rpc(&format!("pin/add?arg={folder}")).await, 200);
-    let commands = ["repo/stat", "repo/verify", "pin/verify?verbose=true", &format!("block/stat?arg={block}")];
+    let commands = ["repo/stat", "pin/verify?verbose=true", &format!("block/stat?arg={block}")];
     let warm = join_all(commands.map(|command| cold.rpc(command))).await;
-    assert!(warm[1].text().contains("all blocks validated"));
     cold.evict_all().await;
+    assert!(cold.rpc("repo/verify").await.text().contains("copies in the bucket were not read"));
     cold.cut();
+    assert!(!cold.rpc("repo/verify").await.text().contains("all blocks validated"));
 
     for (command, warm) in commands.into_iter().zip(warm) {
         assert_eq!(body(&cold.rpc(command).await, 200), body(&warm, 200), "{command}");

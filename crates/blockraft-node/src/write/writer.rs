@@ -1,6 +1,7 @@
 //! Writes of the node's clients: follows their [courses](WriteCourse), and puts waiting commands into one entry.
 
 pub(crate) mod put_group;
+mod put_lead;
 
 use core::num::NonZeroU64;
 use core::ops::Range;

@@ -25,7 +25,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("files ls", "use `blockraft files CID`"),
     ("files read", "use `blockraft cat CID/name`"),
     (
-        "files chcid, files chmod, files chroot, files cp, files flush, files mkdir, files mv, files rm, files touch, \
+        "files chcid, files chmod, files cp, files flush, files mkdir, files mv, files rm, files touch, \
          files write, object patch",
         "the mutable folders are at a node's http_api: give that address to Kubo's own command line, with --api",
     ),
