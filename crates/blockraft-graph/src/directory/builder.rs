@@ -153,7 +153,7 @@ impl BuiltNode {
         Entry { name: name.into(), cid: self.cid, total_size: self.total_size }
     }
 
-    fn single(recipe: &Recipe, bytes: Vec<u8>, below: u64) -> Self {
+    pub(super) fn single(recipe: &Recipe, bytes: Vec<u8>, below: u64) -> Self {
         let total_size = below.saturating_add(bytes.len() as u64);
         let mut blocks = Vec::new();
         let cid = recipe.name_node(bytes).put_into(&mut blocks);

@@ -4,6 +4,7 @@ use blockraft_blocks::{Block, Cid};
 use bytes::Bytes;
 use thiserror::Error;
 
+use crate::dag_pb::{PbLink, PbNode};
 use crate::directory::builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder};
 use crate::directory::reader::{Listing, Opened, ReadDirectoryError, entry};
 use crate::entry::{Entry, UnsafeName, is_safe_name};
@@ -11,6 +12,7 @@ use crate::hamt::{Bucket, Place, Shard, Trie, TrieRoot};
 use crate::metadata::Metadata;
 use crate::recipe::Recipe;
 use crate::step::{Step, Wanted};
+use crate::unixfs::{UnixFs, UnixFsKind};
 
 /// Sets or removes an entry. The result is what [`DirectoryBuilder`] makes of the new entries.
 ///
@@ -101,8 +103,7 @@ impl DirectoryEdit {
                 self.metadata = metadata;
             }
             match opened {
-                // Of equal names, the first counts.
-                Opened::Plain(links) => return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready),
+                Opened::Plain(links) => return self.plain(links).map(Step::Ready),
                 Opened::Shard(shard) => self.descend(shard),
             }
         }
@@ -142,6 +143,30 @@ impl DirectoryEdit {
         let [root, sample, ..] = self.way.as_slice() else { return false };
         let measure: usize = sample.slots().map(measure_of).sum();
         measure.saturating_mul(root.slots().count()) / MARGIN > self.recipe.profile.directory_bytes_max
+    }
+
+    /// Changes the links in place if they are as the builder would leave them, which saves sorting and measuring them.
+    fn plain(&self, mut links: Vec<PbLink>) -> Result<BuiltNode, EditDirectoryError> {
+        let is_usual = |link: &PbLink| link.size.is_some() && link.name.as_deref().is_some_and(is_safe_name);
+        if links.iter().all(is_usual) && links.is_sorted_by(|one, next| one.name < next.name) {
+            let found = links.binary_search_by(|link| link.name.as_ref().cmp(&Some(&self.name)));
+            let (Ok(place) | Err(place)) = found;
+            let link = |Entry { name, cid, total_size }| PbLink { name: Some(name), cid, size: Some(total_size) };
+            links.splice(place..place + usize::from(found.is_ok()), self.entry.clone().map(link));
+            let data = Some(self.metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode().into());
+            let node = PbNode { links, data };
+            let bytes = node.encode();
+            links = node.links;
+            // No measure of a directory exceeds the length of its block.
+            if bytes.len() <= self.recipe.profile.directory_bytes_max
+                && self.recipe.directory_links_max.is_none_or(|links_max| links.len() <= links_max)
+            {
+                let below = links.iter().filter_map(|link| link.size).fold(0, u64::saturating_add);
+                return Ok(BuiltNode::single(&self.recipe, bytes, below));
+            }
+        }
+        // Of equal names, the first counts.
+        self.anew(links.into_iter().rev().map(entry))
     }
 
     /// The directory of `entries` with the change.
