@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
 use blockraft_catalog::{FOLDERS_PIN, Label, ReferenceChange, Target};
-use blockraft_files::mutable::{Change, WriteOptions};
+use blockraft_files::mutable::{Change, Source, Stat, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess, cat};
 use blockraft_node::{ClusterVersion, Consistency, Node, PinOptions};
 use blockraft_tests::{Cluster, PATIENCE};
@@ -41,12 +41,19 @@ async fn write_byte(node: &Node, offset: u8) {
     folders.close().await;
 }
 
-/// Returns whether the short cut has applied.
-async fn write_byte_quickly(node: &Node, offset: u8) -> bool {
+async fn write_byte_quickly(node: &Node, offset: u8) {
     node.require_version(ClusterVersion::Upkeep).await.expect("raised");
     let (path, mut options) = ("/shared/f".parse().expect("a path"), WriteOptions::default());
     (options.offset, options.create, options.parents) = (offset.into(), true, true);
-    node.quick_folders().try_write(path, options, vec![offset + 1].into()).await.expect("written")
+    let folders = node.folders().sharing_commits(true);
+    folders.write(&Blocks(node), path, options, vec![offset + 1].into()).await.expect("written");
+}
+
+/// The copy of an identity CID takes the path of a large change.
+async fn copy_pinning_first(node: &Node, name: u8) {
+    let from = Source::Content(Stat::read(&Blocks(node), &"bafkqaaa".parse().expect("a CID")).await.expect("read"));
+    let copy = Change::Copy { from, to: format!("/{name}").parse().expect("a path"), parents: false, force: false };
+    node.folders().change(&Blocks(node), &copy).await.expect("copied");
 }
 
 async fn pins(node: &Node) -> usize {
@@ -70,8 +77,11 @@ async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byt
     cluster.node(cluster.leader().await).sweep(None, 1000).await.expect("collected");
     let writer = async |(first, node): (u8, &Node)| {
         for offset in (first..60).step_by(3) {
-            if offset % 4 == 0 || !write_byte_quickly(node, offset).await {
+            if offset % 4 == 0 {
                 write_byte(node, offset).await;
+                copy_pinning_first(node, offset).await;
+            } else {
+                write_byte_quickly(node, offset).await;
             }
             node.sweep(None, 1000).await.expect("collected");
         }
@@ -83,6 +93,7 @@ async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byt
         let file = draft.stat(&"/shared/f".parse().expect("a path")).await.expect("there");
         let pieces: Vec<_> = cat(blocks, file.cid, 0..u64::MAX).try_collect().await.expect("whole");
         assert_eq!(pieces.concat(), Vec::from_iter(1..=60));
+        assert_eq!(draft.stat(&"/".parse().expect("a path")).await.expect("there").links, 16);
         until_pins(node, 1).await;
     }
     cluster.stop().await;
@@ -99,7 +110,7 @@ async fn a_long_write_keeps_what_another_node_wrote_meanwhile() {
     let mut draft = folders.draft(&blocks).await.expect("read");
     let written =
         draft.write("/shared/f".parse().expect("a path"), options, &vec![9; 2 << 20][..]).await.expect("written");
-    assert!(write_byte_quickly(other, 1).await);
+    write_byte_quickly(other, 1).await;
     folders.change(&blocks, &Change::Write(written)).await.expect("changed");
     let draft = folders.draft(&blocks).await.expect("read");
     let file = draft.stat(&"/shared/f".parse().expect("a path")).await.expect("there");

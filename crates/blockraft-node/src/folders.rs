@@ -2,7 +2,6 @@
 
 pub(crate) mod group;
 pub(crate) mod inbox;
-pub(crate) mod quick;
 pub(crate) mod root;
 pub(crate) mod stage;
 pub(crate) mod turn;

@@ -153,7 +153,6 @@ pub use blockraft_wire::client::{NodeHealth, ScrubCursor, StoreHealth};
 pub use blockraft_wire::client::{OpenImport, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
 pub use cold::admin::BucketError;
 pub use cold::bucket::BucketOpener;
-pub use folders::quick::QuickFolders;
 pub use folders::root::{Folders, FoldersError};
 pub use gc::collection::Survey;
 pub use gc::collection_policy::{CollectionMode, CollectionPolicy};

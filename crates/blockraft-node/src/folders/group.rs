@@ -1,46 +1,98 @@
 //! Applies the waiting changes one after the other in memory, and commits only the last root.
 
-use std::sync::Arc;
-
 use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{FoldersCommit, GraphOutcome, PinId, RequestCommand, Target};
 use blockraft_files::mutable::{Draft, FolderError};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_member::folders_course::{CommitAnswer, FoldersCourse, Step, Way};
+use blockraft_member::pacing::rounds::{LINGER_MAX, WRITES_MIN};
 use blockraft_member::write_error::WriteError;
+use tokio::sync::oneshot;
 use tokio::task::yield_now;
+use tokio::time::{Instant, timeout};
 
 use crate::folders::inbox::{Edit, Fate, Halt, Job};
-use crate::folders::root::ATTEMPTS_MAX;
 use crate::folders::stage::{Stage, Staged};
-use crate::folders::turn::Turn;
+use crate::folders::turn::{ATTEMPTS_MAX, Turn};
 use crate::node::Node;
 use crate::write::once::{driven, foreign_outcome};
 
-/// Commits until no change waits.
-pub(crate) async fn serve(node: Node) {
-    while let Some(first) = node.shared.folders_inbox.first() {
-        let (node, payer) = (node.clone(), first.payer.clone());
-        // After a panic, the callers of the group hear that the outcome is unknown.
-        let _panicked = driven(Group { node, payer, jobs: vec![(first, None)] }.run()).await;
+/// Tries a change without an import. With a `payer`, which puts the new blocks, the change shares no commit.
+pub(crate) async fn submit(node: &Node, edit: Edit, only_adds: bool, payer: Option<&dyn BlockAccess>) -> Fate {
+    if !node.shared.releases.knows_upkeep() {
+        return Fate::Halted(Halt::Deferred);
+    }
+    let links = if let Edit::Change(change) = &edit
+        && let Some(content) = change.content()
+    {
+        Stage::new(node).unheld_links(&content.cid).await
+    } else {
+        Some(Vec::new())
+    };
+    let Some(links) = links else { return Fate::Halted(Halt::Deferred) };
+    let (caller, fate) = oneshot::channel();
+    let job = Job { edit, only_adds, links, caller };
+    if payer.is_some() {
+        Box::pin(Group { node: node.clone(), payer, jobs: vec![(job, None)] }.run()).await;
+    } else if node.shared.folders_inbox.push(job) {
+        tokio::spawn(Committer { node: node.clone(), is_done: false }.serve());
+    }
+    fate.await
+        .unwrap_or(Fate::Halted(Halt::Write(WriteError::Unknown { reason: "the commit of the change broke off" })))
+}
+
+/// The duty to serve the inbox.
+struct Committer {
+    node: Node,
+    is_done: bool,
+}
+
+impl Committer {
+    /// Commits until no change waits.
+    async fn serve(mut self) {
+        let inbox = &self.node.shared.folders_inbox;
+        while let Some(first) = inbox.first() {
+            let begun = Instant::now();
+            let group = Group { node: self.node.clone(), payer: None, jobs: vec![(first, None)] };
+            // After a panic, the callers of the group hear that the outcome is unknown.
+            let callers = driven(group.run()).await.unwrap_or(0);
+            // Steady writers would otherwise split into two groups that take turns, at twice the commits.
+            if WRITES_MIN <= callers {
+                let _late = timeout(begun.elapsed().min(LINGER_MAX), inbox.gather(callers.min(JOBS_MAX))).await;
+            }
+        }
+        self.is_done = true;
+    }
+}
+
+impl Drop for Committer {
+    /// The task runs on a caller's runtime, which may end before the node does.
+    fn drop(&mut self) {
+        while !self.is_done
+            && let Some(job) = self.node.shared.folders_inbox.first()
+        {
+            job.end(Fate::Halted(Halt::Deferred));
+        }
     }
 }
 
 /// The changes of one commit.
-struct Group {
+struct Group<'a> {
     node: Node,
-    payer: Option<Arc<dyn BlockAccess>>,
+    payer: Option<&'a dyn BlockAccess>,
     /// Each job with its refusal in the latest attempt.
     jobs: Vec<(Job, Option<FolderError>)>,
 }
 
-impl Group {
-    async fn run(mut self) {
+impl Group<'_> {
+    /// Returns the number of callers: the answered ones, and those that waited meanwhile.
+    async fn run(mut self) -> usize {
         let ended = self.commit_in_turn().await;
         if let Err(halt @ (Halt::Read(_) | Halt::Write(WriteError::NotProposed { .. }))) = &ended {
             // Otherwise each waiting change would wait for a quorum in its turn.
             self.node.shared.folders_inbox.take_all().into_iter().for_each(|job| job.end(Fate::Halted(halt.clone())));
         }
+        let callers = self.jobs.len() + self.node.shared.folders_inbox.waiting();
         for (job, refusal) in self.jobs {
             // A refusal may rest on earlier changes of the group, so it counts only with them.
             job.end(match &ended {
@@ -48,6 +100,7 @@ impl Group {
                 Err(halt) => Fate::Halted(halt.clone()),
             });
         }
+        callers
     }
 
     /// Returns the pin of the former root, if its release goes on.
@@ -126,9 +179,12 @@ impl Group {
         }
     }
 
-    async fn send(&self, mut blocks: Vec<Block>, command: RequestCommand) -> Result<GraphOutcome, Halt> {
-        if let Some(payer) = &self.payer {
-            payer.put_blocks(core::mem::take(&mut blocks)).await.map_err(Halt::Put)?;
+    async fn send(&self, blocks: Vec<Block>, command: RequestCommand) -> Result<GraphOutcome, Halt> {
+        if let Some(payer) = self.payer {
+            if !blocks.is_empty() {
+                payer.put_blocks(blocks).await.map_err(Halt::Put)?;
+            }
+            return Ok(self.node.request(None, command).await.map_err(Halt::Write)?.0);
         }
         let shared = &self.node.shared;
         let register = self.node.own_session(&shared.put_session).await.map_err(Halt::Write)?;

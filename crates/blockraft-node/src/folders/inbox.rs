@@ -1,29 +1,29 @@
 //! The small changes that wait for this node's next commit.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use blockraft_catalog::{PinId, Vertex};
+use blockraft_files::AccessError;
 use blockraft_files::mutable::{Change, FolderError, FolderPath, WriteOptions};
-use blockraft_files::{AccessError, BlockAccess};
 use blockraft_member::write_error::WriteError;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use crate::read::read_error::ReadError;
 
-/// The waiting changes, the oldest in front; `None` while no task serves them. Each change has a waiting caller, which
-/// bounds their number.
+/// The waiting changes. Each has a waiting caller, which bounds their number.
 #[derive(Default)]
-pub(crate) struct Inbox(Mutex<Option<VecDeque<Job>>>);
+pub(crate) struct Inbox {
+    /// The oldest in front; `None` while no task serves them.
+    jobs: Mutex<Option<VecDeque<Job>>>,
+    arrival: Notify,
+}
 
 /// A change and its caller.
 pub(crate) struct Job {
     pub(crate) edit: Edit,
     pub(crate) only_adds: bool,
-    /// Puts the new blocks in place of the node. Such a change shares no commit.
-    pub(crate) payer: Option<Arc<dyn BlockAccess>>,
     /// The links of copied content that no pin holds.
     pub(crate) links: Vec<(Vertex, Vec<Vertex>)>,
     pub(crate) caller: oneshot::Sender<Fate>,
@@ -56,17 +56,18 @@ pub(crate) enum Halt {
 impl Inbox {
     /// Returns true if the caller has to start a task that takes jobs until [`first`](Self::first) has none.
     pub(crate) fn push(&self, job: Job) -> bool {
-        let mut jobs = self.0.lock();
+        let mut jobs = self.jobs.lock();
         let is_unserved = jobs.is_none();
         let jobs = jobs.get_or_insert_default();
         jobs.retain(|job| !job.caller.is_closed());
         jobs.push_back(job);
+        self.arrival.notify_one();
         is_unserved
     }
 
     /// The first job of the next commit. `None` ends the task.
     pub(crate) fn first(&self) -> Option<Job> {
-        let mut jobs = self.0.lock();
+        let mut jobs = self.jobs.lock();
         let first = jobs.as_mut()?.pop_front();
         if first.is_none() {
             *jobs = None;
@@ -74,15 +75,24 @@ impl Inbox {
         first
     }
 
-    /// The oldest job that may share a commit.
+    /// The oldest job, for a commit under construction.
     pub(crate) fn further(&self) -> Option<Job> {
-        let mut jobs = self.0.lock();
-        let jobs = jobs.as_mut()?;
-        jobs.remove(jobs.iter().position(|job| job.payer.is_none())?)
+        self.jobs.lock().as_mut()?.pop_front()
+    }
+
+    pub(crate) fn waiting(&self) -> usize {
+        self.jobs.lock().as_ref().map_or(0, VecDeque::len)
+    }
+
+    /// Returns once so many jobs wait. Only for the serving task.
+    pub(crate) async fn gather(&self, jobs: usize) {
+        while self.waiting() < jobs {
+            self.arrival.notified().await;
+        }
     }
 
     pub(crate) fn take_all(&self) -> VecDeque<Job> {
-        self.0.lock().as_mut().map(core::mem::take).unwrap_or_default()
+        self.jobs.lock().as_mut().map(core::mem::take).unwrap_or_default()
     }
 }
 

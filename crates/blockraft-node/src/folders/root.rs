@@ -4,17 +4,20 @@ use core::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{FOLDERS_PIN, FoldersCommit, Label, PinId, PinMode, PinRoot, Target, Vertex};
-use blockraft_files::mutable::{Change, Draft, FolderError, FolderPath, StoredDraft, checked_root};
+use blockraft_files::mutable::{Change, Draft, FolderError, FolderPath, StoredDraft, WriteOptions, checked_root};
 use blockraft_files::{BlockAccess, EntryKind, Keeping};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::folders_course::{CommitAnswer, FoldersCourse, Step, Way};
 use blockraft_member::write_error::WriteError;
 use blockraft_wire::client::PinOptions;
-use futures::future::try_join_all;
+use bytes::Bytes;
+use futures::future::{BoxFuture, try_join_all};
 use thiserror::Error;
 
 use crate::answer::Answer;
-use crate::folders::turn::Turn;
+use crate::folders::group::submit;
+use crate::folders::inbox::{Edit, Fate, Halt};
+use crate::folders::turn::{ATTEMPTS_MAX, Turn};
 use crate::node::Node;
 use crate::pins::graph::PinError;
 use crate::pins::pin_set::PinSet;
@@ -23,8 +26,8 @@ use crate::write::once::foreign_outcome;
 
 /// Changes of the mutable folders through one node. Each change is linearizable, and takes effect once.
 ///
-/// While the value lives, no collection takes the blocks of a root that the value has seen, or blocks that are put.
-/// Small changes are much faster through [`Node::quick_folders`].
+/// While a value from [`Node::open_folders`] lives, no collection takes the blocks of a root that the value has seen, or
+/// blocks that are put. [`Node::folders`] saves the log entries of that protection.
 ///
 /// # Examples
 /// ```
@@ -42,8 +45,9 @@ use crate::write::once::foreign_outcome;
 #[derive(Debug)]
 pub struct Folders {
     node: Node,
-    keeping: Keeping<PinSet>,
+    keeping: Option<Keeping<PinSet>>,
     only_adds: bool,
+    shares_commits: bool,
 }
 
 /// Why the mutable folders weren't changed, or aren't known to be.
@@ -70,7 +74,7 @@ pub enum FoldersError {
 impl Node {
     /// The root of the mutable folders as of now; `None` before the first change.
     ///
-    /// After a further change, a collection may take the blocks of this root. [`Folders::draft`] prevents that.
+    /// After a further change, a collection may take the blocks of this root. [`open_folders`](Self::open_folders) prevents that.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -99,13 +103,20 @@ impl Node {
         Ok(found.value.into_iter().find(|(_, pin)| pin.spelled_root() == root).map(|(id, _)| id))
     }
 
+    /// The mutable folders without an import. A change that needs one opens its own; a [draft](Folders::draft) has no
+    /// protection from collection.
+    #[must_use]
+    pub fn folders(&self) -> Folders {
+        Folders { node: self.clone(), keeping: None, only_adds: false, shares_commits: false }
+    }
+
     /// Opens an import for changes of the mutable folders.
     ///
     /// # Errors
     /// See [`FoldersError`]. [`WriteError::MemberTooOld`] until all members run release 0.2.0.
     pub async fn open_folders(&self) -> Result<Folders, FoldersError> {
         self.finish_upgrade().await?;
-        Ok(Folders { node: self.clone(), keeping: Keeping::begin(self.pin_set()).await?, only_adds: false })
+        Ok(Folders { keeping: Some(Keeping::begin(self.pin_set()).await?), ..self.folders() })
     }
 }
 
@@ -114,6 +125,14 @@ impl Folders {
     #[must_use]
     pub const fn adding_only(mut self, only_adds: bool) -> Self {
         self.only_adds = only_adds;
+        self
+    }
+
+    /// Lets concurrent small changes share one commit, which mostly is one log entry. The node then puts their blocks
+    /// itself, so leave this off for an access that has to see each put, as for a quota.
+    #[must_use]
+    pub const fn sharing_commits(mut self, shares_commits: bool) -> Self {
+        self.shares_commits = shares_commits;
         self
     }
 
@@ -130,17 +149,31 @@ impl Folders {
     /// # Errors
     /// See [`FoldersError`]. Only after [`WriteError::Unknown`], or if the future is dropped, may the change have happened.
     pub async fn change(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
-        let mut changed = self.publish(blocks, change).await;
-        let Change::Write(written) = change else { return changed };
-        for _ in 0..REWRITES_MAX {
-            if !matches!(changed, Err(FoldersError::Change(FolderError::Overtaken))) {
-                break;
-            }
-            // Other changes go on meanwhile.
-            let again = self.draft(blocks).await?.rewrite(written).await?;
-            changed = self.publish(blocks, &Change::Write(again)).await;
+        if self.try_small(blocks, Edit::Change(Box::new(change.clone()))).await? {
+            return Ok(());
         }
-        changed
+        self.in_import(Box::pin(self.change_large(blocks, change))).await
+    }
+
+    /// Writes bytes into the latest version of a file. For a stream, see [`Draft::write`].
+    ///
+    /// # Errors
+    /// As [`change`](Self::change).
+    pub async fn write(
+        &self,
+        blocks: &dyn BlockAccess,
+        path: FolderPath,
+        options: WriteOptions,
+        bytes: Bytes,
+    ) -> Result<(), FoldersError> {
+        if self.try_small(blocks, Edit::Write(path.clone(), options, bytes.clone())).await? {
+            return Ok(());
+        }
+        let large = async {
+            let written = self.draft(blocks).await?.write(path, options, &*bytes).await?;
+            self.change_large(blocks, &Change::Write(written)).await
+        };
+        self.in_import(Box::pin(large)).await
     }
 
     /// Replaces the root by a stored folder, or by an empty one. No block of the present root is read, so the call also
@@ -152,14 +185,65 @@ impl Folders {
         if self.only_adds {
             return Err(FolderError::Protected(FolderPath::ROOT).into());
         }
-        let root = checked_root(blocks, root).await?;
-        self.move_root(blocks, Goal::Root(&root), Some(&root)).await?;
-        Ok(root)
+        let replace = async {
+            let root = checked_root(blocks, root).await?;
+            self.move_root(blocks, Goal::Root(&root), Some(&root)).await?;
+            Ok(root)
+        };
+        self.in_import(Box::pin(replace)).await
     }
 
     /// Ends the import. Dropping the value does so in the background.
     pub async fn close(self) {
-        self.keeping.end().await;
+        if let Some(keeping) = self.keeping {
+            keeping.end().await;
+        }
+    }
+
+    /// Returns false, without an effect, if the change needs an import.
+    async fn try_small(&self, blocks: &dyn BlockAccess, edit: Edit) -> Result<bool, FoldersError> {
+        let may_free = match &edit {
+            Edit::Change(change) => !matches!(**change, Change::MakeFolder { .. } | Change::Copy { force: false, .. }),
+            Edit::Write(_, options, _) => options.truncate,
+        };
+        match submit(&self.node, edit, self.only_adds, (!self.shares_commits).then_some(blocks)).await {
+            Fate::Done(releasing) => {
+                // A collection after a removal or a replacement should find the garbage.
+                if let Some(pin) = releasing.filter(|_| may_free) {
+                    let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
+                }
+                Ok(true)
+            }
+            Fate::Refused(error) => Err(error.into()),
+            Fate::Halted(Halt::Deferred) => Ok(false),
+            Fate::Halted(Halt::Read(error)) => Err(error.into()),
+            Fate::Halted(Halt::Put(error)) => Err(FolderError::Access(error).into()),
+            Fate::Halted(Halt::Write(error)) => Err(error.into()),
+        }
+    }
+
+    async fn in_import<T>(&self, work: BoxFuture<'_, Result<T, FoldersError>>) -> Result<T, FoldersError> {
+        if self.keeping.is_some() {
+            return work.await;
+        }
+        let import = self.node.open_folders().await?;
+        let done = work.await;
+        import.close().await;
+        done
+    }
+
+    async fn change_large(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
+        let mut changed = self.publish(blocks, change).await;
+        let Change::Write(written) = change else { return changed };
+        for _ in 0..REWRITES_MAX {
+            if !matches!(changed, Err(FoldersError::Change(FolderError::Overtaken))) {
+                break;
+            }
+            // Other changes go on meanwhile.
+            let again = self.draft(blocks).await?.rewrite(written).await?;
+            changed = self.publish(blocks, &Change::Write(again)).await;
+        }
+        changed
     }
 
     async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
@@ -254,9 +338,6 @@ enum Goal<'a> {
     Root(&'a Cid),
 }
 
-/// After one lost race, a change waits in the queue. Further losses are rare.
-pub(crate) const ATTEMPTS_MAX: usize = 64;
-
 /// How often a long write is repeated because others changed its file.
 const REWRITES_MAX: usize = 8;
 
@@ -264,4 +345,4 @@ const REWRITES_MAX: usize = 8;
 const EARLY_PIN_BYTES: u64 = 8 << 20;
 
 /// How long an answer waits until the blocks of the former root are given back.
-pub(crate) const RELEASE_TIME_MAX: Duration = Duration::from_secs(1);
+const RELEASE_TIME_MAX: Duration = Duration::from_secs(1);

@@ -116,5 +116,8 @@ fn name() -> Label {
     Label::new("blockraft/files-queue").expect("the name is short")
 }
 
+/// After one lost race, a change waits in the queue. Further losses are rare.
+pub(crate) const ATTEMPTS_MAX: usize = 64;
+
 /// How long the first node may take before the next one removes that node from the queue.
 const PATIENCE: Duration = Duration::from_secs(2);

@@ -250,3 +250,21 @@ fn add_takes_the_usual_flags_of_ipfs() {
     assert_eq!(add(&["--cid-version=2"]).code, 2);
     assert_eq!(add(&["--cid-version=0", "--profile", "kubo-v1"]).code, 2);
 }
+
+#[test]
+fn chroot_needs_a_confirmation_and_a_stored_folder() {
+    let node = LoneNode::start();
+    fs::create_dir(node.folder().join("empty")).unwrap();
+    node.done(&["add", "empty"]);
+    let file = node.put(b"hello world");
+    for (rest, words) in
+        [(&[][..], "--confirm"), (&["--confirm", &file], "directory"), (&["--confirm", ABSENT], ABSENT)]
+    {
+        let refused = node.run(&[&["files", "chroot"][..], rest].concat());
+        assert!(refused.code != 0 && refused.stderr.contains(words), "{rest:?}: {}", refused.stderr);
+    }
+    let first = node.done(&["files", "chroot", "--confirm", EMPTY_FOLDER]);
+    assert_eq!(first, [json!({ "cid": EMPTY_FOLDER, "before": null })]);
+    let emptied = json!({ "cid": "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn", "before": EMPTY_FOLDER });
+    assert_eq!(node.done(&["files", "chroot", "--confirm"]), [emptied]);
+}

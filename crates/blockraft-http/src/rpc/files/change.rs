@@ -5,10 +5,9 @@ use blockraft_blocks::Cid;
 use blockraft_files::FetchError;
 use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
 use blockraft_graph::unixfs::UnixFsTime;
-use blockraft_node::{Folders, FoldersError, Obstacle, ReadError, WriteError};
-use bytes::Bytes;
+use blockraft_node::{FoldersError, Obstacle, ReadError, WriteError};
 use serde_json::json;
-use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::io::AsyncReadExt;
 
 use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
@@ -128,40 +127,23 @@ pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
         let part = upload.next().await?.filter(|part| part.kind == PartKind::File).ok_or_else(one_file)?;
         let (mut input, mut head) = (part.into_read(|_| {}).take(count), Vec::new());
         (&mut input).take(SHORT_BYTES_MAX + 1).read_to_end(&mut head).await.map_err(FolderError::Input)?;
-        let head = Bytes::from(head);
-        let (folders, written) = if head.len() as u64 <= SHORT_BYTES_MAX {
+        if head.len() as u64 <= SHORT_BYTES_MAX {
             drop(input);
             if count == u64::MAX && upload.next().await?.is_some() {
                 return Err(one_file());
             }
-            if editor.quick().try_write(path.clone(), options, head.clone()).await.map_err(failure)? {
-                return Ok(());
-            }
-            store(&editor, path, options, &*head).await.map_err(failure)?
-        } else {
-            let stored = store(&editor, path, options, (&*head).chain(input)).await.map_err(failure)?;
-            if count == u64::MAX && upload.next().await?.is_some() {
-                return Err(one_file());
-            }
-            stored
-        };
-        let changed = editor.change_in(&folders, &written).await;
+            return editor.folders().write(&editor.access, path, options, head.into()).await.map_err(failure);
+        }
+        let (folders, input) = (editor.open().await.map_err(failure)?, head.as_slice().chain(input));
+        let written = folders.draft(&editor.access).await?.write(path, options, input).await.map_err(with_cure)?;
+        if count == u64::MAX && upload.next().await?.is_some() {
+            return Err(one_file());
+        }
+        let changed = folders.change(&editor.access, &Change::Write(written)).await;
         folders.close().await;
         changed.map_err(failure)
     })
     .await
-}
-
-/// Stores the new version of a file inside an import.
-async fn store(
-    editor: &Editor,
-    path: FolderPath,
-    options: WriteOptions,
-    input: impl AsyncRead + Unpin + Send,
-) -> Result<(Folders, Change), FoldersError> {
-    let folders = editor.open().await?;
-    let written = folders.draft(&editor.access).await?.write(path, options, input).await?;
-    Ok((folders, Change::Write(written)))
 }
 
 pub(crate) async fn chroot(call: Call) -> Result<Response, Failure> {
@@ -174,9 +156,7 @@ pub(crate) async fn chroot(call: Call) -> Result<Response, Failure> {
         return Err(Failure::bad_request("the present content would become garbage; add the option confirm"));
     }
     let (editor, text) = (Editor::of(&call), call.cid_text()?);
-    let folders = editor.open().await.map_err(failure)?;
-    let replaced = folders.replace_root(&editor.access, root).await;
-    folders.close().await;
+    let replaced = editor.folders().replace_root(&editor.access, root).await;
     let root = replaced.map_err(|error| match error {
         FoldersError::Change(error) => refusal(error),
         error => failure(error),

@@ -49,7 +49,7 @@ impl Destination {
             let about = format!("to-files {to}");
             let from = Source::Content(Stat::read(&self.editor.access, cid).await.map_err(refusal)?);
             let change = Change::Copy { from, to, parents: false, force: false };
-            self.editor.change_in(&self.folders, &change).await.map_err(|error| failure(error).about(&about))?;
+            self.folders.change(&self.editor.access, &change).await.map_err(|error| failure(error).about(&about))?;
         }
         self.folders.close().await;
         Ok(())

@@ -1,9 +1,7 @@
-//! Changes the mutable folders for a caller: by the short cut if possible, and otherwise inside an import.
-
-use std::sync::Arc;
+//! The mutable folders as a caller may change them.
 
 use blockraft_files::mutable::Change;
-use blockraft_node::{Folders, FoldersError, QuickFolders};
+use blockraft_node::{Folders, FoldersError};
 
 use crate::rpc::call::Call;
 use crate::rpc::paid_access::PaidAccess;
@@ -21,27 +19,19 @@ impl Editor {
         Self { access: call.paid_access(), only_adds: !call.caller.may(Scope::Pin) }
     }
 
-    pub(crate) fn quick(&self) -> QuickFolders {
-        let quick = self.access.access.node.quick_folders().adding_only(self.only_adds);
-        if self.access.account.is_some() { quick.putting_through(Arc::new(self.access.clone())) } else { quick }
+    pub(crate) fn folders(&self) -> Folders {
+        self.restricted(self.access.access.node.folders())
     }
 
     pub(crate) async fn open(&self) -> Result<Folders, FoldersError> {
-        Ok(self.access.access.node.open_folders().await?.adding_only(self.only_adds))
+        Ok(self.restricted(self.access.access.node.open_folders().await?))
     }
 
     pub(crate) async fn change(&self, change: &Change) -> Result<(), FoldersError> {
-        if self.quick().try_change(change).await? {
-            return Ok(());
-        }
-        let folders = self.open().await?;
-        let changed = folders.change(&self.access, change).await;
-        folders.close().await;
-        changed
+        self.folders().change(&self.access, change).await
     }
 
-    /// Like [`change`](Self::change), for a caller with an import.
-    pub(crate) async fn change_in(&self, folders: &Folders, change: &Change) -> Result<(), FoldersError> {
-        if self.quick().try_change(change).await? { Ok(()) } else { folders.change(&self.access, change).await }
+    const fn restricted(&self, folders: Folders) -> Folders {
+        folders.adding_only(self.only_adds).sharing_commits(self.access.account.is_none())
     }
 }

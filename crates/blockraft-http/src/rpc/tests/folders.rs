@@ -8,7 +8,9 @@ use blockraft_node::{ClusterVersion, Consistency};
 use futures::FutureExt;
 use futures::future::join_all;
 use serde_json::json;
+use tokio::runtime::Builder;
 
+use crate::node_access::NodeAccess;
 use crate::rpc::tests::client::{Served, serve_from};
 
 /// A node that takes the short cut from its first change on.
@@ -24,6 +26,14 @@ async fn entries(served: &Served, work: impl Future<Output = ()>) -> u64 {
     let before = index().await;
     work.await;
     index().await - before
+}
+
+fn access(served: &Served) -> NodeAccess {
+    NodeAccess { node: served.node.clone(), consistency: Consistency::Linearizable }
+}
+
+fn make(path: &str) -> Change {
+    Change::MakeFolder { path: path.parse().unwrap(), parents: false, naming: None }
 }
 
 async fn write(served: &Served, query: &str, bytes: &[u8]) {
@@ -156,6 +166,9 @@ async fn a_small_change_takes_at_most_four_entries_and_leaves_one_pin() {
         assert!(entries(&served, change(&served, command)).await <= 4, "{command}");
         assert_eq!(served.node.all_pins(None, 9, Consistency::Linearizable).await.unwrap().value.items.len(), 1);
     }
+    let (folders, blocks) = (served.node.open_folders().await.unwrap(), access(&served));
+    assert!(entries(&served, folders.change(&blocks, &make("/library")).map(Result::unwrap)).await <= 4);
+    folders.close().await;
     // The control: a write beyond the short cut.
     let long = vec![7; 300 << 10];
     assert!(4 < entries(&served, write(&served, "/long&create", &long)).await);
@@ -166,19 +179,30 @@ async fn a_small_change_takes_at_most_four_entries_and_leaves_one_pin() {
 async fn concurrent_changes_share_a_commit_and_each_has_its_own_result() {
     let served = serve().await;
     change(&served, "mkdir?arg=/first").await;
-    let make = |path: &str| Change::MakeFolder { path: path.parse().unwrap(), parents: false, naming: None };
     let changes = ["/a", "/a", "/a/b", "/none/c", "/d", "/e", "/f", "/g"].map(make);
-    let quick = served.node.quick_folders();
+    let (folders, blocks) = (served.node.folders().sharing_commits(true), access(&served));
     let all = async {
-        assert!(quick.try_change(&make("/cancelled")).now_or_never().is_none());
-        let results = join_all(changes.iter().map(|change| quick.try_change(change))).await;
-        let refused = (0..).zip(results).filter(|(_, result)| !matches!(result, Ok(true)));
+        assert!(folders.change(&blocks, &make("/cancelled")).now_or_never().is_none());
+        let results = join_all(changes.iter().map(|change| folders.change(&blocks, change))).await;
+        let refused = (0..).zip(results).filter(|(_, result)| result.is_err());
         let refused: Vec<_> = refused.map(|(place, result)| format!("{place}: {}", result.unwrap_err())).collect();
         assert_eq!(refused, ["1: file already exists", "3: file does not exist"]);
     };
     assert!(entries(&served, all).await <= 4);
     assert_eq!(served.post("files/ls").await.json()["Entries"].as_array().unwrap().len(), 6);
     assert_eq!(served.post("repo/stat").await.json()["NumObjects"], 4, "two roots, /a, and the empty folder");
+}
+
+#[tokio::test]
+async fn changes_go_on_after_the_runtime_of_a_caller_has_ended() {
+    let served = serve().await;
+    let (folders, blocks) = (served.node.folders().sharing_commits(true), access(&served));
+    let runtime = Builder::new_current_thread().build().unwrap();
+    let entered = runtime.enter();
+    assert!(folders.change(&blocks, &make("/a")).now_or_never().is_none());
+    drop(entered);
+    runtime.shutdown_background();
+    change(&served, "mkdir?arg=/a").await;
 }
 
 #[tokio::test]
