@@ -25,7 +25,9 @@ pub(crate) fn until_revoked(body: Body, node: &Node, caller: &Caller) -> Body {
 async fn removal(node: Node, name: TokenName, token: Token) {
     loop {
         sleep(LOOK_PERIOD).await;
-        if let Ok(found) = node.reference(name.token_label(), Consistency::Local).await
+        // In a task: this future is polled only with the body, and a suspended read keeps one of the node's few read slots.
+        let (node, label) = (node.clone(), name.token_label());
+        if let Ok(Ok(found)) = tokio::spawn(async move { node.reference(label, Consistency::Local).await }).await
             && found.value.is_none_or(|reference| reference.target != token.to_target())
         {
             return;
