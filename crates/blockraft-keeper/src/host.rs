@@ -64,13 +64,22 @@ pub enum Filled {
 
 /// A failure that a later attempt may not have.
 #[derive(Clone, Debug, Error)]
-#[error("{0}")]
-pub struct KeeperError(String);
+#[error("{text}")]
+pub struct KeeperError {
+    text: String,
+    is_busy: bool,
+}
 
 impl KeeperError {
     /// A failure with the text of `cause`.
     pub fn new(cause: impl Display) -> Self {
-        Self(cause.to_string())
+        Self { text: cause.to_string(), is_busy: false }
+    }
+
+    /// Whether [`Replica::run_aside`] dropped a read, which says nothing about the storage.
+    #[must_use]
+    pub const fn is_busy(&self) -> bool {
+        self.is_busy
     }
 }
 
@@ -81,8 +90,6 @@ pub(crate) async fn read<T: Send + 'static>(
 ) -> Result<T, KeeperError> {
     let (rows, (done, result)) = (replica.rows().clone(), oneshot::channel());
     replica.run_aside(Box::new(move || drop(done.send(read(&rows))))).await;
-    result
-        .await
-        .map_err(|_| KeeperError::new("the node is too busy to read the pins, or is stopping"))?
-        .map_err(KeeperError::new)
+    let busy = |_| KeeperError { text: "the node is too busy to read the pins, or is stopping".into(), is_busy: true };
+    result.await.map_err(busy)?.map_err(KeeperError::new)
 }

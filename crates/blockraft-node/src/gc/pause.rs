@@ -55,7 +55,13 @@ impl Reader {
     }
 
     fn unfollowed(&self, error: &KeeperError) -> ReadError {
-        if self.scans.is_closed() { ReadError::Stopping } else { ReadError::Storage { what: error.to_string() } }
+        if self.scans.is_closed() {
+            ReadError::Stopping
+        } else if error.is_busy() {
+            self.not_confirmed("this node reads too many lists")
+        } else {
+            ReadError::Storage { what: error.to_string() }
+        }
     }
 }
 

@@ -557,7 +557,7 @@ impl Reader {
         Answer { value, position }
     }
 
-    fn not_confirmed(&self, reason: &'static str) -> ReadError {
+    pub(crate) fn not_confirmed(&self, reason: &'static str) -> ReadError {
         let leader = self.driver.roles().borrow().leader;
         ReadError::NotConfirmed { within: self.limits.request_timeout, reason, leader }
     }

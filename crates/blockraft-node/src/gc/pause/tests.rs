@@ -18,6 +18,8 @@ use crate::pins::graph::tests::{block, file, is_there, leaf, root};
 use crate::pins::graph::{CollectError, PinError};
 use crate::pins::linking::LINK_READS_MAX;
 use crate::pins::placing::tests::{cid, order, upgraded_node};
+use crate::read::read_error::ReadError;
+use crate::read::reader::SCANS_MAX;
 use crate::{BucketOpener, BucketOperation, ColdPolicy};
 
 async fn put_json(node: &Node, text: String) -> Vertex {
@@ -63,6 +65,20 @@ async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_
     };
     timeout(Duration::from_secs(60), join(join_all((0..4).map(upload)), collect)).await.expect("in time");
     pins.fill(old).await.expect("no block was collected");
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_busy_node_reports_no_failure_of_its_storage() {
+    let node = upgraded_node().await;
+    let reader = &node.shared.reader;
+    let places = reader.scans.acquire_many(SCANS_MAX as u32).await.expect("open");
+    time::pause();
+    let (followed, ()) = join(reader.follow_pins(), time::advance(2 * reader.limits.request_timeout)).await;
+    time::resume();
+    assert!(matches!(followed, Err(ReadError::NotConfirmed { .. })), "{followed:?}");
+    drop(places);
+    reader.follow_pins().await.expect("a place is free");
     node.shutdown().await;
 }
 
