@@ -171,6 +171,54 @@ async fn a_locked_pack_keeps_no_other_pack_in_the_bucket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_pack_keeps_no_other_pack_from_being_repacked() {
+    let cluster = cold(Cluster::start(1).await, 100).await;
+    let node = cluster.node(NodeId(1));
+    cluster.bucket.lock(cluster.bucket.objects_in("/packs/").pop_first().unwrap().0);
+    delete_all(node, 1..15).await;
+    let has_moved = || {
+        let (packs, kept) = (cluster.bucket.objects_in("/packs/"), block(15));
+        packs.values().any(|pack| (pack.len() as u64) < 5 * BLOCK_BYTES && pack.ends_with(kept.bytes())).then_some(())
+    };
+    eventually("the rest of the second pack moves", PATIENCE, has_moved).await;
+    until(node, "the refusal shows", |status| status.members[0].trouble.is_some()).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_copies_of_a_vanished_pack_are_packed_again_before_they_are_evicted() {
+    let cluster = cold(Cluster::start(1).await, 16).await;
+    let node = cluster.node(NodeId(1));
+    cluster.bucket.objects.delete(&cluster.bucket.objects_in("/packs/").pop_first().unwrap().0).await.unwrap();
+    put_all(node, 16..100).await;
+    until_evicted(cluster.member(NodeId(1)).blocks.as_ref(), 20).await;
+    eventually("the pack is healed", PATIENCE, || cluster.bucket.holds(&block(0)).then_some(())).await;
+    read_all(node, 0..100).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_vanished_folder_gets_no_pack_and_replaces_no_copy() {
+    let cluster = cold(Cluster::start(1).await, 16).await;
+    let (node, objects) = (cluster.node(NodeId(1)), &cluster.bucket.objects);
+    let away = cluster.bucket.objects_in("");
+    for key in away.keys() {
+        objects.delete(key).await.unwrap();
+    }
+    put_all(node, 16..60).await;
+    let is_unmarked = |trouble: &String| trouble.contains("the bucket lacks");
+    let status = until(node, "the loss shows", |it| it.members[0].trouble.as_ref().is_some_and(is_unmarked)).await;
+    assert_eq!((status.cold_blocks, status.traffic.evicted_bytes), (16, 0));
+    assert!(!cluster.bucket.holds(&block(16)));
+    for (key, bytes) in away.into_iter().rev() {
+        objects.put(&key, bytes).await.unwrap();
+    }
+    until(node, "the work goes on", |it| it.cold_blocks == 60 && 0 < it.traffic.evicted_bytes).await;
+    read_all(node, 0..60).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_before_the_adoption() {
     let mut cluster = cold(Cluster::start(3).await, 200).await;
     let survivor = cluster.follower().await;

@@ -58,7 +58,7 @@ impl TestBucket {
         });
     }
 
-    /// Refuses to delete this object from now on.
+    /// Refuses to delete this object from now on, and to read it if it is a pack.
     pub fn lock(&self, key: String) {
         *self.locked.lock() = Some(key);
     }
@@ -184,6 +184,9 @@ impl ObjectStore for Access {
     }
 
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        if key.ends_with(".car") && self.0.locked.lock().as_deref() == Some(key) {
+            return Err(ObjectError::new(ErrorKind::Refused, "the object is archived"));
+        }
         let is_answered =
             |faults: &BTreeMap<_, _>| !key.ends_with(".car") || faults.get(&self.1) != Some(&Fault::SilentPacks);
         drop(self.0.faults.subscribe().wait_for(is_answered).await);

@@ -8,7 +8,10 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::Listed;
+use blockraft_catalog::cold::{Pack, Stamp};
 use blockraft_types::LogIndex;
+use futures::FutureExt;
+use futures::future::{Either, select};
 
 use crate::error::ColdError;
 use crate::policy::room_for;
@@ -27,6 +30,14 @@ pub(crate) struct Evictor {
 struct Ages {
     bytes: BTreeMap<u64, u64>,
     shift: u32,
+}
+
+/// The bucket's answers about the packs of one eviction.
+#[derive(Debug, Default)]
+struct Presence {
+    is_there: BTreeMap<Stamp, bool>,
+    /// The catalog is trusted from then on: puts need the room most during an outage.
+    has_failed: bool,
 }
 
 impl Evictor {
@@ -92,10 +103,10 @@ async fn compact(round: &Round<'_>, through: LogIndex) -> Result<LogIndex, ColdE
 
 /// Evicts the copies that no entry after `through` needs.
 async fn evict(round: &Round<'_>, through: LogIndex) -> Result<(), ColdError> {
-    let mut after = None;
+    let (mut after, mut presence) = (None, Presence::default());
     loop {
         let page = round.member.list_copies(after).await?;
-        let mut copies = page.entries;
+        let mut copies = presence.dispensable(round, page.entries, through).await?;
         while !copies.is_empty() {
             let ticket = round.member.begin_eviction(copies.iter().map(|copy| copy.multihash).collect()).await?;
             let found = copies.iter().copied().zip(evictable(round, &copies).await?);
@@ -124,6 +135,48 @@ async fn evictable(round: &Round<'_>, copies: &[Listed]) -> Result<Vec<Option<Lo
     round.host.scan(move |rows| rows.evictable(&names)).await
 }
 
+impl Presence {
+    /// The old copies, except those whose packs have vanished.
+    async fn dispensable(
+        &mut self,
+        round: &Round<'_>,
+        copies: Vec<Listed>,
+        through: LogIndex,
+    ) -> Result<Vec<Listed>, ColdError> {
+        let ages = evictable(round, &copies).await?;
+        let located = round.host.scan(move |rows| {
+            let old = copies.into_iter().zip(ages).filter(|(_, needed)| needed.is_some_and(|needed| needed <= through));
+            old.map(|(copy, _)| Ok((copy, rows.located(&copy.multihash)?))).collect::<Result<Vec<_>, _>>()
+        });
+        let mut dispensable = Vec::new();
+        for (copy, at) in located.await? {
+            match at {
+                Some(at) if self.lacks(round, &at.pack).await? => round.work.gauge.suspect(at.pack.id),
+                Some(_) | None => dispensable.push(copy),
+            }
+        }
+        Ok(dispensable)
+    }
+
+    /// Whether the bucket denies the pack. Fails if the whole folder is gone.
+    async fn lacks(&mut self, round: &Round<'_>, pack: &Pack) -> Result<bool, ColdError> {
+        if !self.has_failed && !self.is_there.contains_key(&pack.id) {
+            let asking = async { round.folder().await?.has(pack).await }.boxed();
+            match select(asking, round.member.sleep(round.policy.beat * ANSWER_BEATS)).await {
+                Either::Left((Ok(is_there), _)) => {
+                    if ANSWERS_MAX <= self.is_there.len() {
+                        self.is_there.pop_last();
+                    }
+                    self.is_there.insert(pack.id, is_there);
+                }
+                Either::Left((Err(error @ ColdError::Unmarked { .. }), _)) => return Err(error),
+                Either::Left((Err(_), _)) | Either::Right(_) => self.has_failed = true,
+            }
+        }
+        Ok(self.is_there.get(&pack.id) == Some(&false))
+    }
+}
+
 impl Ages {
     fn add(&mut self, needed: LogIndex, bytes: u64) {
         *self.bytes.entry(needed.0 >> self.shift).or_default() += bytes;
@@ -149,6 +202,11 @@ impl Ages {
 const RECOUNT_BEATS: u32 = 600;
 
 const AGES_MAX: usize = 4_096;
+
+const ANSWERS_MAX: usize = 1 << 20;
+
+/// A bucket that is silent for longer counts as failed.
+const ANSWER_BEATS: u32 = 30;
 
 /// A snapshot for another member may keep the log for longer.
 const COMPACTION_BEATS: u32 = 30;

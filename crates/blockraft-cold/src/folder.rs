@@ -32,7 +32,7 @@ impl Folder {
     /// The request failed.
     pub async fn create(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
         let folder = Self { store, name };
-        folder.put(CLUSTER_MARKER, Bytes::from_static(MARKER.as_bytes())).await?;
+        folder.store.put(&folder.path(CLUSTER_MARKER), Bytes::from_static(MARKER.as_bytes())).await?;
         Ok(folder)
     }
 
@@ -113,8 +113,10 @@ impl Folder {
         if is_stored && is_listed { Ok(()) } else { Err(ColdError::NotStored { key: self.path(&key) }) }
     }
 
-    pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
-        self.store.put(&self.path(key), bytes).await
+    /// Puts an object beside the marker. Without that check, a put would make the folder of an unmounted disk anew.
+    pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
+        self.check_marker().await?;
+        Ok(self.store.put(&self.path(key), bytes).await?)
     }
 
     /// Puts an object, and reads it back.

@@ -4,6 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, ColdChange, Pack, PackState, Stamp};
+use blockraft_objects::ErrorKind;
 use tracing::debug;
 
 use crate::error::{ColdError, Refusals};
@@ -50,8 +51,12 @@ impl Tidier {
                 2 * weight(pack.live) < weight(pack.written) || round.tier.purges(pack) || merges && is_small(pack)
             }
         };
-        let due: Vec<Stamp> = in_use.filter(is_due).map(|pack| pack.id).collect();
-        repack(round, due).await?;
+        let due: Vec<&Pack> = in_use.filter(is_due).collect();
+        let repacked = repack(round, &due).await;
+        if matches!(&repacked, Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused) {
+            repack_readable(round, &due).await?;
+        }
+        repacked?;
         refusals.end().map(|()| IDLE)
     }
 }
@@ -84,11 +89,27 @@ async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
     }
 }
 
+/// Repacks without the packs whose reads are refused, as in an archive.
+async fn repack_readable(round: &Round<'_>, packs: &[&Pack]) -> Result<(), ColdError> {
+    let (folder, mut readable) = (round.folder().await?, Vec::new());
+    folder.check_marker().await?;
+    for &pack in packs {
+        match folder.has(pack).await {
+            Ok(_) => readable.push(pack),
+            Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => {}
+            Err(error) => return Err(error),
+        }
+    }
+    // A lone small pack has nothing to merge with, and would move in every round.
+    let is_futile = matches!(readable[..], [pack] if !pack.is_damaged && pack.live.blocks == pack.written.blocks);
+    if is_futile || readable.len() == packs.len() { Ok(()) } else { repack(round, &readable).await }
+}
+
 /// Moves the live blocks of the packs into new packs. A block without a good copy stays where it is.
-async fn repack(round: &Round<'_>, packs: Vec<Stamp>) -> Result<(), ColdError> {
+async fn repack(round: &Round<'_>, packs: &[&Pack]) -> Result<(), ColdError> {
     let mut open = Batches::default();
-    for id in packs {
-        let mut after = None;
+    for pack in packs {
+        let (id, mut after) = (pack.id, None);
         loop {
             let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
             let Some(last) = page.last() else { break };
