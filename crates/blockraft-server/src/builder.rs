@@ -29,7 +29,7 @@ use crate::formation::volume::Volume;
 use crate::formation::waiting;
 use crate::http_server::KUBO_ADDRESSES;
 use crate::location::{self, LONE_ADDRESS};
-use crate::parts::custom::{CustomParts, PartError, StoreContext, TransportContext, opener};
+use crate::parts::custom::{CustomParts, PartError, Rebuild, StoreContext, TransportContext, opener};
 use crate::server::Server;
 use crate::settings::sources::{Loaded, Overrides};
 use crate::settings::{Beside, Report, Settings};
@@ -87,6 +87,15 @@ impl ServerBuilder {
     /// Gives a lone node the loopback ports of `blockraft serve`: 4001, and Kubo's 5001 and 8080 if those are free.
     pub const fn standard_ports(mut self) -> Self {
         self.has_standard_ports = true;
+        self
+    }
+
+    /// Lets a node with the file `catalog.damaged` run until the other members can spare it, as `blockraft serve` does.
+    ///
+    /// The server then ends with [`ErrorKind::CatalogDamaged`]: start it again. By default the start rebuilds at once,
+    /// which costs the leader if a majority does so.
+    pub const fn rebuild_in_turn(mut self) -> Self {
+        self.custom.stores.rebuild = Rebuild::InTurn;
         self
     }
 

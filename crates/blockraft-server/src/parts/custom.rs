@@ -93,6 +93,16 @@ pub(crate) struct CustomStores {
     pub(crate) log: Option<Opener<StoreContext, Box<dyn LogStore>>>,
     pub(crate) blocks: Option<Opener<StoreContext, Arc<dyn BlockStore>>>,
     pub(crate) table: Option<Opener<StoreContext, Arc<dyn Table>>>,
+    pub(crate) rebuild: Rebuild,
+}
+
+/// When a marked catalog is rebuilt.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Rebuild {
+    #[default]
+    AtStart,
+    /// For a program that starts its server again.
+    InTurn,
 }
 
 /// The parts that a program replaces.

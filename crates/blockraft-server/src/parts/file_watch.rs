@@ -2,7 +2,8 @@
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
-use std::path::{self, PathBuf};
+use std::os::unix::fs::MetadataExt;
+use std::path::{self, Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use anyhow::{anyhow, ensure};
@@ -19,10 +20,15 @@ use crate::error::{ErrorKind, ServerError};
 pub(crate) struct FileWatch {
     /// A path of each store, without which the store doesn't open again.
     vital: Arc<[PathBuf]>,
+    /// The folder that the default block store holds open. A rescue mustn't write into its bare mount point.
+    blocks: Option<(PathBuf, Inode)>,
     /// Empty with a custom block store.
     segments: Weak<SegmentStore>,
     lacks_segments: AtomicBool,
 }
+
+/// The device, and the number there.
+type Inode = (u64, u64);
 
 impl FileWatch {
     /// Watches the opened stores of `directory`.
@@ -31,7 +37,9 @@ impl FileWatch {
         let paths = [directory.path().to_owned(), log, catalog, directory.blocks()].into_iter();
         // Custom stores lack these paths.
         let vital = paths.flat_map(path::absolute).filter(|path| path.exists()).collect();
-        Self { vital, segments, lacks_segments: AtomicBool::new(false) }
+        let blocks = path::absolute(directory.blocks()).ok().filter(|_| 0 < segments.strong_count());
+        let blocks = blocks.and_then(|path| inode(&path).map(|opened| (path, opened)));
+        Self { vital, blocks, segments, lacks_segments: AtomicBool::new(false) }
     }
 
     /// Resolves once a store is gone. The node must stop then: it would acknowledge writes that no restart finds.
@@ -51,9 +59,13 @@ impl FileWatch {
     }
 
     async fn find_stores(&self) -> Result<(), anyhow::Error> {
-        let vital = Arc::clone(&self.vital);
+        let (vital, blocks) = (Arc::clone(&self.vital), self.blocks.clone());
         // Other errors may pass, and the stores report them.
-        let gone = spawn_blocking(move || vital.iter().find(|path| matches!(path.try_exists(), Ok(false))).cloned());
+        let gone = spawn_blocking(move || {
+            let replaced = blocks.filter(|(path, opened)| inode(path).is_some_and(|now| now != *opened));
+            let removed = vital.iter().find(|path| matches!(path.try_exists(), Ok(false)));
+            removed.cloned().or(replaced.map(|(path, _)| path))
+        });
         gone.await?.map_or(Ok(()), |path| {
             Err(anyhow!(
                 "{} was removed or unmounted while the node ran; bring it back if you can, then run `blockraft serve` \
@@ -93,6 +105,10 @@ impl FileCheck for FileWatch {
     fn lacks_files(&self) -> bool {
         self.lacks_segments.load(Ordering::Relaxed)
     }
+}
+
+fn inode(path: &Path) -> Option<Inode> {
+    path.metadata().ok().map(|found| (found.dev(), found.ino()))
 }
 
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);

@@ -20,7 +20,7 @@ use tracing::warn;
 use crate::data_dir::{DataDir, is_empty_folder};
 use crate::error::{CatalogDamage, ErrorKind, OrKind, ServerError, blocking};
 use crate::open_files::OpenFiles;
-use crate::parts::custom::{CustomStores, Opener, StoreContext};
+use crate::parts::custom::{CustomStores, Opener, Rebuild, StoreContext};
 use crate::parts::file_watch::FileWatch;
 use crate::parts::record::Record;
 use crate::rebuild::{kept, membership_file, replacement};
@@ -55,7 +55,7 @@ impl Stores {
         config: &NodeConfig,
         room: Room,
     ) -> Result<Self, ServerError> {
-        let CustomStores { log, blocks, table } = custom;
+        let CustomStores { log, blocks, table, rebuild } = custom;
         let replaced = [("log", log.is_some()), ("blocks", blocks.is_some()), ("catalog", table.is_some())];
         let replaced =
             replaced.iter().filter(|(_, is_custom)| *is_custom).map(|(name, _)| (*name).to_owned()).collect();
@@ -70,7 +70,8 @@ impl Stores {
             blocking(move || {
                 kept::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
                 let health = Arc::new(Health::of(&locked.catalog()));
-                let (table, log) = open_or_rebuild(&locked, files, &config, &health).or_kind(ErrorKind::Storage)?;
+                let (table, log) =
+                    open_or_rebuild(&locked, files, &config, &health, rebuild).or_kind(ErrorKind::Storage)?;
                 Ok((table, log, Some(health)))
             })
             .await?
@@ -123,6 +124,7 @@ fn open_or_rebuild(
     files: OpenFiles,
     config: &NodeConfig,
     health: &Arc<Health>,
+    rebuild: Rebuild,
 ) -> Result<TableAndLog, anyhow::Error> {
     let open = || open_watched(directory, files, config, health);
     if fs::read(health.marker()).is_ok_and(|marker| marker == replacement::POSTPONED) {
@@ -139,7 +141,8 @@ fn open_or_rebuild(
             Err(error) if health.is_damaged() => warn!(error = format!("{error:#}"), "catalog_not_opened"),
             opened => return opened,
         }
-    } else if replacement::may_wait(directory, health)
+    } else if rebuild == Rebuild::InTurn
+        && replacement::may_wait(directory, health)
         && let Ok((table, log)) = open()
         && replacement::defer(directory, config, health, &*log)?
     {

@@ -180,13 +180,14 @@ async fn members_that_are_all_marked_rebuild_one_at_a_time() {
     let rebuild = async |node| {
         fs::write(cluster.dir(node).join("catalog.damaged"), "").unwrap();
         // The request outlasts a restart.
-        stop([cluster.serve(node, &[]).await.unwrap()]).await;
-        let server = cluster.serve(node, &[]).await.unwrap();
+        let serve = || cluster.builder(node, &[]).rebuild_in_turn().start();
+        stop([serve().await.unwrap()]).await;
+        let server = serve().await.unwrap();
         assert_eq!(server.node().status().driver.core.lost_tail, None);
         timeout(2 * PATIENCE, server.stopped()).await.expect("got its turn");
         assert_eq!(away.replace(node), 0, "two members are away");
         assert_eq!(server.shutdown().await.unwrap_err().kind(), ErrorKind::CatalogDamaged);
-        let server = cluster.serve(node, &[]).await.unwrap();
+        let server = serve().await.unwrap();
         until(|| server.node().status().driver.core.lost_tail.is_none()).await;
         away.set(0);
         timeout(PATIENCE, cluster.healed(&server)).await.expect("healed in time");
@@ -201,8 +202,9 @@ async fn a_recovery_goes_back_to_the_files_from_before_a_rebuild() {
     let cluster = filled(&[1, 2, 3], COMPACTING).await;
     let dir = cluster.dir(1);
     let before = survey(&dir).unwrap();
+    // By default, an embedded server waits for no turn.
     for _first_and_repeated in 0..2 {
-        fs::write(dir.join("catalog.damaged"), "now\n").unwrap();
+        fs::write(dir.join("catalog.damaged"), "").unwrap();
         let server = cluster.serve(1, &[]).await.unwrap();
         assert!(!serves_all(&server).await);
         stop([server]).await;

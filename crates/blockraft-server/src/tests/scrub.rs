@@ -127,5 +127,16 @@ async fn a_running_node_rescues_a_removed_segment_and_stops_without_its_log() {
     assert!(matches!(server.shutdown().await.expect_err("failed").kind(), ErrorKind::Storage | ErrorKind::Failed));
 }
 
+#[tokio::test]
+async fn no_segment_is_rescued_into_a_bare_mount_point() {
+    let cluster = filled(1).await;
+    let (server, folder) = (serve(&cluster, 1, OFF).await, cluster.dir(1).join("blocks"));
+    fs::rename(&folder, folder.with_extension("away")).and_then(|()| fs::create_dir(&folder)).expect("replaced");
+    let error = server.node().scrub_now().step().await.expect_err("the store is gone");
+    assert!(error.to_string().contains("was removed or unmounted"), "{error}");
+    assert!(first_segment(&folder).is_none());
+    let _may_have_stopped_by_itself = server.shutdown().await;
+}
+
 const BLOCKS: u64 = 40;
 const OFF: &[(&str, u64)] = &[("scrub_period_seconds", 0)];

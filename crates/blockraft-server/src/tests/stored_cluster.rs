@@ -17,7 +17,7 @@ use tokio::time::{Instant, interval};
 use crate::data_dir::NodeFile;
 use crate::init::{self, InitOptions};
 use crate::rebuild::kept::aside;
-use crate::{Server, ServerError};
+use crate::{Server, ServerBuilder, ServerError};
 
 pub(super) struct StoredCluster {
     pub(super) folder: TempDir,
@@ -68,12 +68,16 @@ impl StoredCluster {
     }
 
     pub(super) async fn serve(&self, node: u64, settings: &[(&str, u64)]) -> Result<Server, ServerError> {
+        self.builder(node, settings).start().await
+    }
+
+    pub(super) fn builder(&self, node: u64, settings: &[(&str, u64)]) -> ServerBuilder {
         let network = self.network.clone();
         let builder = Server::builder(self.dir(node))
             .set("listen", "127.0.0.1:0")
             .transport(async move |context| Ok(Arc::new(network.endpoint(context.peer()))));
         let common = [("disk_reserve_bytes", 0), ("election_min_ms", 400), ("election_max_ms", 800)];
-        common.iter().chain(settings).fold(builder, |builder, (name, value)| builder.set(name, value)).start().await
+        common.iter().chain(settings).fold(builder, |builder, (name, value)| builder.set(name, value))
     }
 
     pub(super) async fn serve_all(&self, nodes: &[u64], settings: &[(&str, u64)]) -> Vec<Server> {

@@ -157,7 +157,7 @@ async fn serve_through_rebuilds(mut start: Start, output: &mut Output) -> Result
                 drop(announce(server, output));
             }
         };
-        match serve::run_showing(start.builder(), ready).await {
+        match serve::run_showing(start.builder().rebuild_in_turn(), ready).await {
             Err(error) if rebuilds < REBUILDS_MAX && ErrorKind::of(&error) == Some(ErrorKind::CatalogDamaged) => {}
             served => return served,
         }
