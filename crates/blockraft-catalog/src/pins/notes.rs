@@ -38,8 +38,17 @@ impl Notes {
     /// The pin that the [`ORDER_NOTE`] names as replaced.
     #[must_use]
     pub fn replaced_pin(&self) -> Option<PinId> {
+        self.pin_in_word(2)
+    }
+
+    /// The pin from which this pin has inherited its claim on `old`.
+    pub(crate) fn first_claimant(&self, old: PinId) -> Option<PinId> {
+        self.pin_in_word(3).filter(|_| self.replaced_pin() == Some(old))
+    }
+
+    fn pin_in_word(&self, word: usize) -> Option<PinId> {
         let (_, note) = self.0.iter().find(|(key, _)| key.as_str() == ORDER_NOTE)?;
-        let (opened, number) = note.as_str().split(' ').nth(2)?.split_once('.')?;
+        let (opened, number) = note.as_str().split(' ').nth(word)?.split_once('.')?;
         Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
     }
 
@@ -65,6 +74,7 @@ impl From<Notes> for BTreeMap<Label, Label> {
 }
 
 /// The key of the note about an order. Its words are the time in milliseconds, the CID, and the id of a replaced pin if any.
+/// If the order only carries on the replacement of another pin, the id of that pin follows.
 pub const ORDER_NOTE: &str = "blockraft.order";
 
 /// The most notes of a pin.

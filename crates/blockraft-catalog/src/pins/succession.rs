@@ -37,7 +37,9 @@ impl GradualRun {
             return Ok(());
         }
         if let Some(old) = notes.replaced_pin()
-            && let Some(mut pin) = self.pin(dag, &old)?.filter(|pin| !pin.claims.allow(id))
+            && notes.first_claimant(old).is_none()
+            && let Some(mut pin) = self.pin(dag, &old)?
+            && !has_claim(id, self.pin(dag, &id)?.as_ref(), old, pin.claims)
         {
             pin.claims.renewed = Some(id);
             self.set_pin(&old, &pin);
@@ -72,14 +74,22 @@ fn chain(
     new: PinId,
     read: impl Fn(&PinId) -> Result<Option<GradualPin>, RowError>,
 ) -> Result<Vec<PinId>, RowError> {
-    let (mut chain, mut next) = (Vec::new(), Some(old));
+    let (mut chain, mut next, mut record) = (Vec::new(), Some(old), read(&new)?);
     while let Some(id) = next.filter(|id| *id != new && chain.len() < CHAIN_MAX) {
         let successor = chain.last().copied().unwrap_or(new);
-        let Some(pin) = read(&id)?.filter(|pin| is_replaceable(pin) && pin.claims.allow(successor)) else { break };
+        let goes = |pin: &GradualPin| is_replaceable(pin) && has_claim(successor, record.as_ref(), id, pin.claims);
+        let Some(pin) = read(&id)?.filter(goes) else { break };
         chain.push(id);
         next = pin.notes.replaced_pin().filter(|earlier| *earlier < id);
+        record = Some(pin);
     }
     Ok(chain)
+}
+
+/// Whether `successor`, with this record, may replace `old`, with these claims. An inherited claim keeps its age.
+fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: Claims) -> bool {
+    let first = record.and_then(|pin| pin.notes.first_claimant(old));
+    claims.renewed == Some(successor) || claims.allow(first.unwrap_or(successor))
 }
 
 /// A pin without name and notes is shared by all plain requests for its root.

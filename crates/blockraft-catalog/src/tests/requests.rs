@@ -127,6 +127,26 @@ fn a_request_cancels_a_replacement_only_after_the_raise_of_the_version() {
 }
 
 #[test]
+fn an_inherited_claim_is_cancelled_by_a_request_from_before_the_heir() {
+    for (is_requested, is_heir, stays) in [(true, true, true), (true, false, false), (false, true, false)] {
+        let (mut scene, label) = (Scene::new(), |text: &str| Label::new(text).unwrap());
+        scene.basic(put(2));
+        scene.ask(RequestCommand::RaiseVersion(crate::ClusterVersion::Upkeep));
+        let order = |name, note: String| {
+            let notes = Notes::new([(label(crate::ORDER_NOTE), label(&note))].into()).unwrap();
+            NewPin { name: label(name), notes, waits: true, ..recursive(v1()) }
+        };
+        let old = scene.add(order("site", "1".into()));
+        let first = scene.add(order("first", format!("2  {old}")));
+        if is_requested {
+            scene.add(order("site", "3".into()));
+        }
+        let new = scene.add(order("heir", if is_heir { format!("4  {old} {first}") } else { format!("4  {old}") }));
+        assert_eq!(scene.ask(RequestCommand::FinishReplacement { old, new }) == GraphOutcome::PinAbsent, stays);
+    }
+}
+
+#[test]
 fn a_leaf_is_pinned_at_once_or_not_at_all() {
     let mut scene = Scene::new();
     let pin = || RequestCommand::PinLeaf(recursive(PinRoot::any(node(3))));

@@ -1,16 +1,19 @@
 //! The cluster version, and the limit of codecs that depends on it.
 
-use blockraft_blocks::Codec;
+use blockraft_blocks::{Cid, Codec};
 use blockraft_table::memory::MemoryTable;
 
-use super::gradual::{basic, carry_out, graph, leaf, link, node};
-use super::history::{Log, image, open, pin_records, put, vertex};
+use super::golden::hex;
+use super::gradual::{basic, carry_out, graph, leaf, link, node, pin_id};
+use super::history::{Log, image, name, open, pin_records, put, vertex};
 use super::snapshot::take_over;
 use crate::ClusterVersion::{Initial, Requests, Upkeep};
-use crate::RequestCommand::{Enable, RaiseVersion};
+use crate::RequestCommand::{AddPin, CommitFolders, Enable, FinishReplacement, RaiseVersion};
 use crate::pins::totals::TotalsRecord;
 use crate::record::DecodeRecordError;
-use crate::{AnyCommand, AnyOutcome, AnyRequest, Outcome};
+use crate::{
+    AnyCommand, AnyOutcome, AnyRequest, FoldersCommit, Label, NewPin, Notes, Outcome, PinMode, PinRoot, Target,
+};
 
 fn alone(command: impl Into<AnyCommand>) -> AnyRequest {
     AnyRequest { turn: None, command: command.into() }
@@ -33,6 +36,21 @@ fn the_version_only_rises_and_travels_in_a_record_that_earlier_releases_refuse()
     assert_eq!(record, [7, 0, 0, 0, 0, 0, 0, 0, 0]);
     record[0] = 8;
     assert_eq!(TotalsRecord::decode(&record), Err(DecodeRecordError::Version { found: 8, supported: 7 }));
+}
+
+#[test]
+fn commands_and_records_of_version_7_are_read_and_written_as_ever() {
+    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    let named = NewPin::new(PinRoot::any(leaf(2)), PinMode::Recursive, Label::new("a").unwrap(), Notes::default());
+    let commit = FoldersCommit::new(None, Target(Cid::v1(Codec::DAG_PB, name(1))), vec![(node(1), vec![leaf(2)])]);
+    let finish = FinishReplacement { old: pin_id(2, 1), new: pin_id(300, 7) };
+    let commands = [RaiseVersion(Upkeep), AddPin(named.clone()), AddPin(named), CommitFolders(commit.into()), finish];
+    catalog.apply(&log.commands([put(1), put(2)])).unwrap();
+    let entry = log.any(commands.map(alone));
+    let mut lines = vec![hex(&entry.body)];
+    carry_out(&mut catalog, entry);
+    lines.extend(pin_records(&catalog).iter().map(|record| format!("{} {}", hex(&record.name), hex(&record.value))));
+    assert_eq!(lines.join("\n"), include_str!("golden/upkeep.v7.hex").trim_end());
 }
 
 #[test]

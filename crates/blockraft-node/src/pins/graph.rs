@@ -51,18 +51,11 @@ pub enum PinError {
     /// The pin would cover more than [allowed](blockraft_catalog::PinLimits): pin parts of the graph.
     #[error("the graph is too large for one pin; pin its parts")]
     TooLarge,
-    /// The root has links and pins under [as many](blockraft_catalog::bond::CODECS_MAX) other codecs as allowed.
-    #[error("the block is known under too many other codecs")]
-    TooManyCodecs,
-    /// As [`TooManyCodecs`](Self::TooManyCodecs), for any block whose links the pin needs.
+    /// A block has links and pins under [as many](blockraft_catalog::bond::CODECS_MAX) other codecs as allowed.
     #[error(
-        "block {cid} is known under too many other codecs: remove the pins that `blockraft pin ls {cid}` lists, delete the block, and put it again",
-        cid = Cid::v1(blockraft_blocks::stand_in::StandIn::unmarked(vertex.codec), vertex.multihash)
+        "the block is known under too many other codecs: remove the pins that `blockraft pin ls CID` lists, delete the block, and put it again. For a block below the root, the node logs the CID as `codecs_full`"
     )]
-    CodecsFull {
-        /// The block, and the codec that found no place.
-        vertex: Vertex,
-    },
+    TooManyCodecs,
     /// The links of a block can't be read.
     #[error("reading the links of block {}", Cid::v1(vertex.codec, vertex.multihash))]
     Links {
@@ -129,7 +122,7 @@ impl PinError {
     /// Whether the graph can't be pinned, whatever is uploaded: a block is malformed, or exceeds a limit.
     #[must_use]
     pub const fn is_unfit(&self) -> bool {
-        matches!(self, Self::Links { .. } | Self::TooLarge | Self::TooManyCodecs | Self::CodecsFull { .. })
+        matches!(self, Self::Links { .. } | Self::TooLarge | Self::TooManyCodecs)
     }
 
     /// The error of a request whose first command is committed. The leader may complete the pin later.

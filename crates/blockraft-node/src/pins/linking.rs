@@ -5,6 +5,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
+use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::{
     Completeness, Label, Lack, Links, Missing, NewPin, Notes, PinLimits, PinMode, PinRoot, Vertex,
@@ -18,7 +19,7 @@ use futures::stream::FuturesUnordered;
 use tokio::task::coop::consume_budget;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::answer::{Answer, Written};
 use crate::gc::import::{Import, ImportError};
@@ -217,7 +218,10 @@ impl Node {
         match self.link(vertex, found.clone()).await {
             Ok(written) => Ok(Some((written.position, found))),
             Err(LinkError::Absent) => Ok(None),
-            Err(LinkError::TooManyCodecs) => Err(PinError::CodecsFull { vertex }),
+            Err(LinkError::TooManyCodecs) => {
+                warn!(block = %Cid::v1(StandIn::unmarked(vertex.codec), vertex.multihash), "codecs_full");
+                Err(PinError::TooManyCodecs)
+            }
             Err(LinkError::Write(WriteError::MemberTooOld { node })) => Err(PinError::WideBlock { vertex, node }),
             Err(LinkError::Write(error)) => Err(error.into()),
         }

@@ -24,6 +24,8 @@ pub struct Order {
     meta: BTreeMap<Label, Label>,
     milliseconds: u64,
     pub(crate) fetch: Option<FetchRequest>,
+    /// The pin whose replacement this order carries on.
+    heir_of: Option<PinId>,
 }
 
 /// Why an order wasn't placed.
@@ -71,7 +73,7 @@ impl Order {
         if meta.keys().any(|key| key.as_str() == ORDER_NOTE) {
             return Err(OrderError::KeyTaken);
         }
-        let order = Self { cid, name, meta, milliseconds, fetch: None };
+        let order = Self { cid, name, meta, milliseconds, fetch: None, heir_of: None };
         // Any order has room for the id of a replaced pin.
         order.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))?;
         Ok(order)
@@ -83,12 +85,17 @@ impl Order {
         Self { fetch: Some(request), ..self }
     }
 
+    pub(crate) fn inheriting(&self, from: PinId) -> Self {
+        Self { heir_of: Some(from), ..self.clone() }
+    }
+
     pub(crate) fn has_meta_of(&self, pin: &PinInfo) -> bool {
         pin.meta().eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())))
     }
 
     pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, OrderError> {
-        let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
+        let heir_of = self.heir_of.map(|id| format!(" {id}")).unwrap_or_default();
+        let replaces = replaces.map(|id| format!(" {id}{heir_of}")).unwrap_or_default();
         // An identity CID may be too long for a note, and has only one version.
         let cid = if PinRoot::for_cid(&self.cid).is_stand_in() { String::new() } else { self.cid.to_string() };
         let mut notes = self.meta.clone();

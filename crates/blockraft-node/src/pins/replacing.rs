@@ -54,7 +54,8 @@ impl PinSet {
         let old = self.get(id, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
         let old = old.ok_or(PinError::Gone { pin: id })?;
         let import = ScopedImport::open(self.node.clone()).await.map_err(PinError::from)?;
-        let (mut replaces, mut interim) = (Some(id), None);
+        let heir = order.inheriting(id);
+        let (mut order, mut replaces, mut interim) = (order, Some(id), None);
         // The catalog knows a pin by root and name, so another pin holds the blocks while the old one goes.
         let is_same = old.root.matches(&PinRoot::for_cid(&order.cid)) && old.ordered_name() == order.name.as_str();
         if is_same && !order.has_meta_of(&old) {
@@ -64,12 +65,8 @@ impl PinSet {
                 Some(earlier) => self.replaced(earlier, id).await?.first().copied(),
                 None => None,
             };
-            let pin = self.set_aside(id, &old, order, claimed).await?;
-            replaces = match claimed {
-                _ if old.is_complete => Some(pin),
-                Some(earlier) => self.replaced(earlier, pin).await?.first().copied(),
-                None => None,
-            };
+            let pin = self.set_aside(id, &old, &heir, claimed).await?;
+            (order, replaces) = if old.is_complete { (order, Some(pin)) } else { (&heir, claimed) };
             interim = Some(pin);
         }
         let new = self.open_order(order, replaces).await?;
