@@ -147,9 +147,6 @@ pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
 }
 
 pub(crate) async fn chroot(call: Call) -> Result<Response, Failure> {
-    if 1 < call.query.arguments().count() {
-        return Err(Failure::bad_request("name one CID, or none for an empty folder"));
-    }
     let root = call.query.arguments().next().map(str::parse::<Cid>).transpose();
     let root = root.map_err(|error| Failure::bad_request(format!("the new root is no CID: {error}")))?;
     if !call.query.flag("confirm", false)? {
