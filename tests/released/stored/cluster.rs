@@ -8,10 +8,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_client::{Client, ClientConfig, Consistency, Others, PutOutcome};
+use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, InspectError, Others, PutOutcome};
+use blockraft_types::NodeId;
 use lzma_rust2::XzReader;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
+use tokio::time::{interval, timeout};
 
 use crate::stored::process::Process;
 
@@ -95,6 +97,27 @@ impl Cluster {
             let found = self.runtime.block_on(client.get(block.multihash(), Consistency::Linearizable)).unwrap();
             assert_eq!(found.as_ref(), Some(block));
         }
+    }
+
+    /// Expects equal digests and right counts at all nodes, as `blockraft scrub --holds` does.
+    pub(crate) fn expect_sound_catalogs(&self) {
+        let (client, node) = (self.clients().remove(0), NodeId(1));
+        let compared = async {
+            let mut looks = interval(Duration::from_millis(50));
+            // The nodes learn each other's release as they connect.
+            while matches!(client.begin_catalog_audit(node, AuditScope::Holds).await, Err(InspectError::OldRelease)) {
+                looks.tick().await;
+            }
+            loop {
+                let audit = client.catalog_audit_of(node).await.unwrap();
+                if audit.uncompared() == 0 {
+                    return audit;
+                }
+                looks.tick().await;
+            }
+        };
+        let audit = self.runtime.block_on(async { timeout(ELECTION_TIME_MAX, compared).await }).unwrap();
+        assert_eq!((audit.members.len(), audit.alarm), (self.running.len(), None));
     }
 
     /// The longest block of the cluster.

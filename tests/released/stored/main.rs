@@ -44,6 +44,7 @@ fn three_nodes_that_were_killed_keep_their_blocks() {
     cluster.start();
     assert_eq!(cluster.faults(), [""; 0]);
     cluster.expect(&new);
+    cluster.expect_sound_catalogs();
 }
 
 /// The control of both tests.

@@ -17,7 +17,7 @@ use crate::rpc::cid_text::{CidText, cid_of};
 use crate::rpc::descent::{Descent, Repeats};
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
-use crate::rpc::kept_pins::{KeptPins, newest_names, recursive_roots};
+use crate::rpc::kept_pins::{KeptPins, newest_names};
 use crate::rpc::output::{Form, Output};
 use crate::rpc::pin_adder::PinAdder;
 use crate::rpc::pins;
@@ -116,17 +116,20 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
     let (text, node) = (call.cid_text()?, call.node().clone());
     let (verbose, quiet) = (call.query.flag("verbose", false)?, call.query.flag("quiet", false)?);
     call.stream(Form::Lines, |output| async move {
-        for root in recursive_roots(&node).await? {
-            let missing = node.missing_below(vertex_of(&root)).await?;
-            if missing.is_empty() && !verbose {
-                continue;
+        let mut pins = KeptPins::new(&node);
+        while let Some(page) = pins.next_page().await? {
+            for (root, _) in page.into_keys().filter(|(_, extent)| *extent == PinExtent::Recursive) {
+                let missing = node.missing_below(vertex_of(&root)).await?;
+                if missing.is_empty() && !verbose {
+                    continue;
+                }
+                let bad = missing.iter().map(|missing| {
+                    let cid = cid_of(&missing.vertex);
+                    json!({ "Cid": text.text(&cid), "Err": Failure::absent(&cid).message() })
+                });
+                let bad: Vec<Value> = if quiet { Vec::new() } else { bad.collect() };
+                output.line(&json!({ "Cid": text.text(&root), "Ok": missing.is_empty(), "BadNodes": bad })).await?;
             }
-            let bad = missing.iter().map(|missing| {
-                let cid = cid_of(&missing.vertex);
-                json!({ "Cid": text.text(&cid), "Err": Failure::absent(&cid).message() })
-            });
-            let bad: Vec<Value> = if quiet { Vec::new() } else { bad.collect() };
-            output.line(&json!({ "Cid": text.text(&root), "Ok": missing.is_empty(), "BadNodes": bad })).await?;
         }
         Ok(())
     })

@@ -88,9 +88,12 @@ impl Auditor {
 
 /// Whether the round after `audit` is due.
 pub(super) fn is_due(audit: &CatalogAudit, period: Duration, age: Duration, uptime: Duration) -> bool {
+    let lacks_recount = audit.members.iter().any(|(_, found)| matches!(found, AuditFinding::Read { faults: None, .. }));
     let rest = match (&audit.alarm, audit.uncompared()) {
         // A new round would cancel the reading of a slow member.
         _ if is_awaited(audit) => period.clamp(HOUR, DAY),
+        // The recount may show that the majority is wrong, before somebody rebuilds the sound member.
+        (Some(_), 0) if lacks_recount => MINUTE,
         (Some(_), _) => period.min(HOUR),
         (None, 1..) => period.min(DAY),
         (None, 0) => period,

@@ -125,4 +125,8 @@ fn a_round_that_left_a_doubt_is_repeated_before_the_period_ends() {
     assert_eq!(due_after(&audit), Some(24));
     audit.alarm = Some(CatalogAlarm::Undecided);
     assert_eq!(due_after(&audit), Some(1));
+    for faults in [None, Some(0)] {
+        audit.members = vec![(NodeId(1), AuditFinding::Read { digest: [0; 16], faults })];
+        assert_eq!(is_due(&audit, hours(100), Duration::from_secs(60), hours(1)), faults.is_none());
+    }
 }

@@ -56,6 +56,7 @@ fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
     }
     assert!(after_collection(&http, PLAIN).contains("could not find"));
     assert_eq!(trio.run(&["export", SITE]).code, 0, "the site is whole");
+    trio.done(&["scrub", "--holds"]);
 }
 
 /// Starts the cluster of the archive on free ports.

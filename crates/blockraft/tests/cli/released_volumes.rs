@@ -41,6 +41,7 @@ fn the_volumes_of_4f7a993_keep_their_state_token_keys_and_bucket() {
     assert_ne!(archive.state(&servers[0], "client"), archive.text("state.txt"), "the comparison notices a change");
     archive.run("bucket checkpoint --client client");
     archive.run("backup create backups --client client");
+    archive.run("scrub --holds --client client");
     archive.stop(servers);
     for source in SOURCES {
         let listed = archive.run(&format!("backup ls {source} --json")).objects();
@@ -60,6 +61,7 @@ fn the_backups_and_checkpoints_of_4f7a993_restore_its_state_and_token() {
         let server = archive.runtime.block_on(archive.builder("restored").start()).unwrap();
         assert_eq!(archive.state(&server, "restored/client"), archive.text("state.txt"), "{source}");
         archive.assert_token_lists_its_order(&server);
+        archive.run("scrub --holds --client restored/client");
         archive.stop(vec![server]);
     }
 }

@@ -38,7 +38,12 @@ impl CatalogArguments {
         let mut reached: Vec<_> = members.iter().filter(|(_, status)| status.is_ok()).collect();
         reached.sort_by_key(|(_, status)| !leads(status));
         let reached: Vec<_> = reached.iter().map(|(member, _)| member.node).collect();
-        Catalogs { scope, audit: follow(client, &reached, scope).await }
+        let mut audit = follow(client, &reached, scope).await;
+        // The majority may be wrong, and a rebuild would then replace the only sound catalog.
+        if audit.as_ref().is_ok_and(|audit| has_difference(audit) && !has_recount(audit)) {
+            audit = follow(client, &reached, AuditScope::Holds).await.or(audit);
+        }
+        Catalogs { scope, audit }
     }
 }
 
@@ -64,11 +69,24 @@ async fn follow(client: &Client, nodes: &[NodeId], scope: AuditScope) -> Result<
     Ok(audit)
 }
 
+/// Whether this comparison found different digests. The alarm may be that of an earlier comparison.
+fn has_difference(audit: &CatalogAudit) -> bool {
+    let mut digests = audit.members.iter().filter_map(|(_, finding)| match finding {
+        AuditFinding::Read { digest, .. } => Some(digest),
+        _ => None,
+    });
+    digests.next().is_some_and(|first| digests.any(|other| other != first))
+}
+
+fn has_recount(audit: &CatalogAudit) -> bool {
+    audit.members.iter().any(|(_, finding)| matches!(finding, AuditFinding::Read { faults: Some(_), .. }))
+}
+
 impl Catalogs {
     /// Whether all was checked and found right. A plain scrub passes during an upgrade, when no comparison is possible.
     pub(super) fn is_sound(&self) -> bool {
         match &self.audit {
-            Ok(audit) => audit.alarm.is_none() && audit.members.iter().all(|(node, _)| self.read(*node).is_ok()),
+            Ok(audit) => audit.alarm.is_none() && audit.members.iter().all(|(node, _)| self.state(*node) == EQUAL),
             Err(error) => matches!(error, InspectError::OldRelease) && self.scope == AuditScope::Digests,
         }
     }
@@ -90,6 +108,9 @@ impl Catalogs {
         }
         if let Some(alarm) = self.alarm() {
             output.warn(alarm);
+            if nodes.iter().any(|node| self.read(*node).is_err()) {
+                output.remark("The alarm stays until all members are compared: start or remove those that are away.");
+            }
         }
     }
 
@@ -98,12 +119,12 @@ impl Catalogs {
     }
 
     fn state(&self, node: NodeId) -> &'static str {
-        match (self.read(node), self.alarm()) {
+        match (self.read(node), self.alarm().filter(|_| self.audit.as_ref().is_ok_and(has_difference))) {
             (Err(_), _) => "not compared",
             (_, Some(CatalogAlarm::Differs(nodes))) if nodes.contains(&node) => "differs",
             (Ok((_, Some(1..))), _) => "miscounted",
             (_, Some(CatalogAlarm::Undecided)) => "differs",
-            (Ok(_), _) => "equal",
+            (Ok(_), _) => EQUAL,
         }
     }
 
@@ -128,6 +149,38 @@ impl Catalogs {
     }
 }
 
+const EQUAL: &str = "equal";
+
 /// How long reports are awaited while no member reads its catalog.
 const PATIENCE: Duration = Duration::from_secs(15);
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
+    use blockraft_types::NodeId;
+
+    use super::Catalogs;
+
+    /// The state of node 2 beside a sound node 1, and whether the scrub passes.
+    fn judged(digest: u8, faults: u64, alarm: Option<CatalogAlarm>) -> (&'static str, bool) {
+        let read = |digest, faults| AuditFinding::Read { digest: [digest; 16], faults: Some(faults) };
+        let mut audit = CatalogAudit::default();
+        (audit.members, audit.alarm) = (vec![(NodeId(1), read(1, 0)), (NodeId(2), read(digest, faults))], alarm);
+        let catalogs = Catalogs { scope: AuditScope::Holds, audit: Ok(audit) };
+        (catalogs.state(NodeId(2)), catalogs.is_sound())
+    }
+
+    #[test]
+    fn an_earlier_alarm_blames_no_member_that_is_equal_now() {
+        for alarm in [CatalogAlarm::Differs(vec![NodeId(2)]), CatalogAlarm::Undecided] {
+            assert_eq!(judged(1, 0, Some(alarm.clone())), ("equal", false));
+            assert_eq!(judged(2, 0, Some(alarm)), ("differs", false));
+        }
+    }
+
+    #[test]
+    fn a_failed_recount_fails_the_scrub_also_with_equal_digests() {
+        assert_eq!([judged(1, 0, None), judged(1, 1, None)], [("equal", true), ("miscounted", false)]);
+    }
+}
