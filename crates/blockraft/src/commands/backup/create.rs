@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::commands::backup::ls;
 use crate::commands::backup::target::{LockArgument, TargetArgument};
+use crate::commands::status::{asked, catalogs};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
@@ -42,6 +43,10 @@ pub(super) async fn run(
         output.warn(
             "the backup is complete, but names no formation, since the cluster took no write; see `blockraft status`",
         );
+    }
+    let nodes = client.status_all().await;
+    if let Some(fault) = catalogs::fault(&nodes, &asked::audits(&client, &nodes).await) {
+        output.warn(format_args!("the backup may have a wrong catalog, so keep the earlier ones; {fault}"));
     }
     client.close().await;
     let lost: Vec<String> = lost.into_iter().map(|name| Cid::v1(Codec::RAW, name).to_string()).collect();
