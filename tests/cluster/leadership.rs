@@ -61,6 +61,20 @@ async fn a_leader_that_is_stopped_hands_over_in_one_term() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_others_write_while_a_finished_leader_has_yet_to_stop() {
+    let cluster = Cluster::start_tuned(3, calm).await;
+    cluster.level().await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let node = cluster.node(leader);
+    eventually("the status has the peers", PATIENCE, || node.status().driver.core.progress.get(&follower).map(|_| ()))
+        .await;
+    node.finish(Duration::ZERO).await;
+    eventually("the leader hands over", PATIENCE, || (!node.is_leader()).then_some(())).await;
+    cluster.node(follower).put(block(1, 10)).await.expect("put");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_that_wait_for_a_leader_surely_did_not_happen_once_their_node_finishes() {
     let mut cluster = Cluster::start(3).await;
     for other in [2, 3] {

@@ -16,7 +16,12 @@ pub async fn run(mut config: ClientConfig) -> Result<()> {
     config.options.connect_time_max = PATIENCE;
     let configured = config.members.clone();
     let asked = match Client::connect(config).await {
-        Ok(client) => client.status_all().await.into_iter().map(|(member, said)| (member.node, said.ok())).collect(),
+        Ok(client) => {
+            let answers = client.status_all().await;
+            // A node that stops next would wait for this client.
+            client.close().await;
+            answers.into_iter().map(|(member, said)| (member.node, said.ok())).collect()
+        }
         Err(_) => configured.into_iter().map(|member| (member.node, None)).collect::<Vec<_>>(),
     };
     for (node, status) in asked {

@@ -502,13 +502,18 @@ impl Node {
     }
 
     /// Refuses new writes, ends those that certainly aren't proposed, and waits up to `patience` until requests of
-    /// other nodes are answered.
+    /// other nodes are answered. Then a leader begins to hand over, so that the other members can write again.
     ///
     /// Call this method before a [shutdown](Self::shutdown), or after the node was removed. Requests without an answer
     /// end as unknown for the node that sent them.
     pub async fn finish(&self, patience: Duration) {
         self.shared.writer.close();
         self.shared.requests.finish(patience).await;
+        let core = self.shared.driver.status().core;
+        let voters = core.progress.iter().filter(|(node, _)| core.membership.is_voter(**node));
+        if let Some((&to, _)) = voters.max_by_key(|(_, progress)| progress.match_index) {
+            self.transfer_leadership(to);
+        }
     }
 
     /// Closes the parts once. Concurrent calls wait, and one of them takes over if the first is cancelled.
