@@ -159,6 +159,7 @@ impl Cluster {
         }
         outcome.fallen.extend(stage.members.fallen());
         outcome.panics = stage.said("panicked at");
+        outcome.violations.extend(CATALOG_ALARMS.iter().filter_map(|event| stage.said(event).into_iter().next()));
         outcome.snapshots = stage.said("installed_snapshot").len();
         if plan.pattern == Pattern::Course && outcome.snapshots == 0 {
             outcome.fallen.push("whoever joined needed no snapshot: fewer --log-entries would change that".to_owned());
@@ -317,6 +318,8 @@ impl Cluster {
     }
 }
 
+/// A restart or a rebuild could hide these from the judge.
+const CATALOG_ALARMS: [&str; 3] = ["catalogs_suspect", "holds_miscounted", "count_underflowed"];
 /// With so short a log, the writes of a minute are soon in snapshots only.
 const MEMBERS_LOG_ENTRIES: u64 = 1_000;
 const MODEL_LOG_ENTRIES: u64 = 200;

@@ -115,6 +115,10 @@ impl Nemesis {
         let from_unix_ms = unix_ms();
         // A power cut hits all affected disks at the same moment.
         if fault == Fault::PowerCut {
+            // Without power, a node can't report its disk's errors to HTTP clients.
+            for place in hurt.iter().filter(|place| stage.apis.lock().contains_key(place)) {
+                stage.members.node(*place).map_or(Ok(()), |node| node.signal(Signal::Stop))?;
+            }
             hurt.iter().try_for_each(|place| stage.disk(*place)?.cut_power())?;
         }
         for place in hurt {

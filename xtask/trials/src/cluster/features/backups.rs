@@ -18,17 +18,17 @@ fn create(case: &mut Case<'_>) -> Result<()> {
     let made = first(case.ask("backup create", |at| at.cli(&format!("backup create {TARGET}")))?);
     if case.is_under_load {
         case.took_effect();
-        case.world.records().notes.insert(NAME, (begun, text(&made["id"]).to_owned()));
+        case.world.records().notes.insert(NAME, (begun..Instant::now(), text(&made["id"]).to_owned()));
         case.ask("backup prune", |at| at.run("backup prune --keep-last 2", &[TARGET]))?;
     }
     Ok(())
 }
 
-/// The last backup under load has all that was acknowledged before it, and a new backup equals the cluster.
+/// The last backup under load has a state of its own time, and a new backup equals the cluster.
 fn check(world: &World, facts: &Facts) -> Result<()> {
-    let (begun, id) = world.records().notes.get(NAME).cloned().context("no backup succeeded under load")?;
+    let (time, id) = world.records().notes.get(NAME).cloned().context("no backup succeeded under load")?;
     judge::restored(world, "restored-from-load", &[TARGET, "--id", &id], |at| {
-        judge::read(world, at, &judge::facts(world, at, begun)?)
+        judge::read(world, at, &judge::facts(world, at, Some(&time))?)
     })?;
     if world.control != Some(Control::StaleBackup) {
         world.any()?.run("backup create", &[TARGET])?;

@@ -29,7 +29,6 @@ fn used(case: &mut Case<'_>) -> Result<()> {
 }
 
 fn observe(at: &Endpoint, _: &Keys) -> Result<Facts> {
-    at.catch_up()?;
     let all = at.cli("token ls")?.into_iter();
     Ok(all.map(|line| (format!("token {}", text(&line["name"])), text(&line["scope"]).to_owned())).collect())
 }

@@ -131,7 +131,7 @@ fn scripts(feature: &Feature) -> Vec<(&'static str, Script)> {
 
 fn ready(world: &World) -> Result<()> {
     world.endpoints().iter().try_for_each(|at| {
-        wait::until(READY_TIME_MAX, || at.catch_up().ok()).with_context(|| format!("node {} isn't ready", at.node))
+        wait::until(READY_TIME_MAX, || at.ready().ok()).with_context(|| format!("node {} isn't ready", at.node))
     })
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use anyhow::{Context, Error, Result, anyhow, ensure};
@@ -30,7 +30,10 @@ pub(crate) struct Unavailable;
 impl Endpoint {
     /// Sends a request in the form of [`Reply::send`]. A failure of the server is an error.
     pub(crate) fn http(&self, request: &str, body: &[u8]) -> Result<Reply> {
-        let reply = Reply::send(self.api, request, body, PATIENCE).context(Unavailable)?;
+        let begun = Instant::now();
+        let reply = Reply::send(self.api, request, body, PATIENCE).and_then(whole);
+        ensure!(reply.is_ok() || begun.elapsed() < PATIENCE * 9 / 10, "the request hangs: no fault lasts so long");
+        let reply = reply.context(Unavailable)?;
         if reply.status < 500 {
             return Ok(reply);
         }
@@ -81,7 +84,7 @@ impl Endpoint {
         let mut child = command.args(arguments).arg("--json").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let (output, errors) = child.stdout.take().zip(child.stderr.take()).context("no pipes")?;
         let readers = [thread::spawn(|| io::read_to_string(output)), thread::spawn(|| io::read_to_string(errors))];
-        let status = process::wait(child, 2 * PATIENCE).context(line.to_owned())?;
+        let status = process::wait(child, PATIENCE).context(line.to_owned())?;
         let [output, errors] = readers.map(|reader| reader.join().ok().and_then(Result::ok).unwrap_or_default());
         if status.success() {
             return lines(output.as_bytes());
@@ -95,6 +98,11 @@ impl Endpoint {
 
     /// Afterwards the node has applied all changes that were acknowledged before.
     pub(crate) fn catch_up(&self) -> Result<()> {
+        self.read("repo/stat").map(drop)
+    }
+
+    /// Fails after a short wait, also on a busy machine.
+    pub(crate) fn ready(&self) -> Result<()> {
         self.expect(200, "GET /ready", &[]).map(drop)
     }
 
@@ -132,6 +140,12 @@ pub(crate) fn unless<T>(words: &[&str], result: Result<T>) -> Result<Option<T>> 
     }
 }
 
+/// A kill can cut a body short.
+fn whole(reply: Reply) -> Result<Reply> {
+    ensure!(reply.header("content-length").parse().unwrap_or(0) <= reply.body.len(), "the reply broke off");
+    Ok(reply)
+}
+
 /// The RPC reports some failures within an answer with status 200.
 fn lines(body: &[u8]) -> Result<Vec<Value>> {
     let lines = serde_json::Deserializer::from_slice(body).into_iter().collect::<Result<Vec<Value>, _>>()?;
@@ -167,7 +181,7 @@ const OUTAGES: &[&str] = &[
     "shutting down",
 ];
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(120);
 
 #[cfg(test)]
 mod tests {

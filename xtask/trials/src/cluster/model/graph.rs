@@ -35,7 +35,7 @@ impl Graph {
         let mut dice = Dice::new(number);
         let branch = |at: u64| Self::above("branch", &[at, at + 1, at].map(Self::shared_leaf));
         let mut children = vec![branch(number), branch(number + dice.below(3))];
-        match number % 24 {
+        match number % 48 {
             13 => children.extend((0..1_100).map(|leaf| Self::leaf(format!("tiny {leaf}")))),
             rest if rest % 3 == 0 => children.push(Self::leaf(branch(number + 1).bytes())),
             rest if rest % 3 == 1 => children.push(Self::old()),

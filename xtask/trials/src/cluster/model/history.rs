@@ -4,6 +4,7 @@
 //! meets no later request, and the allowed states are exactly those before, within and after that request.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Instant;
 
 /// What a user can see, by key: `pin CID TYPE NAME`, `file PATH` and so on.
@@ -14,10 +15,9 @@ pub(crate) type Keys = BTreeSet<String>;
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     allowed: Vec<Facts>,
-    /// All states that were ever allowed.
-    past: BTreeSet<Facts>,
+    /// The earlier values of `allowed`, each with the time of its end.
+    past: Vec<(Vec<Facts>, Instant)>,
     keys: Keys,
-    changed: Instant,
     /// Whether the case may have left an incomplete pin.
     pub(crate) is_open: bool,
     /// The name, the requests and the answers.
@@ -26,15 +26,13 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) fn new(name: String) -> Self {
-        let (allowed, past) = (vec![Facts::new()], [Facts::new()].into());
-        Self { allowed, past, keys: Keys::new(), changed: Instant::now(), is_open: false, account: vec![name] }
+        Self { allowed: vec![Facts::new()], past: Vec::new(), keys: Keys::new(), is_open: false, account: vec![name] }
     }
 
     /// Allows a further state.
     pub(crate) fn allow(&mut self, state: Facts) {
-        self.changed = Instant::now();
+        self.past.push((self.allowed.clone(), Instant::now()));
         self.keys.extend(state.keys().cloned());
-        self.past.insert(state.clone());
         if !self.allowed.contains(&state) {
             self.allowed.push(state);
         }
@@ -42,8 +40,8 @@ impl History {
 
     /// Allows this state alone.
     pub(crate) fn settle(&mut self, state: Facts) {
-        self.allowed.clear();
-        self.allow(state);
+        self.allow(state.clone());
+        self.allowed = vec![state];
     }
 
     /// Allows each state also without `key`.
@@ -64,12 +62,15 @@ impl History {
         self.keys.insert(key);
     }
 
-    /// The complaint, if any, about `facts` from a moment after `since`.
-    pub(crate) fn objection(&self, facts: &Facts, since: Instant) -> Option<String> {
+    /// The complaint, if any, about `facts` from now, or from a moment within `time`.
+    pub(crate) fn objection(&self, facts: &Facts, time: Option<&Range<Instant>>) -> Option<String> {
         let own = |key: String| Some((key.clone(), facts.get(&key)?.clone()));
         let found: Facts = self.keys().into_iter().filter_map(own).collect();
-        let is_allowed = if self.changed <= since { self.allowed.contains(&found) } else { self.past.contains(&found) };
-        (!is_allowed).then(|| format!("found {found:?}, expected one of {:?}", self.allowed))
+        let place = |moment: Instant| self.past.partition_point(|(_, end)| *end < moment);
+        let places = time.map_or(self.past.len()..=self.past.len(), |time| place(time.start)..=place(time.end));
+        let allowed: BTreeSet<&Facts> =
+            places.flat_map(|place| self.past.get(place).map_or(&self.allowed, |(states, _)| states)).collect();
+        (!allowed.contains(&found)).then(|| format!("found {found:?}, expected one of {:?}", Vec::from_iter(allowed)))
     }
 
     /// `complaint`, with the account below.
@@ -79,15 +80,16 @@ impl History {
 }
 
 /// The complaints about all facts of a cluster.
-pub(crate) fn objections(histories: &[History], facts: &Facts, since: Instant) -> Vec<String> {
+pub(crate) fn objections(histories: &[History], facts: &Facts, time: Option<&Range<Instant>>) -> Vec<String> {
     let keys: Keys = histories.iter().flat_map(History::keys).collect();
     let strays = facts.keys().filter(|key| !keys.contains(*key)).map(|key| format!("no client asked for `{key}`"));
-    let wrong = histories.iter().filter_map(|history| Some(history.explain(&history.objection(facts, since)?)));
+    let wrong = histories.iter().filter_map(|history| Some(history.explain(&history.objection(facts, time)?)));
     wrong.chain(strays).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use std::ops::Range;
     use std::time::{Duration, Instant};
 
     use super::{Facts, History, objections};
@@ -96,19 +98,24 @@ mod tests {
         keys.chars().map(|key| (key.to_string(), String::new())).collect()
     }
 
-    fn accepted(history: &History, since: Instant) -> Vec<&'static str> {
-        let is_accepted = |keys: &&str| objections(std::slice::from_ref(history), &state(keys), since).is_empty();
+    fn accepted(history: &History, time: Option<&Range<Instant>>) -> Vec<&'static str> {
+        let is_accepted = |keys: &&str| objections(std::slice::from_ref(history), &state(keys), time).is_empty();
         ["", "a", "b", "ab", "bc"].into_iter().filter(is_accepted).collect()
     }
 
     #[test]
-    fn an_unknown_move_is_whole_or_absent_and_only_an_earlier_backup_may_lack_an_acknowledged_one() {
+    fn an_unknown_move_is_whole_or_absent_and_a_backup_has_a_state_of_its_own_time() {
         let mut history = History::new("move".to_owned());
         history.settle(state("a"));
         history.allow(state("b"));
-        assert_eq!(accepted(&history, Instant::now()), ["a", "b"]);
+        assert_eq!(accepted(&history, None), ["a", "b"]);
         history.settle(state("b"));
-        assert_eq!(accepted(&history, Instant::now()), ["b"]);
-        assert_eq!(accepted(&history, history.changed - Duration::from_millis(1)), ["", "a", "b"]);
+        assert_eq!(accepted(&history, None), ["b"]);
+        let begun = Instant::now();
+        let at = |seconds| begun + Duration::from_secs(seconds);
+        history.past.iter_mut().zip([10, 20, 30]).for_each(|((_, end), seconds)| *end = at(seconds));
+        assert_eq!(accepted(&history, Some(&(at(1)..at(11)))), ["", "a"]);
+        assert_eq!(accepted(&history, Some(&(at(11)..at(19)))), ["a"]);
+        assert_eq!(accepted(&history, Some(&(at(19)..at(31)))), ["a", "b"]);
     }
 }

@@ -1,6 +1,7 @@
 //! The judge of a healed cluster, and of the nodes that are restored from it.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -21,7 +22,7 @@ use crate::s3::tenant::Tenant;
 /// Judges all nodes, and returns a summary.
 pub(crate) fn cluster(world: &World) -> Result<String> {
     let at = &world.any()?;
-    facts(world, at, Instant::now())?;
+    facts(world, at, None)?;
     let incomplete = world.remove_open_pins(at)?;
     ensure!(incomplete.is_empty(), "no request explains these incomplete pins: {incomplete:?}");
     at.cli("imports end --all")?;
@@ -33,14 +34,18 @@ pub(crate) fn cluster(world: &World) -> Result<String> {
         at.store(&Graph::leaf("garbage"))?;
     }
     each(&world.endpoints(), |at| node(world, at, &found).with_context(|| format!("node {}", at.node)))?;
-    let replicas = replicas(at, world.endpoints().len())?;
+    replicas(at, world.endpoints().len())?;
     each(&world.features, |feature| (feature.check)(world, &found).context(feature.name))?;
-    Ok(format!("{} facts and exactly {} blocks at every node; {replicas}", found.len(), at.stored()?.len()))
+    Ok(format!(
+        "{} facts and exactly {} blocks at every node, with equal digests and correct holds",
+        found.len(),
+        at.stored()?.len()
+    ))
 }
 
 /// The node must have exactly the `expected` facts, and exactly the blocks that these reach.
 pub(crate) fn node(world: &World, at: &Endpoint, expected: &Facts) -> Result<()> {
-    let found = facts(world, at, Instant::now())?;
+    let found = facts(world, at, None)?;
     let differing: Vec<_> =
         found.keys().chain(expected.keys()).filter(|key| found.get(*key) != expected.get(*key)).collect();
     ensure!(differing.is_empty(), "the nodes differ in {differing:?}");
@@ -50,11 +55,11 @@ pub(crate) fn node(world: &World, at: &Endpoint, expected: &Facts) -> Result<()>
     Ok(())
 }
 
-/// The facts at a node, if the model allows them for a moment after `since`.
-pub(crate) fn facts(world: &World, at: &Endpoint, since: Instant) -> Result<Facts> {
+/// The facts at a node, if the model allows them now, or for a moment within `time`.
+pub(crate) fn facts(world: &World, at: &Endpoint, time: Option<&Range<Instant>>) -> Result<Facts> {
     let keys = world.records().histories.iter().flat_map(History::keys).collect();
     let facts = world.observe(at, &keys)?;
-    let objections = history::objections(&world.records().histories, &facts, since);
+    let objections = history::objections(&world.records().histories, &facts, time);
     let shown = &objections[..objections.len().min(EXAMPLES_MAX)];
     ensure!(shown.is_empty(), "wrong facts ({}): {}", objections.len(), shown.join("\n    "));
     Ok(facts)
@@ -86,8 +91,8 @@ pub(crate) fn restored(
     let at = Endpoint { node: 1, api: addresses[1], tenant };
     let log = world.folder.join(format!("logs/{name}.log"));
     let mut daemon = Daemon::start(at.tenant.command("serve --data").arg(&folder), log)?;
-    daemon.until(|_| at.catch_up().ok())?;
-    judge(&at).and_then(|()| replicas(&at, 1).map(drop)).context(name.to_owned())
+    daemon.until(|_| at.ready().ok())?;
+    judge(&at).and_then(|()| replicas(&at, 1)).context(name.to_owned())
 }
 
 /// Works on all items at once.
@@ -107,7 +112,7 @@ fn collect(world: &World, at: &Endpoint) -> Result<Facts> {
             unless(PAUSED, at.rpc("repo/gc"))?;
         }
         let left = garbage(world, at, &before);
-        let found = facts(world, at, Instant::now())?;
+        let found = facts(world, at, None)?;
         if found == before {
             let left = left?;
             if left.is_empty() {
@@ -146,14 +151,11 @@ fn covered(world: &World, root: &str, kind: &str) -> Result<BTreeSet<Cid>> {
 }
 
 /// Has the cluster check its copies, compare its catalogs and recount its holds.
-fn replicas(at: &Endpoint, count: usize) -> Result<&'static str> {
-    if let Some(members) = unless(&["unexpected argument"], at.run("scrub --holds", &[]))? {
-        let sound = members.iter().filter(|told| told["catalog"]["state"] == "equal" && told["catalog"]["faults"] == 0);
-        ensure!(sound.count() == count, "expected {count} equal catalogs without faults: {members:?}");
-        return Ok("equal digests, holds recounted");
-    }
-    println!("skipped: this release neither compares digests nor recounts holds");
-    at.run("scrub", &[]).map(|_| "digests and holds NOT checked")
+fn replicas(at: &Endpoint, count: usize) -> Result<()> {
+    let members = at.run("scrub --holds", &[])?;
+    let sound = members.iter().filter(|told| told["catalog"]["state"] == "equal" && told["catalog"]["faults"] == 0);
+    ensure!(sound.count() == count, "expected {count} equal catalogs without faults: {members:?}");
+    Ok(())
 }
 
 fn some(blocks: &BTreeSet<Cid>) -> String {

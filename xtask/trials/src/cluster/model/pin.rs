@@ -24,7 +24,6 @@ pub(crate) fn observe(at: &Endpoint) -> Result<Facts> {
 
 /// The key of each pin, and whether the pin is complete.
 pub(crate) fn list(at: &Endpoint) -> Result<Vec<(String, bool)>> {
-    at.catch_up()?;
     let pins = at.cli("pin ls")?.into_iter();
     Ok(pins
         .map(|pin| (fact(&text(&pin["cid"]), text(&pin["type"]), text(&pin["name"])).0, pin["complete"] == true))

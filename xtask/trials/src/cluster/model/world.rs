@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -74,7 +75,7 @@ pub(crate) struct Records {
     pub(crate) unknown: u64,
     pub(crate) violations: Vec<String>,
     /// What a feature's scripts leave for its check.
-    pub(crate) notes: BTreeMap<&'static str, (Instant, String)>,
+    pub(crate) notes: BTreeMap<&'static str, (Range<Instant>, String)>,
 }
 
 /// A script under way.
@@ -257,7 +258,7 @@ impl Case<'_> {
         if self.dice.below(2) == 0 {
             let keys = self.history.keys();
             let facts = self.ask("look", |at| world.observe(at, &keys))?;
-            return self.history.objection(&facts, Instant::now()).map_or(Ok(()), |objection| Err(anyhow!(objection)));
+            return self.history.objection(&facts, None).map_or(Ok(()), |objection| Err(anyhow!(objection)));
         }
         Ok(())
     }
