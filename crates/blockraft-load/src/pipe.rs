@@ -43,6 +43,17 @@ struct Running {
     disks: Disks,
     /// The receiver's thread ends when the sender is dropped.
     _stop: oneshot::Sender<()>,
+    _thread: Joined,
+}
+
+/// Waits for a thread when dropped: RocksDB aborts a process that ends while a thread closes a database.
+#[derive(Debug)]
+struct Joined(Option<thread::JoinHandle<()>>);
+
+impl Drop for Joined {
+    fn drop(&mut self) {
+        drop(self.0.take().map(thread::JoinHandle::join));
+    }
 }
 
 #[derive(Debug)]
@@ -100,7 +111,7 @@ impl Pipe {
             let (ready, disks) = oneshot::channel();
             let (stop, stopped) = oneshot::channel::<()>();
             let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
-            thread::Builder::new().name(format!("receiver-{node}")).spawn(move || {
+            let thread = thread::Builder::new().name(format!("receiver-{node}")).spawn(move || {
                 runtime.block_on(async {
                     // Fails only if the caller of `open_with` is gone.
                     let _ = ready.send(receive(ground, bound, told).await);
@@ -110,17 +121,17 @@ impl Pipe {
             // A receiver that sends no address has failed, and sends the error in place of its disks.
             let Ok(address) = address.await else { return Err(disks.await?.err().context("a receiver ended")?) };
             members.push(Member { node, address });
-            begun.push((others, disks, stop));
+            begun.push((others, disks, stop, thread));
         }
         let mut receivers = Vec::new();
         let mut opening = Vec::new();
-        for (others, disks, stop) in begun {
+        for (others, disks, stop, thread) in begun {
             // If the receiver is gone, its error is reported below.
             let _ = others.send(members.clone());
-            opening.push((disks, stop));
+            opening.push((disks, stop, thread));
         }
-        for (disks, stop) in opening {
-            receivers.push(Running { disks: disks.await??, _stop: stop });
+        for (disks, stop, thread) in opening {
+            receivers.push(Running { disks: disks.await??, _stop: stop, _thread: Joined(Some(thread)) });
         }
         ClientConfig::new(cluster, members, credentials("load")?).save(&folder.join("client"))?;
         Ok(Self { receivers })
