@@ -185,7 +185,7 @@ async fn a_repeated_restore_names_the_folder_of_the_interrupted_one_and_leaves_i
         ..RestoreOptions::default()
     };
     let faulty = FaultyObjects::new(Arc::new(memory.clone()));
-    faulty.cut_at(4, false);
+    faulty.cut_at(6, false);
     original.restore("new", through(Arc::new(faulty))).await.unwrap_err();
     let abandoned = keys().await;
     let pack = abandoned.iter().find(|key| key.ends_with(".car")).unwrap();
