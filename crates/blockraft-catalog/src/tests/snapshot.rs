@@ -50,8 +50,14 @@ fn installed(catalog: &mut Catalog<MemoryTable>, manifest: &Manifest, chunks: &[
     importer.clear().unwrap();
 }
 
-/// Installs the state of `source` in `target`, including sessions and imports.
+/// [`install_from`], after which both catalogs must be equal and pass a recount.
 pub(super) fn take_over(target: &mut Catalog<MemoryTable>, source: &Catalog<MemoryTable>) {
+    install_from(target, source);
+    assert_eq!(sound_digest(source), sound_digest(target));
+}
+
+/// Installs the state of `source` in `target`, including sessions and imports.
+pub(super) fn install_from(target: &mut Catalog<MemoryTable>, source: &Catalog<MemoryTable>) {
     let (manifest, chunks) = exported(source);
     let mut importer = target.importer();
     import(&mut importer, &chunks);
@@ -64,7 +70,6 @@ pub(super) fn take_over(target: &mut Catalog<MemoryTable>, source: &Catalog<Memo
     importer.seal(&manifest).unwrap();
     target.install(manifest.state.position, manifest.state.chain).unwrap();
     importer.clear().unwrap();
-    assert_eq!(sound_digest(target), sound_digest(source));
 }
 
 /// The digest of a catalog that passes a recount.

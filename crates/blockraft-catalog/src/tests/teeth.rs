@@ -10,7 +10,7 @@ use proptest::test_runner::TestRunner;
 use super::collection;
 use super::dag::{agrees_with_the_model, limits};
 use super::history::{apply_all, choices, history, image, open};
-use super::snapshot::take_over;
+use super::snapshot::install_from;
 use crate::planted;
 
 /// The number of histories that reveal a mistake. Every call uses the same histories.
@@ -31,7 +31,7 @@ fn found(mistake: Option<&str>) -> usize {
 fn is_taken_over(entries: &[Entry]) -> bool {
     let (mut source, mut target) = (open(&MemoryTable::new()), open(&MemoryTable::new()));
     apply_all(&mut source, entries);
-    take_over(&mut target, &source);
+    install_from(&mut target, &source);
     image(&target) == image(&source)
 }
 
