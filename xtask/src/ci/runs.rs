@@ -30,17 +30,13 @@ pub(crate) fn s3(workspace: &Workspace) -> Result<()> {
     trial(workspace, "cluster --bucket --local-mib 256 --data-mib 1024 --part-mib 128 --outage-seconds 15")
 }
 
-/// A busy machine needs a minute for the planned changes of members. No disk loses its power, so root isn't needed.
+/// A busy machine needs a minute for the planned changes of members. After the run with files, the imports of killed
+/// nodes take about half a minute to expire. No disk loses its power, so root isn't needed.
 pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
     let all = "--seconds 20 --features all --faults kill,pause,cut,one-way";
-    ["--seconds 10", "--seconds 60 --members", all, "--seconds 1 --control lost-pin"]
+    ["--seconds 30", "--seconds 60 --members", "--seconds 20 --files", all, "--seconds 1 --control lost-pin"]
         .into_iter()
         .try_for_each(|kind| trial(workspace, &format!("cluster --seed 1 {kind}")))
-}
-
-/// After the run, the imports of killed nodes take about half a minute to expire.
-pub(crate) fn files(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "cluster --seed 1 --seconds 20 --files")
 }
 
 pub(crate) fn clients(workspace: &Workspace) -> Result<()> {

@@ -94,12 +94,6 @@ pub(crate) const STEPS: &[Step] = &[
         run: seeds,
     },
     Step {
-        name: "files",
-        about: "clients that race for the same pins under faults lose none",
-        when: When::TimeAllows { percent: 5 },
-        run: runs::files,
-    },
-    Step {
         name: "seeded",
         about: "tests and simulated clusters notice every known mistake",
         when: When::TimeAllows { percent: 25 },
