@@ -78,10 +78,8 @@ async fn the_blocks_of_a_missing_pack_are_lost_but_not_those_of_an_unmounted_buc
     let (folder, away) = (server.node().bucket_status().folder, bucket.path().join("away"));
     fs::rename(&folder, &away).unwrap();
     assert!(matches!(back_up(home.path(), 2).await, Err(BackupError::Source(_))));
-    // Only the marker returns. The node may have written new packs meanwhile.
-    let marker = files(&away).into_iter().find(|path| path.parent() == Some(away.as_path())).unwrap();
-    fs::create_dir_all(&folder).unwrap();
-    fs::rename(&marker, Path::new(&folder).join(marker.file_name().unwrap())).unwrap();
+    fs::remove_dir_all(away.join("packs")).unwrap();
+    fs::rename(away, folder).unwrap();
     let created = back_up(home.path(), 60).await.unwrap();
     assert!(!created.lost.is_empty() && created.new_blocks + created.backup.lost_blocks == 40);
     stop([server]).await;
