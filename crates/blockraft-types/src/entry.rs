@@ -25,6 +25,7 @@ pub struct EntryHead {
 
 /// An entry as stored and sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[doc(alias = "LogEntry")]
 pub struct Entry {
     /// The part seen by consensus.
     pub head: EntryHead,

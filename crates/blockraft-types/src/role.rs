@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// A member's role (Raft paper, figure 4; pre-candidate: thesis 9.6; learner: thesis 4.2.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[doc(alias = "NodeState")]
 pub enum Role {
     /// A member that receives the log but isn't counted.
     Learner,
