@@ -10,13 +10,13 @@ use blockraft_driver::{
     ApplyError, Driver, DriverConfig, DriverHandle, DriverParts, FlushError, LogThread, OpenGate, StateMachine,
     TransportOutbox,
 };
+use blockraft_frames::raft;
 use blockraft_log::{Anchor, LogStore, MemoryDisk};
 use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::{
     BootNonce, ChainDigest, ClusterId, Entry, EntryKind, GroupId, Incarnation, LogIndex, Membership, NodeId, Position,
     Role,
 };
-use blockraft_wire::raft;
 use bytes::Bytes;
 
 /// Adds up the numbers in the entries, and answers each entry with the sum so far.

@@ -5,9 +5,9 @@
 use core::fmt::Debug;
 use std::sync::Arc;
 
+use blockraft_frames::raft::{self, RaftMessage};
 use blockraft_transport::Transport;
 use blockraft_types::{GroupId, Message, NodeId};
-use blockraft_wire::raft::{self, RaftMessage};
 use bytes::Bytes;
 use tracing::warn;
 

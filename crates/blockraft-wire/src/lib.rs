@@ -6,8 +6,8 @@
 //!
 //! # Where it stands
 //!
-//! Floor 1, on `blockraft-types` and `blockraft-blocks`. The crate knows neither its callers nor the use of decoded
-//! values.
+//! Floor 2, on `blockraft-blocks` and on `blockraft-frames`, whose modules it re-exports. A program without blocks
+//! needs only `blockraft-frames`. Neither codec knows its callers or the use of decoded values.
 //!
 //! # Example
 //!
@@ -42,17 +42,7 @@
 //! [`Kind::limits`] for each kind; at most [`raft::MESSAGES_MAX`] messages and [`raft::HEADS_MAX`] heads in a frame of
 //! consensus, and [`client::BLOCKS_MAX`] blocks in a frame of a client. A stored body keeps its whole frame in memory.
 
-mod bounded;
-mod budget;
-mod change;
-mod header;
-
 pub mod client;
-pub mod frame;
-pub mod kind;
-pub mod node;
-pub mod raft;
 pub mod snapshot;
 
-pub use frame::{DecodeError, EncodeError, Frame, Prelude};
-pub use kind::{Kind, Limits};
+pub use blockraft_frames::{DecodeError, EncodeError, Frame, Kind, Limits, Prelude, frame, kind, node, raft};

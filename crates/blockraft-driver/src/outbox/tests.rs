@@ -1,12 +1,12 @@
 use std::sync::Arc;
 
+use blockraft_frames::raft;
 use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{
     BodyDigest, BootNonce, ChainDigest, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message,
     NodeId, Position, Term,
 };
-use blockraft_wire::raft;
 use bytes::Bytes;
 
 use super::{Dispatch, Outbox, TransportOutbox};

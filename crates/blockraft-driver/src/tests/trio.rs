@@ -6,10 +6,10 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use blockraft_frames::raft;
 use blockraft_log::{Anchor, FaultyLog, LogFaults, LogStore, MemoryDisk};
 use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Entry, GroupId, LogIndex, Membership, NodeId, Role};
-use blockraft_wire::raft;
 use bytes::Bytes;
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;

@@ -1,5 +1,7 @@
 //! A client's request of any kind, for the node that receives it.
 
+use blockraft_frames::frame::{self, DecodeError};
+use blockraft_frames::kind::Kind;
 use bytes::Bytes;
 
 use crate::client::bucket::BucketOperation;
@@ -9,8 +11,6 @@ use crate::client::inspection::Inspection;
 use crate::client::put_progress::PutProgressRequest;
 use crate::client::request::{Request, WireOperation, WireRequest};
 use crate::client::swarm::SwarmOperation;
-use crate::frame::{self, DecodeError};
-use crate::kind::Kind;
 
 /// A decoded request. Public only for the service, which must answer each variant; may change in any release.
 #[derive(Debug)]

@@ -4,10 +4,9 @@
 
 use core::fmt;
 
+use blockraft_frames::bounded;
 use blockraft_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
-
-use crate::bounded;
 
 /// What a comparison checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,9 +1,8 @@
 //! Requests about a cluster's bucket, and its status.
 
+use blockraft_frames::bounded;
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
-
-use crate::bounded;
 
 /// A request about the bucket. Each is answered with the [status](BucketStatus) after it, and may be repeated.
 ///

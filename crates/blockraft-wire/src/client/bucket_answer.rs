@@ -1,8 +1,8 @@
 //! The answer to a request about the bucket.
 
+use blockraft_frames::bounded;
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
 use crate::client::bucket::BucketStatus;
 use crate::client::inspection::{CAUSE_BYTES_MAX, shortened};
 

@@ -1,10 +1,9 @@
 //! The requests of a backup: the catalog at one moment, and the blocks of that moment.
 
 use blockraft_blocks::Multihash;
+use blockraft_frames::bounded;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-
-use crate::bounded;
 
 /// A request about a dump, whose id the client draws. A node of an older release refuses the request as malformed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

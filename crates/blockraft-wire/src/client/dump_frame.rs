@@ -1,13 +1,13 @@
 //! The frames of [`DumpOperation`] and [`DumpAnswer`].
 
+use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_frames::kind::Kind;
 use blockraft_types::Position;
 use bytes::Bytes;
 
 use crate::client::dump::{DUMP_BLOCKS_MAX, DumpAnswer, DumpOperation, WireDumpAnswer};
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireAnswer, WireResponse};
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::kind::Kind;
 
 impl DumpOperation {
     /// Writes a frame.

@@ -1,10 +1,10 @@
 //! Requests about graphs of blocks: imports, pins and collection.
 
 use blockraft_blocks::{Codec, Multihash};
+use blockraft_frames::bounded;
 use blockraft_types::{ImportId, LogIndex, NodeId, Turn};
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
 use crate::client::consistency::Consistency;
 use crate::client::graph_change::GraphChange;
 use crate::client::open_import::{IMPORTS_MAX, OpenImport};

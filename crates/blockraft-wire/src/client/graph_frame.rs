@@ -3,6 +3,8 @@
 //! Like the request for put times, they have types of their own beside [`Request`](crate::client::Request) and
 //! [`Response`]: a node of an older release refuses the request as malformed.
 
+use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_frames::kind::Kind;
 use blockraft_types::Position;
 use bytes::Bytes;
 
@@ -16,8 +18,6 @@ use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::refusal::Refusal;
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireAnswer, WireResponse};
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::kind::Kind;
 
 /// A request about a graph of blocks.
 #[derive(Clone, Debug, PartialEq, Eq)]

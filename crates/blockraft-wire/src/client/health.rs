@@ -2,9 +2,8 @@
 //!
 //! The format is a list of optional numbers. A later release appends numbers, which this release skips.
 
+use blockraft_frames::bounded;
 use serde::{Deserialize, Serialize};
-
-use crate::bounded;
 
 /// The health of a node's disk and copies, in the node's own view.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

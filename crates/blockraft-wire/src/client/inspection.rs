@@ -1,9 +1,9 @@
 //! Requests about one node's own storage: its health, steps of a scrub, and its use of the bucket.
 
 use blockraft_blocks::Multihash;
+use blockraft_frames::bounded;
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
 use crate::client::audit::{AuditScope, CatalogAudit};
 use crate::client::bucket::BucketStatus;
 use crate::client::health::NodeHealth;

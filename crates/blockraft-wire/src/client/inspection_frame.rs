@@ -1,5 +1,7 @@
 //! The frames of inspections and of their answers.
 
+use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_frames::kind::Kind;
 use blockraft_types::Position;
 use bytes::Bytes;
 
@@ -7,8 +9,6 @@ use crate::client::inspection::{Inspection, InspectionAnswer};
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireAnswer, WireResponse};
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::kind::Kind;
 
 impl Inspection {
     /// Writes a frame.

@@ -1,9 +1,9 @@
 //! The options for setting and removing pins, alike for a client and for a node.
 
 use blockraft_blocks::Cid;
+use blockraft_frames::bounded;
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
 use crate::client::cid_bytes;
 use crate::client::reference::NAME_BYTES_MAX;
 

@@ -3,14 +3,14 @@
 //! A node of an older release refuses the request as malformed.
 
 use blockraft_blocks::Multihash;
+use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_frames::kind::Kind;
 use blockraft_types::Position;
 use bytes::Bytes;
 
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireAnswer, WireResponse};
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::kind::Kind;
 
 /// Asks a node whether blocks of an unanswered put are still on their way to other members.
 #[derive(Clone, Debug, PartialEq, Eq)]

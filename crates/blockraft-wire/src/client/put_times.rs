@@ -2,9 +2,8 @@
 
 use core::time::Duration;
 
+use blockraft_frames::bounded;
 use serde::{Deserialize, Serialize};
-
-use crate::bounded;
 
 /// How long the stages of puts took at a node since its process started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,14 +4,14 @@
 //! [`Response`](crate::client::Response): a node of an older release refuses the request as malformed, and
 //! [`Response`](crate::client::Response) reads the refusal.
 
+use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_frames::kind::Kind;
 use blockraft_types::Position;
 use bytes::Bytes;
 
 use crate::client::put_times::{Histogram, PutTimes, STAGE_BYTES_MAX, STAGES_MAX, StageTimes};
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireAnswer, WireResponse};
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::kind::Kind;
 
 /// Asks a node how long the stages of its clients' puts took.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! Named references to CIDs.
 
 use blockraft_blocks::Cid;
+use blockraft_frames::bounded;
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
 use crate::client::cid_bytes;
 
 /// A reference with its history.

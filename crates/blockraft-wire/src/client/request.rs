@@ -2,12 +2,15 @@
 
 use blockraft_blocks::block::VerifyError;
 use blockraft_blocks::{Block, Multihash};
+use blockraft_frames::bounded;
+use blockraft_frames::change::WireChange;
+use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_frames::header::BodyReader;
+use blockraft_frames::kind::Kind;
 use blockraft_types::{MembershipChange, Position, Turn};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
-use crate::change::WireChange;
 use crate::client::bucket::BucketOperation;
 use crate::client::consistency::Consistency;
 use crate::client::dump::DumpOperation;
@@ -15,9 +18,6 @@ use crate::client::graph::GraphOperation;
 use crate::client::inspection::Inspection;
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::swarm::SwarmOperation;
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::header::BodyReader;
-use crate::kind::Kind;
 
 /// A request of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,11 +1,14 @@
 //! The responses of nodes to clients.
 
 use blockraft_blocks::Multihash;
+use blockraft_frames::bounded;
+use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_frames::header::BodyReader;
+use blockraft_frames::kind::Kind;
 use blockraft_types::{ChangeRefusal, Position, SessionId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
 use crate::client::bucket_answer::BucketAnswer;
 use crate::client::dump::WireDumpAnswer;
 use crate::client::graph::GraphAnswer;
@@ -16,9 +19,6 @@ use crate::client::refusal::Refusal;
 use crate::client::request::Cursor;
 use crate::client::status::{NodeStatus, Reserve};
 use crate::client::swarm::SwarmAnswer;
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::header::BodyReader;
-use crate::kind::Kind;
 
 /// The response of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,10 +2,10 @@
 
 use core::net::SocketAddr;
 
+use blockraft_frames::bounded;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
 use crate::client::limits::{RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
 
 /// The status of a node in its own view, which may differ from the view of other nodes.

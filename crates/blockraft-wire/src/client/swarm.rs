@@ -3,10 +3,10 @@
 use core::fmt;
 
 use blockraft_blocks::Cid;
+use blockraft_frames::bounded;
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
 use crate::client::cid_bytes;
 use crate::client::graph::{PinId, PinProgress};
 use crate::client::inspection::shortened;

@@ -1,13 +1,13 @@
 //! The frames of [`SwarmOperation`] and [`SwarmAnswer`].
 
+use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_frames::kind::Kind;
 use blockraft_types::Position;
 use bytes::Bytes;
 
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireAnswer, WireResponse};
 use crate::client::swarm::{ORIGINS_MAX, SwarmAnswer, SwarmOperation};
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::kind::Kind;
 
 impl SwarmOperation {
     /// Writes a frame.

@@ -1,10 +1,10 @@
 //! Golden bytes of requests about the bucket, and the status of other releases.
 
+use blockraft_frames::frame::PRELUDE_BYTES;
 use blockraft_types::NodeId;
 
 use crate::client::bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 use crate::client::bucket_answer::BucketAnswer;
-use crate::frame::PRELUDE_BYTES;
 
 fn status() -> BucketStatus {
     BucketStatus {

@@ -1,6 +1,7 @@
 //! Golden bytes of requests about the IPFS network.
 
 use blockraft_blocks::Cid;
+use blockraft_frames::frame::PRELUDE_BYTES;
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 
 use crate::client::graph::{PinId, PinProgress};
@@ -9,7 +10,6 @@ use crate::client::swarm::{
     FetchPhase, FetchStatus, IpnsKey, ORIGINS_MAX, PRIVATE_KEY_BYTES_MAX, PrivateKey, SwarmAnswer, SwarmFault,
     SwarmOperation,
 };
-use crate::frame::PRELUDE_BYTES;
 
 const PIN: PinId = PinId { opened: LogIndex(7), number: 8 };
 

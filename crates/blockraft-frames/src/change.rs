@@ -9,8 +9,8 @@ use crate::bounded;
 /// A [`MembershipChange`] as encoded in a header.
 ///
 /// The order of the variants is part of the wire format and changes only with the version.
-#[derive(Serialize, Deserialize)]
-pub(crate) enum WireChange {
+#[derive(Debug, Serialize, Deserialize)]
+pub enum WireChange {
     AddLearner {
         node: NodeId,
         incarnation: Incarnation,
@@ -28,7 +28,7 @@ pub(crate) enum WireChange {
 }
 
 impl WireChange {
-    pub(crate) fn of(change: &MembershipChange) -> Self {
+    pub fn of(change: &MembershipChange) -> Self {
         match change {
             MembershipChange::AddLearner { node, incarnation, address } => {
                 let address = address.clone().unwrap_or_default();
@@ -42,7 +42,7 @@ impl WireChange {
         }
     }
 
-    pub(crate) fn change(self) -> MembershipChange {
+    pub fn change(self) -> MembershipChange {
         match self {
             Self::AddLearner { node, incarnation, address } => {
                 let address = Some(address).filter(|address| !address.is_empty());

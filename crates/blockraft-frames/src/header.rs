@@ -87,22 +87,23 @@ impl<'de> Flavor<'de> for Frugal<'de> {
 }
 
 /// Cuts raw bodies off a frame's tail by the lengths in the header, without copying.
-pub(crate) struct BodyReader {
+#[derive(Debug)]
+pub struct BodyReader {
     rest: Bytes,
 }
 
 impl BodyReader {
-    pub(crate) const fn new(tail: Bytes) -> Self {
+    pub const fn new(tail: Bytes) -> Self {
         Self { rest: tail }
     }
 
     /// The next `length` bytes, or `None` if fewer are left.
-    pub(crate) fn take(&mut self, length: u64) -> Option<Bytes> {
+    pub fn take(&mut self, length: u64) -> Option<Bytes> {
         let length = usize::try_from(length).ok().filter(|&length| length <= self.rest.len())?;
         Some(self.rest.split_to(length))
     }
 
-    pub(crate) fn rest_bytes(&self) -> usize {
+    pub fn rest_bytes(&self) -> usize {
         self.rest.len()
     }
 }

@@ -284,7 +284,7 @@ impl Prelude {
 ///
 /// # Examples
 /// ```
-/// use blockraft_wire::{Kind, frame};
+/// use blockraft_frames::{Kind, frame};
 /// use bytes::Bytes;
 ///
 /// let frame = frame::encode(Kind::Exchange, &(7u64, "a header"), vec![Bytes::from_static(b"a body")])?;
@@ -404,7 +404,8 @@ pub(crate) fn seal(kind: Kind, header: HeaderWriter, bodies: Vec<Bytes>) -> Resu
 }
 
 /// Refuses to write more elements than a reader takes.
-pub(crate) fn at_most(what: &'static str, found: usize, max: usize) -> Result<(), EncodeError> {
+#[doc(hidden)]
+pub fn at_most(what: &'static str, found: usize, max: usize) -> Result<(), EncodeError> {
     if max < found {
         return Err(EncodeError::TooMany { what, found: found as u64, max: max as u64 });
     }

@@ -6,7 +6,7 @@ use core::marker::PhantomData;
 use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
 
 /// Reads a vector of at most `MAX` elements; for `#[serde(deserialize_with = …)]`.
-pub(crate) fn vec<'de, D, T, const MAX: usize>(deserializer: D) -> Result<Vec<T>, D::Error>
+pub fn vec<'de, D, T, const MAX: usize>(deserializer: D) -> Result<Vec<T>, D::Error>
 where
     D: Deserializer<'de>,
     T: Deserialize<'de>,
@@ -15,7 +15,7 @@ where
 }
 
 /// Reads a text of at most `MAX` bytes; for `#[serde(deserialize_with = …)]`.
-pub(crate) fn text<'de, D, const MAX: usize>(deserializer: D) -> Result<String, D::Error>
+pub fn text<'de, D, const MAX: usize>(deserializer: D) -> Result<String, D::Error>
 where
     D: Deserializer<'de>,
 {

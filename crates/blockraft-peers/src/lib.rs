@@ -1,0 +1,1 @@
+//! What the members of a Raft group do with each other besides consensus.

@@ -1,0 +1,1 @@
+//! Replicates your state machine with Raft: members, snapshots, forwarding and reads included.

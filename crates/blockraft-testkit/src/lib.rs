@@ -1,0 +1,1 @@
+//! Tests your state machine or transport in whole Raft groups under faults.
