@@ -4,9 +4,8 @@ use core::time::Duration;
 
 use blockraft_blocks::BlockLimits;
 use blockraft_driver::DriverConfig;
+use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId};
-
-use crate::high_water::HighWaterMarks;
 
 /// The identity of a node in one run of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

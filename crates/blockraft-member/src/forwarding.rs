@@ -1,35 +1,14 @@
-//! The route of a batch of commands to the leader, and the meaning of the answer.
-//!
-//! A batch is sent once and names the leader's term; in any other term the leader refuses the batch. A late batch is
-//! therefore never proposed after its sender has given up.
+//! The meaning of the leader's answer to a batch of commands.
 
 use blockraft_catalog::AnyOutcome;
-use blockraft_driver::gate::GateRefusal;
-use blockraft_driver::proposal::{Committed, NotProposed as DriverNotProposed, ProposeError, Unknown};
+pub use blockraft_driver::forwarding::Route;
+use blockraft_driver::forwarding::answer_of;
+use blockraft_driver::proposal::{Committed, ProposeError, Unknown};
 use blockraft_driver::status::RoleStatus;
-use blockraft_types::{NodeId, Position, Role, Term};
+use blockraft_types::{NodeId, Position, Role};
 use blockraft_wire::node::{ForwardResult, NotProposed};
 
 use crate::write_course::{CommandFate, Done};
-
-/// The destination of a batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Route {
-    /// This node leads: the batch is proposed here, in this term or not at all.
-    Here {
-        /// The term of this node.
-        term: Term,
-    },
-    /// Another node leads.
-    To {
-        /// The leader.
-        leader: NodeId,
-        /// The term of the leader.
-        term: Term,
-    },
-    /// No leader is known.
-    Nowhere,
-}
 
 /// The result of a batch of commands.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,18 +34,6 @@ pub enum BatchFate {
     },
 }
 
-impl Route {
-    /// The destination for a batch from `node` in the given role.
-    #[must_use]
-    pub fn of(node: NodeId, role: RoleStatus) -> Self {
-        match role {
-            RoleStatus { role: Role::Leader, term, .. } => Self::Here { term },
-            RoleStatus { leader: Some(leader), term, .. } if leader != node => Self::To { leader, term },
-            RoleStatus { .. } => Self::Nowhere,
-        }
-    }
-}
-
 impl BatchFate {
     /// The fate of a batch without a known or reachable leader.
     #[must_use]
@@ -90,16 +57,15 @@ impl BatchFate {
     pub fn of_proposal(proposed: Result<Committed<Vec<AnyOutcome>>, ProposeError>) -> Self {
         match proposed {
             Ok(Committed { position, output }) => Self::Committed { position, outcomes: output },
-            Err(ProposeError::NotProposed { reason, leader }) => {
-                Self::NotProposed { reason: wire_reason(reason), leader }
-            }
             Err(ProposeError::Unknown { reason: Unknown::LeadershipLost }) => {
                 Self::Unknown { reason: "leadership was lost while the entry's fate was open" }
             }
             Err(ProposeError::Unknown { .. }) => {
                 Self::Unknown { reason: "the node stopped while the entry's fate was open" }
             }
-            Err(ProposeError::Stopped) => Self::NotProposed { reason: NotProposed::Stopping, leader: None },
+            Err(refused @ (ProposeError::NotProposed { .. } | ProposeError::Stopped)) => {
+                Self::of_reply(answer_of(refused))
+            }
         }
     }
 
@@ -139,20 +105,6 @@ impl BatchFate {
             Self::NotProposed { reason, leader } => CommandFate::NotProposed { reason: *reason, leader: *leader },
             Self::Unknown { reason } => CommandFate::Unknown { reason },
         }
-    }
-}
-
-/// Converts the driver's reason to the reason in messages between nodes.
-const fn wire_reason(reason: DriverNotProposed) -> NotProposed {
-    match reason {
-        DriverNotProposed::OtherTerm { term } => NotProposed::OtherTerm { term },
-        DriverNotProposed::Transferring { .. } => NotProposed::Transferring,
-        DriverNotProposed::TooLarge { .. } | DriverNotProposed::Gate(GateRefusal::Never(_)) => NotProposed::Invalid,
-        DriverNotProposed::Full | DriverNotProposed::Gate(GateRefusal::Later(_)) => NotProposed::Overloaded,
-        DriverNotProposed::Gate(GateRefusal::NoRoom) => NotProposed::DiskFull,
-        DriverNotProposed::ShuttingDown => NotProposed::Stopping,
-        // An overwritten entry will never commit: its commands may be proposed again, by the current leader.
-        _ => NotProposed::NotLeader,
     }
 }
 

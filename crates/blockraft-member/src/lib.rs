@@ -21,7 +21,6 @@
 //!   read_course     one read: when to take a read index, read the copy, repair it and answer
 //!   batch_course    the same for blocks that are asked for together
 //!   freshness       how long a replica may serve without asking anybody
-//!   rollback_check  whether the disks of this node went back in time, by the marks that others keep (`high_water`)
 //!   lost_tail       whether a node may go on whose log lost its end
 //! ```
 //!
@@ -79,9 +78,8 @@ pub mod write_batch;
 pub mod write_course;
 
 pub mod forced_recovery;
-pub mod high_water;
-pub mod high_water_format;
 pub mod lost_tail;
-pub mod rollback_check;
 
 mod chunk_extras;
+
+pub use blockraft_driver::{high_water, high_water_format, rollback_check};

@@ -4,13 +4,13 @@ use blockraft_catalog::catalog::OpenError;
 use blockraft_driver::ReconcileError;
 use blockraft_driver::driver::StartError as DriverStartError;
 use blockraft_driver::log_thread::StartLogError;
+use blockraft_driver::rollback_check::RolledBack;
 use blockraft_exchange::config::ConfigError;
 use blockraft_log::{CreateGroupError, LoadError, ReadError};
 use blockraft_types::{ChainDigest, GroupId, LogIndex, NodeId};
 use thiserror::Error;
 
 use crate::lost_tail::LostTailError;
-use crate::rollback_check::RolledBack;
 
 /// Why a node didn't start.
 #[derive(Debug, Error)]

@@ -3,8 +3,12 @@
 use blockraft_blocks::VouchedBlock;
 use blockraft_driver::DriverHandle;
 use blockraft_member::machine::CatalogMachine;
+use blockraft_peers::Requests;
 
 use crate::plane::group_gate::GroupGate;
 
 /// The handle of the node's driver.
 pub(crate) type NodeDriver = DriverHandle<CatalogMachine<VouchedBlock>, GroupGate>;
+
+/// The requests between the node and its peers.
+pub(crate) type NodeRequests = Requests<CatalogMachine<VouchedBlock>, GroupGate>;

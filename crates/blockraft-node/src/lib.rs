@@ -134,7 +134,7 @@ pub use account::{Account, ChargeError};
 pub use answer::{Answer, Count, ListPage, Written};
 pub use blockraft_catalog::{ClusterVersion, DeleteOutcome, Outcome, PutOutcome, Row};
 pub use blockraft_cold::ColdPolicy;
-pub use blockraft_driver::{InForce, Standing, StopReason};
+pub use blockraft_driver::{InForce, RaftConfig, RaftConfigError, RaftStats, Standing, StopReason};
 pub use blockraft_exchange::status::StoreStatus;
 pub use blockraft_exchange::{Debt, Reserve};
 pub use blockraft_member::config::{Identity, NodeConfig, NodeLimits, Origin};
@@ -145,6 +145,7 @@ pub use blockraft_member::{
     assembly, batch_course, config, consistency, freshness, gate, high_water, inline_pending, lost_tail, machine,
     payload, read_course, replay, rollback_check, snapshot, start_error, write_error,
 };
+pub use blockraft_peers::{HeardStarts, heard_starts};
 pub use blockraft_transport::CertificateEnds;
 pub use blockraft_wire::client::graph::{PinExtent, Sweep};
 pub use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
@@ -162,8 +163,6 @@ pub use gc::{collection, collection_policy, import, import_watch};
 pub use members::{MembersError, MembersObstacle, MembersOutcome, NewMember};
 pub use node::Node;
 pub use parts::Parts;
-pub use peers::heard_starts;
-pub use peers::heard_starts::HeardStarts;
 pub use pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
 pub use pins::graph::{CollectError, Collected, LinkError, PinError};
 pub use pins::linking::Pinning;

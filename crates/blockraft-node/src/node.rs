@@ -8,13 +8,14 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, BlockLimits, BlockStore, Multihash};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, Command, Row};
-use blockraft_driver::StopReason;
 use blockraft_driver::status::RoleStatus;
+use blockraft_driver::{RaftStats, StopReason};
 use blockraft_member::config::Identity;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::high_water::HighWaterMarks;
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::write_error::WriteError;
+use blockraft_peers::{HeardStarts, RollbackGuard};
 use blockraft_transport::{CertificateEnds, Transport};
 use blockraft_types::{NodeId, SessionId, Term, Turn};
 use blockraft_wire::client::PutTimes;
@@ -24,15 +25,12 @@ use tokio::sync::{OnceCell, Semaphore, watch};
 
 use crate::answer::{Answer, Count, ListPage, Written};
 use crate::audit::reading::Readings;
-use crate::driver::NodeDriver;
+use crate::driver::{NodeDriver, NodeRequests};
 use crate::dump::open::OpenDumps;
 use crate::gc::collection_policy::Collection;
 use crate::gc::import_watch::Leases;
 use crate::gc::paused_imports::PausedImports;
-use crate::peers::heard_starts::HeardStarts;
 use crate::peers::releases::Releases;
-use crate::peers::requests::Requests;
-use crate::peers::rollback_guard::RollbackGuard;
 use crate::plane::block_writes::{close_at_stop, write_at_stop};
 use crate::plane::gauges::Gauges;
 use crate::read::batch::ReadBatch;
@@ -61,7 +59,7 @@ pub struct Node {
 pub(crate) struct Shared {
     pub(crate) identity: Identity,
     pub(crate) driver: NodeDriver,
-    pub(crate) requests: Requests,
+    pub(crate) requests: NodeRequests,
     pub(crate) releases: Arc<Releases>,
     pub(crate) request_timeout: Duration,
     pub(crate) writer: Writer,
@@ -112,6 +110,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`WriteError`], which says whether the put may be repeated.
+    #[doc(alias = "append_entry")]
     pub async fn put(&self, block: Block) -> Result<Written, WriteError> {
         let written = self.shared.writer.put(&self.shared.reader, None, block).await?;
         self.shared.reader.freshness.returned(written.position);
@@ -289,6 +288,7 @@ impl Node {
     ///
     /// # Errors
     /// As [`put`](Self::put). Dropping the future leaves the outcome open.
+    #[doc(alias = "append_entry")]
     pub async fn delete(&self, multihash: Multihash) -> Result<Written, WriteError> {
         let written = self.shared.writer.delete(None, multihash).await?;
         self.shared.reader.freshness.returned(written.position);
@@ -408,14 +408,14 @@ impl Node {
     /// start](crate::NodeConfig::witness).
     #[must_use]
     pub fn witness(&self) -> HighWaterMarks {
-        self.shared.rollback_guard.marks().clone()
+        self.shared.rollback_guard.marks()
     }
 
     /// Processes of the other members that took part in consensus, for a transport that refuses a process after its
     /// node was started again elsewhere.
     #[must_use]
     pub fn heard_starts(&self) -> Arc<HeardStarts> {
-        Arc::clone(&self.shared.rollback_guard.starts)
+        self.shared.rollback_guard.starts()
     }
 
     /// The length limit for blocks at this node.
@@ -442,6 +442,12 @@ impl Node {
     #[must_use]
     pub fn current_term(&self) -> Term {
         self.shared.driver.roles().borrow().term
+    }
+
+    /// The node's role, term, leader and progress in the log.
+    #[must_use]
+    pub fn stats(&self) -> RaftStats {
+        RaftStats::of(&self.shared.driver)
     }
 
     /// Role, term and leader, to be watched.

@@ -2,7 +2,6 @@
 
 pub(crate) mod batch;
 mod cold;
-pub(crate) mod index_rounds;
 pub mod read_error;
 pub(crate) mod reader;
 pub(crate) mod uptime;

@@ -1,5 +1,6 @@
 //! Assembly of a node: the only place where seams meet their implementations.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Instant;
@@ -7,7 +8,7 @@ use std::time::Instant;
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter};
-use blockraft_driver::{Driver, DriverConfig, DriverParts, LogThread, TransportOutbox};
+use blockraft_driver::{Driver, DriverConfig, DriverParts, LogThread};
 use blockraft_exchange::{Input, Status};
 use blockraft_log::LogStore;
 use blockraft_member::applied_feed::AppliedFeed;
@@ -15,15 +16,17 @@ use blockraft_member::assembly::{Assembly, Ground};
 use blockraft_member::config::{Identity, NodeConfig, NodeLimits, Origin};
 use blockraft_member::decoded::DecodedBodies;
 use blockraft_member::freshness::Freshness;
-use blockraft_member::high_water::{HighWaterMark, HighWaterMarks};
+use blockraft_member::high_water::HighWaterMarks;
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::replay::Spoken;
-use blockraft_member::rollback_check::RollbackCheck;
 use blockraft_member::start_error::StartError;
 use blockraft_member::write_batch;
-use blockraft_transport::Transport;
+use blockraft_peers::guarded::Guarded;
+use blockraft_peers::{
+    GuardedOutbox, ReadIndexAsker, Requests, RollbackGuard, confirm_rounds, keep_addresses, set_addresses,
+};
+use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, Membership};
-use parking_lot::Mutex;
 use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 use tokio::time::sleep;
 
@@ -39,25 +42,23 @@ use crate::gc::paused_imports::PausedImports;
 use crate::gc::renewals::{RENEWALS_MAX, renew_blocks};
 use crate::node::{Node, Shared};
 use crate::parts::Parts;
-use crate::peers::addresses::keep_addresses;
 use crate::peers::commit_notices::CommitNotices;
 use crate::peers::inbox::Inbox;
+use crate::peers::proposer::Proposer;
 use crate::peers::releases::Releases;
 use crate::peers::replication_lag::watch_lag;
-use crate::peers::requests::Requests;
-use crate::peers::rollback_guard::{GuardedOutbox, RollbackGuard};
 use crate::peers::upgrade::finish_upgrade;
 use crate::pins::keeper::keep_pins;
 use crate::pins::linking::LINK_READS_MAX;
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
+use crate::plane::exchange_frame::{ASKER_STATE_SINCE, WIRE_VERSIONS};
 use crate::plane::gauges::Gauges;
 use crate::plane::group_gate::{GroupGate, Inputs};
 use crate::plane::log_holds::LogHolds;
 use crate::plane::log_repair::LogRepair;
 use crate::plane::snapshot_tasks::{Exports, import_all};
-use crate::read::index_rounds::{ReadIndexAsker, confirm_rounds};
 use crate::read::reader::{CHECKS_MAX, Reader, Renewal, SCANS_MAX};
 use crate::read::uptime::Uptime;
 use crate::scrub::background::scrub;
@@ -113,6 +114,7 @@ enum ConsensusLoop {
 async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) -> Result<Node, StartError> {
     check_identity(&config)?;
     let Parts { mut log, transport, blocks, table } = parts;
+    let transport = Guarded::versions_only(transport, *WIRE_VERSIONS.end());
     let exchange = exchange_config(&config);
     let stall_time = config.driver.tick.saturating_mul(u32::try_from(exchange.stall_ticks).unwrap_or(u32::MAX));
     let assembly = assemble(&config, exchange, log.as_mut(), blocks.as_ref(), table).await?;
@@ -195,21 +197,9 @@ fn guard_against_rollback(
     marks: HighWaterMarks,
 ) -> RollbackGuard {
     let in_force = assembly.log.memberships.last().map_or(&assembly.membership.1, |(_, newest)| newest);
-    let others = in_force.members().map(|(node, _)| node).filter(|node| *node != identity.node).collect();
-    for (node, address) in in_force.addresses.iter().filter(|(node, _)| **node != identity.node) {
-        if let Ok(address) = address.parse() {
-            transport.set_peer(*node, Some(address));
-        }
-    }
-    let own = HighWaterMark::of_log(&assembly.log);
-    RollbackGuard {
-        transport: Arc::clone(transport),
-        identity,
-        group,
-        check: Mutex::new(RollbackCheck::new(identity.node, own, others)),
-        marks: Mutex::new(marks),
-        starts: Arc::default(),
-    }
+    let Identity { node, incarnation, boot, .. } = identity;
+    set_addresses(node, in_force, transport.as_ref(), &BTreeSet::new());
+    RollbackGuard::new(Peer { node, incarnation, boot }, group, Arc::clone(transport), &assembly.log, in_force, marks)
 }
 
 /// Parts used by most tasks.
@@ -268,7 +258,6 @@ impl Wiring {
             named: assembly.named,
             is_in_doubt: assembly.is_in_doubt,
         };
-        let outbox = TransportOutbox::new(Arc::clone(&self.transport));
         let log = Box::new(TimedLog { log, timer: Arc::clone(&self.put_timer) });
         let parts = DriverParts {
             node: self.identity.node,
@@ -278,7 +267,7 @@ impl Wiring {
             log_sizes: assembly.log_sizes,
             seed,
             log: LogThread::start(log).map_err(StartError::LogThread)?,
-            outbox: CommitNotices::start(GuardedOutbox { rollback_guard: Arc::clone(&self.rollback_guard), outbox }),
+            outbox: CommitNotices::start(GuardedOutbox::new(Arc::clone(&self.rollback_guard))),
             state_machine: assembly.machine,
             gate,
         };
@@ -309,7 +298,7 @@ impl Wiring {
             rows: self.rows.clone(),
         });
         let distance = Distance::over(&self.transport);
-        let requests = self.requests(&releases);
+        let proposer = self.proposer(&releases);
         let put_timer = Arc::clone(&self.put_timer);
         let (writer, commands) = Writer::new(
             limits,
@@ -332,7 +321,7 @@ impl Wiring {
 
         let tasks = Tasks::new(driver.clone(), &writer.closing);
         self.data_plane_tasks(&tasks, &driver, data_plane, &work_token, reader.scrub.clone(), genesis);
-        let inbox = self.inbox(&driver, config, requests.clone());
+        let inbox = self.inbox(&driver, config, Arc::clone(&proposer));
         (0..BULK_TASKS).for_each(|_| tasks.spawn("bulk inbox", inbox.clone().run_bulk()));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
         let leases = Arc::new(Leases::new(limits.import_lease));
@@ -346,7 +335,7 @@ impl Wiring {
         };
         let batch_limits = write_batch::limits(&limits);
         // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
-        let batches = batch_commands(commands, requests.clone(), batch_limits, distance, writer.closing.clone());
+        let batches = batch_commands(commands, Arc::clone(&proposer), batch_limits, distance, writer.closing.clone());
         tokio::spawn(tasks.watch.endless("batches", batches));
         let cold = ColdHost {
             identity: self.identity,
@@ -359,13 +348,14 @@ impl Wiring {
         tasks.spawn("inbox", inbox.run());
         let upgrade = finish_upgrade(Arc::clone(&releases), writer.clone());
         tasks.spawn_finite("upgrade", work_token.clone().at(upgrade));
-        tasks.spawn("read index", confirm_rounds(askers, requests.clone()));
+        tasks.spawn("read index", confirm_rounds(askers, proposer.requests.clone()));
         tasks.spawn("replication lag", work_token.clone().at(lag));
         tasks.spawn("import expiry", work_token.clone().at(abandoned));
         tasks.spawn("collection", work_token.clone().at(collector.run()));
         tasks.spawn("scrub", work_token.clone().at(scrub(Arc::clone(&copies))));
         tasks.spawn("renewals", renew_blocks(renewed, writer.clone()));
-        tasks.spawn("addresses", keep_addresses(self.identity.node, driver.memberships(), Arc::clone(&self.transport)));
+        let (memberships, transport) = (driver.memberships(), Arc::clone(&self.transport));
+        tasks.spawn("addresses", keep_addresses(self.identity.node, memberships, transport, BTreeSet::new()));
         tasks.spawn("put times", trace_times(Arc::clone(&put_timer), driver.clone()));
 
         let dumps = OpenDumps::new(work_token.clone(), self.rows.clone(), self.log_holds.clone(), exchange.clone());
@@ -373,7 +363,7 @@ impl Wiring {
         let shared = Shared {
             identity,
             driver,
-            requests,
+            requests: proposer.requests.clone(),
             releases,
             request_timeout: limits.request_timeout,
             leases,
@@ -412,9 +402,10 @@ impl Wiring {
         Node { shared }
     }
 
-    fn requests(&self, releases: &Arc<Releases>) -> Requests {
-        let (waiting, decoded) = (Arc::clone(&self.waiting), Arc::clone(&self.decoded));
-        Requests::new(self.identity, self.group, waiting, decoded, self.limits.request_timeout, releases)
+    fn proposer(&self, releases: &Arc<Releases>) -> Arc<Proposer> {
+        let (driver, guard) = (releases.driver.clone(), Arc::clone(&self.rollback_guard));
+        let requests = Requests::new(driver, guard, self.limits.request_timeout, ASKER_STATE_SINCE);
+        Arc::new(Proposer { requests, decoded: Arc::clone(&self.decoded), releases: Arc::downgrade(releases) })
     }
 
     fn reader(
@@ -447,15 +438,11 @@ impl Wiring {
         }
     }
 
-    fn inbox(&self, driver: &NodeDriver, config: &DriverConfig, requests: Requests) -> Inbox {
+    fn inbox(&self, driver: &NodeDriver, config: &DriverConfig, proposer: Arc<Proposer>) -> Inbox {
         Inbox {
-            group: self.group,
             driver: driver.clone(),
             transport: Arc::clone(&self.transport),
-            waiting: Arc::clone(&self.waiting),
-            requests,
-            memberships: driver.memberships(),
-            rollback_guard: Arc::clone(&self.rollback_guard),
+            proposer,
             decoded: Arc::clone(&self.decoded),
             verifier: self.verifier.clone(),
             keeps_checksums: self.blocks.vouched().is_some(),

@@ -1,21 +1,8 @@
 use blockraft_catalog::{GraphOutcome, Outcome, Settled};
-use blockraft_types::LogIndex;
+use blockraft_driver::{GateRefusal, NotProposed as DriverNotProposed};
+use blockraft_types::{LogIndex, Term};
 
 use super::*;
-
-const fn role(role: Role, leader: Option<NodeId>) -> RoleStatus {
-    RoleStatus { role, term: Term(4), leader }
-}
-
-#[test]
-fn a_batch_goes_to_who_leads_in_the_term_that_is_known() {
-    let (one, two) = (NodeId(1), NodeId(2));
-    assert_eq!(Route::of(one, role(Role::Leader, Some(one))), Route::Here { term: Term(4) });
-    assert_eq!(Route::of(one, role(Role::Follower, Some(two))), Route::To { leader: two, term: Term(4) });
-    assert_eq!(Route::of(one, role(Role::Candidate, None)), Route::Nowhere);
-    // A leader that stepped down may still be recorded as the leader of its term.
-    assert_eq!(Route::of(one, role(Role::Follower, Some(one))), Route::Nowhere);
-}
 
 #[test]
 fn each_fate_reads_the_same_at_the_leader_and_at_the_node_that_asked() {

@@ -62,6 +62,10 @@ impl<O: Outbox> Outbox for CommitNotices<O> {
         }
         self.outbox.send(to, group, message, bodies)
     }
+
+    fn body_bytes_max(&self) -> u32 {
+        self.outbox.body_bytes_max()
+    }
 }
 
 #[cfg(test)]

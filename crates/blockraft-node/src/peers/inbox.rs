@@ -8,38 +8,30 @@
 use std::sync::Arc;
 
 use blockraft_blocks::VouchedBlock;
-use blockraft_driver::InForce;
 use blockraft_exchange::Input;
 use blockraft_exchange::message::BulkHeader;
 use blockraft_member::decoded::DecodedBodies;
 use blockraft_member::snapshot::received_chunk;
-use blockraft_transport::{Bulk, Incoming, Peer, Transport};
-use blockraft_types::{BodyDigest, EntryKind, GroupId, Message, NodeId};
-use blockraft_wire::node::{self, AskerState, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult};
-use blockraft_wire::{Kind, frame, raft};
+use blockraft_peers::Work;
+use blockraft_transport::{Bulk, Peer, Transport};
+use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
+use blockraft_wire::frame;
 use bytes::Bytes;
-use tokio::sync::watch;
 use tokio::task::spawn_blocking;
-use tracing::{debug, info, warn};
+use tracing::warn;
 
 use crate::driver::NodeDriver;
-use crate::peers::requests::Requests;
-use crate::peers::rollback_guard::RollbackGuard;
+use crate::peers::proposer::Proposer;
 use crate::plane::exchange_frame::{self, Delivery, Packed, Transfer, VOUCHED_ENTRIES_SINCE};
 use crate::plane::group_gate::Inputs;
-use crate::waiting::Waiting;
 use crate::write::verifier::Verifier;
 
 /// Dispatches messages and bulk transfers from peers.
 #[derive(Clone, Debug)]
 pub(crate) struct Inbox {
-    pub(crate) group: GroupId,
     pub(crate) driver: NodeDriver,
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) waiting: Arc<Waiting>,
-    pub(crate) requests: Requests,
-    pub(crate) memberships: watch::Receiver<InForce>,
-    pub(crate) rollback_guard: Arc<RollbackGuard>,
+    pub(crate) proposer: Arc<Proposer>,
     pub(crate) decoded: Arc<DecodedBodies>,
     pub(crate) verifier: Verifier,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
@@ -53,21 +45,19 @@ impl Inbox {
     /// Reads the control lane until the transport is closed.
     pub(crate) async fn run(self) {
         while let Some(incoming) = self.transport.receive().await {
-            match incoming {
-                Incoming::Connected(peer) => {
-                    info!(peer = peer.node.0, incarnation = %peer.incarnation, "peer_connected");
-                    let _ = self.driver.peer_connected(peer.node);
-                    self.rollback_guard.may_talk(peer.node);
+            match self
+                .proposer
+                .requests
+                .take(incoming, |from, message, bodies| self.decode_bodies(from, message, bodies))
+            {
+                Some(Work::Serve(answer)) => drop(tokio::spawn(answer)),
+                Some(Work::Forward(forwarded)) => drop(tokio::spawn(Arc::clone(&self.proposer).serve(forwarded))),
+                Some(Work::Other { from, frame }) => {
+                    if let Err(error) = self.exchange(from.node, frame) {
+                        warn!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_frame");
+                    }
                 }
-                Incoming::Disconnected(peer) => {
-                    info!(peer = peer.0, "peer_disconnected");
-                    let _ = self.driver.peer_disconnected(peer);
-                    self.give_up_on(peer);
-                }
-                Incoming::Message { from, frame } if self.knows_otherwise(from) => {
-                    warn!(peer = from.node.0, incarnation = %from.incarnation, bytes = frame.len(), "refused_incarnation");
-                }
-                Incoming::Message { from, frame } => self.message(from, frame),
+                None => {}
             }
         }
     }
@@ -76,39 +66,6 @@ impl Inbox {
     pub(crate) async fn run_bulk(self) {
         while let Some((from, bulk)) = self.transport.receive_bulk().await {
             self.payload(from, bulk).await;
-        }
-    }
-
-    /// Whether the peer's id belongs to another data directory. The peer's own directory was then wiped or copied, and
-    /// lacks the promises of the other. Transports refuse such a peer when connecting; this check covers any transport.
-    fn knows_otherwise(&self, peer: Peer) -> bool {
-        let known = self.memberships.borrow().membership.incarnation(peer.node);
-        known.is_some_and(|known| known != peer.incarnation)
-    }
-
-    /// Settles all requests to a disconnected peer: no answer will come, and the outcome is open.
-    fn give_up_on(&self, peer: NodeId) {
-        self.waiting.forwards.settle_where(|(_, asked)| *asked == peer, &ForwardResult::Unknown);
-        self.waiting.read_indexes.settle_where(|(_, asked)| *asked == peer, &ReadIndexResult::NoQuorum);
-        self.waiting.changes.settle_where(|(_, asked)| *asked == peer, &ChangeMembersResult::Unknown);
-    }
-
-    fn message(&self, from: Peer, bytes: Bytes) {
-        let node = from.node;
-        let read = match frame::kind(&bytes) {
-            Ok(Kind::Raft) => self.raft(from, bytes),
-            Ok(Kind::Node) => {
-                node::decode_with_state(bytes).map(|(message, state)| self.node_message(from, message, state))
-            }
-            Ok(Kind::Exchange) => self.exchange(node, bytes),
-            Ok(kind @ (Kind::ClientRequest | Kind::ClientResponse)) => {
-                warn!(peer = node.0, %kind, "refused_frame");
-                return;
-            }
-            Err(error) => Err(error),
-        };
-        if let Err(error) = read {
-            warn!(peer = node.0, error = &error as &dyn std::error::Error, "refused_frame");
         }
     }
 
@@ -142,59 +99,6 @@ impl Inbox {
             } else {
                 self.decoded.decode(body);
             }
-        }
-    }
-
-    fn raft(&self, from: Peer, bytes: Bytes) -> Result<(), frame::DecodeError> {
-        for message in raft::decode(bytes)? {
-            if message.group == self.group {
-                self.rollback_guard.heard(from, &message.message, &self.memberships.borrow().membership);
-                if self.rollback_guard.may_talk(from.node) {
-                    self.decode_bodies(from.node, &message.message, &message.bodies);
-                    self.driver.receive(from.node, message.message, message.bodies);
-                }
-            } else {
-                debug!(peer = from.node.0, group = message.group.0, "message_of_unknown_group");
-            }
-        }
-        Ok(())
-    }
-
-    fn node_message(&self, from: Peer, message: NodeMessage, state: Option<AskerState>) {
-        match message {
-            NodeMessage::Forward(forward) if forward.group == self.group => self.requests.serve_forward(from, forward),
-            NodeMessage::ReadIndex(question) if question.group == self.group => {
-                // The state counts as an answer to a heartbeat, and so obeys the guard of consensus messages.
-                let state = state.filter(|_| self.rollback_guard.may_talk(from.node));
-                self.requests.serve_read_index(from, question, state);
-            }
-            NodeMessage::ChangeMembers(question) if question.group == self.group => {
-                self.requests.serve_change(from, question);
-            }
-            NodeMessage::Recall(question) if question.group == self.group => {
-                self.rollback_guard.serve(from, question.ticket);
-            }
-            NodeMessage::RecallReply(reply) => {
-                if let Err(behind) = self.rollback_guard.answered(from, reply) {
-                    self.driver.fail_member(Arc::new(behind));
-                }
-            }
-            NodeMessage::ChangeMembersReply(reply) if self.requests.asked(reply.ticket) => {
-                self.waiting.changes.settle(&(reply.ticket.counter, from.node), reply.result);
-            }
-            NodeMessage::ForwardReply(reply) if self.requests.asked(reply.ticket) => {
-                self.waiting.forwards.settle(&(reply.ticket.counter, from.node), reply.result);
-            }
-            NodeMessage::ReadIndexReply(reply) if self.requests.asked(reply.ticket) => {
-                self.waiting.read_indexes.settle(&(reply.ticket.counter, from.node), reply.result);
-            }
-            NodeMessage::Forward(_)
-            | NodeMessage::ReadIndex(_)
-            | NodeMessage::ForwardReply(_)
-            | NodeMessage::ReadIndexReply(_)
-            | NodeMessage::ChangeMembers(_)
-            | NodeMessage::ChangeMembersReply(_)
-            | NodeMessage::Recall(_) => debug!(peer = from.node.0, "node_message_not_for_us"),
         }
     }
 

@@ -120,8 +120,8 @@ impl Plane {
             Effect::InlineStored { index, name } => self.inline.stored(index, &name),
             Effect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
             Effect::PutFailed { op, reason } => self.waiting.puts.settle(&op, Err(reason)),
-            Effect::Repaired { name } => self.waiting.repairs.settle_all(&name, Repair::Done),
-            Effect::RepairFailed { name } => self.waiting.repairs.settle_all(&name, Repair::Failed),
+            Effect::Repaired { name } => self.waiting.repairs.settle(&name, Repair::Done),
+            Effect::RepairFailed { name } => self.waiting.repairs.settle(&name, Repair::Failed),
             Effect::OpenExport { export } => {
                 self.exports.begin(export, self.driver.clone());
             }

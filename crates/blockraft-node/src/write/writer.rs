@@ -23,6 +23,7 @@ use blockraft_member::pacing::rounds::{SMALL_BYTES_MAX, writes_of};
 use blockraft_member::write_batch::{self, Filled};
 use blockraft_member::write_course::{CommandFate, Confirmed, Copy, Done, Step, View, WriteCourse};
 use blockraft_member::write_error::WriteError;
+use blockraft_peers::{Place, Repeat};
 use blockraft_transport::{PeerStatus, Transport};
 use blockraft_types::{SessionId, Turn};
 use blockraft_wire::node::NotProposed;
@@ -33,12 +34,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::answer::Written;
 use crate::driver::NodeDriver;
-use crate::peers::requests::{Repeat, Requests};
+use crate::peers::proposer::Proposer;
 use crate::plane::exchange_frame::GROUPS_SINCE;
 use crate::plane::group_gate::Inputs;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
-use crate::waiting::{Place, Waiting};
+use crate::waiting::Waiting;
 use crate::write::distance::Distance;
 use crate::write::late_puts::LatePuts;
 use crate::write::put_timer::{Counts, PutTimer};
@@ -459,7 +460,7 @@ impl Drop for Hold<'_> {
 /// way. Once `closing` is cancelled, refuses the waiting commands and ends.
 pub(crate) async fn batch_commands(
     mut queue: mpsc::Receiver<Submission>,
-    requests: Requests,
+    proposer: Arc<Proposer>,
     limits: BatchLimits,
     distance: Distance,
     closing: CancellationToken,
@@ -468,7 +469,7 @@ pub(crate) async fn batch_commands(
     tokio::select! {
         biased;
         () = closing.cancelled() => {}
-        () = propose_batches(&mut queue, &mut gathered, requests, limits, Pacer::new(distance)) => {}
+        () = propose_batches(&mut queue, &mut gathered, proposer, limits, Pacer::new(distance)) => {}
     }
     // Without an answer, the fate of these commands would be unknown, although no entry has them.
     queue.close();
@@ -482,7 +483,7 @@ pub(crate) async fn batch_commands(
 async fn propose_batches(
     queue: &mut mpsc::Receiver<Submission>,
     gathered: &mut Vec<Submission>,
-    requests: Requests,
+    proposer: Arc<Proposer>,
     limits: BatchLimits,
     mut pacer: Pacer,
 ) {
@@ -503,10 +504,11 @@ async fn propose_batches(
         if askers.is_empty() {
             continue;
         }
-        let (requests, round) = (requests.clone(), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
+        let (proposer, round) =
+            (Arc::clone(&proposer), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
         tokio::spawn(async move {
             let inlined: Vec<Block> = askers.iter_mut().filter_map(|asker| asker.inlined.take()).collect();
-            let fate = requests.commit(body, &inlined, repeat, place).await;
+            let fate = proposer.commit(body, &inlined, repeat, place).await;
             drop(round);
             tell(askers, &fate);
         });

@@ -14,8 +14,8 @@
 //! raises the index no further than its own disk, and an index from an earlier term lies within the log that became
 //! durable with the leader's vote for itself.
 //!
-//! The marks take a few bytes per member. [`NodeConfig::witness`](crate::config::NodeConfig) passes them to the next
-//! run of the process; changes after the last [write](crate::high_water_format) are lost with the process.
+//! The marks take a few bytes per member. The owner of the node passes them to the next run of the process; changes
+//! after the last [write](crate::high_water_format) are lost with the process.
 
 use std::collections::BTreeMap;
 

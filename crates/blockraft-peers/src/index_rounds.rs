@@ -1,16 +1,21 @@
 //! Reads that wait for a read index share a round.
 
+use blockraft_driver::{AppendGate, StateMachine};
 use blockraft_types::LogIndex;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::peers::requests::{ReadIndexFailure, Requests};
+use crate::requests::{ReadIndexFailure, Requests};
 
 /// A caller waiting for the next read index.
-pub(crate) type ReadIndexAsker = oneshot::Sender<Result<LogIndex, ReadIndexFailure>>;
+pub type ReadIndexAsker = oneshot::Sender<Result<LogIndex, ReadIndexFailure>>;
 
-/// Serves requests for a read index: all waiting callers share the next round, which begins after the last of them
-/// asked.
-pub(crate) async fn confirm_rounds(mut askers: mpsc::Receiver<ReadIndexAsker>, requests: Requests) {
+/// Serves requests for a read index.
+///
+/// All waiting callers share the next round, which begins after the last of them asked.
+pub async fn confirm_rounds<SM: StateMachine, G: AppendGate>(
+    mut askers: mpsc::Receiver<ReadIndexAsker>,
+    requests: Requests<SM, G>,
+) {
     let mut round = Vec::new();
     while askers.recv_many(&mut round, ROUND_ASKERS_MAX).await != 0 {
         let confirmed = requests.read_index();

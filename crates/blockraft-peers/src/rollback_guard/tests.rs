@@ -3,20 +3,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_member::config::Identity;
-use blockraft_member::high_water::{HighWaterMark, HighWaterMarks};
-use blockraft_member::rollback_check::{RollbackCheck, RolledBack};
+use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
+use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
+use blockraft_driver::{Outbox, TransportOutbox};
+use blockraft_frames::node::{self, NodeMessage, RecallReply};
 use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote, RequestVoteReply, VoteVerdict};
-use blockraft_types::{
-    BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term,
-};
-use blockraft_wire::node::{self, NodeMessage, RecallReply};
+use blockraft_types::{BootNonce, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::RollbackGuard;
+use super::{GuardedOutbox, RollbackGuard};
 
 fn peer(node: u64) -> Peer {
     Peer { node: NodeId(node), incarnation: Incarnation::from_bytes([node as u8; 16]), boot: BootNonce(node) }
@@ -28,11 +26,10 @@ fn past(term: u64, index: u64) -> HighWaterMark {
 
 /// A node at term 5 and entry 50, about to ask the others.
 fn starting<const N: usize>(transport: Arc<dyn Transport>, node: u64, others: [u64; N]) -> RollbackGuard {
-    let Peer { node, incarnation, boot } = peer(node);
-    let identity = Identity { cluster: ClusterId::from_bytes([7; 16]), node, incarnation, boot };
-    let check = Mutex::new(RollbackCheck::new(node, past(5, 50), others.map(NodeId).into()));
+    let own = peer(node);
+    let check = Mutex::new(RollbackCheck::new(own.node, past(5, 50), others.map(NodeId).into()));
     let marks = Mutex::new(HighWaterMarks::default());
-    RollbackGuard { transport, identity, group: GroupId(0), check, marks, starts: Arc::default() }
+    RollbackGuard { transport, own, group: GroupId(0), check, marks, starts: Arc::default() }
 }
 
 /// Node 2 answers with `remembered`, but loses the first question.
@@ -178,6 +175,12 @@ fn a_copy_that_falls_behind_after_its_question_is_superseded_and_a_restart_is_no
         guard.heard(sender, &asks(term), &members);
         assert_eq!([first, second].map(|process| guard.starts.is_superseded(process)), superseded, "{sender:?}");
     }
+}
+
+#[test]
+fn a_guarded_outbox_has_the_size_limit_of_a_frame() {
+    let guarded = GuardedOutbox::new(Arc::new(starting(Arc::new(Noisy), 1, [2])));
+    assert_eq!(guarded.body_bytes_max(), TransportOutbox::new(Arc::new(Noisy)).body_bytes_max());
 }
 
 const PATIENCE: Duration = Duration::from_secs(1);

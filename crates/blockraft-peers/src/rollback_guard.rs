@@ -1,6 +1,6 @@
 //! Exchange of high-water marks between two nodes, before any message of consensus.
 //!
-//! The [check](blockraft_member::rollback_check) decides, and the [marks](blockraft_member::high_water) hold how far
+//! The [check](blockraft_driver::rollback_check) decides, and the [marks](blockraft_driver::high_water) hold how far
 //! every peer has come. This file has the questions and answers, and holds back consensus messages until the peer has
 //! answered. Holding back a message, in either direction, repeats the question, so a lost question or answer does no
 //! harm.
@@ -9,41 +9,58 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
+use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
 use blockraft_driver::{Dispatch, Outbox, TransportOutbox};
-use blockraft_member::config::Identity;
-use blockraft_member::high_water::{HighWaterMark, HighWaterMarks};
-use blockraft_member::rollback_check::{RollbackCheck, RolledBack};
+use blockraft_frames::node::{self, NodeMessage, Recall, RecallReply};
+use blockraft_frames::{Kind, frame};
+use blockraft_log::LogState;
 use blockraft_transport::{Incoming, Peer, Transport};
 use blockraft_types::message::{Ballot, RequestVote, RequestVoteReply};
 use blockraft_types::{GroupId, Membership, Message, NodeId, RemoteTicket};
-use blockraft_wire::node::{self, NodeMessage, Recall, RecallReply};
-use blockraft_wire::{Kind, frame};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
-use crate::peers::heard_starts::HeardStarts;
+use crate::heard_starts::HeardStarts;
 
 /// Asks other members for their marks of this node, and answers their questions.
 #[derive(Debug)]
-pub(crate) struct RollbackGuard {
+pub struct RollbackGuard {
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) identity: Identity,
+    pub(crate) own: Peer,
     pub(crate) group: GroupId,
-    pub(crate) check: Mutex<RollbackCheck>,
-    pub(crate) marks: Mutex<HighWaterMarks>,
-    pub(crate) starts: Arc<HeardStarts>,
+    check: Mutex<RollbackCheck>,
+    marks: Mutex<HighWaterMarks>,
+    starts: Arc<HeardStarts>,
 }
 
 impl RollbackGuard {
+    /// The guard of a node that starts with `log`, and with the `marks` of its last run.
+    ///
+    /// `in_force` is the newest configuration in the log, or else the applied one.
+    #[must_use]
+    pub fn new(
+        own: Peer,
+        group: GroupId,
+        transport: Arc<dyn Transport>,
+        log: &LogState,
+        in_force: &Membership,
+        marks: HighWaterMarks,
+    ) -> Self {
+        let others = in_force.members().map(|(node, _)| node).filter(|node| *node != own.node).collect();
+        let check = Mutex::new(RollbackCheck::new(own.node, HighWaterMark::of_log(log), others));
+        Self { transport, own, group, check, marks: Mutex::new(marks), starts: Arc::default() }
+    }
+
     /// Asks all awaited members, for `patience` at most, and then lets the node take part.
     ///
     /// Returns the peers connected by then: their connections are not reported again.
     ///
     /// # Errors
     /// This node must not take part.
-    pub(crate) async fn ask_all(&self, patience: Duration) -> Result<BTreeSet<NodeId>, RolledBack> {
+    pub async fn ask_all(&self, patience: Duration) -> Result<BTreeSet<NodeId>, RolledBack> {
         let mut connected = BTreeSet::new();
         let deadline = Instant::now() + patience;
         let mut next_question = Instant::now();
@@ -86,7 +103,7 @@ impl RollbackGuard {
     }
 
     /// Asks `peer`. Without a connection the question is dropped; connecting repeats it.
-    pub(crate) fn ask(&self, peer: NodeId) {
+    fn ask(&self, peer: NodeId) {
         self.send(peer, &NodeMessage::Recall(Recall { group: self.group, ticket: self.ticket() }));
     }
 
@@ -113,7 +130,7 @@ impl RollbackGuard {
 
     /// Sends a node its high-water mark.
     pub(crate) fn serve(&self, from: Peer, ticket: RemoteTicket) {
-        let HighWaterMark { term, voted_for, index } = self.marks().recall(from);
+        let HighWaterMark { term, voted_for, index } = self.marks.lock().recall(from);
         self.starts.asked(from);
         // If the reply is lost, the node asks again.
         self.send(
@@ -124,9 +141,9 @@ impl RollbackGuard {
 
     /// Updates the peer's high-water mark, to detect a later rollback of its disk.
     pub(crate) fn heard(&self, from: Peer, message: &Message, members: &Membership) {
-        let mut marks = self.marks();
+        let mut marks = self.marks.lock();
         let before = marks.recall(from);
-        marks.heard(self.identity.node, from, message, members);
+        marks.heard(self.own.node, from, message, members);
         if members.incarnation(from.node) == Some(from.incarnation) && !is_pre_vote(message) {
             self.starts.heard(from);
             if marks.recall(from) != before {
@@ -136,8 +153,15 @@ impl RollbackGuard {
     }
 
     /// High-water marks of the other members.
-    pub(crate) fn marks(&self) -> MutexGuard<'_, HighWaterMarks> {
-        self.marks.lock()
+    #[must_use]
+    pub fn marks(&self) -> HighWaterMarks {
+        self.marks.lock().clone()
+    }
+
+    /// The processes of the other members that took part in consensus.
+    #[must_use]
+    pub fn starts(&self) -> Arc<HeardStarts> {
+        Arc::clone(&self.starts)
     }
 
     fn check(&self) -> MutexGuard<'_, RollbackCheck> {
@@ -150,7 +174,7 @@ impl RollbackGuard {
 
     const fn ticket(&self) -> RemoteTicket {
         // Zero is unique to this question: the counters of all others begin at one.
-        RemoteTicket { incarnation: self.identity.incarnation, boot: self.identity.boot, counter: 0 }
+        RemoteTicket { incarnation: self.own.incarnation, boot: self.own.boot, counter: 0 }
     }
 }
 
@@ -166,14 +190,26 @@ const fn is_pre_vote(message: &Message) -> bool {
 
 /// Sends consensus messages only to peers that have answered.
 #[derive(Debug)]
-pub(crate) struct GuardedOutbox {
-    pub(crate) rollback_guard: Arc<RollbackGuard>,
-    pub(crate) outbox: TransportOutbox,
+pub struct GuardedOutbox {
+    rollback_guard: Arc<RollbackGuard>,
+    outbox: TransportOutbox,
+}
+
+impl GuardedOutbox {
+    /// An outbox over the guard's transport.
+    #[must_use]
+    pub fn new(rollback_guard: Arc<RollbackGuard>) -> Self {
+        Self { outbox: TransportOutbox::new(Arc::clone(&rollback_guard.transport)), rollback_guard }
+    }
 }
 
 impl Outbox for GuardedOutbox {
     fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
         if self.rollback_guard.may_talk(to) { self.outbox.send(to, group, message, bodies) } else { Dispatch::Dropped }
+    }
+
+    fn body_bytes_max(&self) -> u32 {
+        self.outbox.body_bytes_max()
     }
 }
 

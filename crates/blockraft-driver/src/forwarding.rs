@@ -1,0 +1,71 @@
+//! The route of a batch of commands to the leader, and the leader's answer.
+//!
+//! A batch is sent once and names the leader's term; in any other term the leader refuses the batch. A late batch is
+//! therefore never proposed after its sender has given up.
+
+use blockraft_frames::node::{ForwardResult, NotProposed};
+use blockraft_types::{NodeId, Role, Term};
+
+use crate::gate::GateRefusal;
+use crate::proposal::{NotProposed as DriverNotProposed, ProposeError};
+use crate::status::RoleStatus;
+
+/// The destination of a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Route {
+    /// This node leads: the batch is proposed here, in this term or not at all.
+    Here {
+        /// The term of this node.
+        term: Term,
+    },
+    /// Another node leads.
+    To {
+        /// The leader.
+        leader: NodeId,
+        /// The term of the leader.
+        term: Term,
+    },
+    /// No leader is known.
+    Nowhere,
+}
+
+impl Route {
+    /// The destination for a batch from `node` in the given role.
+    #[must_use]
+    pub fn of(node: NodeId, role: RoleStatus) -> Self {
+        match role {
+            RoleStatus { role: Role::Leader, term, .. } => Self::Here { term },
+            RoleStatus { leader: Some(leader), term, .. } if leader != node => Self::To { leader, term },
+            RoleStatus { .. } => Self::Nowhere,
+        }
+    }
+}
+
+/// The answer to a forwarded batch whose proposal ended with `error`.
+#[must_use]
+pub fn answer_of(error: ProposeError) -> ForwardResult {
+    match error {
+        ProposeError::NotProposed { reason, leader } => {
+            ForwardResult::NotProposed { reason: wire_reason(reason), leader }
+        }
+        ProposeError::Unknown { .. } => ForwardResult::Unknown,
+        ProposeError::Stopped => ForwardResult::NotProposed { reason: NotProposed::Stopping, leader: None },
+    }
+}
+
+/// Converts the driver's reason to the reason in messages between nodes.
+const fn wire_reason(reason: DriverNotProposed) -> NotProposed {
+    match reason {
+        DriverNotProposed::OtherTerm { term } => NotProposed::OtherTerm { term },
+        DriverNotProposed::Transferring { .. } => NotProposed::Transferring,
+        DriverNotProposed::TooLarge { .. } | DriverNotProposed::Gate(GateRefusal::Never(_)) => NotProposed::Invalid,
+        DriverNotProposed::Full | DriverNotProposed::Gate(GateRefusal::Later(_)) => NotProposed::Overloaded,
+        DriverNotProposed::Gate(GateRefusal::NoRoom) => NotProposed::DiskFull,
+        DriverNotProposed::ShuttingDown => NotProposed::Stopping,
+        // An overwritten entry will never commit: its commands may be proposed again, by the current leader.
+        _ => NotProposed::NotLeader,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,74 @@
+//! Proposes batches of commands: this node's own, here or at the leader, and those that other nodes forward.
+
+use std::sync::{Arc, Weak};
+
+use blockraft_blocks::Block;
+use blockraft_member::decoded::{Decoded, DecodedBodies};
+use blockraft_member::forwarding::{BatchFate, Route};
+use blockraft_peers::{Forwarded, Repeat};
+use blockraft_types::Term;
+use blockraft_wire::node::NotProposed;
+use bytes::Bytes;
+use tokio::sync::OwnedSemaphorePermit;
+use tracing::debug;
+
+use crate::driver::NodeRequests;
+use crate::peers::releases::{Feature, Releases};
+
+/// Proposes the batches that all members can apply.
+#[derive(Debug)]
+pub(crate) struct Proposer {
+    pub(crate) requests: NodeRequests,
+    pub(crate) decoded: Arc<DecodedBodies>,
+    /// Gone with the node: tasks that end a moment later must not hold the catalog.
+    pub(crate) releases: Weak<Releases>,
+}
+
+impl Proposer {
+    /// Proposes a batch here if this node leads, or else at the leader. Tries once. `place` is released when the batch
+    /// no longer stands in the way of others. `inlined` are the blocks in the body, which this node has hashed.
+    pub(crate) async fn commit(
+        &self,
+        body: Bytes,
+        inlined: &[Block],
+        repeat: Repeat,
+        place: OwnedSemaphorePermit,
+    ) -> BatchFate {
+        let driver = self.requests.driver();
+        let role = *driver.roles().borrow();
+        match Route::of(driver.node(), role) {
+            Route::Here { term } => self.propose(term, &self.decoded.decode_own(&body, inlined), body).await,
+            Route::To { leader, term } => match self.requests.forward(leader, term, body, repeat, place).await {
+                Ok(answer) => BatchFate::of_reply(answer),
+                Err(reason) => BatchFate::Unknown { reason },
+            },
+            Route::Nowhere => BatchFate::unsent(None),
+        }
+    }
+
+    /// Proposes the batch of another node, and answers.
+    pub(crate) async fn serve(self: Arc<Self>, mut forwarded: Forwarded) {
+        let role = *self.requests.driver().roles().borrow();
+        let commands = core::mem::take(&mut forwarded.commands);
+        let fate = match BatchFate::refused_by(role) {
+            Ok(()) => self.propose(forwarded.term, &self.decoded.decode(&commands), commands).await,
+            Err(refused) => refused,
+        };
+        forwarded.answer(fate.into_reply());
+    }
+
+    /// Proposes in `term` or not at all: the sender may have been told that the term is over. The caller decodes the
+    /// body, so that the consensus loop finds the commands in the cache.
+    async fn propose(&self, term: Term, decoded: &Decoded, body: Bytes) -> BatchFate {
+        if let Some(feature) = Feature::to_confirm(decoded.requests().unwrap_or_default())
+            && self.releases.upgrade().is_none_or(|releases| !releases.all_have(feature))
+        {
+            debug!("refused_commands_for_old_member");
+            return BatchFate::NotProposed {
+                reason: NotProposed::Invalid,
+                leader: Some(self.requests.driver().node()),
+            };
+        }
+        BatchFate::of_proposal(self.requests.driver().propose_in(term, body).await)
+    }
+}

@@ -1,0 +1,72 @@
+//! Keeps the transport's addresses up to date with the membership.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_driver::{InForce, Standing};
+use blockraft_transport::{PeerAddress, Transport};
+use blockraft_types::{Membership, NodeId};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+use tracing::{info, warn};
+
+/// Gives the transport the addresses named by configurations, and drops removed nodes, until the driver stops.
+///
+/// The owner sets the addresses of the `fixed` nodes, and those that no configuration names.
+pub async fn keep_addresses(
+    ourselves: NodeId,
+    mut memberships: watch::Receiver<InForce>,
+    transport: Arc<dyn Transport>,
+    fixed: BTreeSet<NodeId>,
+) {
+    let mut known = BTreeSet::new();
+    let mut farewells = BTreeMap::new();
+    loop {
+        let InForce { membership, standing, .. } = memberships.borrow_and_update().clone();
+        set_addresses(ourselves, &membership, transport.as_ref(), &fixed);
+        known.extend(membership.members().map(|(node, _)| node));
+        known.extend(transport.peers().into_iter().map(|peer| peer.node));
+        if standing == Standing::Committed {
+            let removed: BTreeSet<NodeId> = known.iter().copied().filter(|node| membership.is_removed(*node)).collect();
+            known.retain(|node| !removed.contains(node));
+            for node in removed {
+                info!(peer = node.0, "peer_removed");
+                // A leader may still be telling the node of its removal.
+                farewells.entry(node).or_insert_with(|| Instant::now() + FAREWELL);
+            }
+        }
+        loop {
+            let next = farewells.iter().map(|(node, end)| (*end, *node)).min();
+            let changed = match next {
+                Some((end, node)) => timeout_at(end, memberships.changed()).await.map_err(|_| node),
+                None => Ok(memberships.changed().await),
+            };
+            match changed {
+                Ok(Ok(())) => break,
+                Ok(Err(_)) => return,
+                Err(overdue) => {
+                    farewells.remove(&overdue);
+                    transport.set_peer(overdue, None);
+                }
+            }
+        }
+    }
+}
+
+/// Gives the transport the addresses that `membership` names, except those of the `fixed` nodes.
+pub fn set_addresses(ourselves: NodeId, membership: &Membership, transport: &dyn Transport, fixed: &BTreeSet<NodeId>) {
+    for (node, address) in membership.addresses.iter().filter(|(node, _)| **node != ourselves && !fixed.contains(node))
+    {
+        match address.parse::<PeerAddress>() {
+            Ok(address) => transport.set_peer(*node, Some(address)),
+            Err(error) => warn!(peer = node.0, error = &error as &dyn std::error::Error, "unusable_address"),
+        }
+    }
+}
+
+/// How long the connection to a removed node is kept: longer than a leader goes on telling it.
+const FAREWELL: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,86 @@
+//! Callers whose answers arrive through another task.
+
+use core::hash::Hash;
+
+use foldhash::HashMap;
+use parking_lot::{Mutex, MutexGuard};
+use smallvec::SmallVec;
+use tokio::sync::oneshot;
+
+/// Waiting callers by key.
+#[derive(Debug)]
+pub struct Desk<K, V> {
+    askers: Mutex<HashMap<K, Askers<V>>>,
+}
+
+/// Most keys have one caller.
+type Askers<V> = SmallVec<[oneshot::Sender<V>; 1]>;
+
+impl<K: Eq + Hash + Clone, V: Clone> Desk<K, V> {
+    /// Waits for an answer to `key`. Take the place before the question leaves.
+    pub fn wait(&self, key: K) -> Place<'_, K, V> {
+        let (sender, answer) = oneshot::channel();
+        self.lock().entry(key.clone()).or_default().push(sender);
+        Place { desk: self, key, answer }
+    }
+
+    /// Answers the callers for `key`, if any still wait.
+    pub fn settle(&self, key: &K, value: V) {
+        let askers = self.lock().remove(key).unwrap_or_default();
+        for asker in askers {
+            // The caller may have gone away.
+            drop(asker.send(value.clone()));
+        }
+    }
+
+    /// Answers all callers whose key is picked by `concerns`, in the order of the keys.
+    pub(crate) fn settle_where(&self, concerns: impl Fn(&K) -> bool, value: &V)
+    where
+        K: Ord,
+    {
+        let mut keys: Vec<K> = self.lock().keys().filter(|key| concerns(key)).cloned().collect();
+        keys.sort_unstable();
+        for key in keys {
+            self.settle(&key, value.clone());
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<K, Askers<V>>> {
+        // No statement under the lock can panic.
+        self.askers.lock()
+    }
+}
+
+impl<K, V> Default for Desk<K, V> {
+    fn default() -> Self {
+        Self { askers: Mutex::default() }
+    }
+}
+
+/// A caller's place at a desk. Dropping the place, also by cancellation, withdraws the request.
+#[derive(Debug)]
+pub struct Place<'a, K: Eq + Hash + Clone, V: Clone> {
+    desk: &'a Desk<K, V>,
+    key: K,
+    answer: oneshot::Receiver<V>,
+}
+
+impl<K: Eq + Hash + Clone, V: Clone> Place<'_, K, V> {
+    /// The answer, or `None` when the desk was closed.
+    pub async fn answer(&mut self) -> Option<V> {
+        (&mut self.answer).await.ok()
+    }
+}
+
+impl<K: Eq + Hash + Clone, V: Clone> Drop for Place<'_, K, V> {
+    fn drop(&mut self) {
+        self.answer.close();
+        let mut askers = self.desk.lock();
+        if let Some(waiting) = askers.get_mut(&self.key) {
+            waiting.retain(|asker| !asker.is_closed());
+            if waiting.is_empty() {
+                askers.remove(&self.key);
+            }
+        }
+    }
+}

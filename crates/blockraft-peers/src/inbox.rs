@@ -1,0 +1,135 @@
+//! Dispatches what arrives on the control lane: connections, messages of consensus, requests and answers.
+
+use std::sync::Arc;
+
+use blockraft_driver::{AppendGate, StateMachine};
+use blockraft_frames::node::{self, AskerState, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult};
+use blockraft_frames::{Kind, frame, raft};
+use blockraft_transport::{Incoming, Peer};
+use blockraft_types::{Message, NodeId};
+use bytes::Bytes;
+use tracing::{debug, info, warn};
+
+use crate::requests::Requests;
+use crate::serving::Work;
+
+impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+    /// Takes what the transport received, without waiting, and returns what remains to be done.
+    ///
+    /// `before_raft` sees each message of consensus, with its bodies, just before the driver gets it.
+    #[must_use]
+    pub fn take(&self, incoming: Incoming, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<Work> {
+        match incoming {
+            Incoming::Connected(peer) => {
+                info!(peer = peer.node.0, incarnation = %peer.incarnation, "peer_connected");
+                let _ = self.shared.driver.peer_connected(peer.node);
+                self.shared.rollback_guard.may_talk(peer.node);
+            }
+            Incoming::Disconnected(peer) => {
+                info!(peer = peer.0, "peer_disconnected");
+                let _ = self.shared.driver.peer_disconnected(peer);
+                self.give_up_on(peer);
+            }
+            Incoming::Message { from, frame } if self.knows_otherwise(from) => {
+                warn!(peer = from.node.0, incarnation = %from.incarnation, bytes = frame.len(), "refused_incarnation");
+            }
+            Incoming::Message { from, frame } => return self.message(from, frame, before_raft),
+        }
+        None
+    }
+
+    /// Whether the peer's id belongs to another data directory. The peer's own directory was then wiped or copied, and
+    /// lacks the promises of the other. Transports refuse such a peer when connecting; this check covers any transport.
+    fn knows_otherwise(&self, peer: Peer) -> bool {
+        let known = self.shared.memberships.borrow().membership.incarnation(peer.node);
+        known.is_some_and(|known| known != peer.incarnation)
+    }
+
+    /// Settles all requests to a disconnected peer: no answer will come, and the outcome is open.
+    fn give_up_on(&self, peer: NodeId) {
+        self.shared.forwards.settle_where(|(_, asked)| *asked == peer, &ForwardResult::Unknown);
+        self.shared.read_indexes.settle_where(|(_, asked)| *asked == peer, &ReadIndexResult::NoQuorum);
+        self.shared.changes.settle_where(|(_, asked)| *asked == peer, &ChangeMembersResult::Unknown);
+    }
+
+    fn message(&self, from: Peer, bytes: Bytes, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<Work> {
+        let node = from.node;
+        let read = match frame::kind(&bytes) {
+            Ok(Kind::Raft) => self.raft(from, bytes, before_raft).map(|()| None),
+            Ok(Kind::Node) => {
+                node::decode_with_state(bytes).map(|(message, state)| self.node_message(from, message, state))
+            }
+            Ok(Kind::Exchange) => Ok(Some(Work::Other { from, frame: bytes })),
+            Ok(kind @ (Kind::ClientRequest | Kind::ClientResponse)) => {
+                warn!(peer = node.0, %kind, "refused_frame");
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        };
+        read.unwrap_or_else(|error| {
+            warn!(peer = node.0, error = &error as &dyn std::error::Error, "refused_frame");
+            None
+        })
+    }
+
+    fn raft(
+        &self,
+        from: Peer,
+        bytes: Bytes,
+        before_raft: impl Fn(NodeId, &Message, &[Bytes]),
+    ) -> Result<(), frame::DecodeError> {
+        for message in raft::decode(bytes)? {
+            if message.group == self.shared.group {
+                self.shared.rollback_guard.heard(from, &message.message, &self.shared.memberships.borrow().membership);
+                if self.shared.rollback_guard.may_talk(from.node) {
+                    before_raft(from.node, &message.message, &message.bodies);
+                    self.shared.driver.receive(from.node, message.message, message.bodies);
+                }
+            } else {
+                debug!(peer = from.node.0, group = message.group.0, "message_of_unknown_group");
+            }
+        }
+        Ok(())
+    }
+
+    fn node_message(&self, from: Peer, message: NodeMessage, state: Option<AskerState>) -> Option<Work> {
+        match message {
+            NodeMessage::Forward(forward) if forward.group == self.shared.group => {
+                return self.serve_forward(from.node, forward);
+            }
+            NodeMessage::ReadIndex(question) if question.group == self.shared.group => {
+                // The state counts as an answer to a heartbeat, and so obeys the guard of consensus messages.
+                let state = state.filter(|_| self.shared.rollback_guard.may_talk(from.node));
+                return self.serve_read_index(from.node, question, state);
+            }
+            NodeMessage::ChangeMembers(question) if question.group == self.shared.group => {
+                return self.serve_change(from.node, question);
+            }
+            NodeMessage::Recall(question) if question.group == self.shared.group => {
+                self.shared.rollback_guard.serve(from, question.ticket);
+            }
+            NodeMessage::RecallReply(reply) => {
+                if let Err(behind) = self.shared.rollback_guard.answered(from, reply) {
+                    self.shared.driver.fail_member(Arc::new(behind));
+                }
+            }
+            NodeMessage::ChangeMembersReply(reply) if self.asked(reply.ticket) => {
+                self.shared.changes.settle(&(reply.ticket.counter, from.node), reply.result);
+            }
+            NodeMessage::ForwardReply(reply) if self.asked(reply.ticket) => {
+                self.shared.forwards.settle(&(reply.ticket.counter, from.node), reply.result);
+            }
+            NodeMessage::ReadIndexReply(reply) if self.asked(reply.ticket) => {
+                self.shared.read_indexes.settle(&(reply.ticket.counter, from.node), reply.result);
+            }
+            NodeMessage::Forward(_)
+            | NodeMessage::ReadIndex(_)
+            | NodeMessage::ForwardReply(_)
+            | NodeMessage::ReadIndexReply(_)
+            | NodeMessage::ChangeMembers(_)
+            | NodeMessage::ChangeMembersReply(_)
+            | NodeMessage::Recall(_) => debug!(peer = from.node.0, "node_message_not_for_us"),
+        }
+        None
+    }
+}

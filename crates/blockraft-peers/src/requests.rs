@@ -1,0 +1,345 @@
+//! Requests to the leader: forwarded commands, read indexes, changes of members.
+//!
+//! A forward is sent once, names the leader's term, and is refused in any other. Every ticket carries the node's
+//! incarnation and boot nonce, so an answer to an earlier life finds no caller.
+
+use core::fmt;
+use core::pin::pin;
+use core::sync::atomic::{AtomicU64, Ordering};
+use core::task::{Context, Waker};
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_driver::change::ChangeError;
+use blockraft_driver::read::ReadError as DriverReadError;
+use blockraft_driver::status::RoleStatus;
+use blockraft_driver::{AppendGate, ChangeOutcome, DriverHandle, InForce, StateMachine};
+use blockraft_frames::frame::EncodeError;
+use blockraft_frames::node::{
+    self, AskerState, ChangeMembers, ChangeMembersResult, Forward, ForwardResult, NodeMessage, NotProposed, ReadIndex,
+    ReadIndexResult,
+};
+use blockraft_transport::{Peer, Transport};
+use blockraft_types::{GroupId, LogIndex, MembershipChange, NodeId, RemoteTicket, Role, Term};
+use bytes::Bytes;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::debug;
+
+use crate::answer_time::AnswerTime;
+use crate::desk::Desk;
+use crate::rollback_guard::RollbackGuard;
+
+/// Sends requests to the leader, and [answers](Self::take) those of other nodes.
+pub struct Requests<SM: StateMachine, G: AppendGate> {
+    pub(crate) shared: Arc<Shared<SM, G>>,
+}
+
+pub(crate) struct Shared<SM: StateMachine, G: AppendGate> {
+    pub(crate) own: Peer,
+    pub(crate) group: GroupId,
+    pub(crate) driver: DriverHandle<SM, G>,
+    pub(crate) memberships: watch::Receiver<InForce>,
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) rollback_guard: Arc<RollbackGuard>,
+    /// Open requests, by their counter and the node asked.
+    pub(crate) forwards: Desk<(u64, NodeId), ForwardResult>,
+    pub(crate) read_indexes: Desk<(u64, NodeId), ReadIndexResult>,
+    pub(crate) changes: Desk<(u64, NodeId), ChangeMembersResult>,
+    /// Limits the requests of peers being answered: forwards, read indexes and changes of members.
+    pub(crate) serving: Arc<Semaphore>,
+    request_timeout: Duration,
+    asker_state_since: u16,
+    counter: AtomicU64,
+    answer_time: AnswerTime,
+}
+
+impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+    /// Requests over the guard's transport.
+    ///
+    /// A forward waits for `request_timeout` at most. A follower states its term with a question for a read index if
+    /// the leader has at least the wire version `asker_state_since`.
+    #[must_use]
+    pub fn new(
+        driver: DriverHandle<SM, G>,
+        rollback_guard: Arc<RollbackGuard>,
+        request_timeout: Duration,
+        asker_state_since: u16,
+    ) -> Self {
+        let shared = Shared {
+            own: rollback_guard.own,
+            group: rollback_guard.group,
+            memberships: driver.memberships(),
+            driver,
+            transport: Arc::clone(&rollback_guard.transport),
+            rollback_guard,
+            forwards: Desk::default(),
+            read_indexes: Desk::default(),
+            changes: Desk::default(),
+            serving: Arc::new(Semaphore::new(SERVING_MAX)),
+            request_timeout,
+            asker_state_since,
+            counter: AtomicU64::new(1),
+            answer_time: AnswerTime::default(),
+        };
+        Self { shared: Arc::new(shared) }
+    }
+
+    /// The driver of this node.
+    #[must_use]
+    pub fn driver(&self) -> &DriverHandle<SM, G> {
+        &self.shared.driver
+    }
+
+    /// Accepts no further requests from other nodes, which then try elsewhere.
+    ///
+    /// Waits for the answers to accepted ones, for `patience` at most.
+    pub async fn finish(&self, patience: Duration) {
+        let all = u32::try_from(SERVING_MAX).unwrap_or(u32::MAX);
+        let _answered_or_late = timeout(patience, self.shared.serving.acquire_many(all)).await;
+        self.shared.serving.close();
+    }
+
+    /// Whether this node drew the ticket since its last start.
+    pub(crate) fn asked(&self, ticket: RemoteTicket) -> bool {
+        let Peer { incarnation, boot, .. } = self.shared.own;
+        ticket.incarnation == incarnation && ticket.boot == boot
+    }
+
+    /// Sends a batch to the `leader` of `term`, once, and returns the answer.
+    ///
+    /// `place` is dropped when the batch no longer stands in the way of others.
+    ///
+    /// # Errors
+    /// Why no answer came. The batch may be committed all the same.
+    pub async fn forward(
+        &self,
+        leader: NodeId,
+        term: Term,
+        commands: Bytes,
+        repeat: Repeat,
+        place: impl Send,
+    ) -> Result<ForwardResult, &'static str> {
+        let shared = &self.shared;
+        let ticket = self.ticket();
+        let mut asked = shared.forwards.wait((ticket.counter, leader));
+        let question = NodeMessage::Forward(Forward { group: shared.group, ticket, term, commands });
+        if !self.send(leader, &question) {
+            return Ok(ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: Some(leader) });
+        }
+        let answered = tokio::select! {
+            biased;
+            answered = timeout(shared.request_timeout, asked.answer()) => answered,
+            () = self.superseded(term), if repeat == Repeat::Safe => {
+                return Err("another leader was elected");
+            }
+            () = self.silenced(leader, term, place) => {
+                return Err("another leader was elected, and this one says nothing any more");
+            }
+        };
+        match answered {
+            Ok(answer) => Ok(answer.unwrap_or(ForwardResult::Unknown)),
+            Err(_) => Err("the leader did not answer in time"),
+        }
+    }
+
+    /// Takes a new read index, here or at the leader.
+    ///
+    /// # Errors
+    /// See [`ReadIndexFailure`].
+    pub async fn read_index(&self) -> Result<LogIndex, ReadIndexFailure> {
+        let shared = &self.shared;
+        let RoleStatus { role, term, leader, .. } = *shared.driver.roles().borrow();
+        let leader = match (role, leader) {
+            (Role::Leader, _) => return shared.driver.read_index().await.map_err(ReadIndexFailure::from),
+            (_, Some(leader)) if leader != shared.own.node => leader,
+            _ => return Err(ReadIndexFailure::NoLeader),
+        };
+        let answered = tokio::select! {
+            biased;
+            answered = timeout(self.read_index_time_max(leader), self.ask_for_read_index(leader)) => answered,
+            () = self.superseded(term) => return Err(ReadIndexFailure::NotConfirmed),
+        };
+        match answered {
+            Ok(Some(ReadIndexResult::Index { position })) => Ok(position.index),
+            Ok(Some(ReadIndexResult::NotLeader { .. }) | None) => Err(ReadIndexFailure::NoLeader),
+            Ok(Some(ReadIndexResult::NoQuorum | ReadIndexResult::Overloaded)) | Err(_) => {
+                Err(ReadIndexFailure::NotConfirmed)
+            }
+        }
+    }
+
+    /// How long `leader` may take to answer with a read index, before which it asks the others.
+    fn read_index_time_max(&self, leader: NodeId) -> Duration {
+        READ_INDEX_TIMEOUT + 4 * self.round_trip(leader)
+    }
+
+    /// The measured round trip to `peer`; zero if the transport measures none.
+    fn round_trip(&self, peer: NodeId) -> Duration {
+        let peers = self.shared.transport.peers();
+        let path = peers.iter().find(|status| status.node == peer).and_then(|status| status.path);
+        path.map_or(Duration::ZERO, |path| path.round_trip)
+    }
+
+    /// The leader's answer to a change of members; `None` if no leader could be asked. Tries once.
+    pub(crate) async fn ask_for_change(&self, change: &MembershipChange) -> Option<ChangeMembersResult> {
+        let shared = &self.shared;
+        let RoleStatus { role, leader, .. } = *shared.driver.roles().borrow();
+        if role == Role::Leader {
+            return Some(begin_change(&shared.driver, change.clone()).await);
+        }
+        let leader = leader.filter(|leader| *leader != shared.own.node)?;
+        let ticket = self.ticket();
+        let mut place = shared.changes.wait((ticket.counter, leader));
+        let question = ChangeMembers { group: shared.group, ticket, change: change.clone() };
+        if !self.send(leader, &NodeMessage::ChangeMembers(question)) {
+            return None;
+        }
+        timeout(CHANGE_TIMEOUT + 2 * self.round_trip(leader), place.answer()).await.ok().flatten()
+    }
+
+    /// The answer of `leader`, whether or not it leads; `None` if the node can't be asked.
+    async fn ask_for_read_index(&self, leader: NodeId) -> Option<ReadIndexResult> {
+        let shared = &self.shared;
+        let ticket = self.ticket();
+        let mut place = shared.read_indexes.wait((ticket.counter, leader));
+        let question = ReadIndex { group: shared.group, ticket };
+        // Only a node that would answer the leader's heartbeat may state its term. A stopped driver answers none. The
+        // rollback guard has passed already, or this node would know no leader.
+        let is_running = pin!(shared.driver.stopped()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
+        let frame = if is_running && shared.asker_state_since <= shared.transport.wire_version(leader) {
+            let term = shared.driver.roles().borrow().term;
+            node::encode_with_state(question, AskerState { term, applied: shared.driver.applied_index() })
+        } else {
+            node::encode(&NodeMessage::ReadIndex(question))
+        };
+        if !send_frame(self.shared.transport.as_ref(), leader, frame) {
+            return None;
+        }
+        let begun = Instant::now();
+        let answer = place.answer().await;
+        if answer.is_some() {
+            shared.answer_time.observe(begun.elapsed());
+        }
+        answer
+    }
+
+    /// Waits until this node follows a leader of a later term than `asked`.
+    async fn superseded(&self, asked: Term) {
+        let mut roles = self.shared.driver.roles();
+        // An error means that the driver has stopped, which ends the waiting requests anyway.
+        if roles.wait_for(|role| asked < role.term && role.leader.is_some()).await.is_err() {
+            core::future::pending::<()>().await;
+        }
+    }
+
+    /// Waits until another leader has followed the one of the term `asked`, and the old leader no longer answers.
+    ///
+    /// A leader that was merely deposed learns the fate of its entries, sooner or later, and reports it. So the batch
+    /// waits as long as the old leader answers any request, but gives up its `place` to batches for the new leader. A
+    /// dead leader doesn't answer, and its connection ends only seconds later.
+    async fn silenced(&self, leader: NodeId, asked: Term, place: impl Send) {
+        self.superseded(asked).await;
+        drop(place);
+        // Any answer is a sign of life.
+        let time_max = self.read_index_time_max(leader);
+        let measured = self.shared.answer_time.patience().max(2 * self.round_trip(leader));
+        let mut patience = measured.clamp(SILENCE_MAX, time_max);
+        while let Ok(Some(_)) = timeout(patience, self.ask_for_read_index(leader)).await {
+            // The old leader survived the election, so further answers get more time.
+            patience = time_max;
+            sleep(SIGN_OF_LIFE_PAUSE).await;
+        }
+        debug!(peer = leader.0, term = asked.0, "gave_up_on_silent_leader");
+    }
+
+    pub(crate) fn send(&self, to: NodeId, message: &NodeMessage) -> bool {
+        send_frame(self.shared.transport.as_ref(), to, node::encode(message))
+    }
+
+    fn ticket(&self) -> RemoteTicket {
+        let Peer { incarnation, boot, .. } = self.shared.own;
+        RemoteTicket { incarnation, boot, counter: self.shared.counter.fetch_add(1, Ordering::Relaxed) }
+    }
+}
+
+impl<SM: StateMachine, G: AppendGate> Clone for Requests<SM, G> {
+    fn clone(&self) -> Self {
+        Self { shared: Arc::clone(&self.shared) }
+    }
+}
+
+impl<SM: StateMachine, G: AppendGate> fmt::Debug for Requests<SM, G> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Requests").field("driver", self.driver()).finish_non_exhaustive()
+    }
+}
+
+/// Whether the commands of a batch may be submitted again after an unknown fate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Repeat {
+    /// Every command has a turn in a session. The batch doesn't wait for the answer of a deposed leader.
+    Safe,
+    /// A repeated command might take effect twice.
+    Unsafe,
+}
+
+/// Why no read index was taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadIndexFailure {
+    /// No leader could be asked. Ask again once the leader is known.
+    NoLeader,
+    /// No quorum confirmed the index in time.
+    NotConfirmed,
+    /// The node has stopped.
+    Stopped,
+}
+
+impl From<DriverReadError> for ReadIndexFailure {
+    fn from(error: DriverReadError) -> Self {
+        match error {
+            DriverReadError::NotLeader { .. } => Self::NoLeader,
+            DriverReadError::Full => Self::NotConfirmed,
+            DriverReadError::Stopped => Self::Stopped,
+        }
+    }
+}
+
+/// Whether the transport took the frame.
+pub(crate) fn send_frame(transport: &dyn Transport, to: NodeId, frame: Result<Bytes, EncodeError>) -> bool {
+    let sent = frame.map(|frame| transport.send(to, frame));
+    let sent = matches!(sent, Ok(Ok(())));
+    if !sent {
+        debug!(peer = to.0, "node_message_dropped");
+    }
+    sent
+}
+
+pub(crate) async fn begin_change<SM: StateMachine, G: AppendGate>(
+    driver: &DriverHandle<SM, G>,
+    change: MembershipChange,
+) -> ChangeMembersResult {
+    match driver.change_membership(change).await {
+        Ok(ChangeOutcome::AlreadySo) => ChangeMembersResult::AlreadySo,
+        Ok(ChangeOutcome::Begun { position }) => ChangeMembersResult::Begun { position },
+        Err(ChangeError::Refused(refusal)) => ChangeMembersResult::Refused(refusal),
+        Err(ChangeError::Stopped) => ChangeMembersResult::Unknown,
+    }
+}
+
+/// How long a deposed leader may be silent before it counts as dead; longer where answers are measured to take longer.
+/// After a leader was killed, callers without a session wait for the election and for this time. A living leader
+/// answers at once, unless it is stopped or starved.
+const SILENCE_MAX: Duration = Duration::from_millis(200);
+
+/// How often a deposed leader is asked for a sign of life.
+const SIGN_OF_LIFE_PAUSE: Duration = Duration::from_millis(50);
+
+/// How long a confirmation may take before the leader is doubted, beside the time on the way.
+pub(crate) const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a leader may take to say whether a change of members is begun, beside the time on the way.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Peers' questions answered at once; more are refused as overloaded.
+const SERVING_MAX: usize = 4_096;

@@ -1,0 +1,122 @@
+//! The answers to requests of other nodes. Beyond a limit, requests are refused, and asking again is safe.
+
+use core::fmt;
+use core::pin::Pin;
+use std::sync::Arc;
+
+use blockraft_driver::{AppendGate, Following, ReadError, StateMachine};
+use blockraft_frames::node::{
+    self, AskerState, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult,
+    NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
+};
+use blockraft_transport::{Peer, Transport};
+use blockraft_types::{GroupId, NodeId, Position, RemoteTicket, Term};
+use bytes::Bytes;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout;
+
+use crate::requests::{READ_INDEX_TIMEOUT, Requests, begin_change, send_frame};
+
+/// What a peer's message leaves to the caller of [`Requests::take`].
+pub enum Work {
+    /// Answers a request. Run the future beside the reading of further messages.
+    Serve(Pin<Box<dyn Future<Output = ()> + Send>>),
+    /// Commands to propose.
+    Forward(Forwarded),
+    /// A frame of the kind [`Exchange`](blockraft_frames::Kind::Exchange).
+    Other {
+        /// The sender.
+        from: Peer,
+        /// The whole frame.
+        frame: Bytes,
+    },
+}
+
+impl fmt::Debug for Work {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Serve(_) => f.write_str("Serve"),
+            Self::Forward(forwarded) => forwarded.fmt(f),
+            Self::Other { from, .. } => f.debug_struct("Other").field("from", from).finish_non_exhaustive(),
+        }
+    }
+}
+
+/// A batch from another node, which counts against the limit of requests until it is answered or dropped.
+#[derive(Debug)]
+pub struct Forwarded {
+    /// The only term in which the batch may be proposed.
+    pub term: Term,
+    /// The body of the entry.
+    pub commands: Bytes,
+    from: NodeId,
+    group: GroupId,
+    ticket: RemoteTicket,
+    transport: Arc<dyn Transport>,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl Forwarded {
+    /// Sends the answer, which may be lost.
+    pub fn answer(self, result: ForwardResult) {
+        let reply = NodeMessage::ForwardReply(ForwardReply { group: self.group, ticket: self.ticket, result });
+        send_frame(self.transport.as_ref(), self.from, node::encode(&reply));
+    }
+}
+
+impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+    pub(crate) fn serve_forward(&self, from: NodeId, forward: Forward) -> Option<Work> {
+        let Forward { group, ticket, term, commands } = forward;
+        let result = ForwardResult::NotProposed { reason: NotProposed::Overloaded, leader: None };
+        let permit = self.admit(from, &NodeMessage::ForwardReply(ForwardReply { group, ticket, result }))?;
+        let transport = Arc::clone(&self.shared.transport);
+        Some(Work::Forward(Forwarded { term, commands, from, group, ticket, transport, _permit: permit }))
+    }
+
+    pub(crate) fn serve_read_index(
+        &self,
+        from: NodeId,
+        question: ReadIndex,
+        state: Option<AskerState>,
+    ) -> Option<Work> {
+        let ReadIndex { group, ticket } = question;
+        let reply = move |result| NodeMessage::ReadIndexReply(ReadIndexReply { group, ticket, result });
+        let permit = self.admit(from, &reply(ReadIndexResult::Overloaded))?;
+        let following = state.map(|AskerState { term, applied }| Following { node: from, term, applied });
+        let requests = self.clone();
+        Some(Work::Serve(Box::pin(async move {
+            let result = match timeout(READ_INDEX_TIMEOUT, requests.driver().read_index_for(following)).await {
+                Ok(Ok(index)) => {
+                    let term = requests.driver().roles().borrow().term;
+                    ReadIndexResult::Index { position: Position { term, index } }
+                }
+                Ok(Err(ReadError::NotLeader { leader })) => ReadIndexResult::NotLeader { leader },
+                Ok(Err(ReadError::Full)) => ReadIndexResult::Overloaded,
+                Ok(Err(ReadError::Stopped)) | Err(_) => ReadIndexResult::NoQuorum,
+            };
+            requests.send(from, &reply(result));
+            drop(permit);
+        })))
+    }
+
+    pub(crate) fn serve_change(&self, from: NodeId, question: ChangeMembers) -> Option<Work> {
+        let ChangeMembers { group, ticket, change } = question;
+        let reply = move |result| NodeMessage::ChangeMembersReply(ChangeMembersReply { group, ticket, result });
+        let permit = self.admit(from, &reply(ChangeMembersResult::Unknown))?;
+        let requests = self.clone();
+        Some(Work::Serve(Box::pin(async move {
+            let result = begin_change(requests.driver(), change).await;
+            requests.send(from, &reply(result));
+            drop(permit);
+        })))
+    }
+
+    /// Takes a place for a request, or sends the `refusal`.
+    fn admit(&self, from: NodeId, refusal: &NodeMessage) -> Option<OwnedSemaphorePermit> {
+        let permit = Arc::clone(&self.shared.serving).try_acquire_owned().ok();
+        if permit.is_none() {
+            self.send(from, refusal);
+        }
+        permit
+    }
+}
