@@ -1,0 +1,216 @@
+//! The common settings of Raft, in durations.
+
+use core::time::Duration;
+
+use blockraft_core::{Config, ConfigError, Options};
+use blockraft_frames::raft::HEADS_MAX;
+use thiserror::Error;
+
+use crate::config::DriverConfig;
+
+/// The common settings of Raft.
+///
+/// Every duration is a whole number of milliseconds, from 1 ms to 24 hours. Other values are refused, not rounded.
+///
+/// ```
+/// use std::time::Duration;
+///
+/// let config = blockraft_driver::RaftConfig::default()
+///     .with_election_timeout_min(Duration::from_secs(1))
+///     .with_election_timeout_max(Duration::from_secs(2));
+/// assert!(config.driver_config().is_ok());
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RaftConfig {
+    /// The time between two heartbeats of a leader. Default 50 ms.
+    pub heartbeat_interval: Duration,
+    /// The shortest election timeout: more than two heartbeat intervals. Default 150 ms.
+    ///
+    /// With distant members or slow disks, a member waits longer by itself.
+    pub election_timeout_min: Duration,
+    /// The longest election timeout: more than the shortest. Default 300 ms.
+    pub election_timeout_max: Duration,
+    /// The most entries in one message to a follower, from 1 to 8,192. Default 100.
+    pub max_entries_per_append: u64,
+    /// The number of entries beyond which the log is compacted. Default 100,000.
+    ///
+    /// Up to half as many are kept for lagging members. Size and age start a
+    /// [compaction](crate::CompactionPolicy) too.
+    pub max_log_entries: u64,
+    /// How long a node retries a request before it fails. Default 10 s.
+    pub request_timeout: Duration,
+}
+
+/// Why a [`RaftConfig`] can't be used. The text names the field to correct.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{0}")]
+pub struct RaftConfigError(Problem);
+
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+enum Problem {
+    #[error("{0} must be a whole number of milliseconds from 1 ms to 24 hours, not {1:?}")]
+    Duration(&'static str, Duration),
+    #[error("election_timeout_min ({min:?}) must be more than twice the heartbeat_interval ({heartbeat:?})")]
+    HeartbeatsTooRare { heartbeat: Duration, min: Duration },
+    #[error("election_timeout_max ({max:?}) must be more than election_timeout_min ({min:?})")]
+    NoJitter { min: Duration, max: Duration },
+    #[error("max_entries_per_append must be from 1 to {HEADS_MAX}, not {0}")]
+    AppendEntries(u64),
+    #[error("max_log_entries must be at least 1")]
+    NoLogEntries,
+    #[error(transparent)]
+    Core(ConfigError),
+}
+
+impl Default for RaftConfig {
+    fn default() -> Self {
+        let DriverConfig { tick, replica, .. } = DriverConfig::default();
+        let core = replica.core.options();
+        Self {
+            heartbeat_interval: tick * core.heartbeat_ticks,
+            election_timeout_min: tick * core.election_ticks_min,
+            election_timeout_max: tick * core.election_ticks_max,
+            max_entries_per_append: core.append_entries_max,
+            max_log_entries: replica.compaction.entries_max,
+            request_timeout: Duration::from_secs(10),
+        }
+    }
+}
+
+impl RaftConfig {
+    /// Sets [`heartbeat_interval`](Self::heartbeat_interval).
+    #[must_use]
+    pub const fn with_heartbeat_interval(mut self, interval: Duration) -> Self {
+        self.heartbeat_interval = interval;
+        self
+    }
+
+    /// Sets [`election_timeout_min`](Self::election_timeout_min).
+    #[must_use]
+    pub const fn with_election_timeout_min(mut self, timeout: Duration) -> Self {
+        self.election_timeout_min = timeout;
+        self
+    }
+
+    /// Sets [`election_timeout_max`](Self::election_timeout_max).
+    #[must_use]
+    pub const fn with_election_timeout_max(mut self, timeout: Duration) -> Self {
+        self.election_timeout_max = timeout;
+        self
+    }
+
+    /// Sets [`max_entries_per_append`](Self::max_entries_per_append).
+    #[must_use]
+    pub const fn with_max_entries_per_append(mut self, entries: u64) -> Self {
+        self.max_entries_per_append = entries;
+        self
+    }
+
+    /// Sets [`max_log_entries`](Self::max_log_entries).
+    #[must_use]
+    pub const fn with_max_log_entries(mut self, entries: u64) -> Self {
+        self.max_log_entries = entries;
+        self
+    }
+
+    /// Sets [`request_timeout`](Self::request_timeout).
+    #[must_use]
+    pub const fn with_request_timeout(mut self, timeout: Duration) -> Self {
+        self.request_timeout = timeout;
+        self
+    }
+
+    /// The settings of a driver. A driver retries nothing, so `request_timeout` is left to the caller.
+    ///
+    /// The tick is the longest of 10, 5, 2 and 1 ms that divides the heartbeat interval and the election timeouts. The
+    /// waits for a commit, a handover and an undecided proposal grow with `election_timeout_max`. They never fall below
+    /// their defaults, since short timeouts make no disk faster.
+    ///
+    /// # Errors
+    /// A field is out of range, or contradicts another.
+    pub fn driver_config(&self) -> Result<DriverConfig, RaftConfigError> {
+        self.check().map_err(RaftConfigError)?;
+        let times = [self.heartbeat_interval, self.election_timeout_min, self.election_timeout_max];
+        let divides = |tick: &Duration| times.iter().all(|time| time.as_nanos().is_multiple_of(tick.as_nanos()));
+        let tick = [10, 5, 2].map(Duration::from_millis).into_iter().find(divides).unwrap_or(MILLISECOND);
+
+        let mut config = DriverConfig::default();
+        let (usual, finer) = (Options::default(), ticks(config.tick, tick));
+        let core = self.core_config(tick, usual.commit_stall_ticks * finer);
+        config.replica.core = core.map_err(|error| RaftConfigError(Problem::Core(error)))?;
+        config.tick = tick;
+
+        let election = self.election_timeout_max.max(Self::default().election_timeout_max);
+        let grown = |wait: u32| ticks(election * wait / usual.election_ticks_max, tick);
+        config.unknown_after_ticks = grown(config.unknown_after_ticks);
+        config.handover_ticks_max = grown(config.handover_ticks_max);
+        // A pause of the loop must stay a small part of an election timeout.
+        let pause = self.election_timeout_min * config.ticks_per_pause_max / usual.election_ticks_min;
+        config.ticks_per_pause_max = ticks(pause, tick).min(config.ticks_per_pause_max * finer);
+
+        let compaction = &mut config.replica.compaction;
+        compaction.entries_max = self.max_log_entries;
+        compaction.entries_kept = self.max_log_entries / 2;
+        compaction.ticks_max *= u64::from(finer);
+        Ok(config)
+    }
+
+    /// The settings of a core, rounded up to a given tick: for the settings file of `blockraft-server`.
+    ///
+    /// # Errors
+    /// The rounded times don't fit together.
+    #[doc(hidden)]
+    pub fn core_config(&self, tick: Duration, stall_ticks_min: u32) -> Result<Config, ConfigError> {
+        let election_ticks_max = ticks(self.election_timeout_max, tick);
+        Config::new(Options {
+            heartbeat_ticks: ticks(self.heartbeat_interval, tick),
+            election_ticks_min: ticks(self.election_timeout_min, tick),
+            election_ticks_max,
+            commit_stall_ticks: stall_ticks_min.max(election_ticks_max.saturating_mul(10)),
+            append_entries_max: self.max_entries_per_append,
+            ..Options::default()
+        })
+    }
+
+    fn check(&self) -> Result<(), Problem> {
+        let (heartbeat, min, max) = (self.heartbeat_interval, self.election_timeout_min, self.election_timeout_max);
+        for (field, time) in [
+            ("heartbeat_interval", heartbeat),
+            ("election_timeout_min", min),
+            ("election_timeout_max", max),
+            ("request_timeout", self.request_timeout),
+        ] {
+            if time.is_zero() || TIME_MAX < time || !time.as_nanos().is_multiple_of(MILLISECOND.as_nanos()) {
+                return Err(Problem::Duration(field, time));
+            }
+        }
+        if min <= heartbeat * 2 {
+            return Err(Problem::HeartbeatsTooRare { heartbeat, min });
+        }
+        // Members with one fixed timeout can split every vote.
+        if max <= min {
+            return Err(Problem::NoJitter { min, max });
+        }
+        // A longer append fits no frame, and would never reach the follower.
+        if !(1..=HEADS_MAX as u64).contains(&self.max_entries_per_append) {
+            return Err(Problem::AppendEntries(self.max_entries_per_append));
+        }
+        if self.max_log_entries == 0 {
+            return Err(Problem::NoLogEntries);
+        }
+        Ok(())
+    }
+}
+
+fn ticks(time: Duration, tick: Duration) -> u32 {
+    u32::try_from(time.as_nanos().div_ceil(tick.as_nanos().max(1))).unwrap_or(u32::MAX)
+}
+
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+/// Ten times as long still fits a `u32` of the shortest ticks.
+const TIME_MAX: Duration = Duration::from_secs(86_400);
+
+#[cfg(test)]
+mod tests;
