@@ -9,6 +9,7 @@ use std::time::Instant;
 use anyhow::{Context, anyhow};
 use blockraft_blocks::{BlockStore, known_answers};
 use blockraft_catalog::table::Table;
+use blockraft_driver::RaftConfig;
 use blockraft_http::ActiveDenylist;
 use blockraft_log::LogStore;
 use blockraft_node::BucketOpener;
@@ -116,6 +117,16 @@ impl ServerBuilder {
     /// An unknown name or an invalid value fails the start.
     pub fn set(mut self, setting: &str, value: impl fmt::Display) -> Self {
         self.overrides.set(setting, value.to_string());
+        self
+    }
+
+    /// Replaces the defaults of Raft's timeouts and limits. An invalid `config` fails the start.
+    ///
+    /// The settings `heartbeat_ms`, `election_min_ms`, `election_max_ms`, `log_entries_max` and `log_entries_kept` take
+    /// precedence, whether they come from [`set`](Self::set), the environment or the file. Their times then follow the
+    /// rules of [`RaftConfig`], and aren't rounded. A shutdown waits at most five seconds for the next leader.
+    pub const fn raft_config(mut self, config: RaftConfig) -> Self {
+        self.overrides.raft = Some(config);
         self
     }
 
@@ -253,7 +264,7 @@ impl ServerBuilder {
             if self.custom.stores.blocks.is_some() && settings.disk_reserve_bytes.is_some() {
                 return Err(anyhow!("disk_reserve_bytes is a setting of the default block store: remove the setting"));
             }
-            settings.check()?;
+            settings.check_over(self.overrides.raft)?;
             http_server::check_settings(beside)?;
             beside.http_denylist.as_deref().map(DenylistFile::open).transpose()?;
             beside.swarm.clone().map(|swarm| CheckedSwarm::new(swarm, self.swarm_opener.clone())).transpose()
@@ -296,7 +307,8 @@ impl ServerBuilder {
         let (directory, volume) = blocking(move || open(&opened, plan.as_ref())).await?;
         let directory = Arc::new(directory);
         let default_opener = DefaultOpener::new(&path);
-        let assembled = assemble(&directory, &settings, beside.cold, default_opener, self.custom).await;
+        let raft = self.overrides.raft;
+        let assembled = assemble(&directory, &settings, raft, beside.cold, default_opener, self.custom).await;
         let (assembled, clients) =
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.node.clone(), assembled.quic.local_address());

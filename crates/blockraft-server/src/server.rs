@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use blockraft_node::Node;
+use blockraft_node::{Node, RaftStats};
 use blockraft_types::{ClusterId, NodeId};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -34,6 +34,12 @@ impl Server {
     #[must_use]
     pub const fn node(&self) -> &Node {
         &self.node
+    }
+
+    /// The node's role, term, leader and progress in the log.
+    #[must_use]
+    pub fn stats(&self) -> RaftStats {
+        self.node.stats()
     }
 
     /// The cluster's id.

@@ -7,6 +7,7 @@ mod beside;
 mod forms;
 mod keys;
 mod node;
+mod raft;
 mod report;
 pub(crate) mod sources;
 pub(crate) mod swarm;

@@ -8,10 +8,9 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::BlockLimits;
 use blockraft_blocks_segment::Options as SegmentOptions;
 use blockraft_core::{Config, ConfigError, Options};
-use blockraft_driver::DriverConfig;
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node::{Identity, NodeConfig};
-use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
+use blockraft_driver::{DriverConfig, RaftConfig};
+use blockraft_node::NodeConfig;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use thiserror::Error;
@@ -171,22 +170,9 @@ impl Settings {
         Ok(())
     }
 
-    /// Checks the ranges of the values, as [`apply`](Self::apply) does.
-    pub(crate) fn check(&self) -> Result<(), SettingsError> {
-        let (cluster, incarnation) = (ClusterId::from_bytes([0; 16]), Incarnation::from_bytes([0; 16]));
-        let any_node = Identity { cluster, node: NodeId(1), incarnation, boot: BootNonce(0) };
-        self.apply(&mut NodeConfig::new(any_node, Membership::default()))
-    }
-
     /// The listen address of a node that members and clients expect at `expected`.
     pub(crate) fn listen_for(&self, expected: SocketAddr) -> SocketAddr {
-        match self.listen {
-            // Port 0 means the expected port, not any free port: members and clients know only the expected one.
-            Some(listen) if listen.port() == 0 => SocketAddr::new(listen.ip(), expected.port()),
-            Some(listen) => listen,
-            None if expected.ip().is_unspecified() => address::everywhere(expected.port()),
-            None => expected,
-        }
+        blockraft_transport_quic::listen::address_to_bind(expected, self.listen)
     }
 
     fn compaction(&self, defaults: CompactionPolicy, tick: Duration) -> CompactionPolicy {
@@ -204,18 +190,15 @@ impl Settings {
 
     fn times(&self, tick: Duration) -> Result<Config, SettingsError> {
         let tick_ms = u32::try_from(tick.as_millis()).unwrap_or(u32::MAX).max(1);
-        let ticks = |milliseconds: Option<u32>, default: u32| {
-            milliseconds.map_or(default, |milliseconds| milliseconds.div_ceil(tick_ms))
+        let (tick, defaults) = (Duration::from_millis(tick_ms.into()), Options::default());
+        let time = |milliseconds: Option<u32>, default_ticks: u32| {
+            milliseconds.map_or(tick * default_ticks, |milliseconds| Duration::from_millis(milliseconds.into()))
         };
-        let defaults = Options::default();
-        let election_ticks_max = ticks(self.election_max_ms, defaults.election_ticks_max);
-        Ok(Config::new(Options {
-            heartbeat_ticks: ticks(self.heartbeat_ms, defaults.heartbeat_ticks),
-            election_ticks_min: ticks(self.election_min_ms, defaults.election_ticks_min),
-            election_ticks_max,
-            commit_stall_ticks: defaults.commit_stall_ticks.max(election_ticks_max.saturating_mul(10)),
-            ..defaults
-        })?)
+        let raft = RaftConfig::default()
+            .with_heartbeat_interval(time(self.heartbeat_ms, defaults.heartbeat_ticks))
+            .with_election_timeout_min(time(self.election_min_ms, defaults.election_ticks_min))
+            .with_election_timeout_max(time(self.election_max_ms, defaults.election_ticks_max));
+        Ok(raft.core_config(tick, defaults.commit_stall_ticks)?)
     }
 }
 

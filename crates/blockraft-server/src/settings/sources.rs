@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::path::Path;
 
+use blockraft_driver::RaftConfig;
 use blockraft_input::{text, value};
 use serde::de::Error as _;
 use toml::{Spanned, Table, Value};
@@ -14,14 +15,16 @@ use crate::settings::beside::Beside;
 use crate::settings::forms::Given;
 use crate::settings::keys::{Keys, Mistake};
 use crate::settings::node::{Settings, SettingsError};
+use crate::settings::raft;
 use crate::settings::report::{Report, Setting, Source, without_credentials};
 use crate::typed::refuse_secret;
 
-/// The values that take precedence over the settings file.
+/// The values that take precedence over the settings file, and the defaults of a program.
 #[derive(Clone, Default)]
 pub(crate) struct Overrides {
     values: BTreeMap<String, (Source, OsString)>,
     warnings: Vec<String>,
+    pub(crate) raft: Option<RaftConfig>,
 }
 
 /// The settings from all sources.
@@ -88,6 +91,10 @@ impl Overrides {
         let given: Vec<&str> = entries.keys().map(String::as_str).collect();
         let beside =
             Beside::of(&mut keys, &given, file.and_then(Path::parent).unwrap_or(Path::new(""))).map_err(refuse)?;
+        if let Some(config) = &self.raft {
+            config.driver_config().map_err(|error| refusal(&Source::Default, format!("RaftConfig: {error}")))?;
+            raft::fill(&mut keys, config);
+        }
         let settings = Settings::of(&mut keys);
 
         let mut values = Table::try_from(keys).expect("the forms admit only values that TOML can hold");

@@ -5,12 +5,14 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
 
+use blockraft_blocks::{Block, HashCode};
 use blockraft_client::{Client, ClientConfig, NodeId, StopVerdict};
 use blockraft_node::token::Scope;
+use blockraft_types::Role;
 use futures::TryStreamExt;
 
 use crate::http_tokens::{self, Grant, HttpTokenError};
-use crate::{ErrorKind, Server, ServerBuilder};
+use crate::{ErrorKind, RaftConfig, RaftStats, Server, ServerBuilder};
 
 fn lone(dir: &Path) -> ServerBuilder {
     Server::builder(dir).create_if_missing().set("disk_reserve_bytes", 0)
@@ -45,6 +47,27 @@ async fn a_folder_survives_restarts_on_one_thread() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_folder_survives_restarts_in_a_spawned_task() {
     tokio::spawn(a_folder_survives_restarts()).await.expect("no panic");
+}
+
+#[tokio::test]
+async fn a_server_takes_a_raft_config_and_reports_stats() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let data = folder.path().join("data");
+    let config = RaftConfig::default().with_heartbeat_interval(Duration::from_millis(75));
+    let refusal = lone(&data).raft_config(config).start().await.expect_err("too rare");
+    assert_eq!((refusal.kind(), data.exists()), (ErrorKind::Configuration, false));
+
+    // Rounded up to ticks of 10 ms, these times would not fit together.
+    let config = config.with_election_timeout_min(Duration::from_millis(155));
+    let server = lone(&data).raft_config(config).start().await.expect("created");
+    let written = server.node().put(Block::hash(HashCode::Blake3, vec![1])).await.expect("put").position;
+    let stats = server.stats();
+    assert_eq!((stats.node_id, stats.state, stats.leader), (server.id(), Role::Leader, Some(server.id())));
+    assert!(written.term <= stats.term && stats.last_applied <= stats.commit_index, "{stats:?}");
+    let text = toml::to_string(&stats).expect("serialized");
+    assert!(text.starts_with("node_id = 1\nstate = \"Leader\"\n"), "{text}");
+    assert_eq!(toml::from_str::<RaftStats>(&text).expect("parsed"), stats);
+    server.shutdown().await.expect("stopped");
 }
 
 #[tokio::test]
