@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 use crate::process;
 use crate::workspace::Workspace;
 
-/// Fails if a crate of the list below depends on storage, network or a runtime, or another library on libp2p.
+/// Fails if a crate of the list below depends on storage, network or a runtime, or another library on libp2p, or if a
+/// crate exceeds its budget.
 pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let members = workspace.members()?;
     for name in BARE.iter().filter(|name| members.iter().any(|member| member.name == **name)) {
@@ -30,7 +31,40 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     if let [user, ..] = further_users_of_libp2p(&tree)[..] {
         bail!("{user} pulls in libp2p\n  Fix: use the seam `Swarm` of blockraft-node.");
     }
-    Ok(())
+    BUDGETS.iter().try_for_each(|budget| budget.check(workspace))
+}
+
+/// What the user of a crate has to compile at most, with build scripts and macros.
+struct Budget {
+    name: &'static str,
+    packages_max: usize,
+    banned: &'static [&'static str],
+}
+
+impl Budget {
+    fn check(&self, workspace: &Workspace) -> Result<()> {
+        let mut cargo = workspace.cargo();
+        cargo.args(["tree", "--locked", "--package", self.name, "--edges", "normal,build", "--prefix", "none"]);
+        let count = self.count(&process::capture(&mut cargo)?)?;
+        println!("{}: {count} packages to compile, without {}", self.name, self.banned.join(", "));
+        Ok(())
+    }
+
+    /// The number of packages in the output of `cargo tree`, if they fit. Each version counts.
+    fn count(&self, tree: &str) -> Result<usize> {
+        let Self { name, packages_max, banned } = self;
+        let lines = tree.lines().map(str::split_whitespace);
+        let packages: BTreeSet<_> = lines.filter_map(|mut words| words.next().zip(words.next())).collect();
+        if let Some((package, _)) = packages.iter().find(|(package, _)| banned.contains(package)) {
+            bail!("{name} pulls in {package}\n  Fix: remove the path that `cargo tree -p {name} -i {package}` shows.");
+        }
+        let count = packages.len();
+        ensure!(
+            count <= *packages_max,
+            "{name} needs {count} packages, more than {packages_max}\n  Fix: move a dependency to an adapter."
+        );
+        Ok(count)
+    }
 }
 
 fn further_users_of_libp2p(inverted_tree: &str) -> Vec<&str> {
@@ -54,9 +88,15 @@ fn heavy(tree: &str) -> Vec<&str> {
         .collect()
 }
 
+const BUDGETS: [Budget; 2] = [
+    Budget { name: "blockraft-raft", packages_max: 60, banned: &["cc", "cid"] },
+    Budget { name: "blockraft-testkit", packages_max: usize::MAX, banned: &["librocksdb-sys", "cid"] },
+];
+
 const BARE: &[&str] = &[
     "blockraft-types",
     "blockraft-core",
+    "blockraft-frames",
     "blockraft-wire",
     "blockraft-log",
     "blockraft-transport",
@@ -73,7 +113,19 @@ const BARE: &[&str] = &[
 
 #[cfg(test)]
 mod tests {
-    use super::{further_users_of_libp2p, heavy};
+    use super::{BUDGETS, further_users_of_libp2p, heavy};
+
+    #[test]
+    fn one_package_too_many_or_a_banned_one_exceeds_a_budget() {
+        let [raft, testkit] = BUDGETS;
+        let full = (0..60).map(|version| format!("syn v{version}.0.0")).collect::<Vec<_>>().join("\n");
+        assert_eq!(raft.count(&format!("{full}\nsyn v1.0.0 (*)")).unwrap(), 60);
+        assert!(raft.count(&format!("{full}\nbytes v1.11.0")).is_err());
+        assert!(raft.count("cc v1.2.0").is_err());
+        assert!(testkit.count(&full).is_ok());
+        assert!(testkit.count("cid v0.11.3").is_err());
+        assert!(testkit.count("librocksdb-sys v0.19.0").is_err());
+    }
 
     #[test]
     fn only_the_swarm_and_the_program_may_use_libp2p() {

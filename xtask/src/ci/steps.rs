@@ -42,7 +42,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "bare",
-        about: "the core and the transport seam pull in no storage, network or runtime",
+        about: "the core and the seams pull in no storage, network or runtime, and RaftNode few packages",
         when: When::Alone,
         run: bare::check,
     },
