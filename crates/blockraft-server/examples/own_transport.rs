@@ -3,21 +3,28 @@
 //! ```sh
 //! cargo run -p blockraft-server --example own_transport
 //! ```
-#![expect(clippy::print_stdout, reason = "an example reports its steps")]
+//!
+//! With the arguments `serve --data DIR`, the program is one server, as `cargo xtask cluster --server-program` needs.
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "an example reports its steps")]
 
 #[path = "../../blockraft-transport/examples/tcp_transport.rs"]
 #[allow(unfulfilled_lint_expectations, unreachable_pub, reason = "the file is a library in its own crate")]
 mod tcp_transport;
 
+use std::env;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::num::NonZeroUsize;
 use std::path::Path;
+use std::process::ExitCode;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use blockraft_server::blocks::{Block, HashCode};
 use blockraft_server::init::{self, InitOptions};
 use blockraft_server::node::Consistency;
-use blockraft_server::{Server, ServerError};
+use blockraft_server::{ErrorKind, Server, ServerError};
 use futures::future::try_join_all;
+use tokio::runtime::Builder;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::tcp_transport::Tcp;
 
@@ -29,8 +36,39 @@ async fn start(data_dir: &Path) -> Result<Server, ServerError> {
         .await
 }
 
+fn main() -> ExitCode {
+    let result = match &env::args_os().skip(1).collect::<Vec<_>>()[..] {
+        [] => three_servers(),
+        [command, option, data_dir] if command == "serve" && option == "--data" => serve(data_dir.as_ref()),
+        _ => Err(anyhow!("expected no arguments, or `serve --data DIR`")),
+    };
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    eprintln!("{error:#}");
+    match error.downcast_ref().map(ServerError::kind) {
+        Some(ErrorKind::Removed) => ExitCode::from(6),
+        _ => ExitCode::FAILURE,
+    }
+}
+
+/// Runs one server until SIGTERM, or until it stops by itself.
+fn serve(data_dir: &Path) -> Result<()> {
+    tracing_subscriber::fmt().with_ansi(false).init();
+    let threads = env::var("BLOCKRAFT_THREADS").map_or(Ok(NonZeroUsize::MIN), |text| text.parse());
+    let threads = threads.context("BLOCKRAFT_THREADS must be a positive number")?.get();
+    let mut runtime = if threads == 1 { Builder::new_current_thread() } else { Builder::new_multi_thread() };
+    runtime.worker_threads(threads).enable_all().build()?.block_on(async {
+        let server = start(data_dir).await?;
+        let mut terminate = signal(SignalKind::terminate())?;
+        tokio::select! {
+            () = server.stopped() => {}
+            _ = terminate.recv() => {}
+        }
+        Ok(server.shutdown().await?)
+    })
+}
+
 #[tokio::main]
-async fn main() -> Result<()> {
+async fn three_servers() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let formed = init::run(InitOptions { dir: folder.path().to_owned(), addresses: free_addresses(3) })?;
     let start_all = || try_join_all(formed.members.iter().map(|member| start(&member.data_dir)));
@@ -78,5 +116,5 @@ fn free_addresses(count: usize) -> Vec<SocketAddr> {
 
 #[test]
 fn three_servers_over_tcp_survive_the_loss_of_their_leader() -> Result<()> {
-    main()
+    three_servers()
 }

@@ -20,7 +20,13 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         return Ok(folder);
     }
     trials::build(workspace)?;
-    let targets = ["--bin=blockraft", "--bin=blockraft-load", "--bin=blockraft-sim", "--example=check_bucket"];
+    let targets = [
+        "--bin=blockraft",
+        "--bin=blockraft-load",
+        "--bin=blockraft-sim",
+        "--example=check_bucket",
+        "--example=own_transport",
+    ];
     let folder = programs::build_as_tests(workspace, &targets)?;
     Ok(BUILT.get_or_init(|| folder))
 }
@@ -36,7 +42,17 @@ pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
     let all = "--seconds 20 --features all --faults kill,pause,cut,one-way";
     ["--seconds 30", "--seconds 60 --members", "--seconds 20 --files", all, "--seconds 1 --control lost-pin"]
         .into_iter()
-        .try_for_each(|kind| trial(workspace, &format!("cluster --seed 1 {kind}")))
+        .try_for_each(|kind| trial(workspace, &format!("cluster --seed 1 {kind}")))?;
+    let mut over_tcp = command(workspace, "cluster --seed 1 --seconds 10 --faults kill")?;
+    run_over_custom_transport(over_tcp.arg("--server-program").arg(build(workspace)?.join("examples/own_transport")))
+}
+
+/// The run would also pass over QUIC, and then prove nothing.
+fn run_over_custom_transport(trial: &mut Command) -> Result<()> {
+    let mut is_custom = false;
+    process::run_watched(trial, LIMIT, |line| is_custom |= line == "3 of 3 nodes serve over a custom transport")?;
+    ensure!(is_custom, "not all nodes served over the transport of the example");
+    Ok(())
 }
 
 pub(crate) fn clients(workspace: &Workspace) -> Result<()> {
@@ -53,9 +69,14 @@ pub(crate) fn sim(workspace: &Workspace, arguments: &str) -> Result<()> {
 }
 
 fn trial(workspace: &Workspace, arguments: &str) -> Result<()> {
+    run_whole(&mut command(workspace, arguments)?)
+}
+
+fn command(workspace: &Workspace, arguments: &str) -> Result<Command> {
     let programs = build(workspace)?;
     let mut trial = Command::new(programs.join("xtask-trials"));
-    run_whole(trial.current_dir(workspace.root()).args(arguments.split(' ')).arg("--programs").arg(programs))
+    trial.current_dir(workspace.root()).args(arguments.split(' ')).arg("--programs").arg(programs);
+    Ok(trial)
 }
 
 /// A trial that lacks a third-party program says so, and goes on.
@@ -70,7 +91,16 @@ const LIMIT: Duration = Duration::from_secs(15 * 60);
 
 #[cfg(test)]
 mod tests {
-    use super::{Command, Skipped, run_whole};
+    use super::{Command, Skipped, run_over_custom_transport, run_whole};
+
+    #[test]
+    fn a_run_over_quic_does_not_pass_for_one_over_a_custom_transport() {
+        let run = |count| {
+            run_over_custom_transport(Command::new("echo").args([count, "of 3 nodes serve over a custom transport"]))
+        };
+        assert!(run("3").is_ok());
+        assert!(run("0").is_err());
+    }
 
     #[test]
     fn a_skipped_part_is_reported_and_hides_no_failure() {

@@ -24,6 +24,7 @@ use crate::process;
 pub struct Members {
     programs: Programs,
     old: Option<Old>,
+    server: Option<PathBuf>,
     folder: PathBuf,
     lifetime: Lifetime,
     network: Network,
@@ -77,6 +78,7 @@ impl Members {
         Ok(Self {
             programs: programs.clone(),
             old: None,
+            server: None,
             folder: folder.to_owned(),
             lifetime,
             network,
@@ -192,6 +194,11 @@ impl Members {
         text.lines().rev().find(tells).unwrap_or("it said nothing").to_owned()
     }
 
+    /// Runs `program` in place of `blockraft serve`, from each node's next start on.
+    pub fn serve_with(&mut self, program: PathBuf) {
+        self.server = Some(program);
+    }
+
     /// Loads `library` into each node from its next start on.
     pub fn preload(&mut self, library: PathBuf) {
         self.preload = Some(library);
@@ -236,7 +243,7 @@ impl Members {
         let old = self.old.as_ref().filter(|old| old.places.contains(&place));
         let programs = old.map_or(&self.programs, |old| &old.programs);
         let launch = Launch {
-            program: programs.blockraft.clone(),
+            program: self.server.as_ref().unwrap_or(&programs.blockraft).clone(),
             data: self.data(place),
             log: self.log(place),
             preload: self.preload.clone(),

@@ -28,11 +28,13 @@ mod operator;
 mod outcome;
 mod plan;
 mod schedule;
+mod server_program;
 mod stage;
 mod threads;
 mod upgrade;
 mod workload;
 
+use std::fs;
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -100,6 +102,11 @@ pub(crate) struct Cluster {
     #[arg(long, value_name = "DIR")]
     old: Option<PathBuf>,
 
+    /// Run each node as `PROGRAM serve --data DIR`: your own server, for instance with a custom transport. Links can't
+    /// be cut then. docs/rust/transports.md says what the program must do
+    #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with = "old")]
+    server_program: Option<PathBuf>,
+
     /// Build and run the programs as for users, instead of as for tests
     #[arg(long)]
     release: bool,
@@ -125,6 +132,7 @@ impl Cluster {
             has_bucket: self.with_bucket.bucket,
             is_upgrade: self.old.is_some(),
             can_cut_power: lacking.is_none(),
+            can_cut_links: self.server_program.is_none(),
         })?;
         if let Some(lacking) = lacking.filter(|_| plan.cuts_power) {
             bail!("can't cut power here: {lacking}");
@@ -198,6 +206,10 @@ impl Cluster {
         if let (Some(old), Load::Blocks) = (&self.old, load) {
             Upgrade::mix(old, &mut members, self.seed)?;
         }
+        if let Some(program) = &self.server_program {
+            println!("the nodes run {}", program.display());
+            members.serve_with(program.clone());
+        }
         let threads @ [odd, even] = threads::draw(self.seed, self.threads);
         println!("threads: {odd} in nodes 1, 3, …; {even} in nodes 2, 4, … (from release 0.2.0 on)");
         members.threads(&threads);
@@ -224,6 +236,11 @@ impl Cluster {
     fn play(&self, plan: &Plan, stage: &mut Stage, program: PathBuf, outcome: &mut Outcome) -> Result<()> {
         stage.members.start_all()?;
         stage.members.level(LEVEL_TIME_MAX)?;
+        if self.server_program.is_some() {
+            let logs = (0..self.nodes()).map(|place| fs::read(stage.members.log(place)).unwrap_or_default());
+            let logs: Vec<String> = logs.map(|log| String::from_utf8_lossy(&log).into_owned()).collect();
+            println!("{}", server_program::describe(&logs)?);
+        }
         // Even if the nodes' own syncs are disabled, the newly formed cluster is durable.
         stage.disks.values().try_for_each(Disk::sync)?;
         let mut workload = self.workload(plan, stage, program, outcome)?;

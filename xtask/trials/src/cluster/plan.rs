@@ -52,6 +52,7 @@ pub(crate) struct Setting {
     pub(crate) has_bucket: bool,
     pub(crate) is_upgrade: bool,
     pub(crate) can_cut_power: bool,
+    pub(crate) can_cut_links: bool,
 }
 
 #[derive(Debug)]
@@ -149,10 +150,12 @@ impl Selection {
 
     fn faults(&self, setting: Setting, dice: &mut Dice) -> Result<Vec<Fault>> {
         let fits = |fault: &Fault| 3 <= setting.nodes || *fault <= Fault::PowerCut;
+        let can_happen = |fault: &Fault| setting.can_cut_links || !fault.is_of_links();
         let mut faults = self.faults.clone().unwrap_or_default();
         while self.all && self.faults.is_none() && faults.is_empty() {
             faults.extend(Fault::value_variants().iter().filter(|_| dice.below(5) < 3));
             faults.retain(|fault| fits(fault) && (setting.can_cut_power || *fault != Fault::PowerCut));
+            faults.retain(can_happen);
         }
         faults.extend(self.members.then_some(Fault::Members));
         faults.extend(self.power_cut.then_some(Fault::PowerCut));
@@ -160,6 +163,11 @@ impl Selection {
             faults = vec![Fault::Kill, Fault::Stop, Fault::Pause];
         }
         ensure!(faults.iter().all(fits), "cut links, changes of members and rebuilds need at least three --nodes");
+        ensure!(
+            faults.iter().all(can_happen),
+            "with --server-program, name --faults without cut and one-way: their relays carry only the built-in \
+             transport. `cluster_suite!` of blockraft-testkit cuts the links of any transport"
+        );
         faults.sort_unstable();
         faults.dedup();
         Ok(faults)
@@ -184,7 +192,8 @@ fn feature_names() -> PossibleValuesParser {
 mod tests {
     use super::{Fault, Load, Pattern, Selection, Setting, ValueEnum, features};
 
-    const SETTING: Setting = Setting { seed: 1, nodes: 3, has_bucket: false, is_upgrade: false, can_cut_power: true };
+    const SETTING: Setting =
+        Setting { seed: 1, nodes: 3, has_bucket: false, is_upgrade: false, can_cut_power: true, can_cut_links: true };
 
     #[test]
     fn twenty_seeds_bring_every_feature_together_with_every_fault() {
@@ -194,6 +203,19 @@ mod tests {
             let with = plans.iter().filter(|plan| plan.features.iter().any(|other| other.name == feature.name));
             let met: Vec<Fault> = with.flat_map(|plan| plan.faults.clone()).collect();
             assert!(Fault::value_variants().iter().all(|fault| met.contains(fault)), "{}", feature.name);
+        }
+    }
+
+    #[test]
+    fn without_relays_cut_links_are_refused_and_never_drawn() {
+        let setting = Setting { can_cut_links: false, ..SETTING };
+        for fault in Fault::value_variants() {
+            let named = Selection { faults: Some(vec![*fault]), ..Selection::default() };
+            assert_eq!(named.plan(setting).is_err(), fault.is_of_links());
+        }
+        for seed in 1..=20 {
+            let plan = Selection { all: true, ..Selection::default() }.plan(Setting { seed, ..setting }).unwrap();
+            assert!(!plan.faults.iter().any(|fault| fault.is_of_links()));
         }
     }
 
