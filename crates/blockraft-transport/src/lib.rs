@@ -36,7 +36,7 @@
 //! 3. Put a deadline around [`bulk`](Transport::bulk).
 //!
 //! An implementation proves itself with the [`suite`]; [`connections`], [`inbox`] and [`bulk_inbox`] fulfil most of the
-//! duties.
+//! duties. A [`TransportOpener`] starts it for a `RaftNode`.
 //!
 //! # Errors
 //!
@@ -60,7 +60,9 @@ pub mod faulty;
 pub mod inbox;
 pub mod limits;
 pub mod network;
+pub mod opener;
 pub mod peer;
+pub mod policy;
 pub mod send;
 pub mod status;
 pub mod stream;
@@ -71,7 +73,9 @@ pub use address::PeerAddress;
 pub use bulk::{Bulk, BulkError};
 pub use faulty::{Faults, Faulty};
 pub use network::Network;
+pub use opener::{Binding, TransportOpener};
 pub use peer::Peer;
+pub use policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
 pub use send::SendError;
 pub use status::{CertificateEnds, PathStatus, PeerStatus};
 pub use transport::{Incoming, Transport};

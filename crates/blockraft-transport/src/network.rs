@@ -1,10 +1,12 @@
 //! An in-process network: endpoints joined by links that a test cuts and mends.
 //!
 //! The network has no clock and no task: a frame is in the receiver's inbox when the call returns. Identities aren't
-//! proved, since all endpoints belong to the same process.
+//! proved, since all endpoints belong to the same process. The same calls in the same order give the same events.
 
 pub mod endpoint;
 mod switchboard;
+
+use std::sync::Arc;
 
 use blockraft_types::NodeId;
 
@@ -12,6 +14,7 @@ use crate::address::PeerAddress;
 use crate::network::endpoint::Endpoint;
 use crate::network::switchboard::Wiring;
 use crate::peer::Peer;
+use crate::policy::IdentityPolicy;
 
 /// A network inside the process, shared by all clones.
 ///
@@ -32,7 +35,11 @@ impl Network {
     /// Starts the endpoint of `peer`, after closing a live endpoint of the same node, as a crash would.
     #[must_use]
     pub fn endpoint(&self, peer: Peer) -> Endpoint {
-        Endpoint::start(self.wiring.clone(), peer)
+        Endpoint::start(self.wiring.clone(), peer, None)
+    }
+
+    pub(crate) fn endpoint_with_policy(&self, peer: Peer, policy: Arc<dyn IdentityPolicy>) -> Endpoint {
+        Endpoint::start(self.wiring.clone(), peer, Some(policy))
     }
 
     /// An address for [`Transport::set_peer`](crate::Transport::set_peer), the same for all nodes.

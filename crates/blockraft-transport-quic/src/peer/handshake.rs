@@ -15,7 +15,7 @@ use thiserror::Error;
 
 use crate::hello::{HELLO_BYTES_MAX, Hello, Lane};
 use crate::lost_keys::{KeyFingerprint, LostKeys};
-use crate::policy::{IdentityPolicy, IdentityRefusal};
+use crate::policy::IdentityPolicy;
 use crate::refusal::Refusal;
 use crate::subject::Subject;
 
@@ -137,12 +137,12 @@ impl Ourselves {
             return Err(Refusal::NoCommonVersion);
         }
         self.lost_keys.check(&key(connection)?)?;
-        self.policy.admit(hello.peer()).map_err(IdentityRefusal::refusal)
+        self.policy.admit(hello.peer()).map_err(Refusal::of_identity)
     }
 
     /// Tells the policy how the peer judged our identity. The peer's own identity was proved during the TLS handshake.
     fn hear_judgement(&self, connection: &Connection, refusal: Option<Refusal>) {
-        if let Some(reason) = refusal.and_then(IdentityRefusal::of)
+        if let Some(reason) = refusal.and_then(Refusal::identity)
             && let Ok(Subject::Node { cluster, node, .. }) = subject(connection)
             && cluster == self.cluster
         {

@@ -12,6 +12,7 @@ use crate::bulk_inbox::{BulkInbox, BulkSlot};
 use crate::inbox::Inbox;
 use crate::network::switchboard::{BulkRoute, PlugNumber, Receivers, Wiring};
 use crate::peer::Peer;
+use crate::policy::IdentityPolicy;
 use crate::send::SendError;
 use crate::status::PeerStatus;
 use crate::transport::{Incoming, Transport};
@@ -28,10 +29,10 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    pub(crate) fn start(wiring: Wiring, peer: Peer) -> Self {
+    pub(crate) fn start(wiring: Wiring, peer: Peer, policy: Option<Arc<dyn IdentityPolicy>>) -> Self {
         let receivers = Receivers { control: Inbox::new(CONTROL_BYTES_MAX), bulk: BulkInbox::new(BULK_BYTES_MAX) };
         let receivers = Arc::new(receivers);
-        let plug = wiring.lock().plug(peer, Arc::clone(&receivers));
+        let plug = wiring.lock().plug(peer, Arc::clone(&receivers), policy);
         Self { wiring, peer, plug, receivers }
     }
 
@@ -77,6 +78,10 @@ impl Transport for Endpoint {
 
     fn peers(&self) -> Vec<PeerStatus> {
         self.wiring.lock().peers(self.peer.node, self.plug)
+    }
+
+    fn exchanges_versions(&self) -> bool {
+        true
     }
 
     /// The two ends belong to the same program.

@@ -13,6 +13,7 @@ use crate::address::PeerAddress;
 use crate::bulk_inbox::{BulkBudget, BulkInbox};
 use crate::inbox::{FrameSender, Inbox, OfferError};
 use crate::peer::Peer;
+use crate::policy::IdentityPolicy;
 use crate::send::SendError;
 use crate::status::PeerStatus;
 
@@ -57,6 +58,7 @@ struct Plug {
     number: PlugNumber,
     peer: Peer,
     receivers: Arc<Receivers>,
+    policy: Option<Arc<dyn IdentityPolicy>>,
     ports: BTreeMap<NodeId, Port>,
 }
 
@@ -87,14 +89,19 @@ impl Wiring {
 }
 
 impl Switchboard {
-    pub(crate) fn plug(&mut self, peer: Peer, receivers: Arc<Receivers>) -> PlugNumber {
+    pub(crate) fn plug(
+        &mut self,
+        peer: Peer,
+        receivers: Arc<Receivers>,
+        policy: Option<Arc<dyn IdentityPolicy>>,
+    ) -> PlugNumber {
         if let Some(plug) = self.plugs.get(&peer.node) {
             let number = plug.number;
             self.unplug(peer.node, number);
         }
         self.plugged += 1;
         let number = PlugNumber(self.plugged);
-        self.plugs.insert(peer.node, Plug { number, peer, receivers, ports: BTreeMap::new() });
+        self.plugs.insert(peer.node, Plug { number, peer, receivers, policy, ports: BTreeMap::new() });
         let others: Vec<NodeId> = self.plugs.keys().copied().collect();
         for other in others {
             self.connect(peer.node, other);
@@ -157,6 +164,9 @@ impl Switchboard {
         match sent {
             Ok(()) => port.frames_sent += 1,
             Err(_) => port.frames_dropped += 1,
+        }
+        if port.link.is_none() && port.address.is_some() && plug.policy.is_some() {
+            self.connect(node, target);
         }
         sent
     }
@@ -240,6 +250,19 @@ impl Switchboard {
             return;
         }
         let (Some(first), Some(second)) = (self.plugs.get(&one), self.plugs.get(&other)) else { return };
+        let mut admitted = true;
+        for (judge, judged) in [(first, second), (second, first)] {
+            let Some(Err(reason)) = judge.policy.as_ref().map(|policy| policy.admit(judged.peer)) else { continue };
+            admitted = false;
+            if let Some(policy) = &judged.policy
+                && wants(judged.peer.node, judge.peer.node)
+            {
+                policy.refused_by(judge.peer.node, reason);
+            }
+        }
+        if !admitted {
+            return;
+        }
         let ended = CancellationToken::new();
         let links = [(first, second), (second, first)].map(|(source, target)| Link {
             sender: target.receivers.control.open(source.peer),

@@ -1,0 +1,91 @@
+//! The start of a transport for a node whose identity is known only once its directory is open.
+
+use core::future::ready;
+use std::io;
+use std::sync::Arc;
+
+use crate::address::PeerAddress;
+use crate::network::Network;
+use crate::peer::Peer;
+use crate::policy::IdentityPolicy;
+use crate::transport::Transport;
+
+/// Starts the [`Transport`] of a node; called once per start, inside the node's runtime.
+///
+/// A [`Network`] is an opener, and so is a closure:
+///
+/// ```
+/// use std::sync::Arc;
+///
+/// use blockraft_transport::{Binding, Faults, Faulty, Network, TransportOpener};
+///
+/// fn lossy(network: Network, faults: Faults) -> impl TransportOpener {
+///     move |binding: Binding| async move { Ok(Arc::new(Faulty::new(network.open(binding).await?, faults, 7))) }
+/// }
+/// ```
+pub trait TransportOpener: Send + 'static {
+    /// Starts a transport as `binding` describes it.
+    ///
+    /// # Errors
+    ///
+    /// The transport can't start, as when its address is in use.
+    fn open(self, binding: Binding) -> impl Future<Output = io::Result<Arc<dyn Transport>>> + Send;
+}
+
+/// What a transport has to know about its node.
+#[derive(Clone, Debug)]
+pub struct Binding {
+    peer: Peer,
+    address: PeerAddress,
+    policy: Arc<dyn IdentityPolicy>,
+}
+
+impl Binding {
+    /// The binding of `peer`, which the others dial at `address`.
+    #[must_use]
+    pub fn new(peer: Peer, address: PeerAddress, policy: Arc<dyn IdentityPolicy>) -> Self {
+        Self { peer, address, policy }
+    }
+
+    /// The identity to present to peers.
+    #[must_use]
+    pub const fn peer(&self) -> Peer {
+        self.peer
+    }
+
+    /// The address at which peers dial the node.
+    #[must_use]
+    pub const fn address(&self) -> &PeerAddress {
+        &self.address
+    }
+
+    /// The policy to ask before a peer is reported as connected.
+    #[must_use]
+    pub fn policy(&self) -> Arc<dyn IdentityPolicy> {
+        Arc::clone(&self.policy)
+    }
+}
+
+/// The policy is asked inside the calls that connect two endpoints. Since the network has no clock, the endpoint dials
+/// again whenever it sends to a peer with an address and no connection.
+impl TransportOpener for Network {
+    fn open(self, binding: Binding) -> impl Future<Output = io::Result<Arc<dyn Transport>>> + Send {
+        let endpoint: Arc<dyn Transport> = Arc::new(self.endpoint_with_policy(binding.peer, binding.policy));
+        ready(Ok(endpoint))
+    }
+}
+
+impl<F, Opening, T> TransportOpener for F
+where
+    F: FnOnce(Binding) -> Opening + Send + 'static,
+    Opening: Future<Output = io::Result<Arc<T>>> + Send,
+    T: Transport,
+{
+    async fn open(self, binding: Binding) -> io::Result<Arc<dyn Transport>> {
+        let transport: Arc<T> = self(binding).await?;
+        Ok(transport)
+    }
+}
+
+#[cfg(test)]
+mod tests;

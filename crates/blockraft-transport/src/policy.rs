@@ -1,0 +1,55 @@
+//! A node's own reasons to refuse an authenticated peer.
+
+use core::fmt::Debug;
+
+use blockraft_types::NodeId;
+
+use crate::peer::Peer;
+
+/// A node's own knowledge about ids, asked once per connection, on both ends.
+///
+/// The handshake proves identity, never membership. An unknown id is admitted: it may belong to a member that this node
+/// hasn't heard of yet and needs to elect a leader. Implementations answer from memory, at once.
+///
+/// A transport may ask from inside its own methods. So a policy never calls the transport, and needs no lock that is held
+/// during such a call.
+pub trait IdentityPolicy: Debug + Send + Sync + 'static {
+    /// Judges a peer that has proved its identity.
+    ///
+    /// # Errors
+    ///
+    /// [`IdentityRefusal`] closes the connection and names the reason to the other end.
+    fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal>;
+
+    /// Reports that `node` has refused this node's identity after a dial.
+    ///
+    /// The identity of `node` is proved. The transport dials `node` again until the address is taken back.
+    fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
+        let _nothing_to_do = (node, reason);
+    }
+}
+
+/// Why a proved identity isn't enough.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum IdentityRefusal {
+    /// The id is known with another incarnation: its directory was wiped, or copied from an older certificate.
+    OtherIncarnation,
+    /// The id is known to have been removed.
+    Removed,
+    /// A later start of the same node takes part while the refused process lives: one of the two runs on a copy of the
+    /// other's directory.
+    Superseded,
+}
+
+/// Admits every peer.
+///
+/// **Not safe under Raft by itself:** a member whose directory was wiped returns under its old id, votes without its log,
+/// and acknowledged writes can be lost. Refuse a known id with another incarnation, as `RaftNode` of `blockraft-raft` does.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct AdmitAll;
+
+impl IdentityPolicy for AdmitAll {
+    fn admit(&self, _peer: Peer) -> Result<(), IdentityRefusal> {
+        Ok(())
+    }
+}
