@@ -6,7 +6,7 @@
 //! # Where it stands
 //!
 //! Floor 2, an adapter: the crate implements the seam of `blockraft-log` and knows no other adapter. `blockraft-node`
-//! makes it part of a member.
+//! makes it part of a member, and a `RaftNode` takes it as [`RocksLog::opener`].
 //!
 //! # Example
 //!
@@ -67,6 +67,7 @@ mod directory;
 mod engine;
 mod key;
 pub mod open;
+mod opener;
 mod reader;
 mod record;
 pub mod salvage;

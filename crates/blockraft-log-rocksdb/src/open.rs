@@ -223,13 +223,13 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
         LockError::Io(source) => io(source),
     })?;
     let formatted = FormatError::Formatted { path: path.to_path_buf() };
-    if directory::read_format(path).map_err(io)? != Format::Missing {
+    // A log without its version record must not be taken for an unfinished attempt.
+    if directory::read_format(path).map_err(io)? != Format::Missing || !directory.watermarks().map_err(io)?.is_empty() {
         return Err(formatted);
     }
     let db = engine::create(&directory.database(), RocksLogConfig::default()).map_err(database)?;
     let is_empty = db.iterator(rocksdb::IteratorMode::Start).next().is_none();
-    // A log without its version record must not be taken for an unfinished attempt.
-    if !is_empty || !directory.watermarks().map_err(io)?.is_empty() {
+    if !is_empty {
         return Err(formatted);
     }
     drop(db);

@@ -10,7 +10,7 @@
 //! The watermark also records a lost end of the log, until the loss is made good. A mark with a loss has version 2 and
 //! is longer than other marks; programs that know only version 1 refuse it by name.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -102,7 +102,9 @@ impl Watermark {
     /// Creates the watermark of a group, before the group itself. The file is synced, but not its directory.
     pub(crate) fn create(directory: &Path, group: GroupId) -> io::Result<Self> {
         let options = OpenOptions::new().read(true).write(true).create(true).truncate(true).clone();
-        let file = options.open(path(directory, group))?;
+        // Under its final name, a file that a crash left without a mark would count as damage.
+        let unfinished = path(directory, group).with_extension("new");
+        let file = options.open(&unfinished)?;
         file.set_len(2 * SLOT_BYTES)?;
         let mark = Mark {
             stage: Stage::Creating,
@@ -112,6 +114,7 @@ impl Watermark {
         };
         let mut watermark = Self { file, mark, sequence: 0, spare: Slot::First, unsynced_raises: 0 };
         watermark.put_synced(group, mark)?;
+        fs::rename(unfinished, path(directory, group))?;
         Ok(watermark)
     }
 

@@ -116,3 +116,50 @@ fn text_logs_are_bounded() {
     let options = fs::read_to_string(options.map(|file| file.path()).max().unwrap()).unwrap();
     assert!(options.contains("max_log_file_size=4194304\n"));
 }
+
+#[test]
+fn a_watermark_gets_its_name_only_when_it_is_whole() {
+    let (folder, log) = scribe::born();
+    drop(log);
+    let (group, unfinished) = (GroupId(9), folder.path().join("watermark-00000009.new"));
+    fs::write(&unfinished, [0; 100]).unwrap();
+    RocksLog::open(folder.path()).unwrap().create_group(group, BIRTH).unwrap();
+    assert!(!unfinished.exists());
+    assert_eq!(RocksLog::open(folder.path()).unwrap().groups(), [GROUP, group]);
+
+    fs::write(folder.path().join("watermark-0000000a"), [0; 100]).unwrap();
+    assert!(matches!(RocksLog::open(folder.path()), Err(OpenError::WatermarkDamaged { .. })));
+}
+
+#[test]
+fn the_opener_formats_once_and_finishes_a_format_that_was_cut_short() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("log");
+    RocksLog::opener()(&path).unwrap();
+    fs::rename(path.join("FORMAT"), path.join("FORMAT.new")).unwrap();
+    RocksLog::opener()(&path).unwrap().create_group(GROUP, BIRTH).unwrap();
+    assert_eq!(RocksLog::opener()(&path).unwrap().groups(), [GROUP]);
+
+    let early = folder.path().join("early");
+    fs::create_dir_all(early.join("db")).unwrap();
+    for torn in ["IDENTITY", "MANIFEST-000001", "000001.dbtmp"] {
+        fs::write(early.join("db").join(torn), "").unwrap();
+    }
+    RocksLog::opener()(&early).unwrap();
+}
+
+#[test]
+fn the_opener_refuses_a_log_that_lost_its_end_or_its_version_record() {
+    let (folder, mut scribe) = scribe::written();
+    let older = scribe::copy(folder.path());
+    RocksLog::opener()(folder.path()).unwrap().persist(vec![scribe.entries(2, 1, 10)]).unwrap();
+    scribe::roll_back(folder.path(), older.path());
+    let refusal = RocksLog::opener()(folder.path()).unwrap_err();
+    assert!(matches!(refusal.downcast_ref(), Some(OpenError::LostTail { .. })), "{refusal}");
+
+    fs::remove_file(folder.path().join("FORMAT")).unwrap();
+    let before = scribe::files(folder.path());
+    let refusal = RocksLog::opener()(folder.path()).unwrap_err();
+    assert!(refusal.to_string().contains("a new id"), "{refusal}");
+    assert!(scribe::files(folder.path()) == before, "the files were changed");
+}

@@ -1,0 +1,49 @@
+//! The log of a member in one call: formatted at the first start, and opened at each start.
+
+use std::path::Path;
+
+use blockraft_log::Cause;
+
+use crate::config::RocksLogConfig;
+use crate::open::{FormatError, OpenError};
+use crate::store::RocksLog;
+
+impl RocksLog {
+    /// A blocking function that opens the log in a directory, after formatting the directory if it has no log.
+    ///
+    /// The log opens again after a power cut or a kill, also one during the formatting. A log that is damaged, or has lost
+    /// acknowledged entries, is refused and never formatted.
+    ///
+    /// A wiped directory gives an empty log, with which an existing member must not vote. `RaftNode` of `blockraft-raft`
+    /// refuses that; other callers have to check that the log has their group.
+    pub fn opener() -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
+        open_or_format
+    }
+}
+
+fn open_or_format(path: &Path) -> Result<RocksLog, Cause> {
+    // Opening a log that lost its end discards the bytes after the damage, which may be the only copy.
+    let open = || RocksLog::open_although(path, RocksLogConfig::default(), |_, _| Err(REMEDY.into()));
+    match open() {
+        Err(OpenError::Missing { .. }) => match RocksLog::format(path) {
+            Ok(()) => Ok(open()?),
+            Err(FormatError::Formatted { path }) => Err(damaged(OpenError::NotALog { path })),
+            Err(error) => Err(error.into()),
+        },
+        Err(error) if error.is_damage() => Err(damaged(error)),
+        opened => Ok(opened?),
+    }
+}
+
+fn damaged(source: OpenError) -> Cause {
+    Box::new(Damaged { source })
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the log is damaged: {REMEDY}")]
+struct Damaged {
+    source: OpenError,
+}
+
+const REMEDY: &str =
+    "check the disk, remove this member from its cluster, and add one with a new id and an empty directory";
