@@ -1,11 +1,15 @@
 //! Node addresses as users type them: a host name or an IP address, and a port.
 
+use core::ops::RangeInclusive;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 
 use blockraft_input::value;
 use blockraft_transport::PeerAddress;
+use blockraft_transport_quic::listen::resolve_localhost;
 use thiserror::Error;
+
+pub use blockraft_transport_quic::listen::listening_for;
 
 /// Why a text is not a node address.
 #[derive(Debug, Error)]
@@ -46,7 +50,7 @@ pub fn parse(text: &str) -> Result<PeerAddress, AddressError> {
     if let Ok(address) = text.parse::<SocketAddr>() {
         return Ok(address.into());
     }
-    let (host, port) = text.rsplit_once(':').ok_or(AddressError::Malformed)?;
+    let (host, _port) = text.rsplit_once(':').ok_or(AddressError::Malformed)?;
     if host.parse::<Ipv6Addr>().is_ok() || text.parse::<Ipv6Addr>().is_ok() {
         return Err(AddressError::NoBrackets);
     }
@@ -54,12 +58,7 @@ pub fn parse(text: &str) -> Result<PeerAddress, AddressError> {
     if host.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
         return Err(AddressError::NoIpv4 { host: host.to_owned() });
     }
-    match port.parse() {
-        Ok(port) if host.eq_ignore_ascii_case("localhost") => {
-            Ok(SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port).into())
-        }
-        _ => Ok(address),
-    }
+    Ok(resolve_localhost(address))
 }
 
 /// Parses an address to listen on, and resolves a host name at once.
@@ -87,27 +86,13 @@ pub fn is_dialable(address: &PeerAddress) -> bool {
     ip_of(address).is_none_or(|address| address.port() != 0 && is_one_host(address.ip()))
 }
 
-/// The socket address on which the node with the public address `address` listens.
-///
-/// A node with a host name listens on all addresses of its machine, written as 0.0.0.0: the name may resolve to another
-/// address later, and on the machine itself often resolves to 127.0.1.1.
-#[must_use]
-pub fn listening_for(address: &PeerAddress) -> SocketAddr {
-    let port = || address.as_str().rsplit_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(0);
-    ip_of(address).unwrap_or_else(|| SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port()))
-}
-
 pub(crate) fn is_one_host(ip: IpAddr) -> bool {
     let ip = ip.to_canonical();
     !ip.is_unspecified() && !ip.is_multicast() && ip != IpAddr::V4(Ipv4Addr::BROADCAST)
 }
 
-/// The unspecified address: of IPv6 if this machine has IPv6, and else of IPv4.
-pub(crate) fn everywhere(port: u16) -> SocketAddr {
-    let has_ipv6 = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_ok();
-    let ip = if has_ipv6 { Ipv6Addr::UNSPECIFIED.into() } else { IpAddr::from(Ipv4Addr::UNSPECIFIED) };
-    SocketAddr::new(ip, port)
-}
+/// The versions of a QUIC endpoint for clients alone: no member speaks version 0.
+pub(crate) const NO_PEERS: RangeInclusive<u16> = 0..=0;
 
 #[cfg(test)]
 mod tests;

@@ -20,6 +20,12 @@
 //!
 //! # Example
 //!
+//! For a `RaftNode`, [`Quic::from_secret`] is all that is needed. The example binds two transports by hand, without Raft.
+//!
+//! **Under Raft, [`AdmitAll`] alone is not safe:** a wiped member returns under its old id and votes without its log, which
+//! can lose acknowledged writes. Use an [`IdentityPolicy`] that refuses a known id with another incarnation, as `RaftNode`
+//! does.
+//!
 //! ```
 //! use std::sync::Arc;
 //!
@@ -41,7 +47,7 @@
 //!         boot: BootNonce(1),
 //!         reset_key: ResetKey::from_bytes([id as u8; 64]),
 //!         wire_versions: 1..=1,
-//!         policy: Arc::new(AdmitAll),
+//!         policy: Arc::new(AdmitAll), // Not for the members of a Raft group: see above.
 //!         limits: QuicLimits::default(),
 //!     })
 //! };
@@ -73,7 +79,7 @@
 //!
 //! # Errors
 //!
-//! [`BindError`], [`SocketFailed`], [`ConnectError`], [`RequestError`] (which says whether the request may have been
+//! [`ShortSecret`], [`BindError`], [`SocketFailed`], [`ConnectError`], [`RequestError`] (which says whether the request may have been
 //! carried out), [`RespondError`], and the errors of the seam.
 //!
 //! # Limits
@@ -90,7 +96,9 @@ mod frame;
 mod handshakes;
 pub mod hello;
 pub mod limits;
+pub mod listen;
 pub mod lost_keys;
+mod opener;
 mod peer;
 pub mod pki;
 pub mod policy;
@@ -100,12 +108,14 @@ pub mod subject;
 mod tasks;
 pub mod tls;
 pub mod transport;
+mod trust;
 
 pub use client::connection::{ClientConnection, ConnectError, RequestError};
 pub use client::listener::{ClientListener, ClientRequest, RespondError, Responder};
 pub use endpoint::ResetKey;
 pub use limits::QuicLimits;
 pub use lost_keys::KeyFingerprint;
+pub use opener::{Quic, ShortSecret};
 pub use pki::authority::Authority;
 pub use pki::credentials::Credentials;
 pub use pki::holders::{HeldCertificate, held_certificates};

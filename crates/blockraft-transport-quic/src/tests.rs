@@ -7,4 +7,5 @@ mod harness;
 mod line;
 mod lost_keys;
 mod renewal;
+mod secret;
 mod succession;

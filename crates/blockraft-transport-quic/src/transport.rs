@@ -39,6 +39,7 @@ use crate::socket::PortReleased;
 use crate::subject::Subject;
 use crate::tasks::Tasks;
 use crate::tls;
+use crate::trust::Trust;
 
 /// Configuration of a [`QuicTransport`].
 #[derive(Clone, Debug)]
@@ -121,8 +122,12 @@ impl QuicTransport {
     ///
     /// [`BindError`].
     pub fn bind(config: QuicConfig) -> Result<(Self, ClientListener), BindError> {
+        Self::bind_trusting(config, Trust::Issued)
+    }
+
+    pub(crate) fn bind_trusting(config: QuicConfig, trust: Trust) -> Result<(Self, ClientListener), BindError> {
         let QuicConfig { listen, credentials, cluster, node, incarnation, boot, limits, .. } = config;
-        let Tls { server, control, bulk } = Tls::of_node(&credentials, cluster, (node, incarnation), &limits)?;
+        let Tls { server, control, bulk } = Tls::of_node(&credentials, cluster, (node, incarnation), trust, &limits)?;
         let (endpoint, released) = endpoint::endpoint(listen, &config.reset_key, Some(server), &limits)
             .map_err(|source| BindError::Listen { listen, source })?;
         let local = endpoint.local_addr().map_err(|source| BindError::Listen { listen, source })?;
@@ -153,6 +158,7 @@ impl QuicTransport {
             runtime: Handle::current(),
             is_deaf: watch::Sender::new(false),
             limits,
+            trust,
         });
         let accepting = Arc::clone(&shared);
         shared.tasks.spawn(async move { accepting.accept().await });
@@ -169,7 +175,7 @@ impl QuicTransport {
     pub fn renew(&self, credentials: &Credentials) -> Result<(), BindError> {
         let shared = &self.shared;
         let Ourselves { cluster, peer, .. } = &shared.ourselves;
-        let tls = Tls::of_node(credentials, *cluster, (peer.node, peer.incarnation), &shared.limits)?;
+        let tls = Tls::of_node(credentials, *cluster, (peer.node, peer.incarnation), shared.trust, &shared.limits)?;
         let Tls { server, control, bulk } = tls;
         *shared.dials.lock() = DialConfigs { control, bulk };
         *shared.certificate_ends.lock() = credentials.ends();
@@ -278,6 +284,10 @@ impl Transport for QuicTransport {
         peers.map(|(status, route)| PeerStatus { path: route.map(|route| path(&route)), ..status }).collect()
     }
 
+    fn exchanges_versions(&self) -> bool {
+        true
+    }
+
     fn wire_version(&self, peer: NodeId) -> u16 {
         let ours = self.shared.ourselves.wire_versions.end();
         self.shared.connections.route(peer).map_or(1, |route| route.wire_version_max.min(*ours))
@@ -342,6 +352,7 @@ struct Shared {
     /// Whether the endpoint has ended by itself.
     is_deaf: watch::Sender<bool>,
     limits: QuicLimits,
+    trust: Trust,
 }
 
 impl Shared {
@@ -371,6 +382,11 @@ impl Shared {
         if self.endpoint().is_some() {
             tracing::error!(listen = %self.local, "socket_failed");
             self.is_deaf.send_replace(true);
+            if self.trust == Trust::SharedSecret {
+                // The owner can't call `failed`.
+                self.connections.close();
+                self.bulks.close();
+            }
         }
     }
 
@@ -379,7 +395,12 @@ impl Shared {
         let remote = incoming.remote_address();
         let connection = match timeout(self.limits.handshake_time_max, incoming.into_future()).await {
             Ok(Ok(connection)) => connection,
-            Ok(Err(error)) => return self.refusals.note(Refusal::of_handshake(&error), remote, &error),
+            Ok(Err(error)) => {
+                return match self.trust.other_secret(&error) {
+                    Some(warning) => self.refusals.note(Refusal::Handshake, remote, &warning),
+                    None => self.refusals.note(Refusal::of_handshake(&error), remote, &error),
+                };
+            }
             Err(_elapsed) => return self.refusals.note(Refusal::Handshake, remote, &"timed out"),
         };
         let greeted = match protocol(&connection).as_deref() {
@@ -438,6 +459,7 @@ impl Shared {
             handshakes: &self.handshakes,
             refusals: &self.refusals,
             limits: &self.limits,
+            trust: self.trust,
         }
     }
 
@@ -479,20 +501,27 @@ impl Tls {
         credentials: &Credentials,
         cluster: ClusterId,
         (node, incarnation): (NodeId, Incarnation),
+        trust: Trust,
         limits: &QuicLimits,
     ) -> Result<Self, BindError> {
-        Self::new(credentials, Subject::Node { cluster, node, incarnation }, limits).map_err(|error| match error {
+        Self::new(credentials, Subject::Node { cluster, node, incarnation }, trust, limits).map_err(|error| match error
+        {
             TlsError::Credentials(source) => BindError::Credentials { node, source },
             TlsError::Quic(source) => BindError::Quic(source),
         })
     }
 
-    fn new(credentials: &Credentials, subject: Subject, limits: &QuicLimits) -> Result<Self, TlsError> {
+    fn new(credentials: &Credentials, subject: Subject, trust: Trust, limits: &QuicLimits) -> Result<Self, TlsError> {
         let cluster = subject.cluster();
         credentials.check_subject(subject)?;
         let client = tls::config::client(credentials, cluster, tls::config::PEER_ALPN)?;
+        let mut server = tls::config::server(credentials, cluster)?;
+        if trust == Trust::SharedSecret {
+            // A client is refused at its first message, before any signature.
+            server.alpn_protocols.retain(|protocol| protocol == tls::config::PEER_ALPN);
+        }
         Ok(Self {
-            server: endpoint::server_config(tls::config::server(credentials, cluster)?, limits)?,
+            server: endpoint::server_config(server, limits)?,
             control: endpoint::client_config(client.clone(), Purpose::Control, limits)?,
             bulk: endpoint::client_config(client, Purpose::Bulk, limits)?,
         })

@@ -1,6 +1,6 @@
 //! Tests of valid and invalid addresses.
 
-use super::{AddressError, everywhere, is_dialable, listening_for, parse, parse_listen};
+use super::{AddressError, is_dialable, listening_for, parse, parse_listen};
 
 fn read(text: &str) -> String {
     parse(text).unwrap().to_string()
@@ -45,7 +45,6 @@ fn a_name_to_listen_at_is_looked_up_now() {
 fn a_node_with_a_name_listens_everywhere_and_others_where_they_are_reached() {
     assert_eq!(listening_for(&parse("node-1:4001").unwrap()).to_string(), "0.0.0.0:4001");
     assert_eq!(listening_for(&parse("[::1]:4001").unwrap()).to_string(), "[::1]:4001");
-    assert!(everywhere(4001).ip().is_unspecified());
 }
 
 #[test]

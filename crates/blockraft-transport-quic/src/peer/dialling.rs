@@ -16,6 +16,7 @@ use crate::peer::handshake::{DialError, Ourselves, SERVER_NAME};
 use crate::peer::link::Route;
 use crate::peer::pairing::Pair;
 use crate::refusal::{Refusal, Refusals};
+use crate::trust::Trust;
 
 /// What the transport lends to a dial.
 pub(crate) struct Dialling<'a> {
@@ -29,6 +30,7 @@ pub(crate) struct Dialling<'a> {
     pub(crate) handshakes: &'a Handshakes,
     pub(crate) refusals: &'a Refusals,
     pub(crate) limits: &'a QuicLimits,
+    pub(crate) trust: Trust,
 }
 
 /// Configurations of outgoing connections.
@@ -102,6 +104,10 @@ impl Dialling<'_> {
         let (control, bulk) = halves.inspect_err(|error| {
             if let DialError::RefusedByUs(refusal) = error {
                 self.refusals.note(*refusal, remote, &node);
+            } else if let DialError::Connection(error) = error
+                && let Some(warning) = self.trust.other_secret(error)
+            {
+                self.refusals.note(Refusal::Handshake, remote, &warning);
             }
         })?;
         let pair = Pair { control, bulk };

@@ -10,7 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use blockraft_types::ClusterId;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, SanType,
 };
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use thiserror::Error;
@@ -81,6 +81,23 @@ impl Authority {
     pub fn generate_for(cluster: ClusterId, validity: Validity) -> Result<Self, IssueError> {
         let failed = |source| IssueError::Certificate { cluster, source };
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(failed)?;
+        Self::with_key(cluster, key, validity)
+    }
+
+    /// Issues credentials that never end, under the authority that `seed` determines.
+    ///
+    /// The authority's key is Ed25519, the only kind that ring makes from a seed. Succession needs P-256, so the authority
+    /// itself isn't returned.
+    pub(crate) fn issue_from_seed(seed: &[u8; 32], subject: &Subject) -> Result<Credentials, IssueError> {
+        let cluster = subject.cluster();
+        let key = KeyPair::from_pkcs8_der_and_sign_algo(&[ED25519_PKCS8_HEAD, seed].concat().into(), &PKCS_ED25519);
+        let key = key.map_err(|source| IssueError::Certificate { cluster, source })?;
+        let always = Validity { from: UNIX_EPOCH, until: UNIX_EPOCH + END_MAX };
+        Self::with_key(cluster, key, always)?.issue_for(subject, always)
+    }
+
+    fn with_key(cluster: ClusterId, key: KeyPair, validity: Validity) -> Result<Self, IssueError> {
+        let failed = |source| IssueError::Certificate { cluster, source };
         let mut params = authority_params(cluster);
         validity.apply(&mut params);
         let certificate = params.self_signed(&key).map_err(failed)?;
@@ -273,6 +290,9 @@ pub const SUBJECT_DAYS: u32 = 1_826;
 
 /// The last second of the year 9999, since 1970: a certificate can't name a later end.
 const END_MAX: Duration = Duration::from_secs(253_402_300_799);
+
+/// The bytes before the seed in the PKCS #8 form of an Ed25519 key.
+const ED25519_PKCS8_HEAD: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 
 #[cfg(test)]
 mod tests;

@@ -114,7 +114,7 @@ async fn a_socket_that_fails_is_told_and_one_that_is_closed_is_not() {
 
 /// A socket that only returns errors.
 #[derive(Debug)]
-struct Broken;
+pub(super) struct Broken;
 
 impl AsyncUdpSocket for Broken {
     fn create_io_poller(self: Arc<Self>) -> Pin<Box<dyn UdpPoller>> {

@@ -1,0 +1,152 @@
+//! QUIC with mutual TLS from one shared secret.
+
+use core::fmt;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use blockraft_input::value;
+use blockraft_transport::{Binding, Peer, Transport, TransportOpener};
+use blockraft_types::ClusterId;
+use ring::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
+use thiserror::Error;
+
+use crate::endpoint::ResetKey;
+use crate::limits::QuicLimits;
+use crate::listen::{address_to_bind, listening_for, resolve_localhost};
+use crate::pki::authority::{Authority, IssueError};
+use crate::subject::Subject;
+use crate::transport::{BindError, QuicConfig, QuicTransport};
+use crate::trust::Trust;
+
+/// Opens a [`QuicTransport`] between members that share a secret.
+///
+/// Each member derives the same certificate authority from the secret, and issues its own certificate, with a new key, at
+/// each start. Certificates are valid from 1970 to 9999, so clocks don't matter and nothing has to be renewed.
+///
+/// The holder of the secret can pose as any member, so each cluster needs its own. Members with different secrets don't
+/// connect, and warn with `refused_connection`: to change the secret, restart all members with the new one.
+///
+/// The transport serves no clients. If its socket fails, [`receive`](Transport::receive) ends.
+///
+/// ```no_run
+/// let quic = blockraft_transport_quic::Quic::from_secret(std::fs::read("cluster.secret")?)?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone)]
+pub struct Quic {
+    secret: Prk,
+    listen: Option<SocketAddr>,
+}
+
+/// A secret that is too short to be safe.
+#[derive(Clone, PartialEq, Eq, Error)]
+#[error("the secret has {bytes} bytes, and needs at least {SECRET_BYTES_MIN}: make one with `openssl rand -hex 32`")]
+pub struct ShortSecret {
+    bytes: usize,
+}
+
+impl Quic {
+    /// Takes the cluster's secret, such as the output of `openssl rand -hex 32`.
+    ///
+    /// The secret must be random, not a phrase: whoever reaches a member's port gets a certificate against which guesses
+    /// can be tried offline. White space, a byte order mark and quotes around a UTF-8 text are ignored.
+    ///
+    /// # Errors
+    ///
+    /// [`ShortSecret`]: fewer than 32 bytes are left.
+    pub fn from_secret(secret: impl AsRef<[u8]>) -> Result<Self, ShortSecret> {
+        let secret = secret.as_ref();
+        let secret = str::from_utf8(secret).map_or(secret, |text| value::clean(text).as_bytes());
+        if secret.len() < SECRET_BYTES_MIN {
+            return Err(ShortSecret { bytes: secret.len() });
+        }
+        Ok(Self { secret: Salt::new(HKDF_SHA256, SALT).extract(secret), listen: None })
+    }
+
+    /// Listens on `address`, as needed behind address translation; port 0 means the port of the member's address.
+    ///
+    /// By default a member listens on its own address, and with a host name other than `localhost` on all addresses of the
+    /// machine.
+    #[must_use]
+    pub const fn listen(mut self, address: SocketAddr) -> Self {
+        self.listen = Some(address);
+        self
+    }
+
+    pub(crate) fn bind(&self, binding: &Binding) -> io::Result<QuicTransport> {
+        let config = self.config(binding).map_err(io::Error::other)?;
+        match QuicTransport::bind_trusting(config, Trust::SharedSecret) {
+            Ok((transport, _no_clients)) => Ok(transport),
+            Err(BindError::Listen { listen, source }) => {
+                let advice = match source.kind() {
+                    io::ErrorKind::AddrInUse => {
+                        "stop the process that has the port, or give the member another address"
+                    }
+                    _ => "correct the member's address, or name an address of this machine with `Quic::listen`",
+                };
+                Err(io::Error::new(source.kind(), format!("listening on UDP {listen}: {source}: {advice}")))
+            }
+            Err(error @ (BindError::Credentials { .. } | BindError::Quic(_))) => Err(io::Error::other(error)),
+        }
+    }
+
+    pub(crate) fn config(&self, binding: &Binding) -> Result<QuicConfig, IssueError> {
+        let Peer { node, incarnation, boot } = binding.peer();
+        let cluster = ClusterId::from_bytes(self.derive(&[b"cluster"]));
+        let subject = Subject::Node { cluster, node, incarnation };
+        Ok(QuicConfig {
+            listen: address_to_bind(listening_for(&resolve_localhost(binding.address().clone())), self.listen),
+            credentials: Authority::issue_from_seed(&self.derive(&[b"authority"]), &subject)?,
+            cluster,
+            node,
+            incarnation,
+            boot,
+            // With one key for all, a stranger could get from one member the token that ends another's connection.
+            reset_key: ResetKey::from_bytes(self.derive(&[b"reset", &node.0.to_be_bytes()])),
+            wire_versions: 1..=1,
+            policy: binding.policy(),
+            limits: QuicLimits::default(),
+        })
+    }
+
+    fn derive<const BYTES: usize>(&self, label: &[&[u8]]) -> [u8; BYTES] {
+        let mut bytes = [0; BYTES];
+        let filled = self.secret.expand(label, Length(BYTES)).and_then(|key| key.fill(&mut bytes));
+        filled.expect("HKDF gives up to 255 digests, and our keys take at most two");
+        bytes
+    }
+}
+
+impl TransportOpener for Quic {
+    async fn open(self, binding: Binding) -> io::Result<Arc<dyn Transport>> {
+        Ok(Arc::new(self.bind(&binding)?))
+    }
+}
+
+impl fmt::Debug for Quic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Quic").field("listen", &self.listen).finish_non_exhaustive()
+    }
+}
+
+/// The message, since a `main` that returns the error prints this form.
+impl fmt::Debug for ShortSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+struct Length(usize);
+
+impl KeyType for Length {
+    fn len(&self) -> usize {
+        self.0
+    }
+}
+
+/// Salt and labels are part of the protocol: members that differ in them don't connect.
+const SALT: &[u8] = b"blockraft shared secret 1";
+
+/// 128 bits in hexadecimal digits.
+const SECRET_BYTES_MIN: usize = 32;
