@@ -1,18 +1,21 @@
 //! Three members in one process keep a common sum, with their own state machine, no payloads and a log in memory.
 //!
+//! **For an application, begin with `RaftNode` of `blockraft-raft`.** This example shows the layer below it, which
+//! leaves storage, snapshots and identities to the program: see the contract on the crate's page.
+//!
 //! Run with `cargo run -p blockraft-driver --example counter`.
 #![expect(clippy::print_stdout, reason = "an example speaks to its reader")]
 
 use std::error::Error;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use blockraft_driver::{
     ApplyError, Driver, DriverConfig, DriverHandle, DriverParts, FlushError, LogThread, OpenGate, StateMachine,
     TransportOutbox,
 };
-use blockraft_frames::raft;
 use blockraft_log::{Anchor, LogStore, MemoryDisk};
-use blockraft_transport::{Incoming, Network, Peer, Transport};
+use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{
     BootNonce, ChainDigest, ClusterId, Entry, EntryKind, GroupId, Incarnation, LogIndex, Membership, NodeId, Position,
     Role,
@@ -23,6 +26,7 @@ use bytes::Bytes;
 struct Counter {
     sum: u64,
     applied: Anchor,
+    birth: Anchor,
 }
 
 impl StateMachine for Counter {
@@ -47,19 +51,34 @@ impl StateMachine for Counter {
     }
 
     fn flush(&mut self) -> Result<Anchor, FlushError> {
-        Ok(self.applied)
+        // Nothing is stored, so nothing is confirmed, and the log keeps every entry.
+        Ok(self.birth)
     }
 }
 
 type Member = DriverHandle<Counter, OpenGate>;
 
-fn start(network: &Network, node: NodeId, membership: &Membership) -> Result<Member, Box<dyn Error>> {
+/// Every new log gets a new incarnation, so that the others notice a node that lost its data.
+fn new_identity(id: u64) -> Peer {
+    let incarnation = (u128::from(random()) << 64) | u128::from(random());
+    Peer {
+        node: NodeId(id),
+        incarnation: Incarnation::from_bytes(incarnation.to_le_bytes()),
+        boot: BootNonce(random()),
+    }
+}
+
+fn random() -> u64 {
+    RandomState::new().hash_one(0)
+}
+
+fn start(network: &Network, identity: Peer, membership: &Membership) -> Result<Member, Box<dyn Error>> {
     let (group, cluster) = (GroupId(0), ClusterId::from_bytes([7; 16]));
     let birth = Anchor { position: Position::ZERO, chain: ChainDigest::genesis(cluster, group, membership) };
     let mut log = MemoryDisk::new().open();
     log.create_group(group, birth)?;
-    let incarnation = membership.incarnation(node).ok_or("not a member")?;
-    let transport: Arc<dyn Transport> = Arc::new(network.endpoint(Peer { node, incarnation, boot: BootNonce(node.0) }));
+    let node = identity.node;
+    let transport: Arc<dyn Transport> = Arc::new(network.endpoint(identity));
     for (peer, _) in membership.members().filter(|(peer, _)| *peer != node) {
         transport.set_peer(peer, Some(network.address()));
     }
@@ -69,21 +88,17 @@ fn start(network: &Network, node: NodeId, membership: &Membership) -> Result<Mem
         membership: membership.clone(),
         membership_index: LogIndex::ZERO,
         log_sizes: Vec::new(),
-        seed: node.0,
+        seed: random(),
         log: LogThread::start(Box::new(log))?,
         outbox: Arc::new(TransportOutbox::new(Arc::clone(&transport))),
-        state_machine: Counter { sum: 0, applied: birth },
+        state_machine: Counter { sum: 0, applied: birth, birth },
         gate: OpenGate,
     };
     let member = Driver::start(DriverConfig::default(), parts)?;
     let receiver = member.clone();
     tokio::spawn(async move {
         while let Some(incoming) = transport.receive().await {
-            if let Incoming::Message { from, frame } = incoming {
-                for message in raft::decode(frame).into_iter().flatten() {
-                    receiver.receive(from.node, message.message, message.bodies);
-                }
-            }
+            receiver.deliver(incoming);
         }
     });
     Ok(member)
@@ -92,8 +107,9 @@ fn start(network: &Network, node: NodeId, membership: &Membership) -> Result<Mem
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let network = Network::new();
-    let membership = Membership::of_voters((1..=3).map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16]))));
-    let members = [1, 2, 3].map(|id| start(&network, NodeId(id), &membership));
+    let identities = [1, 2, 3].map(new_identity);
+    let membership = Membership::of_voters(identities.map(|peer| (peer.node, peer.incarnation)));
+    let members = identities.map(|identity| start(&network, identity, &membership));
     let members = members.into_iter().collect::<Result<Vec<_>, _>>()?;
 
     let leader = members[0].roles().wait_for(|status| status.leader.is_some()).await?.leader.ok_or("nobody leads")?;

@@ -76,7 +76,7 @@ impl Compaction {
         if self.step != Step::Idle || through <= self.anchor {
             return false;
         }
-        let exceeded = self.policy.entries_max < self.entries() || self.policy.bytes_max < self.bytes;
+        let exceeded = self.is_exceeded();
         // A lagging member can hold compaction back for long: a few entries aren't worth a flush.
         let worthwhile = self.policy.entries_max / WORTHWHILE <= through.since(self.anchor)
             || self.policy.bytes_max / WORTHWHILE <= self.bytes_through(through);
@@ -88,6 +88,15 @@ impl Compaction {
             self.compacted_at = now;
         }
         wants
+    }
+
+    const fn is_exceeded(&self) -> bool {
+        self.policy.entries_max < self.entries() || self.policy.bytes_max < self.bytes
+    }
+
+    /// If the log exceeds its bounds: the last entry that the policy keeps for no member.
+    pub(crate) fn excess(&self) -> Option<LogIndex> {
+        self.is_exceeded().then(|| self.before_window())
     }
 
     /// The state machine was flushed: returns the last entry to drop, if any.

@@ -31,6 +31,8 @@ pub struct ReplicaOptions {
 /// holds are dropped. Of the entries that some member lacks, the newest are kept, so that a member needs no snapshot
 /// after a short absence. A member that lacks more gets a snapshot, and never makes the logs of the others grow. When
 /// the gate asks, no entries are kept for lagging members.
+///
+/// A gate [without snapshots](crate::SnapshotSupport::Absent) keeps entries beyond these bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompactionPolicy {
     /// Entries in the log. Default 100,000.
@@ -58,7 +60,7 @@ pub struct DriverConfig {
     /// Proposals in the queue or in the log and not yet applied; further callers wait. Default 4,096.
     pub proposals_max: usize,
     /// Bytes of bodies of such proposals; further callers wait. A larger body is refused. Default 64 MiB, at most 4 GiB
-    /// - 1.
+    /// - 1. The [outbox](crate::Outbox::body_bytes_max) may have a lower limit for one body.
     pub proposal_bytes_max: u32,
     /// Bytes of bodies in peers' messages that wait for the loop; further messages are dropped, as by a network.
     /// Default 32 MiB.

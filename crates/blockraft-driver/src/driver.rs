@@ -57,7 +57,7 @@ pub struct DriverParts<SM: StateMachine, G: AppendGate> {
     /// The member's group.
     pub group: GroupId,
     /// The newest configuration applied by the state machine, or the initial configuration of the group. Later
-    /// configurations are read from the log.
+    /// configurations are read from the log. [`StateMachine::stored_membership`] takes precedence.
     pub membership: Membership,
     /// The index of the entry with `membership`; zero for the initial configuration.
     pub membership_index: LogIndex,
@@ -137,7 +137,7 @@ impl Driver {
         parts: DriverParts<SM, G>,
         start_apply: StartApply<SM, G::Event>,
     ) -> Result<DriverHandle<SM, G>, StartError> {
-        let (raft, apply) = Self::assemble(config, parts, start_apply)?;
+        let (raft, apply) = Self::assemble(config, parts, Instant::now, start_apply)?;
         let shared = Arc::clone(&raft.shared);
         Builder::new().name("raft".into()).spawn(move || run(raft, apply))?;
         Ok(DriverHandle::new(shared))
@@ -147,6 +147,7 @@ impl Driver {
     fn assemble<SM: StateMachine, G: AppendGate>(
         config: DriverConfig,
         parts: DriverParts<SM, G>,
+        now: fn() -> Instant,
         start_apply: StartApply<SM, G::Event>,
     ) -> Result<(Loop<SM::Output, G>, ApplyThread), StartError> {
         let DriverParts {
@@ -163,20 +164,29 @@ impl Driver {
         } = parts;
         let state = log.take_state(group).ok_or(StartError::NoLog { group })?;
         let applied = state_machine.applied();
+        let stored = state_machine.stored_membership();
+        let stores_membership = stored.is_some() || LogIndex::ZERO < membership_index;
+        let (membership_index, membership) = stored.unwrap_or((membership_index, membership));
+        let first_change = state.memberships.first().map(|(at, _)| at.index);
         let reader = log.reader();
         let remains = Remains { node, group, log: state, applied, membership, membership_index, reader: &*reader };
         let restored = restore(remains)?;
         let inconsistent = |source| RestoreFailure::Inconsistent { group, source };
         let mut replica = Replica::new(config.replica, seed, restored, gate).map_err(inconsistent)?;
         replica.found(&log_sizes);
+        if !stores_membership {
+            replica.watch_memberships(first_change);
+        }
         let shared = Arc::new(Shared {
             node,
             group,
             inbox: Arc::new(Inbox::new(config.messages_max, config.message_bytes_max)),
+            outbox: Arc::downgrade(&outbox),
+            refusals: 0.into(),
             room: Room {
                 proposals: Arc::new(Semaphore::new(config.proposals_max)),
                 bytes: Arc::new(Semaphore::new(config.proposal_bytes_max as usize)),
-                bytes_max: config.proposal_bytes_max,
+                bytes_max: config.proposal_bytes_max.min(outbox.body_bytes_max()),
             },
             proposals: Mutex::new(Proposals::new()),
             status: watch::Sender::new(replica.status()),
@@ -192,7 +202,8 @@ impl Driver {
             config,
             replica,
             shared,
-            clock: Clock::new(Instant::now(), config.tick, config.ticks_per_pause_max),
+            now,
+            clock: Clock::new(now(), config.tick, config.ticks_per_pause_max),
             effects: Vec::new(),
             log,
             client,
@@ -227,6 +238,7 @@ struct Loop<O, G: AppendGate> {
     config: DriverConfig,
     replica: Replica<G>,
     shared: Arc<Shared<O, G::Event>>,
+    now: fn() -> Instant,
     clock: Clock,
     /// Empty between turns, and kept for its capacity.
     effects: Vec<Effect>,
@@ -335,7 +347,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
     }
 
     fn tick_if_due(&mut self) {
-        for _ in 0..self.clock.due(Instant::now()) {
+        for _ in 0..self.clock.due((self.now)()) {
             self.tick();
         }
     }
@@ -528,6 +540,19 @@ fn trace_alarm(alarm: &Alarm) {
         Alarm::ObstructedLeader { to } => warn!(to = to.0, "obstructed_leader_hands_over"),
         Alarm::UnreadableRange { to, first, what } => warn!(peer = to.0, first = first.0, what, "unreadable_range"),
         Alarm::ForeignBody { from, position } => error!(peer = from.0, %position, "foreign_body"),
+        Alarm::UnstoredMembership { index } => {
+            let remedy =
+                "implement `StateMachine::stored_membership`, or the log can't be compacted safely from here on";
+            warn!(index = index.0, remedy, "unstored_membership");
+        }
+        Alarm::LogKeptForMember { index } => {
+            let remedy = "without snapshots the log grows until the lagging member returns or is removed";
+            warn!(index = index.0, remedy, "kept_log_for_member");
+        }
+        Alarm::NoSnapshot => {
+            let remedy = "this member can't catch up: remove it, or use a gate with snapshots";
+            error!(remedy, "lacked_snapshot");
+        }
         Alarm::Core(alarm) => warn!(?alarm, "alarmed"),
     }
 }

@@ -152,4 +152,17 @@ pub enum Alarm {
         /// The voter that is asked.
         to: NodeId,
     },
+    /// The log has a configuration that the state machine isn't known to
+    /// [store](crate::StateMachine::stored_membership).
+    UnstoredMembership {
+        /// The entry.
+        index: LogIndex,
+    },
+    /// The log exceeds its bounds, because a member lags and the gate has no snapshots.
+    LogKeptForMember {
+        /// The first entry that some member may lack.
+        index: LogIndex,
+    },
+    /// This member needs a snapshot to catch up, and the gate has none.
+    NoSnapshot,
 }

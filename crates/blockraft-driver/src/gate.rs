@@ -72,6 +72,28 @@ pub trait AppendGate: Send + 'static {
     /// An obstructed leader hands over, since no entry enters without the leader's copy: at once, and not again for 30
     /// seconds (of 10 ms a tick) if the same member becomes leader again.
     fn is_obstructed(&self) -> bool;
+
+    /// Whether the gate answers [`LogEvent::SnapshotWanted`]. Read once, at the start.
+    ///
+    /// **A gate without snapshots must say so**, also one that wraps [`OpenGate`]. Otherwise compaction drops entries
+    /// that lagging members need, and configurations that a restart needs.
+    fn snapshot_support(&self) -> SnapshotSupport {
+        SnapshotSupport::Unknown
+    }
+}
+
+/// Whether a gate provides snapshots, which decides how far the log is compacted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SnapshotSupport {
+    /// The gate provides snapshots, and the program stores the configuration with its state.
+    Provided,
+    /// The log keeps every entry that a member lacks, however long it grows. Under a [`Driver`](crate::Driver) it also
+    /// keeps all entries from the first change of members on, unless the state machine
+    /// [stores the configuration](crate::StateMachine::stored_membership).
+    Absent,
+    /// The log is compacted as with snapshots. The driver warns of a configuration that isn't known to be stored.
+    Unknown,
 }
 
 /// Whether a proposal may enter the log.
@@ -204,6 +226,9 @@ pub enum LogEvent<'a> {
 }
 
 /// Admits every entry at once, for state machines whose entries need no payloads.
+///
+/// It has [no snapshots](SnapshotSupport::Absent): the logs grow while a member is away, and a member that is added
+/// after a compaction can't catch up. The driver warns of both. `RaftNode` of `blockraft-raft` has neither limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OpenGate;
 
@@ -238,5 +263,9 @@ impl AppendGate for OpenGate {
 
     fn is_obstructed(&self) -> bool {
         false
+    }
+
+    fn snapshot_support(&self) -> SnapshotSupport {
+        SnapshotSupport::Absent
     }
 }

@@ -3,18 +3,22 @@
 use core::fmt;
 use core::future::Future;
 use core::panic::RefUnwindSafe;
-use std::sync::Arc;
+use core::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use blockraft_core::ready::{ChangeOutcome, InForce};
+use blockraft_frames::raft::{self, RaftMessage};
+use blockraft_transport::{Incoming, Peer};
 use blockraft_types::{GroupId, LogIndex, MembershipChange, Message, NodeId, Term};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot, watch};
+use tracing::{debug, warn};
 
 use crate::change::ChangeError;
 use crate::gate::AppendGate;
 use crate::inbox::{Inbox, Item};
-use crate::outbox::Dispatch;
+use crate::outbox::{Dispatch, Outbox};
 use crate::proposal::{Committed, NotProposed, ProposeError, Unknown};
 use crate::proposals::{Promise, Proposals};
 use crate::read::{Following, ReadError};
@@ -60,6 +64,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// # Errors
     ///
     /// See [`ProposeError`]: only `NotProposed` and `Stopped` say that the entry will never be committed.
+    #[doc(alias = "append_entry")]
     pub fn propose(
         &self,
         body: Bytes,
@@ -227,10 +232,36 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         if self.shared.inbox.push_gate_payload(event, bytes).await { Ok(()) } else { Err(Stopped) }
     }
 
+    /// Hands in an event or a frame from [`Transport::receive`](blockraft_transport::Transport::receive).
+    ///
+    /// Drops what comes from another incarnation than the configuration names: a node that lost its data must not vote.
+    /// Takes only consensus messages of this group, so groups that share a transport each get a clone.
+    ///
+    /// Never waits. Returns [`Dispatch::Queued`] if anything was taken.
+    pub fn deliver(&self, incoming: Incoming) -> Dispatch {
+        let is_taken = match incoming {
+            Incoming::Connected(peer) => self.shared.admits(peer) && self.peer_connected(peer.node).is_ok(),
+            Incoming::Disconnected(node) => self.peer_disconnected(node).is_ok(),
+            Incoming::Message { from, frame } => self.shared.admits(from) && self.shared.push_frame(from.node, frame),
+        };
+        if is_taken { Dispatch::Queued } else { Dispatch::Dropped }
+    }
+
     /// Hands in a message of the member `from`; the caller vouches that the transport proved the sender's identity.
+    ///
+    /// Prefer [`deliver`](Self::deliver). **An id doesn't tell a member from a node that lost its data**, whose vote can
+    /// lose acknowledged writes. If the outbox [knows its peers](Outbox::connected_peers), a message counts only while
+    /// the configuration's incarnation is connected. That costs a look-up for each message, and misses a message whose
+    /// sender has since been replaced by that incarnation. With any other outbox, the caller must compare the sender's
+    /// incarnation with [`memberships`](Self::memberships).
     ///
     /// Never waits: when too many messages wait already, the message is dropped, as by a network.
     pub fn receive(&self, from: NodeId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+        if let Some(peers) = self.shared.outbox.upgrade().and_then(|outbox| outbox.connected_peers())
+            && !peers.into_iter().any(|peer| peer.node == from && self.shared.admits(peer))
+        {
+            return Dispatch::Dropped;
+        }
         if self.shared.inbox.push_message(from, message, bodies) { Dispatch::Queued } else { Dispatch::Dropped }
     }
 
@@ -337,6 +368,10 @@ pub(crate) struct Shared<O, E> {
     pub(crate) node: NodeId,
     pub(crate) group: GroupId,
     pub(crate) inbox: Arc<Inbox<O, E>>,
+    /// Weak, so that a handle of a stopped driver keeps no transport open.
+    pub(crate) outbox: Weak<dyn Outbox>,
+    /// How often another incarnation of a member was refused.
+    pub(crate) refusals: AtomicU64,
     pub(crate) room: Room,
     pub(crate) proposals: Mutex<Proposals<Promise<O>>>,
     pub(crate) status: watch::Sender<DriverStatus>,
@@ -354,6 +389,7 @@ impl<O, E> RefUnwindSafe for Shared<O, E> {}
 pub(crate) struct Room {
     pub(crate) proposals: Arc<Semaphore>,
     pub(crate) bytes: Arc<Semaphore>,
+    /// The largest body.
     pub(crate) bytes_max: u32,
 }
 
@@ -375,6 +411,31 @@ impl Applying {
 }
 
 impl<O, E> Shared<O, E> {
+    /// A node outside the configuration is admitted: it may lead in a newer one, and its vote isn't counted.
+    fn admits(&self, peer: Peer) -> bool {
+        let named = self.membership.borrow().membership.incarnation(peer.node);
+        if named.is_none_or(|named| named == peer.incarnation) {
+            return true;
+        }
+        let times = self.refusals.fetch_add(1, Ordering::Relaxed) + 1;
+        if times.is_power_of_two() {
+            let remedy =
+                "the peer has other data than the member of its id: remove the member, add the peer with a new id";
+            warn!(node = self.node.0, peer = peer.node.0, times, remedy, "ignored_other_incarnation");
+        }
+        false
+    }
+
+    /// Returns whether a message of the frame was queued.
+    fn push_frame(&self, from: NodeId, frame: Bytes) -> bool {
+        let messages = raft::decode(frame).inspect_err(|error| debug!(peer = from.0, %error, "ignored_frame"));
+        let mut is_taken = false;
+        for RaftMessage { group, message, bodies } in messages.into_iter().flatten() {
+            is_taken |= group == self.group && self.inbox.push_message(from, message, bodies);
+        }
+        is_taken
+    }
+
     fn check_size(&self, body: &Bytes) -> Result<(), ProposeError> {
         let (bytes, bytes_max) = (body.len() as u64, u64::from(self.room.bytes_max));
         if bytes_max < bytes {

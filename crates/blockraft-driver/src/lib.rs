@@ -1,5 +1,8 @@
 //! Runs a Raft core over a log, a transport and any state machine.
 //!
+//! **To replicate your own state machine, begin with `RaftNode` of `blockraft-raft`.** It adds snapshots, stored members,
+//! identities and forwarding. A program that uses the driver directly must keep [the contract](#the-contract) itself.
+//!
 //! A [`Replica`] is one member of one group without I/O: events go in, effects come out. [`Driver`] runs a replica on
 //! threads that perform the effects: write the log, send messages, apply committed entries and answer callers. The
 //! simulator runs the same replica in virtual time.
@@ -9,10 +12,10 @@
 //!
 //! # Where it stands
 //!
-//! Floor 2, on `blockraft-core`, `-log`, `-transport` and `-wire`.
+//! Floor 2, on `blockraft-core`, `-log`, `-transport` and `-frames`.
 //!
 //! ```text
-//!                  propose, read_index, receive, gate                 Outbox
+//!                  propose, read_index, deliver, gate                 Outbox
 //!  callers ------------------> DriverHandle                             ^
 //!                                   | one ordered queue                 | messages
 //!                                   v                                   |
@@ -43,26 +46,31 @@
 //! };
 //! use bytes::Bytes;
 //!
-//! struct Length(usize, Anchor);
+//! struct Length {
+//!     sum: usize,
+//!     applied: Anchor,
+//!     birth: Anchor,
+//! }
 //!
 //! impl StateMachine for Length {
 //!     type Output = usize;
 //!
 //!     fn applied(&self) -> Anchor {
-//!         self.1
+//!         self.applied
 //!     }
 //!
 //!     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<usize>, ApplyError> {
 //!         let lengths = entries.iter().map(|Entry { head, body }| {
-//!             self.0 += body.len();
-//!             self.1 = Anchor { position: head.position, chain: head.chain };
-//!             self.0
+//!             self.sum += body.len();
+//!             self.applied = Anchor { position: head.position, chain: head.chain };
+//!             self.sum
 //!         });
 //!         Ok(lengths.collect())
 //!     }
 //!
 //!     fn flush(&mut self) -> Result<Anchor, FlushError> {
-//!         Ok(self.1)
+//!         // Nothing is stored, so nothing is confirmed, and the log keeps every entry.
+//!         Ok(self.birth)
 //!     }
 //! }
 //!
@@ -93,7 +101,7 @@
 //!     seed: 4,
 //!     log: LogThread::start(Box::new(store))?,
 //!     outbox: Arc::new(Nobody),
-//!     state_machine: Length(0, birth),
+//!     state_machine: Length { sum: 0, applied: birth, birth },
 //!     gate: OpenGate,
 //! };
 //! let member = Driver::start(DriverConfig::default(), parts)?;
@@ -108,13 +116,19 @@
 //! # The contract
 //!
 //! 1. Create a group's log on the store before [`LogThread::start`]; hand each group to one [`Driver::start`].
-//! 2. Hand every message of a member to [`DriverHandle::receive`], under the identity that the transport proved, and
-//!    every connection gained or lost to [`peer_connected`](DriverHandle::peer_connected) and
+//! 2. Hand all that the transport receives to [`DriverHandle::deliver`]. Without a transport, see
+//!    [`receive`](DriverHandle::receive), [`peer_connected`](DriverHandle::peer_connected) and
 //!    [`peer_disconnected`](DriverHandle::peer_disconnected).
 //! 3. Watch [`DriverHandle::stopped`]. A reason other than [`StopReason::Shutdown`] should end the process: a failed
 //!    write is never tried again, and a state machine that skipped an entry would differ from the others.
 //! 4. Shut every driver down, drop every clone of the [`LogThread`], then [`join`](LogThread::join) the last clone
 //!    before the same log is opened again, by another process or by the same one.
+//! 5. Draw a random incarnation for each new log, and store it with the log. A node that lost its log, or has an old
+//!    copy, joins with a new id: never start it under the old one. The driver checks only the incarnations of peers.
+//! 6. Confirm in [`StateMachine::flush`] only what a restart finds, and
+//!    [store the configuration](StateMachine::stored_membership) with it.
+//! 7. A gate of your own says [whether it has snapshots](AppendGate::snapshot_support). If the stored state came from
+//!    [`StateMachine::install`], call [`reconcile`] before [`LogThread::start`].
 //!
 //! The documentation of [`Replica`] has the duties of a program that runs a replica without these threads.
 //!
@@ -130,6 +144,7 @@
 //! | buffer | bound | beyond the bound |
 //! |---|---|---|
 //! | proposals not yet applied | 4,096 and 64 MiB | `propose` waits, `try_propose` is refused |
+//! | one proposal over [`TransportOutbox`] | a little more than 4 MiB | [`NotProposed::TooLarge`] |
 //! | waiting messages of peers | 8,192 and 32 MiB | dropped, as by a network |
 //! | appends held back by the gate | 16 MiB | dropped, sent again by the leader |
 //! | bodies of durable entries in memory | 16 MiB and 16,384 | read from the log |
@@ -145,8 +160,11 @@ pub mod driver;
 pub mod effect;
 pub mod event;
 pub mod forced_recovery;
+pub mod forwarding;
 pub mod gate;
 pub mod handle;
+pub mod high_water;
+pub mod high_water_format;
 pub mod log_thread;
 pub mod outbox;
 pub mod proposal;
@@ -154,6 +172,7 @@ pub mod proposals;
 pub mod read;
 pub mod replica;
 pub mod restore;
+pub mod rollback_check;
 pub mod state_machine;
 pub mod status;
 pub mod stop;
@@ -169,7 +188,10 @@ mod held;
 mod inbox;
 mod inquiry;
 mod persists;
+mod raft_config;
+mod raft_stats;
 mod ranges;
+mod retention;
 mod stuck;
 mod writes;
 
@@ -183,11 +205,13 @@ pub use driver::{Driver, DriverParts, StartError};
 pub use effect::{Alarm, ApplyRange, Effect, RangeRead};
 pub use event::Event;
 pub use forced_recovery::{RecoveryRefusal, Remnant, Succession};
-pub use gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent, OpenGate};
+pub use gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent, OpenGate, SnapshotSupport};
 pub use handle::DriverHandle;
 pub use log_thread::LogThread;
 pub use outbox::{Dispatch, Outbox, TransportOutbox};
 pub use proposal::{Committed, NotProposed, ProposeError, Unknown};
+pub use raft_config::{RaftConfig, RaftConfigError};
+pub use raft_stats::RaftStats;
 pub use read::{Following, ReadError};
 pub use replica::Replica;
 pub use restore::{ReconcileError, Reconciled, Remains, RestoreFailure, reconcile, restore};

@@ -5,8 +5,9 @@
 use core::fmt::Debug;
 use std::sync::Arc;
 
+use blockraft_frames::kind::CONTROL_FRAME_BYTES_MAX;
 use blockraft_frames::raft::{self, RaftMessage};
-use blockraft_transport::Transport;
+use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, Message, NodeId};
 use bytes::Bytes;
 use tracing::warn;
@@ -19,6 +20,21 @@ pub trait Outbox: Debug + Send + Sync + 'static {
     ///
     /// Messages to one receiver keep their order.
     fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch;
+
+    /// The largest body of an entry that the outbox can send; without a limit by default. Read once, at the start.
+    ///
+    /// A larger proposal is refused: in the log, it would block all later entries. A wrapper must forward this call.
+    fn body_bytes_max(&self) -> u32 {
+        u32::MAX
+    }
+
+    /// The peers with a connection now; by default `None`, for unknown.
+    ///
+    /// [`DriverHandle::receive`](crate::DriverHandle::receive) looks up the incarnation of each message's sender here.
+    /// A wrapper must forward this call, unless the program compares incarnations itself.
+    fn connected_peers(&self) -> Option<Vec<Peer>> {
+        None
+    }
 }
 
 /// Whether a message was accepted for sending.
@@ -31,6 +47,8 @@ pub enum Dispatch {
 }
 
 /// Sends each message as a separate frame on a transport's control lane.
+///
+/// A frame holds a body of a little more than 4 MiB.
 #[derive(Clone, Debug)]
 pub struct TransportOutbox {
     transport: Arc<dyn Transport>,
@@ -63,6 +81,14 @@ impl Outbox for TransportOutbox {
         warn!(peer = to.0, message = name, error = &error as &dyn core::error::Error, "unencodable_message");
         Dispatch::Dropped
     }
+
+    fn body_bytes_max(&self) -> u32 {
+        CONTROL_FRAME_BYTES_MAX - APPEND_HEADER_BYTES_MAX
+    }
+
+    fn connected_peers(&self) -> Option<Vec<Peer>> {
+        Some(self.transport.peers().into_iter().filter_map(|status| status.connected).collect())
+    }
 }
 
 /// Shortens an append that is too large for a frame, for example an append of many configurations. The receiver
@@ -78,6 +104,9 @@ fn keep_first_half(message: &mut RaftMessage) -> bool {
         _ => false,
     }
 }
+
+/// Room in a frame for all of an append of one command but the body.
+const APPEND_HEADER_BYTES_MAX: u32 = 160;
 
 #[cfg(test)]
 mod tests;

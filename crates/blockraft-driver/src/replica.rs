@@ -34,6 +34,7 @@ use crate::persists::Persists;
 use crate::proposal::NotProposed;
 use crate::ranges::Ranges;
 use crate::read::Following;
+use crate::retention::Retention;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stuck::StuckFollowers;
 use crate::writes::Writes;
@@ -42,6 +43,9 @@ use crate::writes::Writes;
 ///
 /// Pass all waiting events to [`step`](Self::step), then perform the effects of [`take_effects`](Self::take_effects) in
 /// order.
+///
+/// The caller drops messages of another incarnation than the configuration names, proposes only bodies that it can
+/// send, and stores the newest applied configuration with the state before it reports [`Event::Flushed`].
 #[derive(Debug)]
 pub struct Replica<G: AppendGate> {
     raft: Raft,
@@ -52,6 +56,7 @@ pub struct Replica<G: AppendGate> {
     held: HeldAppends,
     ranges: Ranges,
     compaction: Compaction,
+    retention: Retention,
     stuck: StuckFollowers,
     inquiry: Inquiry,
     handover: Handover,
@@ -112,6 +117,7 @@ impl<G: AppendGate> Replica<G> {
         let applied = restored.applied;
         Ok(Self {
             raft: Raft::new(options.core, seed, restored)?,
+            retention: Retention::new(gate.snapshot_support()),
             gate,
             options,
             group,
@@ -538,6 +544,7 @@ impl<G: AppendGate> Replica<G> {
                 self.drop_held();
             }
             self.gate.observe(LogEvent::SnapshotWanted(offer));
+            self.effects.extend(self.retention.snapshot_wanted(self.tick).map(Effect::Alarm));
         }
         if let Some(position) = snapshot_unneeded.take() {
             self.gate.observe(LogEvent::SnapshotUnneeded(position));

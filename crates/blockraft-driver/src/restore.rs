@@ -31,8 +31,11 @@ pub struct Remains<'a> {
 #[non_exhaustive]
 pub enum RestoreFailure {
     /// The state machine has applied entries that are missing from the log: the log lost its end, or belongs to another
-    /// state machine.
-    #[error("the state machine has applied {applied}, but the log ends at {last}")]
+    /// state machine, or a crash interrupted an installation: see [`reconcile`].
+    #[error(
+        "the state machine has applied {applied}, but the log ends at {last}; \
+         a program that was installing a snapshot must call `reconcile` first"
+    )]
     AppliedBeyondLog {
         /// Where the state machine stands.
         applied: Position,
@@ -40,7 +43,10 @@ pub enum RestoreFailure {
         last: Position,
     },
     /// The log has already dropped entries that the state machine lacks.
-    #[error("the state machine stands at {applied}, but the log begins after {anchor}")]
+    #[error(
+        "the state machine stands at {applied}, but the log begins after {anchor}; \
+         state that `flush` confirmed is lost: replace this member"
+    )]
     Gap {
         /// Where the state machine stands.
         applied: Position,
@@ -48,7 +54,10 @@ pub enum RestoreFailure {
         anchor: Position,
     },
     /// The log has another entry at the state machine's position: log and state machine don't belong together.
-    #[error("the state machine stands at {applied}, but the log has another entry there")]
+    #[error(
+        "the state machine stands at {applied}, but the log has another entry there; \
+         a program that was installing a snapshot must call `reconcile` first"
+    )]
     Conflict {
         /// Where the state machine stands.
         applied: Position,

@@ -3,7 +3,7 @@
 use core::error::Error;
 
 use blockraft_log::Anchor;
-use blockraft_types::{Entry, LogIndex};
+use blockraft_types::{Entry, LogIndex, Membership};
 use thiserror::Error;
 
 /// An error of the state machine's own storage.
@@ -24,6 +24,8 @@ pub type Cause = Box<dyn Error + Send + Sync + 'static>;
 ///    and [`applied`](Self::applied) move together or not at all.
 /// 3. Skip an unknown entry. An entry that can't be applied is an [`ApplyError`], which stops the member loudly; a
 ///    command refused by the state machine's rules is an output that says so.
+/// 4. Forget the members. A compacted log doesn't know them, and a member that restarts with an old configuration can
+///    become a second leader. See [`stored_membership`](Self::stored_membership).
 pub trait StateMachine: Send + 'static {
     /// The outcome of an entry.
     type Output: Send + 'static;
@@ -32,6 +34,17 @@ pub trait StateMachine: Send + 'static {
     ///
     /// Read once, when the driver starts: later entries are applied again.
     fn applied(&self) -> Anchor;
+
+    /// The configuration of the last applied membership entry or installed snapshot, with the index of its entry;
+    /// before that, the initial configuration with index zero.
+    ///
+    /// Read once, when the driver starts, and used in place of [`DriverParts::membership`](crate::DriverParts). `Some`
+    /// promises that [`flush`](Self::flush) stores the configuration with the state, and so does a `membership_index`
+    /// above zero in the parts. Without that promise, the log of a gate
+    /// [without snapshots](crate::SnapshotSupport::Absent) is compacted only up to the first change of members.
+    fn stored_membership(&self) -> Option<(LogIndex, Membership)> {
+        None
+    }
 
     /// Applies `entries`, which directly follow [`applied`](Self::applied), and returns an output for each, in order.
     ///
@@ -58,6 +71,9 @@ pub trait StateMachine: Send + 'static {
     /// The new state must be durable on return, since the log is reset to `anchor` then. A crash on the way must leave
     /// either state whole. The default refuses; keep it if the gate never provides snapshots.
     ///
+    /// Store with the new state that it came from an installation. After a crash before the log's reset, the member
+    /// starts only if the program calls [`reconcile`](crate::reconcile) first.
+    ///
     /// # Errors
     ///
     /// [`InstallError`] is final: the driver stops.
@@ -67,7 +83,8 @@ pub trait StateMachine: Send + 'static {
 
     /// Makes all applied entries durable and returns the last one.
     ///
-    /// The log may be compacted up to there afterwards.
+    /// The log may be compacted up to there afterwards, so **never return an entry that a restart would lose**. A state
+    /// machine that stores nothing returns the genesis anchor: the log then stays whole, and each start replays it.
     ///
     /// # Errors
     ///

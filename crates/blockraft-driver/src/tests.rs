@@ -5,6 +5,7 @@ mod campaign;
 mod clock;
 pub(crate) mod cluster;
 mod contradictions;
+mod defaults;
 mod fates;
 mod flushes;
 mod futures;
@@ -13,7 +14,7 @@ mod in_loop;
 mod quick_entries;
 mod ranges;
 mod restoring;
-
+mod retention;
 mod shell;
 mod steps;
 mod stopping;

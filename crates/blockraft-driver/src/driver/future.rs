@@ -38,7 +38,22 @@ impl Driver {
         parts: DriverParts<SM, G>,
         sleep_until: impl FnMut(Instant) -> S + Send,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        Self::future_with(config, parts, sleep_until, apply_in_loop)
+        Self::future_with(config, parts, Instant::now, sleep_until, apply_in_loop)
+    }
+
+    /// As [`start_as_future`](Self::start_as_future), with `now` as the only clock: for virtual time.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartError`].
+    #[doc(hidden)]
+    pub fn start_as_future_with_clock<SM: StateMachine, G: AppendGate, S: Future + Send>(
+        config: DriverConfig,
+        parts: DriverParts<SM, G>,
+        now: fn() -> Instant,
+        sleep_until: impl FnMut(Instant) -> S + Send,
+    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
+        Self::future_with(config, parts, now, sleep_until, apply_in_loop)
     }
 
     /// As [`start_as_future`](Self::start_as_future), but the state machine has the thread `apply`, and may block. The
@@ -54,16 +69,17 @@ impl Driver {
         parts: DriverParts<SM, G>,
         sleep_until: impl FnMut(Instant) -> S + Send,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        Self::future_with(config, parts, sleep_until, ApplyThread::start_for_slow_jobs)
+        Self::future_with(config, parts, Instant::now, sleep_until, ApplyThread::start_for_slow_jobs)
     }
 
     fn future_with<SM: StateMachine, G: AppendGate, S: Future + Send>(
         config: DriverConfig,
         parts: DriverParts<SM, G>,
+        now: fn() -> Instant,
         mut sleep_until: impl FnMut(Instant) -> S + Send,
         start_apply: StartApply<SM, G::Event>,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        let (raft, apply) = Self::assemble(config, parts, start_apply)?;
+        let (raft, apply) = Self::assemble(config, parts, now, start_apply)?;
         let handle = DriverHandle::new(Arc::clone(&raft.shared));
         let first_tick = raft.clock.next();
         let mut polled = Polled { running: Some((raft, apply)), items: VecDeque::new() };

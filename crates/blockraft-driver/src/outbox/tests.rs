@@ -9,7 +9,7 @@ use blockraft_types::{
 };
 use bytes::Bytes;
 
-use super::{Dispatch, Outbox, TransportOutbox};
+use super::{APPEND_HEADER_BYTES_MAX, Dispatch, Outbox, TransportOutbox};
 
 /// Configurations take more memory than a reader grants to so short a frame.
 #[tokio::test]
@@ -39,6 +39,17 @@ fn an_append_that_never_leaves_is_noticed() {
     let noticed = std::panic::catch_unwind(of_an_append_that_no_frame_may_hold_the_first_entries_are_sent);
     crate::planted::choose(None);
     assert!(noticed.is_err());
+}
+
+#[test]
+fn the_longest_header_of_one_command_fits_its_room() {
+    let (term, index, prev_chain) = (Term(u64::MAX), LogIndex(u64::MAX), ChainDigest::from_bytes([255; 16]));
+    let (prev, stream, bytes) = (Position { term, index }, StreamEpoch(u64::MAX), 4 << 20);
+    let heads = vec![EntryHead::chained(prev_chain, prev, EntryKind::Command, bytes, BodyDigest::of(&[]))];
+    let message = Message::AppendEntries(AppendEntries { term, stream, prev, prev_chain, heads, leader_commit: index });
+    let bodies = vec![vec![0; bytes as usize].into()];
+    let frame = raft::encode(&[raft::RaftMessage { group: GroupId(u32::MAX), message, bodies }]).unwrap();
+    assert!(frame.len() <= (bytes + APPEND_HEADER_BYTES_MAX) as usize, "{}", frame.len());
 }
 
 /// An append of `count` configurations in a row.

@@ -15,6 +15,11 @@ impl<G: AppendGate> Replica<G> {
         self.compaction.found(sizes);
     }
 
+    /// The state machine isn't known to store configurations; `first` is the first one in the log.
+    pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) {
+        self.effects.extend(self.retention.watch_memberships(first).map(Effect::Alarm));
+    }
+
     /// The entry that has to leave the log soon, for the sake of the gate or of a stuck follower.
     pub(super) fn compaction_wanted(&mut self) -> Option<LogIndex> {
         let overdue = |patience| self.stuck.overdue(self.tick, &self.raft.status(), patience);
@@ -58,6 +63,9 @@ impl<G: AppendGate> Replica<G> {
     /// Begins a compaction if one is due. Entries must be durable in the state machine before the log drops them.
     pub(super) fn flush_if_due(&mut self, wanted: Option<LogIndex>) {
         let reach = self.reach();
+        if let Some(excess) = self.compaction.excess() {
+            self.effects.extend(self.retention.exceeded(self.tick, excess, reach.held_by_all).map(Effect::Alarm));
+        }
         if !self.compaction.wants_flush(self.tick, reach, wanted) {
             return;
         }
@@ -86,6 +94,7 @@ impl<G: AppendGate> Replica<G> {
     /// How far the log may be compacted: through entries that are applied and that the gate doesn't need any more.
     pub(super) fn reach(&self) -> Reach {
         let limit = self.raft.compactable_through().min(self.gate.compaction_floor()).min(self.backlog.applied());
-        Reach { limit, held_by_all: self.raft.held_by_all() }
+        let held_by_all = self.raft.held_by_all();
+        Reach { limit: limit.min(self.retention.floor(held_by_all)), held_by_all }
     }
 }

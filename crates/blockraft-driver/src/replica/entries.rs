@@ -24,6 +24,7 @@ impl<G: AppendGate> Replica<G> {
         let mut proposed = Vec::with_capacity(self.accepted.len().min(heads.len()));
         let entries: Vec<Entry> = heads.drain(..).map(|head| self.entry(head, &mut proposed)).collect();
         self.raft.recycle_heads(heads);
+        self.effects.extend(self.retention.appended(truncate_from, &entries).map(Effect::Alarm));
         if let Some(last) = entries.last() {
             self.handed = last.head.position.index;
             self.compaction.appended(self.handed, body_bytes(&entries));

@@ -46,6 +46,14 @@ fn a_state_machine_that_lacks_compacted_entries_is_refused() {
     assert!(matches!(restored(log, birth(&membership(3))), Err(RestoreFailure::Gap { .. })));
 }
 
+#[test]
+fn the_refusals_after_an_interrupted_installation_name_the_remedy() {
+    for applied in [at(1, 5), at(0, 0)] {
+        let log = LogState::empty(HardState::default(), birth(&membership(3)));
+        assert!(restored(log, applied).unwrap_err().to_string().contains("`reconcile`"));
+    }
+}
+
 /// A power cut came after the snapshot, and before the batch with the snapshot's term.
 #[test]
 fn a_log_that_begins_in_a_later_term_than_the_last_vote_starts_in_that_term_without_a_vote() {

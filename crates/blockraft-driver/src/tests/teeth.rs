@@ -2,10 +2,10 @@
 
 use std::panic::catch_unwind;
 
-use super::steps;
+use super::{defaults, steps};
 use crate::planted;
 
-const NOTICED: [(&str, fn()); 4] = [
+const NOTICED: [(&str, fn()); 8] = [
     ("ReplacedProposalsHoldBlocks", steps::a_proposal_that_is_replaced_within_one_turn_ends_its_lease),
     (
         "KnownByLastEntry",
@@ -13,6 +13,10 @@ const NOTICED: [(&str, fn()); 4] = [
     ),
     ("CompactedTakenForNew", steps::an_append_that_begins_below_the_compacted_end_brings_its_new_entries),
     ("AnswersPileUp", steps::answers_that_wait_for_a_disk_that_hangs_are_bounded_and_the_newest_stay),
+    ("UnsendableProposed", defaults::a_body_beyond_a_frame_is_refused_and_the_largest_one_is_committed),
+    ("MembersCompactedAway", defaults::a_restart_after_a_compaction_keeps_the_members),
+    ("OtherIncarnationHeard", defaults::a_wiped_member_makes_no_quorum),
+    ("LaggardLeftWithoutSnapshot", defaults::the_log_is_kept_until_an_absent_member_has_caught_up),
 ];
 
 #[test]

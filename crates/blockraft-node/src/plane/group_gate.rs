@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;
-use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent};
+use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent, SnapshotSupport};
 use blockraft_exchange::{Effect, Exchange, Input};
 use blockraft_member::gate::NodeGate;
 use blockraft_types::{Entry, LogIndex};
@@ -133,6 +133,10 @@ impl AppendGate for GroupGate {
 
     fn lacks_room(&self) -> bool {
         self.gate.lacks_room()
+    }
+
+    fn snapshot_support(&self) -> SnapshotSupport {
+        SnapshotSupport::Provided
     }
 
     fn is_obstructed(&self) -> bool {

@@ -1,0 +1,79 @@
+//! Keeps entries in the log that no snapshot could replace.
+
+use blockraft_types::{Entry, EntryKind, LogIndex};
+
+use crate::effect::Alarm;
+use crate::gate::SnapshotSupport;
+
+/// Limits compaction for a gate without snapshots, and raises alarms about the consequences.
+#[derive(Debug)]
+pub(crate) struct Retention {
+    snapshots: SnapshotSupport,
+    /// Whether the log may have the only copy of a configuration.
+    watches_memberships: bool,
+    /// The first such entry.
+    membership: Option<LogIndex>,
+    /// The ticks before which an alarm isn't repeated.
+    next_long_log: u64,
+    next_snapshot: u64,
+}
+
+impl Retention {
+    pub(crate) const fn new(snapshots: SnapshotSupport) -> Self {
+        Self { snapshots, watches_memberships: false, membership: None, next_long_log: 0, next_snapshot: 0 }
+    }
+
+    /// The state machine isn't known to store configurations; `first` is the first one in the log.
+    pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) -> Option<Alarm> {
+        // A snapshot includes its configuration, so a program with snapshots stores it.
+        self.watches_memberships = self.snapshots != SnapshotSupport::Provided;
+        self.membership = first.filter(|_| self.watches_memberships);
+        self.membership.map(|index| Alarm::UnstoredMembership { index })
+    }
+
+    /// The log was cut at `truncate_from`, and then took `entries`.
+    pub(crate) fn appended(&mut self, truncate_from: Option<LogIndex>, entries: &[Entry]) -> Option<Alarm> {
+        self.membership.take_if(|index| truncate_from.is_some_and(|from| from <= *index));
+        if !self.watches_memberships || self.membership.is_some() {
+            return None;
+        }
+        let first = entries.iter().find(|entry| matches!(entry.head.kind, EntryKind::Membership(_)))?;
+        self.watch_memberships(Some(first.head.position.index))
+    }
+
+    /// The last entry that may be dropped.
+    pub(crate) fn floor(&self, held_by_all: LogIndex) -> LogIndex {
+        if self.snapshots != SnapshotSupport::Absent {
+            return UNLIMITED;
+        }
+        let before_membership = self.membership.map_or(UNLIMITED, LogIndex::previous);
+        held_by_all.min(before_membership)
+    }
+
+    /// The log exceeds its bounds, and the policy would drop the entries through `excess`.
+    pub(crate) fn exceeded(&mut self, now: u64, excess: LogIndex, held_by_all: LogIndex) -> Option<Alarm> {
+        let floor = self.floor(held_by_all);
+        (floor < excess && is_due(&mut self.next_long_log, now)).then(|| {
+            let index = floor.next();
+            if floor < held_by_all { Alarm::UnstoredMembership { index } } else { Alarm::LogKeptForMember { index } }
+        })
+    }
+
+    /// The leader offers a snapshot.
+    pub(crate) fn snapshot_wanted(&mut self, now: u64) -> Option<Alarm> {
+        (self.snapshots == SnapshotSupport::Absent && is_due(&mut self.next_snapshot, now)).then_some(Alarm::NoSnapshot)
+    }
+}
+
+const fn is_due(next: &mut u64, now: u64) -> bool {
+    let is_due = *next <= now;
+    if is_due {
+        *next = now + ALARM_TICKS;
+    }
+    is_due
+}
+
+const UNLIMITED: LogIndex = LogIndex(u64::MAX);
+
+/// A minute, at 10 ms a tick.
+const ALARM_TICKS: u64 = 6_000;
