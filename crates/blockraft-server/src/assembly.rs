@@ -7,7 +7,11 @@ use std::sync::Arc;
 use anyhow::Context;
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::table::Table;
+use blockraft_driver::RaftConfig;
 use blockraft_node::{BucketOpener, ColdPolicy, Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
+use blockraft_peers::guarded::Guarded;
+use blockraft_peers::known_members::KnownMembers;
+use blockraft_peers::witness_file;
 use blockraft_table_rocksdb::Health;
 use blockraft_transport::{Peer, Transport};
 use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
@@ -16,19 +20,18 @@ use rand::random;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tracing::{info, warn};
 
+use crate::address::NO_PEERS;
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::DataDir;
 use crate::error::{ErrorKind, OrKind, Removed, ServerError};
-use crate::members::{KnownMembers, NO_PEERS};
 use crate::parts::custom::{CustomParts, TransportContext};
 use crate::parts::file_watch::FileWatch;
-use crate::parts::guarded::Guarded;
 use crate::parts::stores::{Room, Stores};
 use crate::rebuild::watch::demand_rebuild;
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::whereabouts::Whereabouts;
-use crate::{lost_keys, whereabouts, witness_file};
+use crate::{lost_keys, whereabouts};
 
 /// A started node and its surroundings.
 pub(crate) struct Assembled {
@@ -54,12 +57,13 @@ pub(crate) struct Assembled {
 pub(crate) async fn assemble(
     directory: &Arc<DataDir>,
     settings: &Settings,
+    raft: Option<RaftConfig>,
     cold: ColdPolicy,
     default_opener: DefaultOpener,
     custom: CustomParts,
 ) -> Result<(Assembled, ClientListener), ServerError> {
     let file = &directory.identity;
-    let config = node_config(directory, settings)?;
+    let config = node_config(directory, settings, raft)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
     let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes };
     let opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
@@ -104,7 +108,8 @@ pub(crate) async fn assemble(
             let (peer, credentials) = (Peer { node, incarnation, boot }, directory.credentials.clone());
             let inner =
                 open(TransportContext { cluster, peer, address, credentials }).await.or_kind(ErrorKind::Network)?;
-            transport = Arc::new(Guarded::new(inner, Arc::<KnownMembers>::clone(&policy)));
+            info!("opened_custom_transport");
+            transport = Arc::new(Guarded::new(inner, Arc::<KnownMembers>::clone(&policy), *WIRE_VERSIONS.end()));
         }
         for (node, address) in peers {
             transport.set_peer(node, Some(address));
@@ -155,7 +160,7 @@ pub(crate) async fn assemble(
     }
 }
 
-fn node_config(directory: &DataDir, settings: &Settings) -> Result<NodeConfig, ServerError> {
+fn node_config(directory: &DataDir, settings: &Settings, raft: Option<RaftConfig>) -> Result<NodeConfig, ServerError> {
     let file = &directory.identity;
     let identity =
         Identity { cluster: file.cluster, node: file.node, incarnation: file.incarnation, boot: BootNonce(random()) };
@@ -164,7 +169,7 @@ fn node_config(directory: &DataDir, settings: &Settings) -> Result<NodeConfig, S
         config.origin = Origin::Joiner;
     }
     config.limits.inline_bytes_max = INLINE_BYTES_MAX;
-    settings.apply(&mut config).or_kind(ErrorKind::Configuration)?;
+    settings.apply_over(raft, &mut config).or_kind(ErrorKind::Configuration)?;
     config.witness = witness_file::read(&directory.witness());
     Ok(config)
 }

@@ -1,104 +1,12 @@
-//! Replaces and removes small files durably.
+//! Replaces and removes small files durably, also as TOML.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
 
 use anyhow::Context;
+pub(crate) use blockraft_peers::durable_file::{remove, rename, replace};
 use serde::Serialize;
-
-/// Atomically replaces the contents of the file at `path`: after a power cut, the contents are either old or new.
-///
-/// Owner and permissions stay the same, so that a node can read files that an administrator replaced. A new file belongs
-/// to the owner of the folder if this process may give files away, and only its owner can read and write the file.
-pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let unfinished = path.with_extension("new");
-    remove(&unfinished)?;
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&unfinished)?;
-    let replaced = fs::metadata(path).ok();
-    if let Some(owner) = replaced.clone().or_else(|| path.parent().and_then(|folder| fs::metadata(folder).ok())) {
-        let made = file.metadata()?;
-        if made.uid() != owner.uid() {
-            match fchown(&file, Some(owner.uid()), Some(owner.gid())) {
-                // The volume of a container often belongs to root.
-                Err(error) if error.kind() == io::ErrorKind::PermissionDenied && replaced.is_none() => {}
-                given => given?,
-            }
-        } else if made.gid() != owner.gid() {
-            // This fails if the owner doesn't belong to the group, but the owner can read the file all the same.
-            let _kept_if_allowed = fchown(&file, None, Some(owner.gid()));
-        }
-    }
-    if let Some(replaced) = replaced {
-        file.set_permissions(replaced.permissions())?;
-    }
-    file.write_all(bytes)?;
-    file.sync_data()?;
-    rename(&unfinished, path)
-}
 
 /// As [`replace`], with `value` as TOML.
 pub(crate) fn replace_toml(path: &Path, value: &impl Serialize) -> Result<(), anyhow::Error> {
     replace(path, toml::to_string(value)?.as_bytes()).with_context(|| format!("writing {}", path.display()))
-}
-
-/// Renames a file or folder within its folder, durably.
-pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    fs::rename(from, to)?;
-    sync_folder_of(to)
-}
-
-/// Removes the file at `path` if it exists, durably: a power cut doesn't bring the file back.
-pub(crate) fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Ok(()) => sync_folder_of(path),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(error),
-    }
-}
-
-/// Syncs the folder of `path` with `sync_all`, because older Linux kernels write nothing for `sync_data` of a folder.
-fn sync_folder_of(path: &Path) -> io::Result<()> {
-    path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-    use std::os::unix::fs::{MetadataExt, chown};
-    use std::thread;
-
-    use rustix::process::{Uid, geteuid};
-    use rustix::thread::set_thread_uid;
-
-    use super::replace;
-
-    #[test]
-    fn a_user_writes_into_a_folder_of_root() {
-        let as_user = thread::spawn(|| {
-            if geteuid().is_root() {
-                set_thread_uid(Uid::from_raw(65_534)).unwrap();
-            }
-            let file = tempfile::NamedTempFile::new_in("/tmp").unwrap().into_temp_path();
-            fs::remove_file(&file).unwrap();
-            replace(&file, b"first").and_then(|()| replace(&file, b"second")).unwrap();
-            assert_ne!(fs::metadata(&file).unwrap().uid(), 0);
-            fs::read(&file).unwrap()
-        });
-        assert_eq!(as_user.join().unwrap(), b"second");
-    }
-
-    #[test]
-    fn a_new_file_belongs_to_the_owner_of_its_folder() {
-        let folder = tempfile::tempdir().unwrap();
-        // Only root may give a folder away; for other users, the owner stays the same.
-        let _unless_root = chown(folder.path(), Some(65_534), Some(65_534));
-        let file = folder.path().join("addresses.toml");
-        replace(&file, b"first").unwrap();
-        replace(&file, b"second").unwrap();
-        let (made, folder) = (fs::metadata(&file).unwrap(), fs::metadata(folder.path()).unwrap());
-        assert_eq!((made.uid(), made.mode() & 0o777), (folder.uid(), 0o600));
-        assert_eq!(fs::read(&file).unwrap(), b"second");
-    }
 }

@@ -2,6 +2,5 @@
 
 pub(crate) mod custom;
 pub(crate) mod file_watch;
-pub(crate) mod guarded;
 pub(crate) mod record;
 pub(crate) mod stores;

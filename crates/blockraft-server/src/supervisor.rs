@@ -1,5 +1,6 @@
 //! Runs the tasks around a node until a stop, a failure or the node's removal, and then closes everything.
 
+use core::future::pending;
 use core::time::Duration;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -7,6 +8,8 @@ use std::time::Instant;
 
 use anyhow::anyhow;
 use blockraft_node::{Node, Standing, StopReason};
+use blockraft_peers::known_members::{Disowned, KnownMembers};
+use blockraft_peers::witness_file::keep_marks;
 use blockraft_service::{About, Service};
 use blockraft_transport::Transport;
 use blockraft_transport_quic::ClientListener;
@@ -20,13 +23,12 @@ use crate::assembly::Assembled;
 use crate::data_dir::DataDir;
 use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
 use crate::formation::{inquiry, newcomer};
-use crate::members::{Disowned, KnownMembers};
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::side_threads::SideThreads;
 use crate::swarm::RunningSwarm;
 use crate::tasks::Tasks;
 use crate::whereabouts::Newcomer;
-use crate::{lost_keys, rollback_verdict, shown_certificate, whereabouts, witness_file};
+use crate::{durable_file, lost_keys, rollback_verdict, shown_certificate, whereabouts};
 
 /// The owner of a running node.
 pub(crate) struct Supervisor {
@@ -53,7 +55,7 @@ impl Supervisor {
         let mut tasks = Tasks::of(node);
         tasks.spawn("scrub file", assembled.scrub_file.clone().keep(node.clone()));
         tasks.spawn("membership file", follow(node.clone(), path.to_owned()));
-        tasks.spawn("witness file", witness_file::keep(node.clone(), directory.witness()));
+        tasks.spawn("witness file", keep_witness(node.clone(), directory.witness()));
         tasks.spawn_finite(
             "own address",
             whereabouts::spread(Newcomer {
@@ -165,6 +167,21 @@ impl Supervisor {
             warn!(advice = "a clone of the node is still in use, or a disk hangs", "stores_still_open");
         }
     }
+}
+
+/// Writes the marks that `node` has seen to `path`. Never returns.
+async fn keep_witness(node: Node, path: PathBuf) {
+    let write = |bytes: Vec<u8>| {
+        let path = path.clone();
+        async move {
+            match spawn_blocking(move || durable_file::replace(&path, &bytes)).await {
+                Ok(written) => written,
+                // The runtime is shutting down.
+                Err(_) => pending().await,
+            }
+        }
+    };
+    keep_marks(|| node.witness(), write).await;
 }
 
 fn ended_by_others(node: NodeId, why: Disowned) -> ServerError {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use blockraft_peers::founding::{Found, Founding, Verdict};
 use blockraft_types::{Incarnation, NodeId};
 
 use crate::address::listening_for;
@@ -29,37 +30,41 @@ pub(crate) enum Step {
 pub(crate) struct Decider<'a> {
     plan: &'a ClusterPlan,
     incarnation: Incarnation,
-    /// The members of the previous round, if all were empty.
-    all_empty: Option<Vec<MemberEntry>>,
+    founding: Founding<String>,
 }
 
 impl<'a> Decider<'a> {
-    pub(crate) const fn new(plan: &'a ClusterPlan, incarnation: Incarnation) -> Self {
-        Self { plan, incarnation, all_empty: None }
+    pub(crate) fn new(plan: &'a ClusterPlan, incarnation: Incarnation) -> Self {
+        let founding = Founding::new(plan.name.clone(), incarnation, plan.members.keys().cloned().collect());
+        Self { plan, incarnation, founding }
     }
 
     /// Takes a round, which must have begun after the end of the previous round.
     pub(crate) fn decide(&mut self, round: &Round) -> Step {
-        let before = self.all_empty.take();
-        let running = || round.values().filter_map(|answer| answer.as_ref().ok()?.running());
-        if let Some(step) = running().find_map(|running| self.identity_in(running)) {
-            return step;
-        }
-        if let Some(newest) = running().max_by_key(|running| running.index) {
-            return Step::AwaitAdmission(newest.clone());
-        }
-        let genesis = match self.empty_members(round) {
-            Ok(genesis) => genesis,
-            Err(obstacles) => return Step::AwaitMembers(obstacles),
+        let running = |name: &String| round.get(name)?.as_ref().ok()?.running();
+        let found = |name: &String| match running(name) {
+            Some(running) => Some(Found::Running { names_us: self.identity_in(running).is_some() }),
+            None => self.incarnation_of(name, round).ok().map(Found::Empty),
         };
-        // The answers of one round come at different times, and a volume may be formatted or wiped in between. Two equal
-        // rounds show a moment at which all volumes were empty.
-        if self.plan.members.keys().next() == Some(&self.plan.name) && before.as_ref() == Some(&genesis) {
-            let addresses = (1..).map(NodeId).zip(self.plan.members.values().cloned()).collect();
-            return self.format(NodeId(1), genesis, addresses);
+        let found = round.keys().filter_map(|name| Some((name.clone(), found(name)?))).collect();
+        match self.founding.decide(&found) {
+            Verdict::Join(name) => {
+                running(&name).and_then(|running| self.identity_in(running)).expect("that answer names this volume")
+            }
+            Verdict::AwaitAdmission => {
+                let newest = round.keys().filter_map(running).max_by_key(|running| running.index);
+                Step::AwaitAdmission(newest.expect("a member runs").clone())
+            }
+            Verdict::Found(founders) if self.has_usual_size() => {
+                let addresses: Whereabouts = (1..).map(NodeId).zip(self.plan.members.values().cloned()).collect();
+                let genesis = addresses.iter().zip(founders.into_values()).map(|((node, address), incarnation)| {
+                    MemberEntry { node: *node, incarnation, address: listening_for(address) }
+                });
+                self.format(NodeId(1), genesis.collect(), addresses)
+            }
+            Verdict::Found(_) => Step::AwaitMembers(self.obstacles(round, &[])),
+            Verdict::AwaitMembers { copies } => Step::AwaitMembers(self.obstacles(round, &copies)),
         }
-        self.all_empty = Some(genesis);
-        Step::AwaitMembers(String::new())
     }
 
     /// The identity that the first configuration, or a committed one, has for this volume.
@@ -81,23 +86,24 @@ impl<'a> Decider<'a> {
         Step::Format(NodeFile { format: FORMAT, cluster, node, incarnation, joined, members }, addresses)
     }
 
-    /// The first configuration, if all members are empty and have the same list.
-    fn empty_members(&self, round: &Round) -> Result<Vec<MemberEntry>, String> {
-        let (mut genesis, mut obstacles) = (Vec::new(), Vec::new());
-        for ((name, address), node) in self.plan.members.iter().zip((1..).map(NodeId)) {
-            match self.incarnation_of(name, round) {
-                Ok(incarnation) if genesis.iter().any(|other: &MemberEntry| other.incarnation == incarnation) => {
-                    obstacles.push(format!("{name}: has a copy of another member's volume; empty the copy"));
-                }
-                Ok(incarnation) => genesis.push(MemberEntry { node, incarnation, address: listening_for(address) }),
-                Err(obstacle) => obstacles.push(format!("{name}: {obstacle}")),
+    fn has_usual_size(&self) -> bool {
+        matches!(self.plan.members.len(), 1 | 3 | 5 | 7)
+    }
+
+    /// What holds up a new cluster.
+    fn obstacles(&self, round: &Round, copies: &[String]) -> String {
+        let mut obstacles = Vec::new();
+        for name in self.plan.members.keys() {
+            if copies.contains(name) {
+                obstacles.push(format!("{name}: has a copy of another member's volume; empty the copy"));
+            } else if let Err(obstacle) = self.incarnation_of(name, round) {
+                obstacles.push(format!("{name}: {obstacle}"));
             }
         }
-        let count = self.plan.members.len();
-        if !matches!(count, 1 | 3 | 5 | 7) {
-            obstacles.push(format!("a new cluster has 1, 3, 5 or 7 members, not {count}"));
+        if !self.has_usual_size() {
+            obstacles.push(format!("a new cluster has 1, 3, 5 or 7 members, not {}", self.plan.members.len()));
         }
-        if obstacles.is_empty() { Ok(genesis) } else { Err(obstacles.join("; ")) }
+        obstacles.join("; ")
     }
 
     fn incarnation_of(&self, name: &str, round: &Round) -> Result<Incarnation, String> {

@@ -18,7 +18,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use crate::address::listening_for;
+use crate::address::{NO_PEERS, listening_for};
 use crate::certificates::ADMIN_FOLDER;
 use crate::data_dir::NodeFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
@@ -28,7 +28,6 @@ use crate::formation::newcomer::Unfinished;
 use crate::formation::plan::ClusterPlan;
 use crate::formation::volume::Volume;
 use crate::init::draw_reset_key;
-use crate::members::NO_PEERS;
 use crate::settings::Settings;
 use crate::whereabouts::Whereabouts;
 

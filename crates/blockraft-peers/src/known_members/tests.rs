@@ -3,15 +3,14 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::status::RoleStatus;
-use blockraft_node::{HeardStarts, InForce, Standing};
-use blockraft_transport::Peer;
-use blockraft_transport_quic::{IdentityPolicy, IdentityRefusal};
+use blockraft_driver::{InForce, RoleStatus, Standing};
+use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Role, Term};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{Disowned, KnownMembers};
+use crate::heard_starts::HeardStarts;
 
 fn peer(node: u64, incarnation: u8) -> Peer {
     Peer { node: NodeId(node), incarnation: Incarnation::from_bytes([incarnation; 16]), boot: BootNonce(7) }
@@ -56,6 +55,7 @@ async fn ended_by(
         }
     };
     tokio::select! {
+        biased;
         () = refusals => None,
         () = sleep(Duration::from_secs(60)) => None,
         why = known.disowned(roles.subscribe()) => Some((why, begun.elapsed().as_secs())),
@@ -100,6 +100,25 @@ async fn a_later_start_ends_this_one_and_a_peer_that_knows_another_directory_doe
     assert_eq!(ended_by(&known, &roles, &[(2, IdentityRefusal::OtherIncarnation)]).await, None, "it may be behind");
     let superseded = ended_by(&known, &roles, &[(2, IdentityRefusal::Superseded)]).await;
     assert_eq!(superseded, Some((Disowned::Superseded { by: NodeId(2) }, 0)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_without_members_admits_all_and_takes_no_peer_for_a_majority() {
+    let (known, roles) = (KnownMembers::new(Membership::of_voters([])), watch::Sender::new(led_by(None)));
+    assert_eq!(known.admit(peer(1, 1)), Ok(()));
+    assert_eq!(ended_by(&known, &roles, &[]).await, None);
+    let ended = ended_by(&known, &roles, &[(1, IdentityRefusal::Removed)]).await;
+    assert_eq!(ended, Some((Disowned::PerhapsRemoved { by: NodeId(1) }, 15)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_learns_which_peer_takes_it_for_another() {
+    let (known, _) = third(None);
+    let taken = || timeout(Duration::from_secs(1), known.taken_for_another());
+    known.refused_by(NodeId(1), IdentityRefusal::Removed);
+    assert_eq!(taken().await.ok(), None);
+    let (by, ()) = tokio::join!(taken(), async { known.refused_by(NodeId(2), IdentityRefusal::OtherIncarnation) });
+    assert_eq!((by, taken().await), (Ok(NodeId(2)), Ok(NodeId(2))));
 }
 
 #[test]

@@ -4,26 +4,26 @@
 //! processes that run as the same node.
 
 use core::future::pending;
-use core::ops::RangeInclusive;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-use blockraft_driver::status::RoleStatus;
-use blockraft_node::{HeardStarts, InForce, Standing};
-use blockraft_transport::Peer;
-use blockraft_transport_quic::{IdentityPolicy, IdentityRefusal};
+use blockraft_driver::{InForce, RoleStatus, Standing};
+use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
 use blockraft_types::{Membership, NodeId};
 use parking_lot::RwLock;
+use thiserror::Error;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
+
+use crate::heard_starts::HeardStarts;
 
 /// Judges peers by the membership in force and by the committed removals.
 ///
 /// Unknown ids are admitted: the handshake proves identity, and only the membership decides who is counted.
 #[derive(Debug)]
-pub(crate) struct KnownMembers {
+pub struct KnownMembers {
     known: RwLock<Known>,
     starts: OnceLock<Arc<HeardStarts>>,
     /// The refusals of this node by other nodes.
@@ -41,7 +41,9 @@ struct Known {
 }
 
 impl KnownMembers {
-    pub(crate) fn new(membership: Membership) -> Self {
+    /// Starts from a committed membership. An empty one, as before formation, admits all peers.
+    #[must_use]
+    pub fn new(membership: Membership) -> Self {
         let known = Known { in_force: membership.clone(), committed: membership };
         Self { known: RwLock::new(known), starts: OnceLock::new(), judgements: watch::Sender::default() }
     }
@@ -51,7 +53,7 @@ impl KnownMembers {
     /// Of two processes of one node at most one may run, so a single report of a later process is enough. Reports of a
     /// removal count only while this node neither leads nor hears a leader: after a forced recovery, the survivor takes
     /// all other members for removed, although they may be a running majority.
-    pub(crate) async fn disowned(&self, mut roles: watch::Receiver<RoleStatus>) -> Disowned {
+    pub async fn disowned(&self, mut roles: watch::Receiver<RoleStatus>) -> Disowned {
         let mut judgements = self.judgements.subscribe();
         let mut leaderless_since = None;
         loop {
@@ -71,14 +73,28 @@ impl KnownMembers {
                 }
             };
             tokio::select! {
-                // `self` owns the sender.
-                _never_closed = judgements.changed() => {}
+                biased;
                 changed = roles.changed() => if changed.is_err() {
                     // The node has stopped, and reports the reason itself.
                     return pending().await;
                 },
+                // `self` owns the sender.
+                _never_closed = judgements.changed() => {}
                 () = patience_ends => {}
             }
+        }
+    }
+
+    /// Waits until a peer has refused this node as [`IdentityRefusal::OtherIncarnation`], and returns that peer.
+    pub async fn taken_for_another(&self) -> NodeId {
+        let mut judgements = self.judgements.subscribe();
+        loop {
+            let is_other = |(_, why): &(NodeId, IdentityRefusal)| *why == IdentityRefusal::OtherIncarnation;
+            if let Some((by, _)) = judgements.borrow_and_update().keys().copied().find(is_other) {
+                return by;
+            }
+            // `self` owns the sender.
+            let _never_closed = judgements.changed().await;
         }
     }
 
@@ -95,20 +111,20 @@ impl KnownMembers {
         let voters = &known.committed.voters;
         let by = *removed_by.first()?;
         let others = voters.keys().filter(|voter| !removed_by.contains(voter)).count();
-        if !known.committed.is_joint() && others <= voters.len() / 2 {
+        if !voters.is_empty() && !known.committed.is_joint() && others <= voters.len() / 2 {
             return Some(Disowned::Removed { by });
         }
         (LEADERLESS <= leaderless).then_some(Disowned::PerhapsRemoved { by })
     }
 
     /// From now on, refuses a process if a later process of the same node has taken part in consensus.
-    pub(crate) fn judge_starts_by(&self, starts: Arc<HeardStarts>) {
+    pub fn judge_starts_by(&self, starts: Arc<HeardStarts>) {
         // A node is assembled once.
         let _first = self.starts.set(starts);
     }
 
     /// Adopts a configuration that came into force or was committed. Only new connections are judged by it.
-    pub(crate) fn learn(&self, in_force: &InForce) {
+    pub fn learn(&self, in_force: &InForce) {
         let mut known = self.known.write();
         known.in_force.clone_from(&in_force.membership);
         if in_force.standing == Standing::Committed {
@@ -146,27 +162,36 @@ impl IdentityPolicy for KnownMembers {
 }
 
 /// Why this process must end, as reported by other nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Disowned {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum Disowned {
     /// The node was removed: the voters that don't report the removal are no majority.
+    #[error(
+        "node {by} says that this node was removed from the cluster; to return, add it under a new id, with an empty \
+         data directory"
+    )]
     Removed {
         /// A node reporting the removal.
         by: NodeId,
     },
     /// Some nodes report a removal. The others could elect a leader, but haven't for a while.
+    #[error(
+        "node {by} says that this node was removed from the cluster, and this node hears no leader; keep its data \
+         directory, and start it again if the leader still lists it as a member"
+    )]
     PerhapsRemoved {
         /// A node reporting the removal.
         by: NodeId,
     },
     /// Another process serves as this node.
+    #[error(
+        "node {by} says that another process runs as this node; one of the two data directories is a copy of the \
+         other: delete the copy"
+    )]
     Superseded {
         /// A node reporting the other process.
         by: NodeId,
     },
 }
-
-/// The versions of a QUIC endpoint for clients alone: no member speaks version 0.
-pub(crate) const NO_PEERS: RangeInclusive<u16> = 0..=0;
 
 /// How long a node waits for a leader after a report of its removal. A running majority elects a leader earlier, even
 /// on slow disks.

@@ -1,10 +1,14 @@
-use blockraft_node::high_water::HighWaterMarks;
+use core::future::ready;
+use std::io;
+
+use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_transport::Peer;
 use blockraft_types::message::{Ballot, CampaignId, RequestVoteReply, VoteVerdict};
 use blockraft_types::{BootNonce, Incarnation, Membership, Message, NodeId, Term};
 use tempfile::tempdir;
+use tokio::time::timeout;
 
-use super::read;
+use super::{LOOK_INTERVAL, keep_marks, marks_of, read};
 use crate::durable_file;
 
 /// The marks of a node after node 2 refused to vote for it in `term`.
@@ -29,6 +33,17 @@ fn what_is_kept_is_read_and_replaced_whole() {
         assert_eq!(read(&path), seen);
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1, "nothing else is left");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn equal_marks_are_written_again_only_after_a_failure() {
+    let mut written = Vec::new();
+    let write = |bytes| {
+        written.push(marks_of(Ok(bytes)));
+        ready(if written.len() == 1 { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) })
+    };
+    timeout(LOOK_INTERVAL * 10, keep_marks(|| witness(4), write)).await.unwrap_err();
+    assert_eq!(written, [witness(4), witness(4)]);
 }
 
 #[test]

@@ -4,47 +4,54 @@
 //! have changed. A crash loses the marks seen since the last write. An unreadable file counts as empty, with a warning.
 
 use core::time::Duration;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::{fs, io};
 
-use blockraft_node::Node;
-use blockraft_node::high_water::HighWaterMarks;
-use tokio::task::spawn_blocking;
+use blockraft_driver::high_water::HighWaterMarks;
 use tokio::time::{MissedTickBehavior, interval};
-use tracing::warn;
-
-use crate::durable_file;
+use tracing::{field, warn};
 
 /// Reads the marks at `path`, or no marks if the file is missing or damaged.
-pub(crate) fn read(path: &Path) -> HighWaterMarks {
+#[must_use]
+pub fn read(path: &Path) -> HighWaterMarks {
+    decode(fs::read(path), Some(path))
+}
+
+/// The marks in the contents of a file, or no marks if the file is missing or damaged.
+#[must_use]
+pub fn marks_of(contents: io::Result<Vec<u8>>) -> HighWaterMarks {
+    decode(contents, None)
+}
+
+fn decode(contents: io::Result<Vec<u8>>, path: Option<&Path>) -> HighWaterMarks {
     let forgotten = |error: &(dyn std::error::Error + 'static)| {
-        warn!(path = %path.display(), error, "forgot_what_was_seen_of_other_members");
+        warn!(path = path.map(|path| field::display(path.display())), error, "forgot_what_was_seen_of_other_members");
         HighWaterMarks::default()
     };
-    match fs::read(path) {
+    match contents {
         Ok(bytes) => HighWaterMarks::decode(&bytes).unwrap_or_else(|error| forgotten(&error)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => HighWaterMarks::default(),
         Err(error) => forgotten(&error),
     }
 }
 
-/// Writes the marks that `node` has seen to `path`. Never returns while the runtime runs.
-pub(crate) async fn keep(node: Node, path: PathBuf) {
+/// Hands changed `marks` to `write`, and again after a failure. Never returns.
+pub async fn keep_marks<Written>(marks: impl Fn() -> HighWaterMarks, mut write: impl FnMut(Vec<u8>) -> Written)
+where
+    Written: Future<Output = io::Result<()>>,
+{
     let mut kept = HighWaterMarks::default();
     let mut looks = interval(LOOK_INTERVAL);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         looks.tick().await;
-        let seen = node.witness();
+        let seen = marks();
         if seen == kept {
             continue;
         }
-        let (path, bytes) = (path.clone(), seen.encode());
-        match spawn_blocking(move || durable_file::replace(&path, &bytes)).await {
-            Ok(Ok(())) => kept = seen,
-            Ok(Err(error)) => warn!(error = &error as &dyn std::error::Error, "witness_not_kept"),
-            // The runtime is shutting down.
-            Err(_) => return,
+        match write(seen.encode()).await {
+            Ok(()) => kept = seen,
+            Err(error) => warn!(error = &error as &dyn std::error::Error, "witness_not_kept"),
         }
     }
 }

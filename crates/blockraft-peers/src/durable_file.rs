@@ -1,0 +1,128 @@
+//! Replaces and removes small files durably.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+#[cfg(unix)]
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::path::Path;
+
+/// Atomically replaces the contents of the file at `path`: after a power cut, the contents are either old or new.
+///
+/// On Unix, owner and permissions stay the same, so that a node can read files that an administrator replaced.
+/// A new file belongs to the owner of the folder if this process may give files away, and only its owner can read and
+/// write the file.
+///
+/// # Errors
+/// Those of the file system; the contents are then old or new.
+pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let unfinished = path.with_extension("new");
+    remove(&unfinished)?;
+    let mut file = create_like(path, &unfinished)?;
+    file.write_all(bytes)?;
+    file.sync_data()?;
+    rename(&unfinished, path)
+}
+
+/// Creates `unfinished` with the owner and the permissions for `path`.
+#[cfg(unix)]
+fn create_like(path: &Path, unfinished: &Path) -> io::Result<File> {
+    let file = File::options().write(true).create_new(true).mode(0o600).open(unfinished)?;
+    let replaced = fs::metadata(path).ok();
+    if let Some(owner) = replaced.clone().or_else(|| path.parent().and_then(|folder| fs::metadata(folder).ok())) {
+        let made = file.metadata()?;
+        if made.uid() != owner.uid() {
+            match fchown(&file, Some(owner.uid()), Some(owner.gid())) {
+                // The volume of a container often belongs to root.
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied && replaced.is_none() => {}
+                given => given?,
+            }
+        } else if made.gid() != owner.gid() {
+            // This fails if the owner doesn't belong to the group, but the owner can read the file all the same.
+            let _kept_if_allowed = fchown(&file, None, Some(owner.gid()));
+        }
+    }
+    if let Some(replaced) = replaced {
+        file.set_permissions(replaced.permissions())?;
+    }
+    Ok(file)
+}
+
+#[cfg(not(unix))]
+fn create_like(_path: &Path, unfinished: &Path) -> io::Result<File> {
+    File::create_new(unfinished)
+}
+
+/// Renames a file or folder within its folder, durably.
+///
+/// # Errors
+/// Those of the file system.
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    sync_folder_of(to)
+}
+
+/// Removes the file at `path` if it exists, durably: a power cut doesn't bring the file back.
+///
+/// # Errors
+/// Those of the file system.
+pub fn remove(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Ok(()) => sync_folder_of(path),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Syncs the folder of `path` with `sync_all`, because older Linux kernels write nothing for `sync_data` of a folder.
+fn sync_folder_of(path: &Path) -> io::Result<()> {
+    // Only Unix opens a folder as a file. The parent of a bare name is empty.
+    let folder = path.parent().filter(|_| cfg!(unix));
+    folder.map_or(Ok(()), |folder| File::open(Path::new(".").join(folder))?.sync_all())
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::{MetadataExt, chown};
+    use std::thread;
+
+    use rustix::process::{Uid, geteuid};
+    use rustix::thread::set_thread_uid;
+
+    use super::{replace, sync_folder_of};
+
+    #[test]
+    fn the_folder_of_a_bare_name_is_the_current_one() {
+        sync_folder_of("data".as_ref()).unwrap();
+        assert!(sync_folder_of("missing/data".as_ref()).is_err());
+    }
+
+    #[test]
+    fn a_user_writes_into_a_folder_of_root() {
+        let as_user = thread::spawn(|| {
+            if geteuid().is_root() {
+                set_thread_uid(Uid::from_raw(65_534)).unwrap();
+            }
+            let file = tempfile::NamedTempFile::new_in("/tmp").unwrap().into_temp_path();
+            fs::remove_file(&file).unwrap();
+            replace(&file, b"first").and_then(|()| replace(&file, b"second")).unwrap();
+            assert_ne!(fs::metadata(&file).unwrap().uid(), 0);
+            fs::read(&file).unwrap()
+        });
+        assert_eq!(as_user.join().unwrap(), b"second");
+    }
+
+    #[test]
+    fn a_new_file_belongs_to_the_owner_of_its_folder() {
+        let folder = tempfile::tempdir().unwrap();
+        // Only root may give a folder away; for other users, the owner stays the same.
+        let _unless_root = chown(folder.path(), Some(65_534), Some(65_534));
+        let file = folder.path().join("addresses.toml");
+        replace(&file, b"first").unwrap();
+        replace(&file, b"second").unwrap();
+        let (made, folder) = (fs::metadata(&file).unwrap(), fs::metadata(folder.path()).unwrap());
+        assert_eq!((made.uid(), made.mode() & 0o777), (folder.uid(), 0o600));
+        assert_eq!(fs::read(&file).unwrap(), b"second");
+    }
+}

@@ -1,0 +1,88 @@
+//! The rule by which empty members form a cluster, without I/O.
+//!
+//! A first configuration needs all listed members empty at once. Only the first of the list founds it. The others take
+//! their identity from a member that runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_types::Incarnation;
+
+/// The state of an empty member. `K` names a member in the list.
+#[derive(Debug)]
+pub struct Founding<K> {
+    own: K,
+    incarnation: Incarnation,
+    listed: BTreeSet<K>,
+    /// The members of the previous round, if all were empty.
+    all_empty: Option<BTreeMap<K, Incarnation>>,
+}
+
+/// The answer of another member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Found {
+    /// The member is empty, and has the same list.
+    Empty(Incarnation),
+    /// The member belongs to a cluster.
+    Running {
+        /// Whether the first configuration, or a committed one, has the asker's incarnation.
+        names_us: bool,
+    },
+}
+
+/// The next step of an empty member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict<K> {
+    /// Take the identity from the answer of this member.
+    Join(K),
+    /// Store this first configuration, and answer as a running member afterwards.
+    Found(BTreeMap<K, Incarnation>),
+    /// The cluster exists without this incarnation. Ask again until it is added.
+    AwaitAdmission,
+    /// Ask again.
+    AwaitMembers {
+        /// The members that have the incarnation of an earlier member of the list.
+        copies: Vec<K>,
+    },
+}
+
+impl<K: Ord + Clone> Founding<K> {
+    /// A member that has asked nobody yet. It founds nothing unless `listed` begins with `own`.
+    #[must_use]
+    pub const fn new(own: K, incarnation: Incarnation, listed: BTreeSet<K>) -> Self {
+        Self { own, incarnation, listed, all_empty: None }
+    }
+
+    /// Takes the usable answers of a round, which must have begun after the end of the previous round.
+    pub fn decide(&mut self, round: &BTreeMap<K, Found>) -> Verdict<K> {
+        let before = self.all_empty.take();
+        if let Some((member, _)) = round.iter().find(|(_, found)| matches!(found, Found::Running { names_us: true })) {
+            return Verdict::Join(member.clone());
+        }
+        if round.values().any(|found| matches!(found, Found::Running { .. })) {
+            return Verdict::AwaitAdmission;
+        }
+        let (mut empty, mut copies) = (BTreeMap::new(), Vec::new());
+        for member in &self.listed {
+            let incarnation = match round.get(member) {
+                _ if *member == self.own => self.incarnation,
+                Some(Found::Empty(incarnation)) => *incarnation,
+                Some(Found::Running { .. }) | None => continue,
+            };
+            if empty.values().any(|other| *other == incarnation) {
+                copies.push(member.clone());
+            } else {
+                empty.insert(member.clone(), incarnation);
+            }
+        }
+        // The answers of one round come at different times, and a volume may be formatted or wiped in between. Two equal
+        // rounds show a moment at which all volumes were empty.
+        if self.listed.first() == Some(&self.own) && before.as_ref() == Some(&empty) {
+            return Verdict::Found(empty);
+        }
+        self.all_empty = (empty.len() == self.listed.len()).then_some(empty);
+        Verdict::AwaitMembers { copies }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,249 @@
+//! Adds the checks of the QUIC handshake to a custom transport: the identity policy, and the exchange of versions.
+//!
+//! After the transport has connected two nodes, each sends a notice on the control lane: a greeting, or the reason for
+//! a refusal. The node sees a peer only once both ends have greeted. Notices are repeated until then, as frames may be
+//! lost.
+//!
+//! Without a policy, only versions are exchanged. The node then sees every peer at once, with version 1 until it greets.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_transport::{
+    Bulk, BulkError, CertificateEnds, IdentityPolicy, IdentityRefusal, Incoming, Peer, PeerAddress, PeerStatus,
+    SendError, Transport,
+};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::time::{Instant, timeout_at};
+
+/// A transport that shows only admitted peers.
+#[derive(Debug)]
+pub struct Guarded {
+    inner: Arc<dyn Transport>,
+    policy: Option<Arc<dyn IdentityPolicy>>,
+    newest_version: u16,
+    links: Mutex<BTreeMap<NodeId, Link>>,
+}
+
+/// A connection of the inner transport.
+#[derive(Clone, Copy, Debug)]
+struct Link {
+    peer: Peer,
+    /// The common version, once both ends have greeted.
+    version: Option<u16>,
+    notified: Instant,
+    /// The time from the last notice to the next.
+    pause: Duration,
+}
+
+impl Link {
+    fn next_repeat(&self) -> Option<Instant> {
+        if self.version.is_some() { None } else { self.notified.checked_add(self.pause) }
+    }
+}
+
+impl Guarded {
+    /// Shows the peers that `policy` admits, once they have greeted. Notices are handled only while somebody receives.
+    #[must_use]
+    pub fn new(inner: Arc<dyn Transport>, policy: Arc<dyn IdentityPolicy>, newest_version: u16) -> Self {
+        Self { inner, policy: Some(policy), newest_version, links: Mutex::default() }
+    }
+
+    /// Adds only the exchange of versions, and returns `inner` itself if it has one.
+    #[must_use]
+    pub fn versions_only(inner: Arc<dyn Transport>, newest_version: u16) -> Arc<dyn Transport> {
+        if inner.exchanges_versions() {
+            return inner;
+        }
+        Arc::new(Self { inner, policy: None, newest_version, links: Mutex::default() })
+    }
+
+    /// As [`Transport::receive`], without a second boxed future. No timer runs once all peers have greeted.
+    pub async fn next(&self) -> Option<Incoming> {
+        loop {
+            let next_repeat = self.links.lock().values().filter_map(Link::next_repeat).min();
+            let incoming = match next_repeat {
+                None => self.inner.receive().await,
+                // Before the next frame, or a stream of frames would hold the notices up.
+                Some(due) if due <= Instant::now() => {
+                    self.repeat_notices();
+                    continue;
+                }
+                Some(due) => match timeout_at(due, self.inner.receive()).await {
+                    Ok(incoming) => incoming,
+                    Err(_due) => continue,
+                },
+            };
+            if let Some(seen) = self.filter(incoming?) {
+                return Some(seen);
+            }
+        }
+    }
+
+    fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
+        self.policy.as_ref().map_or(Ok(()), |policy| policy.admit(peer))
+    }
+
+    fn shows(&self, node: NodeId) -> bool {
+        self.policy.is_none() || self.version(node).is_some()
+    }
+
+    fn version(&self, node: NodeId) -> Option<u16> {
+        self.links.lock().get(&node)?.version
+    }
+
+    /// Sends a greeting of the given kind or a refusal, and returns whether the peer is admitted.
+    fn notify(&self, peer: Peer, greeting: u8) -> bool {
+        let verdict = self.admit(peer);
+        let kind = match verdict {
+            Ok(()) => greeting,
+            Err(IdentityRefusal::OtherIncarnation) => OTHER_INCARNATION,
+            Err(IdentityRefusal::Removed) => REMOVED,
+            Err(IdentityRefusal::Superseded) => SUPERSEDED,
+        };
+        let notice = [MAGIC, &[kind], &self.newest_version.to_le_bytes()].concat();
+        let _repeated_if_lost = self.inner.send(peer.node, notice.into());
+        verdict.is_ok()
+    }
+
+    fn repeat_notices(&self) {
+        let (now, mut waiting) = (Instant::now(), Vec::new());
+        for link in self.links.lock().values_mut().filter(|link| link.next_repeat().is_some_and(|due| due <= now)) {
+            link.notified = now;
+            if self.policy.is_none() {
+                link.pause = link.pause.saturating_mul(BACKOFF);
+            }
+            waiting.push(link.peer);
+        }
+        for peer in waiting {
+            self.notify(peer, GREETING);
+        }
+    }
+
+    /// The event that the node sees for an event of the inner transport.
+    fn filter(&self, incoming: Incoming) -> Option<Incoming> {
+        match &incoming {
+            Incoming::Connected(peer) => {
+                if self.policy.is_some() || self.inner.wire_version(peer.node) == 1 {
+                    let link = Link { peer: *peer, version: None, notified: Instant::now(), pause: REPEAT_INTERVAL };
+                    self.links.lock().insert(peer.node, link);
+                    self.notify(*peer, GREETING);
+                }
+                self.policy.is_none().then_some(incoming)
+            }
+            Incoming::Disconnected(node) => {
+                let was_shown = self.shows(*node);
+                self.links.lock().remove(node);
+                was_shown.then_some(incoming)
+            }
+            Incoming::Message { from, frame } => match frame.strip_prefix(MAGIC) {
+                Some(notice) => self.hear(*from, notice),
+                None => self.shows(from.node).then_some(incoming),
+            },
+        }
+    }
+
+    fn hear(&self, from: Peer, notice: &[u8]) -> Option<Incoming> {
+        let [kind, low, high] = *notice.first_chunk()?;
+        let refused = |reason| {
+            if let Some(policy) = &self.policy {
+                policy.refused_by(from.node, reason);
+            }
+            false
+        };
+        let is_admitted = match kind {
+            GREETING => self.notify(from, ANSWER),
+            ANSWER => self.admit(from).is_ok(),
+            OTHER_INCARNATION => refused(IdentityRefusal::OtherIncarnation),
+            REMOVED => refused(IdentityRefusal::Removed),
+            SUPERSEDED => refused(IdentityRefusal::Superseded),
+            _ => false,
+        };
+        let mut links = self.links.lock();
+        let link = links.get_mut(&from.node).filter(|link| is_admitted && link.version.is_none())?;
+        link.version = Some(u16::from_le_bytes([low, high]).min(self.newest_version));
+        self.policy.is_some().then_some(Incoming::Connected(from))
+    }
+}
+
+#[async_trait]
+impl Transport for Guarded {
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        if self.shows(to) { self.inner.send(to, frame) } else { Err(SendError::NotConnected { peer: to }) }
+    }
+
+    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
+        if self.shows(to) { self.inner.bulk(to, transfer).await } else { Err(BulkError::NotConnected { peer: to }) }
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        self.next().await
+    }
+
+    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
+        loop {
+            let (from, transfer) = self.inner.receive_bulk().await?;
+            if self.admit(from).is_ok() {
+                return Some((from, transfer));
+            }
+        }
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        // The node repeats addresses with every configuration, and a simple transport starts a dialler for each call.
+        let is_known = || self.inner.peers().iter().any(|peer| peer.node == node && peer.address == address);
+        if self.policy.is_none() || address.is_none() || !is_known() {
+            self.inner.set_peer(node, address);
+        }
+    }
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        let admitted = |status: PeerStatus| PeerStatus {
+            connected: status.connected.filter(|_| self.shows(status.node)),
+            ..status
+        };
+        self.inner.peers().into_iter().map(admitted).collect()
+    }
+
+    fn wire_version(&self, peer: NodeId) -> u16 {
+        self.version(peer).unwrap_or_else(|| if self.policy.is_some() { 1 } else { self.inner.wire_version(peer) })
+    }
+
+    fn exchanges_versions(&self) -> bool {
+        true
+    }
+
+    fn bulk_bytes_delivered(&self, peer: NodeId) -> u64 {
+        self.inner.bulk_bytes_delivered(peer)
+    }
+
+    fn certificate_ends(&self) -> Option<CertificateEnds> {
+        self.inner.certificate_ends()
+    }
+
+    async fn close(&self) {
+        self.inner.close().await;
+    }
+}
+
+/// A notice is this prefix, its kind, and the sender's newest version. The frames of a node begin with `bR`.
+const MAGIC: &[u8] = b"bS";
+
+/// A greeting that asks for an answer.
+const GREETING: u8 = 1;
+const ANSWER: u8 = 2;
+const OTHER_INCARNATION: u8 = 3;
+const REMOVED: u8 = 4;
+const SUPERSEDED: u8 = 5;
+
+const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The growth of the pause without a policy: a node of an earlier release never answers, and warns of each greeting.
+const BACKOFF: u32 = 4;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,140 @@
+//! Tests of the greeting, against a peer whose frames the test writes.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_transport::network::endpoint::Endpoint;
+use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
+use bytes::Bytes;
+use tokio::time::{advance, timeout};
+
+use super::{Guarded, REPEAT_INTERVAL};
+use crate::known_members::KnownMembers;
+
+/// A custom transport that reports the given version.
+#[derive(Debug)]
+struct Custom(Endpoint, u16);
+
+#[async_trait]
+impl Transport for Custom {
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        self.0.send(to, frame)
+    }
+
+    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
+        self.0.bulk(to, transfer).await
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        self.0.receive().await
+    }
+
+    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
+        self.0.receive_bulk().await
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        self.0.set_peer(node, address);
+    }
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        self.0.peers()
+    }
+
+    fn wire_version(&self, _peer: NodeId) -> u16 {
+        self.1
+    }
+
+    async fn close(&self) {
+        self.0.close().await;
+    }
+}
+
+fn peer(id: u8) -> Peer {
+    Peer { node: NodeId(id.into()), incarnation: Incarnation::from_bytes([id; 16]), boot: BootNonce(1) }
+}
+
+/// The connected transports of nodes 1 and 2.
+fn pair(network: &Network, version: u16) -> [Arc<dyn Transport>; 2] {
+    let [ours, theirs] = [1, 2].map(|id| network.endpoint(peer(id)));
+    ours.set_peer(NodeId(2), Some(network.address()));
+    [Arc::new(Custom(ours, version)), Arc::new(theirs)]
+}
+
+/// The events until the transport has been silent for `millis`.
+async fn events(transport: &dyn Transport, millis: u64) -> Vec<Incoming> {
+    let mut events = Vec::new();
+    while let Ok(Some(event)) = timeout(Duration::from_millis(millis), transport.receive()).await {
+        events.push(event);
+    }
+    events
+}
+
+fn frame(from: u8, text: &'static str) -> Incoming {
+    Incoming::Message { from: peer(from), frame: text.into() }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_is_shown_only_if_it_greets_and_is_admitted() {
+    for (known_as, notices, shown) in [
+        (2, [GREETING, "bS\x02\x07\0"], vec![Incoming::Connected(peer(2)), frame(2, "late")]),
+        (9, ["bS\x03\x07\0"; 2], Vec::new()),
+    ] {
+        let [ours, theirs] = pair(&Network::new(), 1);
+        let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(known_as).incarnation)]));
+        let ours = Guarded::new(ours, Arc::new(policy), 7);
+        for text in ["early", "bS\x01", "bS\x01\x09\0", "late"] {
+            theirs.send(NodeId(1), text.into()).unwrap();
+        }
+        assert_eq!(events(&ours, 1).await, shown);
+        assert_eq!(events(&*theirs, 1).await[1..], notices.map(|notice| frame(1, notice)));
+        assert_eq!(ours.wire_version(NodeId(2)), if shown.is_empty() { 1 } else { 7 });
+        assert_eq!(ours.send(NodeId(2), "frame".into()).is_err(), shown.is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_never_greets_keeps_version_1_and_is_seldom_asked() {
+    let [ours, theirs] = pair(&Network::new(), 1);
+    let ours = Guarded::versions_only(ours, 7);
+    theirs.send(NodeId(1), "old".into()).unwrap();
+    assert_eq!(events(&*ours, 86_400_000).await, [Incoming::Connected(peer(2)), frame(2, "old")]);
+    assert_eq!(events(&*theirs, 1).await[1..], vec![frame(1, GREETING); 10]);
+    assert_eq!(ours.wire_version(NodeId(2)), 1);
+    ours.send(NodeId(2), "frame".into()).unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_greeting_is_repeated_while_frames_wait_and_the_version_ends_with_the_connection() {
+    let network = Network::new();
+    let [ours, theirs] = pair(&network, 1);
+    let ours = Guarded::versions_only(ours, 7);
+    network.cut(NodeId(1), NodeId(2));
+    assert_eq!(ours.receive().await, Some(Incoming::Connected(peer(2))));
+    network.heal(NodeId(1), NodeId(2));
+    theirs.send(NodeId(1), "waiting".into()).unwrap();
+    advance(REPEAT_INTERVAL).await;
+    assert_eq!(ours.receive().await, Some(frame(2, "waiting")));
+    assert_eq!(events(&*theirs, 1).await[1..], [frame(1, GREETING)]);
+    theirs.send(NodeId(1), "bS\x02\x05\0".into()).unwrap();
+    assert_eq!((events(&*ours, 60_000).await, events(&*theirs, 1).await), (Vec::new(), Vec::new()));
+    assert_eq!(ours.wire_version(NodeId(2)), 5);
+    network.disconnect(NodeId(1), NodeId(2));
+    assert_eq!(ours.receive().await, Some(Incoming::Disconnected(NodeId(2))));
+    assert_eq!(ours.wire_version(NodeId(2)), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transport_that_knows_the_version_carries_no_greeting() {
+    let [ours, theirs] = pair(&Network::new(), 3);
+    assert!(Arc::ptr_eq(&Guarded::versions_only(Arc::clone(&theirs), 7), &theirs));
+    let ours = Guarded::versions_only(ours, 7);
+    assert_eq!(events(&*ours, 60_000).await, [Incoming::Connected(peer(2))]);
+    assert_eq!(events(&*theirs, 1).await, [Incoming::Connected(peer(1))]);
+    assert_eq!(ours.wire_version(NodeId(2)), 3);
+}
+
+/// The released bytes of a greeting with version 7.
+const GREETING: &str = "bS\x01\x07\0";
