@@ -107,6 +107,10 @@ impl<T: Transport> Transport for AgedTransport<T> {
         self.inner.peers()
     }
 
+    fn exchanges_versions(&self) -> bool {
+        self.inner.exchanges_versions()
+    }
+
     fn wire_version(&self, peer: NodeId) -> u16 {
         self.versions.get(self.node, peer).unwrap_or_else(|| self.inner.wire_version(peer))
     }

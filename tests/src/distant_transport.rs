@@ -76,6 +76,10 @@ impl<T: Transport + 'static> Transport for DistantTransport<T> {
         self.inner.peers().into_iter().map(|peer| PeerStatus { path, ..peer }).collect()
     }
 
+    fn exchanges_versions(&self) -> bool {
+        self.inner.exchanges_versions()
+    }
+
     fn wire_version(&self, peer: NodeId) -> u16 {
         self.inner.wire_version(peer)
     }

@@ -119,6 +119,10 @@ impl Transport for Faulty {
         self.inner.peers()
     }
 
+    fn exchanges_versions(&self) -> bool {
+        self.inner.exchanges_versions()
+    }
+
     fn wire_version(&self, peer: NodeId) -> u16 {
         self.inner.wire_version(peer)
     }

@@ -83,9 +83,16 @@ pub trait Transport: Send + Sync + Debug + 'static {
     /// The newest version of the messages above the transport that both this node and `peer` speak.
     ///
     /// Without an exchange of versions between the ends, a transport keeps the default of 1, which every release
-    /// speaks.
+    /// speaks. The node then asks the peer itself.
     fn wire_version(&self, _peer: NodeId) -> u16 {
         1
+    }
+
+    /// Whether a [`wire_version`](Self::wire_version) of 1 comes from an exchange, so that the node need not ask the peer.
+    ///
+    /// A wrapper passes both methods through.
+    fn exchanges_versions(&self) -> bool {
+        false
     }
 
     /// About how many bytes have reached `peer` on the bulk lane, including parts of unfinished transfers.

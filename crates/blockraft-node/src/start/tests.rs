@@ -1,5 +1,7 @@
 //! Starting: parts of different nodes or clusters are refused by name.
 
+mod versions;
+
 use core::time::Duration;
 use std::sync::Arc;
 

@@ -1,0 +1,98 @@
+//! Nodes exchange their versions if the transport doesn't.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, HashCode, MemoryStore};
+use blockraft_catalog::MemoryTable;
+use blockraft_log::MemoryDisk;
+use blockraft_member::config::{Identity, NodeConfig};
+use blockraft_member::write_error::WriteError;
+use blockraft_transport::network::endpoint::Endpoint;
+use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
+use bytes::Bytes;
+use futures::future::{join_all, try_join_all};
+
+use crate::node::Node;
+use crate::parts::Parts;
+use crate::start::start;
+
+/// A transport with the default `wire_version`.
+#[derive(Debug)]
+struct Custom {
+    inner: Endpoint,
+    /// The node then neither greets nor answers, like a node of an earlier release.
+    insists_on_version_1: bool,
+}
+
+#[async_trait]
+impl Transport for Custom {
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        self.inner.send(to, frame)
+    }
+
+    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
+        self.inner.bulk(to, transfer).await
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        self.inner.receive().await
+    }
+
+    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
+        self.inner.receive_bulk().await
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        self.inner.set_peer(node, address);
+    }
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        self.inner.peers()
+    }
+
+    fn exchanges_versions(&self) -> bool {
+        self.insists_on_version_1
+    }
+
+    async fn close(&self) {
+        self.inner.close().await;
+    }
+}
+
+/// Starts two nodes, and asks the first for a put and for the newer log commands.
+async fn put_and_upgrade(old: Option<NodeId>) -> Result<(), WriteError> {
+    let (network, boot) = (Network::new(), BootNonce(1));
+    let genesis = Membership::of_voters([1_u8, 2].map(|id| (NodeId(id.into()), Incarnation::from_bytes([id; 16]))));
+    let starts = genesis.members().map(|(node, incarnation)| {
+        let inner = network.endpoint(Peer { node, incarnation, boot });
+        inner.set_peer(NodeId(3 - node.0), Some(network.address()));
+        let parts = Parts {
+            log: Box::new(MemoryDisk::new().open()),
+            transport: Arc::new(Custom { inner, insists_on_version_1: old == Some(node) }),
+            blocks: Arc::new(MemoryStore::new()),
+            table: Arc::new(MemoryTable::new()),
+        };
+        let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
+        start(NodeConfig::new(identity, genesis.clone()), parts)
+    });
+    let nodes = try_join_all(starts).await.expect("they start from nothing");
+    for written in nodes[0].put_many_once(vec![Block::hash(HashCode::Sha2_256, "hello")]).await {
+        written.expect("every version takes a put");
+    }
+    let upgraded = nodes[0].finish_upgrade().await;
+    join_all(nodes.iter().map(Node::shutdown)).await;
+    upgraded
+}
+
+#[tokio::test]
+async fn nodes_over_a_transport_without_versions_take_the_newer_commands() {
+    assert_eq!(put_and_upgrade(None).await, Ok(()));
+}
+
+#[tokio::test]
+async fn a_node_that_never_greets_takes_part_with_version_1() {
+    let refused = put_and_upgrade(Some(NodeId(2))).await;
+    assert!(matches!(refused, Err(WriteError::MemberTooOld { .. })), "{refused:?}");
+}
