@@ -1,1 +1,92 @@
-//! Replicates your state machine with Raft: members, snapshots, forwarding and reads included.
+//! Replicates your state machine with Raft.
+//!
+//! You write an [`App`]: commands, `apply`, and a snapshot. A [`RaftNode`] does the rest: it forms the group, changes
+//! members, compacts the log, sends snapshots of any size, forwards and repeats commands so that they take effect once,
+//! and confirms reads. A member whose data was wiped or rolled back doesn't vote.
+//!
+//! # Where it stands
+//!
+//! Floor 4, on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-rocksdb` and
+//! `blockraft-transport-quic`, as `examples/key_value.rs` does. `blockraft-testkit` simulates faults.
+//!
+//! # Example
+//!
+//! ```
+//! use blockraft_raft::{App, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
+//!
+//! struct Sum(u64);
+//!
+//! impl App for Sum {
+//!     type Command = u64;
+//!     type Reply = u64;
+//!
+//!     fn apply(&mut self, number: u64) -> u64 {
+//!         self.0 = self.0.saturating_add(number);
+//!         self.0
+//!     }
+//!
+//!     fn snapshot(&self) -> Snapshot {
+//!         Snapshot::of_items([self.0])
+//!     }
+//!
+//!     fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> std::io::Result<()> {
+//!         self.0 = snapshot.item()?;
+//!         Ok(())
+//!     }
+//! }
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), blockraft_raft::Error> {
+//! let (network, mut nodes) = (Network::new(), Vec::new());
+//! for id in 1..=3 {
+//!     let builder = RaftNode::builder(NodeId(id), Sum(0)).members("1=a:7000,2=b:7000,3=c:7000");
+//!     nodes.push(builder.in_memory(&MemoryStorage::new()).transport(network.clone()).start().await?);
+//! }
+//! assert_eq!(nodes[0].append_entry(2).await?, 2);
+//! assert_eq!(nodes[1].append_entry(3).await?, 5);
+//! assert_eq!(nodes[2].read(|sum| sum.0).await?, 5);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Limits
+//!
+//! A command has at most [`COMMAND_BYTES_MAX`] bytes, and a group at most 16 members. Snapshots pass through files, so a
+//! directory needs room for two snapshots, and for one more per member that is receiving a snapshot.
+
+mod app;
+mod applied;
+mod batch;
+mod builder;
+mod error;
+mod formation;
+mod inbox;
+mod machine;
+mod member;
+mod member_list;
+mod message;
+mod node;
+mod opened;
+mod proposer;
+mod running;
+mod shared;
+mod snapshot;
+mod state;
+mod storage;
+mod tasks;
+mod transfer;
+mod writes;
+
+pub use blockraft_driver::{RaftConfig, RaftStats};
+pub use blockraft_transport::Network;
+pub use blockraft_types::{LogIndex, Membership, NodeId, Role, Term};
+
+pub use app::{App, Database};
+pub use batch::COMMAND_BYTES_MAX;
+pub use builder::Builder;
+pub use error::{Error, ErrorKind};
+pub use node::RaftNode;
+pub use snapshot::{Snapshot, SnapshotReader};
+pub use storage::memory::MemoryStorage;
+#[doc(hidden)]
+pub use tasks::Tasks;

@@ -1,0 +1,70 @@
+//! The state machine that a user replicates.
+
+use std::io;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::snapshot::{Snapshot, SnapshotReader};
+
+/// A state that changes only by commands. Every member applies the same commands in the same order.
+///
+/// All members must begin with the same state. A member [on disk](crate::Builder::on_disk) calls these methods on
+/// threads that may block. A panic in `apply` or `restore` stops the member.
+#[doc(alias = "StateMachine", alias = "FSM")]
+pub trait App: Send + Sync + 'static {
+    /// A change of the state.
+    ///
+    /// The log stores commands in postcard's encoding, which has no names of fields or variants. Later versions of the
+    /// program may only append variants, and may use those only after all members were upgraded.
+    type Command: Serialize + DeserializeOwned;
+
+    /// The result of a command. The member that took the command computes the reply, so no reply crosses the network.
+    type Reply: Send + 'static;
+
+    /// Applies a committed command. After a restart, the commands since the last stored state are applied again.
+    ///
+    /// The new state and the reply must follow from the old state and the command alone: no clock, no randomness, no
+    /// order of a hash map. Refuse a wrong command with a reply, since a panic would stop every member.
+    fn apply(&mut self, command: Self::Command) -> Self::Reply;
+
+    /// Freezes the whole state. Commands wait for this call, but not for the writing of the result.
+    fn snapshot(&self) -> Snapshot;
+
+    /// Replaces the whole state by a snapshot, whose checksum is verified already.
+    ///
+    /// # Errors
+    /// An error stops the member. The next start calls this method again, also after a crash.
+    fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()>;
+
+    /// The database that holds the state, if the state is durable by itself. Snapshots then serve only other members.
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        None
+    }
+}
+
+/// The database of an [`App`], which stores the position in the log together with the state.
+///
+/// A position is an opaque record of a few hundred bytes. Any error stops the member.
+pub trait Database {
+    /// The position of the last commit that the database holds; `None` in a new database.
+    ///
+    /// # Errors
+    /// The database can't be read.
+    fn position(&mut self) -> io::Result<Option<Vec<u8>>>;
+
+    /// Stores `position` and all changes since the last commit in one atomic write, which needs no sync.
+    ///
+    /// [`App::apply`] must write nothing outside of this transaction; [`App::restore`] may. Reads and snapshots see only
+    /// committed states.
+    ///
+    /// # Errors
+    /// The write failed, or the database failed during an `apply` since the last commit. No reply is sent then.
+    fn commit(&mut self, position: &[u8]) -> io::Result<()>;
+
+    /// Makes all writes survive a power cut. The log drops entries only afterwards.
+    ///
+    /// # Errors
+    /// The sync failed.
+    fn sync(&mut self) -> io::Result<()>;
+}

@@ -1,0 +1,50 @@
+//! The body of a log entry: commands that one member took at the same time.
+
+use std::io;
+
+use blockraft_types::{BootNonce, NodeId, Sequence};
+use bytes::Bytes;
+
+/// The name of a batch, which is the same in every repetition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BatchId {
+    pub(crate) node: NodeId,
+    /// The process whose callers wait for the replies.
+    pub(crate) boot: BootNonce,
+    pub(crate) sequence: Sequence,
+}
+
+/// Writes the version and the id in postcard's encoding, then each command after four bytes of length.
+pub(crate) fn encode<'a>(id: BatchId, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
+    let room = HEADER_BYTES_MAX + commands.clone().map(|command| 4 + command.len()).sum::<usize>();
+    let header = (VERSION, id.node, id.boot, id.sequence);
+    let mut body = postcard::to_extend(&header, Vec::with_capacity(room)).expect("numbers have an encoding");
+    for command in commands {
+        body.extend_from_slice(&(command.len() as u32).to_le_bytes());
+        body.extend_from_slice(command);
+    }
+    body.into()
+}
+
+/// Reads the id and the commands.
+pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchId, impl Iterator<Item = io::Result<&[u8]>>)> {
+    let unknown = || io::Error::other("the entry has an unknown format: upgrade this member");
+    let Ok(((VERSION, node, boot, sequence), mut rest)) = postcard::take_from_bytes(body) else {
+        return Err(unknown());
+    };
+    let commands = core::iter::from_fn(move || {
+        let bytes = Some(core::mem::take(&mut rest)).filter(|bytes| !bytes.is_empty())?;
+        let split =
+            |(length, bytes): (&[u8; 4], _)| <[u8]>::split_at_checked(bytes, u32::from_le_bytes(*length) as usize);
+        let Some((command, later)) = bytes.split_first_chunk().and_then(split) else { return Some(Err(unknown())) };
+        rest = later;
+        Some(Ok(command))
+    });
+    Ok((BatchId { node, boot, sequence }, commands))
+}
+
+/// The most bytes of an encoded command: a little less than 4 MiB, so that its entry fits a frame.
+pub const COMMAND_BYTES_MAX: usize = (4 << 20) - 64;
+
+const VERSION: u8 = 1;
+const HEADER_BYTES_MAX: usize = 31;

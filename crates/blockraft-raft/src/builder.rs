@@ -1,0 +1,183 @@
+//! The options of a member, and its start.
+
+use core::fmt;
+use core::pin::Pin;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use blockraft_driver::RaftConfig;
+use blockraft_log::{Cause, LogStore};
+use blockraft_peers::guarded::Guarded;
+use blockraft_peers::known_members::KnownMembers;
+use blockraft_transport::{Binding, Peer, Transport, TransportOpener};
+use blockraft_types::{BootNonce, Incarnation, NodeId};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use tokio::sync::{Notify, oneshot, watch};
+use tokio::task::spawn_blocking;
+
+use crate::app::App;
+use crate::error::{Error, ErrorKind, failed};
+use crate::member::{Member, WIRE_VERSION};
+use crate::member_list;
+use crate::node::RaftNode;
+use crate::opened::Opened;
+use crate::shared::{Phase, Shared, StopNotice};
+use crate::storage::directory::Directory;
+use crate::storage::identity::Identity;
+use crate::storage::memory::MemoryStorage;
+use crate::tasks::Tasks;
+use crate::writes::Writes;
+
+/// The options of a [`RaftNode`]. The members, a storage and a transport are required.
+#[must_use]
+pub struct Builder<A> {
+    id: NodeId,
+    app: A,
+    members: String,
+    config: RaftConfig,
+    storage: Option<Storage>,
+    transport: Option<OpenTransport>,
+}
+
+enum Storage {
+    Disk(PathBuf, OpenLog),
+    Memory(MemoryStorage),
+}
+
+type OpenLog = Box<dyn FnOnce(&Path) -> Result<Box<dyn LogStore>, Cause> + Send>;
+type OpenTransport = Box<dyn FnOnce(Binding) -> Boxed<io::Result<Arc<dyn Transport>>> + Send>;
+type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+impl<A: App> RaftNode<A> {
+    /// Begins the options of the member `id`. `app` has the state before the first command, or an opened database.
+    #[doc(alias = "new")]
+    pub fn builder(id: NodeId, app: A) -> Builder<A> {
+        Builder { id, app, members: String::new(), config: RaftConfig::default(), storage: None, transport: None }
+    }
+}
+
+impl<A: App> Builder<A> {
+    /// Lists members, this one included: `"1=a:7000,2=b:7000,3=c:7000"`. Further calls extend the list.
+    ///
+    /// Members on empty storages found a group once all of them are up and list the same ids. If a listed member has a
+    /// group already, this member waits for [`RaftNode::add_member`]. Afterwards the list only gives addresses.
+    ///
+    /// **Keep the list current.** A member that lists only itself, and has lost its data, founds a second group. It stops
+    /// only when a former peer reaches it.
+    #[doc(alias = "peers")]
+    pub fn members(mut self, list: impl AsRef<str>) -> Self {
+        self.members.extend([list.as_ref(), ","]);
+        self
+    }
+
+    /// Keeps the member's data in a directory of its own, which is created if necessary.
+    ///
+    /// `open_log` opens or creates the log at the given path, as `RocksLog::opener()` of `blockraft-log-rocksdb` does.
+    pub fn on_disk<L: LogStore>(
+        mut self,
+        directory: impl Into<PathBuf>,
+        open_log: impl FnOnce(&Path) -> Result<L, Cause> + Send + 'static,
+    ) -> Self {
+        self.storage = Some(Storage::Disk(directory.into(), Box::new(|path| Ok(Box::new(open_log(path)?)))));
+        self
+    }
+
+    /// Keeps the member's data in memory. The member is then one task without threads, and the application must not block.
+    pub fn in_memory(mut self, storage: &MemoryStorage) -> Self {
+        self.storage = Some(Storage::Memory(storage.clone()));
+        self
+    }
+
+    /// Chooses the transport: `Quic` of `blockraft-transport-quic`, a [`Network`](crate::Network), or your own.
+    pub fn transport(mut self, opener: impl TransportOpener) -> Self {
+        self.transport = Some(Box::new(|binding| Box::pin(opener.open(binding))));
+        self
+    }
+
+    /// Replaces the default timeouts and limits.
+    pub const fn config(mut self, config: RaftConfig) -> Self {
+        self.config = config;
+        self
+    }
+
+    /// Loads the stored state, and starts the member as a task of the current runtime.
+    ///
+    /// A member on an empty storage finds its group afterwards, and requests wait meanwhile. Watch
+    /// [`RaftNode::stopped`] for later failures.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`] or [`ErrorKind::DataLost`].
+    ///
+    /// # Panics
+    /// Outside of a tokio runtime with time enabled.
+    pub async fn start(self) -> Result<RaftNode<A>, Error> {
+        self.start_with(StdRng::from_os_rng(), |member| drop(tokio::spawn(member))).await
+    }
+
+    /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.
+    #[doc(hidden)]
+    pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(Boxed<()>)) -> Result<RaftNode<A>, Error> {
+        let Self { id, app, members, config, storage, transport } = self;
+        let missing = |advice: &str| ErrorKind::Invalid.saying(advice);
+        let storage = storage.ok_or_else(|| missing("choose a storage with `on_disk` or `in_memory`"))?;
+        let open_transport = transport.ok_or_else(|| missing("choose a transport with `transport`"))?;
+        let listed = member_list::parse(&members)?;
+        let address = listed.get(&id).ok_or_else(|| missing(&format!("the list of members needs `{id}=host:port`")))?;
+        let request_timeout = config.request_timeout;
+        let config = config.driver_config().map_err(|error| ErrorKind::Invalid.saying(error))?;
+
+        let new = Identity { node: id, incarnation: Incarnation::from_bytes(chance.random()), genesis: None };
+        let (in_use, directory_is_free) = oneshot::channel();
+        let opened = storage.open(app, new, in_use).await?;
+        let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(chance.random()) };
+        let known = Arc::new(KnownMembers::new(opened.membership()));
+        let transport = open_transport(Binding::new(own, address.clone(), Arc::<KnownMembers>::clone(&known))).await;
+        let transport = transport.map_err(failed("opening the transport"))?;
+        let transport = Arc::new(Guarded::new(transport, Arc::<KnownMembers>::clone(&known), WIRE_VERSION));
+
+        let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own)));
+        let shared = Arc::new(Shared { phase, writes, shutdown: Notify::new(), request_timeout });
+        let (node, has_group) = (RaftNode::new(Arc::clone(&shared)), opened.identity.genesis.is_some());
+        let reason = ErrorKind::Failed.saying("this member's task has panicked, or its runtime has ended");
+        let (mut notice, files) = (StopNotice { shared: Arc::clone(&shared), reason }, Arc::clone(&opened.files));
+        spawn(Box::pin(async move {
+            let run = |tasks| Member { own, listed, config, shared, files, transport, known, tasks }.run(opened);
+            notice.reason = Tasks::run(run).await;
+            let _dropped = directory_is_free.await;
+            drop(notice);
+        }));
+        if has_group {
+            node.until_running().await?;
+        }
+        Ok(node)
+    }
+}
+
+impl Storage {
+    async fn open<A: App>(self, app: A, new: Identity, in_use: oneshot::Sender<()>) -> Result<Opened<A>, Error> {
+        match self {
+            Self::Memory(storage) => {
+                let (files, log) = storage.open();
+                Opened::new(app, files, Box::new(log), new)
+            }
+            Self::Disk(path, open_log) => {
+                let open = move || {
+                    let what = format!("opening {}", path.display());
+                    let directory = Directory::open(&path, in_use).map_err(failed(&what))?;
+                    let log =
+                        open_log(&directory.log_path()).map_err(|error| ErrorKind::Failed.because(what, &*error))?;
+                    Opened::new(app, Arc::new(directory), log, new)
+                };
+                spawn_blocking(open).await.map_err(failed("loading the state"))?
+            }
+        }
+    }
+}
+
+impl<A> fmt::Debug for Builder<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Builder").field("id", &self.id).field("members", &self.members).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,84 @@
+//! Why a request failed, or a member stopped.
+
+use core::fmt;
+use std::sync::Arc;
+
+/// Why a request failed, or a member stopped. The text includes all causes.
+///
+/// A failed command has no effect, now or later, unless the kind is [`ErrorKind::Unknown`].
+#[derive(Clone)]
+pub struct Error {
+    kind: ErrorKind,
+    text: Arc<str>,
+}
+
+/// The kinds of errors, by what a caller can do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// No majority answered in time. Repeat the request, here or at another member.
+    Unavailable,
+    /// The command may have taken effect, or may still do so, once. A repetition would be a second command.
+    Unknown,
+    /// The command has more than [`COMMAND_BYTES_MAX`](crate::COMMAND_BYTES_MAX) bytes.
+    TooLarge,
+    /// The request or an option is wrong.
+    Invalid,
+    /// The member was shut down.
+    Stopped,
+    /// The member's storage, transport or application failed. Mend the cause, and start the member again.
+    Failed,
+    /// The member's data is lost, older than its promises, or in use twice. Replace the member by one with a new id.
+    DataLost,
+    /// The member was removed from its group.
+    Removed,
+}
+
+impl Error {
+    /// The kind.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+}
+
+impl ErrorKind {
+    pub(crate) fn saying(self, text: impl fmt::Display) -> Error {
+        Error { kind: self, text: text.to_string().into() }
+    }
+
+    pub(crate) fn because(self, what: impl fmt::Display, cause: &dyn core::error::Error) -> Error {
+        let causes = core::iter::successors(Some(cause), |cause| (*cause).source());
+        self.saying(causes.fold(what.to_string(), |text, cause| format!("{text}: {cause}")))
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl fmt::Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}: {}", self.kind, self.text)
+    }
+}
+
+impl core::error::Error for Error {}
+
+/// Turns a cause into an error of the kind [`ErrorKind::Failed`].
+pub(crate) fn failed<E: core::error::Error>(what: impl fmt::Display) -> impl FnOnce(E) -> Error {
+    move |cause| ErrorKind::Failed.because(what, &cause)
+}
+
+pub(crate) fn unavailable() -> Error {
+    ErrorKind::Unavailable.saying(
+        "no answer in time: a majority of the members must be up and connected (all, for a new group), and this member must \
+         have joined and caught up",
+    )
+}
+
+/// The advice for [`ErrorKind::DataLost`].
+pub(crate) const REPLACE: &str = "if the member's newest data is gone, start it in an empty directory under a new id; then, \
+    at another member, call `add_member` with the new id and `remove_member` with the old one";

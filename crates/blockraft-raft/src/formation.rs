@@ -1,0 +1,135 @@
+//! How a member on an empty storage finds its group: it asks its peers in rounds, and [`Founding`] decides.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_driver::{InForce, Standing};
+use blockraft_peers::founding::{Found, Founding, Verdict};
+use blockraft_transport::{Incoming, Peer, PeerAddress, Transport};
+use blockraft_types::{Incarnation, Membership, NodeId};
+use tokio::time::{Instant, timeout_at};
+use tracing::warn;
+
+use crate::error::{Error, ErrorKind};
+use crate::message::{Answer, Message};
+
+pub(crate) struct Formation<'a> {
+    pub(crate) own: Peer,
+    pub(crate) listed: &'a BTreeMap<NodeId, PeerAddress>,
+    pub(crate) transport: &'a dyn Transport,
+}
+
+type Round = BTreeMap<NodeId, (Incarnation, Answer)>;
+
+impl Formation<'_> {
+    /// Waits until this member founds a group or is named by one. Returns the group's first configuration.
+    pub(crate) async fn genesis(&self) -> Result<Membership, Error> {
+        let mut founding = Founding::new(self.own.node, self.own.incarnation, self.listed.keys().copied().collect());
+        let (mut number, mut reminder) = (self.own.boot.0, Instant::now() + FIRST_REMINDER);
+        loop {
+            number = number.wrapping_add(1);
+            let round = self.ask_all(number).await?;
+            let found = round.iter().filter_map(|(node, answer)| Some((*node, self.found(answer)?))).collect();
+            let obstacles = match founding.decide(&found) {
+                Verdict::Found(voters) => {
+                    let addresses = self.listed.iter().map(|(node, address)| (*node, address.to_string())).collect();
+                    return Ok(Membership { voters, addresses, ..Membership::default() });
+                }
+                Verdict::Join(node) => match round.get(&node) {
+                    Some((_, Answer::Member { genesis })) if let Ok(genesis) = Membership::decode(genesis) => {
+                        return Ok(genesis);
+                    }
+                    _ => format!("the answer of member {node} can't be read"),
+                },
+                Verdict::AwaitAdmission => "the group exists: call `add_member` at one of its members".to_owned(),
+                Verdict::AwaitMembers { .. } => self.obstacles(&round),
+            };
+            if reminder <= Instant::now() {
+                warn!(node = self.own.node.0, obstacles, "waiting_for_members");
+                reminder = Instant::now() + REMINDER_INTERVAL;
+            }
+        }
+    }
+
+    /// Asks all connected peers, and answers their questions meanwhile.
+    async fn ask_all(&self, number: u64) -> Result<Round, Error> {
+        let peers = self.transport.peers().into_iter();
+        let mut awaited: BTreeSet<NodeId> = peers.filter_map(|peer| Some(peer.connected?.node)).collect();
+        awaited.iter().for_each(|node| Message::Inquiry { round: number }.send(*node, self.transport));
+        let (began, mut answers) = (Instant::now(), Round::new());
+        loop {
+            let elapsed = began.elapsed();
+            if ROUND_TIME_MAX <= elapsed || awaited.is_empty() && ROUND_TIME_MIN <= elapsed {
+                return Ok(answers);
+            }
+            let Ok(incoming) = timeout_at(next_look(began, elapsed), self.transport.receive()).await else {
+                awaited.iter().for_each(|node| Message::Inquiry { round: number }.send(*node, self.transport));
+                continue;
+            };
+            let Incoming::Message { from, frame } = incoming.ok_or_else(closed)? else { continue };
+            match Message::decode(frame) {
+                Some(Message::Inquiry { round }) => {
+                    let answer = Answer::Empty { listed: self.listed.keys().copied().collect() };
+                    Message::Answer { round, answer }.send(from.node, self.transport);
+                }
+                Some(Message::Answer { answer: Answer::IdUsed { next }, .. }) => {
+                    let advice = format!("ids only rise: start this member on an empty storage as {next} or higher");
+                    return Err(ErrorKind::Invalid.saying(advice));
+                }
+                Some(Message::Answer { round, answer }) if round == number => {
+                    awaited.remove(&from.node);
+                    if matches!(answer, Answer::Member { .. }) {
+                        return Ok([(from.node, (from.incarnation, answer))].into());
+                    }
+                    answers.insert(from.node, (from.incarnation, answer));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn found(&self, (incarnation, answer): &(Incarnation, Answer)) -> Option<Found> {
+        match answer {
+            Answer::Empty { listed } => listed.iter().eq(self.listed.keys()).then_some(Found::Empty(*incarnation)),
+            Answer::Member { .. } => Some(Found::Running { names_us: true }),
+            Answer::Stranger | Answer::IdUsed { .. } => Some(Found::Running { names_us: false }),
+        }
+    }
+
+    fn obstacles(&self, round: &Round) -> String {
+        let obstacle = |(node, address): (&NodeId, &PeerAddress)| match round.get(node) {
+            None => (*node != self.own.node).then(|| format!("member {node} at {address} doesn't answer")),
+            Some(answer) => self.found(answer).is_none().then(|| format!("member {node} lists other ids")),
+        };
+        self.listed.iter().filter_map(obstacle).collect::<Vec<_>>().join("; ")
+    }
+}
+
+/// The next multiple of the shortest round, at which unanswered questions are repeated.
+fn next_look(began: Instant, elapsed: Duration) -> Instant {
+    began + ROUND_TIME_MIN * (elapsed.as_millis() / ROUND_TIME_MIN.as_millis() + 1) as u32
+}
+
+/// The answer of a running member to an inquiry. Only a configuration that can't be undone decides.
+pub(crate) fn answer_of_member(asker: Peer, genesis: &Membership, in_force: &InForce) -> Answer {
+    let committed = (in_force.standing == Standing::Committed).then_some(&in_force.membership);
+    let names_asker = |membership: &Membership| membership.incarnation(asker.node) == Some(asker.incarnation);
+    if names_asker(genesis) || committed.is_some_and(names_asker) {
+        return Answer::Member { genesis: genesis.encode() };
+    }
+    committed
+        .map(Membership::next_id)
+        .filter(|next| asker.node < *next)
+        .map_or(Answer::Stranger, |next| Answer::IdUsed { next })
+}
+
+pub(crate) fn closed() -> Error {
+    ErrorKind::Failed.saying("the transport has closed")
+}
+
+const ROUND_TIME_MIN: Duration = Duration::from_millis(50);
+const ROUND_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// Members never start at the same moment.
+const FIRST_REMINDER: Duration = Duration::from_secs(5);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(30);

@@ -1,0 +1,295 @@
+//! The task of a member, from its formation to its stop.
+
+use core::future::pending;
+use core::pin::Pin;
+use core::sync::atomic::Ordering;
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_driver::rollback_check::RolledBack;
+use blockraft_driver::{
+    Driver, DriverConfig, DriverHandle, DriverParts, LogThread, RoleStatus, Standing, StartError, StopReason,
+};
+use blockraft_peers::guarded::Guarded;
+use blockraft_peers::known_members::{Disowned, KnownMembers};
+use blockraft_peers::witness_file::keep_marks;
+use blockraft_peers::{GuardedOutbox, Requests, RollbackGuard, confirm_rounds, keep_addresses, set_addresses};
+use blockraft_transport::{Peer, PeerAddress, Transport};
+use blockraft_types::{Membership, NodeId, Role, Term};
+use tokio::sync::{broadcast, mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+use tracing::warn;
+
+use crate::app::App;
+use crate::error::{Error, ErrorKind, REPLACE, failed};
+use crate::formation::{Formation, closed};
+use crate::inbox::Inbox;
+use crate::machine::Machine;
+use crate::opened::{Joined, Opened};
+use crate::proposer::{BATCHES_MAX, propose_batches};
+use crate::running::Running;
+use crate::shared::{Phase, Shared};
+use crate::state::{Replica, State};
+use crate::storage::files::{Files, ROLLED_BACK, WITNESS, with_files};
+use crate::storage::identity::GROUP;
+use crate::tasks::Tasks;
+use crate::transfer::gate::{Gate, Transfers};
+use crate::transfer::import::Import;
+
+pub(crate) struct Member<A: App> {
+    pub(crate) own: Peer,
+    pub(crate) listed: BTreeMap<NodeId, PeerAddress>,
+    pub(crate) config: DriverConfig,
+    pub(crate) shared: Arc<Shared<A>>,
+    pub(crate) files: Arc<dyn Files>,
+    pub(crate) transport: Arc<Guarded>,
+    pub(crate) known: Arc<KnownMembers>,
+    pub(crate) tasks: Tasks,
+}
+
+type Started<A> = (DriverHandle<Machine<A>, Gate>, Pin<Box<dyn Future<Output = ()> + Send>>);
+
+impl<A: App> Member<A> {
+    /// Runs the member. Returns the reason of its stop, once transport, log and application are closed.
+    pub(crate) async fn run(self, opened: Opened<A>) -> Error {
+        let writes = Arc::clone(&self.shared.writes);
+        self.tasks.spawn(async move {
+            loop {
+                sleep(EXPIRY_INTERVAL).await;
+                writes.expire(Instant::now());
+            }
+        });
+        for (node, address) in self.listed.iter().filter(|(node, _)| **node != self.own.node) {
+            self.transport.set_peer(*node, Some(address.clone()));
+        }
+        let (Ok(reason) | Err(reason)) = self.join_and_take_part(opened).await;
+        self.transport.close().await;
+        reason
+    }
+
+    async fn join_and_take_part(&self, opened: Opened<A>) -> Result<Error, Error> {
+        let genesis = match opened.identity.genesis.clone() {
+            Some(genesis) => genesis,
+            None => self.find_group().await?,
+        };
+        let first = genesis.clone();
+        let Joined { replica, log, log_state, in_force, marks } = self.blocking(move || opened.join(first)).await??;
+        if self.listed.len() == 1 && 1 < in_force.members().count() {
+            warn!(node = self.own.node.0, "list_names_no_other_member");
+        }
+        set_addresses(self.own.node, &in_force, self.transport.as_ref(), &self.listed_ids());
+        let guard = Arc::new(RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &in_force, marks));
+        self.known.judge_starts_by(guard.starts());
+        let state = Arc::new(State::new(self.files.blocks()));
+        let reason = self.take_part(replica, &state, log.clone(), guard, genesis).await;
+        self.blocking(move || (log.join(), state.set(None))).await?;
+        reason
+    }
+
+    async fn find_group(&self) -> Result<Membership, Error> {
+        let formation = Formation { own: self.own, listed: &self.listed, transport: self.transport.as_ref() };
+        let roles = watch::Sender::new(RoleStatus { role: Role::Learner, term: Term(0), leader: None });
+        tokio::select! {
+            biased;
+            () = self.shared.shutdown.notified() => Err(shut_down()),
+            by = self.known.taken_for_another() => Err(self.taken_for_another(by)),
+            disowned = self.known.disowned(roles.subscribe()) => Err(of_disowned(disowned)),
+            genesis = formation.genesis() => genesis,
+        }
+    }
+
+    async fn take_part(
+        &self,
+        replica: Replica<A>,
+        state: &Arc<State<A>>,
+        log: LogThread,
+        guard: Arc<RollbackGuard>,
+        genesis: Membership,
+    ) -> Result<Error, Error> {
+        let election = self.config.tick * self.config.replica.core.options().election_ticks_max;
+        if let Err(found) = guard.ask_all(election).await {
+            return Err(self.rolled_back(&found).await);
+        }
+        let transfers = Arc::<Transfers>::default();
+        let parts = DriverParts {
+            node: self.own.node,
+            group: GROUP,
+            membership: replica.applied.membership.clone(),
+            membership_index: replica.applied.membership_index,
+            log_sizes: Vec::new(),
+            seed: self.own.boot.0,
+            log,
+            outbox: Arc::new(GuardedOutbox::new(Arc::clone(&guard))),
+            state_machine: Machine::new(
+                replica,
+                Arc::clone(state),
+                Arc::clone(&self.shared.writes),
+                Arc::clone(&self.files),
+            ),
+            gate: Gate(Arc::clone(&transfers)),
+        };
+        let is_stopping = Arc::clone(&parts.state_machine.is_stopping);
+        let driver = self.start_driver(parts).await?;
+        let (request_timeout, (read_indexes, askers)) = (self.shared.request_timeout, mpsc::channel(READ_ASKERS_MAX));
+        let running = Arc::new(Running {
+            roles: driver.roles(),
+            requests: Requests::new(driver.clone(), Arc::clone(&guard), request_timeout, WIRE_VERSION),
+            driver,
+            transport: self.transport(),
+            state: Arc::clone(state),
+            transfers,
+            read_indexes,
+            newcomers: broadcast::Sender::new(NEWCOMERS_MAX),
+            request_timeout,
+        });
+        self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));
+        let receiving = self.spawn_tasks(&running, guard, genesis);
+        self.shared.phase.send_replace(Phase::Running(Arc::clone(&running)));
+        let reason = tokio::select! {
+            biased;
+            reason = running.driver.stopped() => self.of_driver(&reason).await,
+            () = self.shared.shutdown.notified() => shut_down(),
+            () = self.until_removed(&running, election) => ErrorKind::Removed.saying("this member was removed from its group"),
+            disowned = self.known.disowned(running.roles.clone()) => of_disowned(disowned),
+            by = self.founded_by_mistake(&running) => self.taken_for_another(by),
+            _ = receiving => closed(),
+        };
+        is_stopping.store(true, Ordering::Relaxed);
+        running.driver.shutdown().await;
+        Ok(reason)
+    }
+
+    async fn start_driver(
+        &self,
+        parts: DriverParts<Machine<A>, Gate>,
+    ) -> Result<DriverHandle<Machine<A>, Gate>, Error> {
+        let (config, blocks) = (self.config, self.files.blocks());
+        let start = move || -> Result<Started<A>, StartError> {
+            if blocks {
+                let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
+                let (driver, turns) = Driver::start_as_future_with_apply_thread(config, parts, timer)?;
+                return Ok((driver, Box::pin(turns)));
+            }
+            let now = || Instant::now().into_std();
+            let (driver, turns) = Driver::start_as_future_with_clock(config, parts, now, |at| sleep_until(at.into()))?;
+            Ok((driver, Box::pin(turns)))
+        };
+        let (driver, turns) = self.blocking(start).await?.map_err(|error| match &error {
+            StartError::Restore { source } => {
+                ErrorKind::DataLost.saying(format_args!("{}; {REPLACE}", failed(&self.files)(source)))
+            }
+            _ => failed(&self.files)(error),
+        })?;
+        self.tasks.spawn(turns);
+        Ok(driver)
+    }
+
+    /// The result resolves when the transport has closed.
+    fn spawn_tasks(
+        &self,
+        running: &Arc<Running<A>>,
+        guard: Arc<RollbackGuard>,
+        genesis: Membership,
+    ) -> oneshot::Receiver<()> {
+        let (tasks, files) = (&self.tasks, || Arc::clone(&self.files));
+        let inbox = Inbox {
+            running: Arc::clone(running),
+            files: files(),
+            genesis,
+            tasks: tasks.clone(),
+            exports: BTreeMap::new(),
+        };
+        let ((is_receiving, receiving), inbox) = (oneshot::channel(), inbox.run(Arc::clone(&self.transport)));
+        tasks.spawn(async move {
+            inbox.await;
+            drop(is_receiving);
+        });
+        (0..BATCHES_MAX)
+            .for_each(|_| tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(&self.shared.writes))));
+        tasks.spawn(Import { running: Arc::clone(running), files: files() }.run(self.own.boot.0));
+        tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
+        let files = files();
+        tasks.spawn(async move {
+            keep_marks(|| guard.marks(), |bytes| with_files(&files, move |files| files.replace(WITNESS, &bytes))).await;
+        });
+        receiving
+    }
+
+    /// Tells the policy of each configuration. A removed member stays for a moment, to hand over and to answer callers.
+    async fn until_removed(&self, running: &Running<A>, election: Duration) {
+        let mut memberships = running.driver.memberships();
+        loop {
+            let in_force = memberships.borrow_and_update().clone();
+            self.known.learn(&in_force);
+            if in_force.standing == Standing::Committed && in_force.membership.is_removed(self.own.node) {
+                return sleep(2 * election).await;
+            }
+            let _never_closed = memberships.changed().await;
+        }
+    }
+
+    /// A member that lists only itself founds a group at once, also after a loss of its data. Its old peers then object.
+    async fn founded_by_mistake(&self, running: &Running<A>) -> NodeId {
+        let by = self.known.taken_for_another().await;
+        if running.membership().members().count() == 1 { by } else { pending().await }
+    }
+
+    fn taken_for_another(&self, by: NodeId) -> Error {
+        let (node, files) = (self.own.node, &self.files);
+        ErrorKind::DataLost
+            .saying(format_args!("member {by} knows member {node} with other data than that in {files}; {REPLACE}"))
+    }
+
+    async fn of_driver(&self, reason: &StopReason) -> Error {
+        match reason {
+            StopReason::MemberUnfit { source } if let Some(found) = source.downcast_ref() => {
+                self.rolled_back(found).await
+            }
+            _ => ErrorKind::Failed.because("this member has stopped", reason),
+        }
+    }
+
+    async fn rolled_back(&self, found: &RolledBack) -> Error {
+        let report = found.to_string();
+        if let Err(error) = with_files(&self.files, move |files| files.replace(ROLLED_BACK, report.as_bytes())).await {
+            warn!(%error, "rollback_not_written_down");
+        }
+        ErrorKind::DataLost.saying(format_args!("{found}; {REPLACE}"))
+    }
+
+    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Error> {
+        with_files(&self.files, |_| Ok(work())).await.map_err(failed(&self.files))
+    }
+
+    fn transport(&self) -> Arc<dyn Transport> {
+        Arc::<Guarded>::clone(&self.transport)
+    }
+
+    fn listed_ids(&self) -> BTreeSet<NodeId> {
+        self.listed.keys().copied().collect()
+    }
+}
+
+fn shut_down() -> Error {
+    ErrorKind::Stopped.saying("this member was shut down")
+}
+
+fn of_disowned(disowned: Disowned) -> Error {
+    match disowned {
+        Disowned::Removed { .. } | Disowned::PerhapsRemoved { .. } => ErrorKind::Removed.saying(disowned),
+        Disowned::Superseded { .. } => ErrorKind::DataLost.saying(disowned),
+    }
+}
+
+/// The version of the messages between members.
+pub(crate) const WIRE_VERSION: u16 = 1;
+
+/// How often the deadlines of commands are checked. A timer for each command would cost more than the command.
+const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Further reads wait.
+const READ_ASKERS_MAX: usize = 4_096;
+
+/// Further inquiries are dropped, and repeated by their senders.
+const NEWCOMERS_MAX: usize = 16;

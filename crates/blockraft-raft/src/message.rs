@@ -1,0 +1,62 @@
+//! The messages of formation and of snapshots. Later releases may only append variants.
+
+use blockraft_frames::{Frame, Kind, frame};
+use blockraft_transport::Transport;
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tracing::debug;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Message {
+    /// The question of a member without a group. A late answer has the number of another round.
+    Inquiry {
+        round: u64,
+    },
+    Answer {
+        round: u64,
+        answer: Answer,
+    },
+    Fetch(Fetch),
+    /// The header of a bulk transfer that answers a fetch. A total of zero ends an unknown transfer.
+    Chunk {
+        fetch: Fetch,
+        total: u64,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Answer {
+    /// The sender has no group either.
+    Empty { listed: Vec<NodeId> },
+    /// The asker is a member of the group with this encoded first configuration.
+    Member { genesis: Vec<u8> },
+    /// The asker isn't a member, but may become one.
+    Stranger,
+    /// The asker's id can't become a member.
+    IdUsed { next: NodeId },
+}
+
+/// A request for a chunk of a snapshot. A request for the end keeps the sender's log from being compacted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Fetch {
+    /// A new number asks for a new snapshot.
+    pub(crate) transfer: u64,
+    pub(crate) offset: u64,
+}
+
+impl Message {
+    pub(crate) fn encode(&self) -> Bytes {
+        frame::encode(Kind::Exchange, self, Vec::new()).map(Frame::into_contiguous).expect("every message is small")
+    }
+
+    pub(crate) fn decode(frame: Bytes) -> Option<Self> {
+        let decoded = frame::decode(Kind::Exchange, frame).inspect_err(|error| debug!(%error, "ignored_frame"));
+        decoded.ok().map(|(message, _)| message)
+    }
+
+    /// Sends the message, or drops it: every question is repeated.
+    pub(crate) fn send(&self, to: NodeId, transport: &dyn Transport) {
+        let _repeated_if_lost = transport.send(to, self.encode());
+    }
+}

@@ -1,0 +1,123 @@
+//! A member that takes part in its group, and its requests other than commands.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_driver::{DriverHandle, RoleStatus};
+use blockraft_peers::{MembersError, MembersObstacle, ReadIndexAsker, Requests};
+use blockraft_transport::{Peer, PeerAddress, Transport};
+use blockraft_types::{ChangeRefusal, Incarnation, Membership, MembershipChange, NodeId};
+use tokio::sync::{broadcast, mpsc, oneshot, watch};
+use tokio::time::{sleep, timeout};
+
+use crate::app::App;
+use crate::error::{Error, ErrorKind};
+use crate::machine::Machine;
+use crate::state::State;
+use crate::transfer::gate::{Gate, Transfers};
+
+pub(crate) struct Running<A: App> {
+    pub(crate) driver: DriverHandle<Machine<A>, Gate>,
+    pub(crate) roles: watch::Receiver<RoleStatus>,
+    pub(crate) requests: Requests<Machine<A>, Gate>,
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) state: Arc<State<A>>,
+    pub(crate) transfers: Arc<Transfers>,
+    pub(crate) read_indexes: mpsc::Sender<ReadIndexAsker>,
+    /// The senders of inquiries, which have no group yet.
+    pub(crate) newcomers: broadcast::Sender<Peer>,
+    pub(crate) request_timeout: Duration,
+}
+
+impl<A: App> Running<A> {
+    pub(crate) fn role(&self) -> RoleStatus {
+        *self.roles.borrow()
+    }
+
+    pub(crate) fn membership(&self) -> Membership {
+        self.driver.memberships().borrow().membership.clone()
+    }
+
+    /// Waits, without a limit, until this member has applied all entries that were committed before the call.
+    pub(crate) async fn catch_up(&self) {
+        loop {
+            let (asker, answer) = oneshot::channel();
+            if self.read_indexes.send(asker).await.is_ok()
+                && let Ok(Ok(index)) = answer.await
+                && self.driver.wait_applied(index).await.is_ok()
+            {
+                return;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Adds `node` as a learner, and promotes it once it has caught up.
+    pub(crate) async fn add_member(&self, node: NodeId, address: PeerAddress) -> Result<(), Error> {
+        let incarnation = self.incarnation_of(node, &address).await?;
+        let learner = MembershipChange::AddLearner { node, incarnation, address: Some(address.to_string()) };
+        self.change(&learner).await.map_err(change_error)?;
+        let voter = MembershipChange::Reconfigure { promote: [node].into(), remove: BTreeSet::new() };
+        let is_connected = || self.transport.peers().iter().any(|peer| peer.node == node && peer.connected.is_some());
+        loop {
+            match self.change(&voter).await {
+                Err(MembersError::NotYet {
+                    reason: MembersObstacle::Leader(ChangeRefusal::NotCaughtUp { .. }),
+                    ..
+                }) if is_connected() => {}
+                promoted => return promoted.map_err(change_error),
+            }
+        }
+    }
+
+    pub(crate) async fn remove_member(&self, node: NodeId) -> Result<(), Error> {
+        let removal = MembershipChange::Reconfigure { promote: BTreeSet::new(), remove: [node].into() };
+        self.change(&removal).await.map_err(change_error)
+    }
+
+    async fn change(&self, change: &MembershipChange) -> Result<(), MembersError> {
+        self.requests.change_members(change, self.request_timeout).await.map(drop)
+    }
+
+    /// The incarnation of a member, or of a node without a group. A member of another group would lose its data.
+    async fn incarnation_of(&self, node: NodeId, address: &PeerAddress) -> Result<Incarnation, Error> {
+        let membership = self.membership();
+        match membership.incarnation(node) {
+            Some(incarnation) => return Ok(incarnation),
+            None if node < membership.next_id() => {
+                return Err(ErrorKind::Invalid.saying(ChangeRefusal::IdUsed { node, next: membership.next_id() }));
+            }
+            None => {}
+        }
+        let mut newcomers = self.newcomers.subscribe();
+        self.transport.set_peer(node, Some(address.clone()));
+        let inquiry = async {
+            loop {
+                if let Some(peer) = newcomers.recv().await.ok().filter(|peer| peer.node == node) {
+                    return peer.incarnation;
+                }
+            }
+        };
+        let heard = timeout(self.request_timeout, inquiry).await.ok();
+        // Another caller may have added the node meanwhile.
+        heard.or_else(|| self.membership().incarnation(node)).ok_or_else(|| {
+            self.transport.set_peer(node, None);
+            ErrorKind::Unavailable.saying(format_args!(
+                "no member {node} waits at {address}: start it on an empty storage, with a list that also names this member"
+            ))
+        })
+    }
+}
+
+fn change_error(error: MembersError) -> Error {
+    let kind = match error {
+        MembersError::Refused(_) => ErrorKind::Invalid,
+        MembersError::Stopping => ErrorKind::Stopped,
+        _ => ErrorKind::Unavailable,
+    };
+    kind.saying(error)
+}
+
+/// The time before a refused request is repeated.
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(20);

@@ -1,0 +1,75 @@
+//! What the handles of a member share with its task.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_driver::RaftStats;
+use blockraft_types::Role;
+use tokio::sync::{Notify, watch};
+
+use crate::app::App;
+use crate::error::Error;
+use crate::running::Running;
+use crate::writes::Writes;
+
+pub(crate) struct Shared<A: App> {
+    pub(crate) phase: watch::Sender<Phase<A>>,
+    pub(crate) writes: Arc<Writes<A::Reply>>,
+    pub(crate) shutdown: Notify,
+    pub(crate) request_timeout: Duration,
+}
+
+pub(crate) enum Phase<A: App> {
+    Starting,
+    Running(Arc<Running<A>>),
+    Stopped(Error, RaftStats),
+}
+
+impl<A: App> Shared<A> {
+    pub(crate) fn stats(&self) -> RaftStats {
+        match &*self.phase.borrow() {
+            Phase::Starting => RaftStats::new(self.writes.own.node),
+            Phase::Running(running) => RaftStats::of(&running.driver),
+            Phase::Stopped(_, stats) => *stats,
+        }
+    }
+
+    /// Waits for the end of the start.
+    pub(crate) async fn running(&self) -> Result<Arc<Running<A>>, Error> {
+        self.wait_for(|phase| match phase {
+            Phase::Starting => None,
+            Phase::Running(running) => Some(Ok(Arc::clone(running))),
+            Phase::Stopped(error, _) => Some(Err(error.clone())),
+        })
+        .await
+    }
+
+    pub(crate) async fn stopped(&self) -> Error {
+        self.wait_for(|phase| if let Phase::Stopped(error, _) = phase { Some(error.clone()) } else { None }).await
+    }
+
+    async fn wait_for<T>(&self, found: impl Fn(&Phase<A>) -> Option<T>) -> T {
+        let mut phases = self.phase.subscribe();
+        loop {
+            if let Some(found) = found(&phases.borrow_and_update()) {
+                return found;
+            }
+            let _never_closed = phases.changed().await;
+        }
+    }
+}
+
+/// Publishes the reason of the stop when dropped, and so also after a panic or the end of the runtime.
+pub(crate) struct StopNotice<A: App> {
+    pub(crate) shared: Arc<Shared<A>>,
+    pub(crate) reason: Error,
+}
+
+impl<A: App> Drop for StopNotice<A> {
+    fn drop(&mut self) {
+        let mut stats = self.shared.stats();
+        (stats.state, stats.leader) = (Role::Learner, None);
+        self.shared.writes.close(&self.reason);
+        self.shared.phase.send_replace(Phase::Stopped(self.reason.clone(), stats));
+    }
+}

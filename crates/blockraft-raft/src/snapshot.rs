@@ -1,0 +1,114 @@
+//! An application's snapshot as a stream of bytes or of items.
+
+use core::fmt;
+use std::io::{self, BufRead, Read, Write};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// A frozen state, which is written while later commands are applied.
+pub struct Snapshot(Box<Writing>);
+
+type Writing = dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send;
+
+impl Snapshot {
+    /// A snapshot of items, such as the pairs of a cloned map, for [`SnapshotReader::items`].
+    ///
+    /// One item is encoded at a time. A small state can be a single item.
+    #[must_use]
+    pub fn of_items(items: impl IntoIterator<Item: Serialize> + Send + 'static) -> Self {
+        Self::of_bytes(|out| items.into_iter().try_for_each(|item| write_item(out, &item)))
+    }
+
+    /// A snapshot in the application's own format. The stream is buffered.
+    #[must_use]
+    pub fn of_bytes(write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static) -> Self {
+        Self(Box::new(write))
+    }
+
+    /// Writes the snapshot, for example as a backup or as a part of a larger snapshot.
+    ///
+    /// # Errors
+    /// Those of `out` and of the encoding.
+    pub fn write_to(self, out: &mut dyn Write) -> io::Result<()> {
+        (self.0)(out)
+    }
+}
+
+/// Reads what a [`Snapshot`] wrote: as items, or as bytes through [`Read`].
+pub struct SnapshotReader<'a>(&'a mut dyn BufRead);
+
+impl<'a> SnapshotReader<'a> {
+    /// A reader of the output of [`Snapshot::write_to`].
+    pub fn new(source: &'a mut dyn BufRead) -> Self {
+        Self(source)
+    }
+
+    /// The next item of [`Snapshot::of_items`].
+    ///
+    /// # Errors
+    /// The snapshot has ended, can't be read, or has an item of another type.
+    pub fn item<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        let (mut length, mut bytes) = ([0; 4], Vec::new());
+        self.read_exact(&mut length)?;
+        self.take(u32::from_le_bytes(length).into()).read_to_end(&mut bytes)?;
+        decode(&bytes)
+    }
+
+    /// All remaining items, up to the first error.
+    pub fn items<T: DeserializeOwned>(mut self) -> impl Iterator<Item = io::Result<T>> {
+        let mut has_failed = false;
+        core::iter::from_fn(move || {
+            if has_failed || self.0.fill_buf().is_ok_and(<[u8]>::is_empty) {
+                return None;
+            }
+            Some(self.item().inspect_err(|_| has_failed = true))
+        })
+    }
+}
+
+impl Read for SnapshotReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer)
+    }
+}
+
+impl fmt::Debug for Snapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Snapshot").finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for SnapshotReader<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SnapshotReader").finish_non_exhaustive()
+    }
+}
+
+/// Writes four bytes of length, and the encoding of `item`.
+pub(crate) fn write_item(out: &mut dyn Write, item: &impl Serialize) -> io::Result<()> {
+    let bytes = encode(item)?;
+    let length = u32::try_from(bytes.len()).map_err(|_| io::Error::other("an item has 4 GiB or more: split it"))?;
+    out.write_all(&length.to_le_bytes())?;
+    out.write_all(&bytes)
+}
+
+pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
+    postcard::to_extend(value, Vec::with_capacity(64)).map_err(|error| invalid::<T>("encode", &error))
+}
+
+/// Decodes all of `bytes`. A rest would be a field that this version of the type ignores.
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => Ok(value),
+        Ok(_) => Err(invalid::<T>("decode", &"bytes are left over")),
+        Err(error) => Err(invalid::<T>("decode", &error)),
+    }
+}
+
+fn invalid<T>(verb: &str, cause: &dyn fmt::Display) -> io::Error {
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        format!("postcard can't {verb} `{}`: {cause}", core::any::type_name::<T>()),
+    )
+}

@@ -1,0 +1,102 @@
+//! The format of identities and snapshots: [`MAGIC`], a header as an item, a body, and XXH3-128 of all earlier bytes.
+
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::snapshot::{Snapshot, SnapshotReader, write_item};
+use crate::storage::files::{Files, temporary};
+
+/// Replaces the file `name` atomically, and returns its length.
+pub(crate) fn write(files: &dyn Files, name: &str, header: &impl Serialize, body: Snapshot) -> io::Result<u64> {
+    let unfinished = temporary(name);
+    files.remove(&unfinished)?;
+    let write = || {
+        let mut out = BufWriter::with_capacity(WRITE_BYTES, Sink { files, name: &unfinished, hash: Xxh3::new() });
+        out.write_all(&MAGIC)?;
+        write_item(&mut out, header)?;
+        body.write_to(&mut out)?;
+        files.append(&unfinished, &out.into_inner()?.hash.digest128().to_le_bytes())
+    };
+    // The log needs the room if the disk is full.
+    write().inspect_err(|_| drop(files.remove(&unfinished)))?;
+    files.rename(&unfinished, name)?;
+    files.length(name)
+}
+
+/// Reads the whole file, and compares its checksum.
+pub(crate) fn verify(files: &dyn Files, name: &str) -> io::Result<()> {
+    let (mut source, mut hash, mut stored) = (Source::open(files, name)?, Xxh3::new(), [0; CHECKSUM_BYTES]);
+    while let bytes @ [_, ..] = source.fill_buf()? {
+        hash.update(bytes);
+        source.consume(source.buffer().len());
+    }
+    files.read_at(name, source.get_ref().end, &mut stored)?;
+    if stored == hash.digest128().to_le_bytes() { Ok(()) } else { Err(invalid(name, DAMAGED)) }
+}
+
+/// The header and the body of a [verified](verify) file.
+pub(crate) fn open<'a, H: DeserializeOwned>(files: &'a dyn Files, name: &'a str) -> io::Result<(H, impl BufRead)> {
+    let (mut source, mut magic) = (Source::open(files, name)?, [0; MAGIC.len()]);
+    source.read_exact(&mut magic)?;
+    if magic != MAGIC {
+        return Err(invalid(name, "has a newer format: use the release that wrote it"));
+    }
+    Ok((SnapshotReader::new(&mut source).item()?, source))
+}
+
+fn invalid(name: &str, what: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("the file `{name}` {what}"))
+}
+
+struct Sink<'a> {
+    files: &'a dyn Files,
+    name: &'a str,
+    hash: Xxh3,
+}
+
+impl Write for Sink<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let bytes = bytes.get(..WRITE_BYTES).unwrap_or(bytes);
+        self.hash.update(bytes);
+        self.files.append(self.name, bytes).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The bytes before the checksum.
+struct Source<'a> {
+    files: &'a dyn Files,
+    name: &'a str,
+    offset: u64,
+    end: u64,
+}
+
+impl<'a> Source<'a> {
+    fn open(files: &'a dyn Files, name: &'a str) -> io::Result<BufReader<Self>> {
+        let end = files.length(name)?.checked_sub(CHECKSUM_BYTES as u64).ok_or_else(|| invalid(name, DAMAGED))?;
+        Ok(BufReader::with_capacity(end.min(READ_BYTES) as usize, Self { files, name, offset: 0, end }))
+    }
+}
+
+impl Read for Source<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = (self.end - self.offset).min(buffer.len() as u64);
+        self.files.read_at(self.name, self.offset, buffer.split_at_mut(length as usize).0)?;
+        self.offset += length;
+        Ok(length as usize)
+    }
+}
+
+/// The last byte is the version.
+const MAGIC: [u8; 8] = *b"blkraft\x01";
+
+const CHECKSUM_BYTES: usize = 16;
+const WRITE_BYTES: usize = 4 << 20;
+const READ_BYTES: u64 = 256 << 10;
+const DAMAGED: &str = "is damaged: replace this member by one with a new id";

@@ -1,0 +1,83 @@
+//! The files of a member in a directory.
+
+use core::fmt;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::path::{self, Path, PathBuf};
+
+use blockraft_peers::durable_file;
+use tokio::sync::oneshot;
+
+use crate::storage::files::{Files, TEMPORARY};
+
+pub(crate) struct Directory {
+    path: PathBuf,
+    _lock: File,
+    /// Dropped after the lock.
+    _in_use: oneshot::Sender<()>,
+}
+
+impl Directory {
+    /// Creates the directory if necessary, locks it, and removes temporary files.
+    pub(crate) fn open(path: &Path, in_use: oneshot::Sender<()>) -> io::Result<Self> {
+        let path = path::absolute(path)?;
+        let missing = path.ancestors().take_while(|folder| !folder.exists()).count();
+        fs::create_dir_all(&path)?;
+        path.ancestors().skip(1).take(missing).try_for_each(|parent| File::open(parent)?.sync_all())?;
+        let lock = File::options().append(true).create(true).open(path.join("lock"))?;
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => io::Error::other("a running member uses this directory"),
+            TryLockError::Error(error) => error,
+        })?;
+        for entry in fs::read_dir(&path)? {
+            let entry = entry?;
+            if entry.file_name().to_string_lossy().ends_with(TEMPORARY) {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        // A killed process may have left a rename or a removal that a power cut would still undo.
+        File::open(&path)?.sync_all()?;
+        Ok(Self { path, _lock: lock, _in_use: in_use })
+    }
+
+    pub(crate) fn log_path(&self) -> PathBuf {
+        self.path.join("log")
+    }
+}
+
+impl Files for Directory {
+    fn blocks(&self) -> bool {
+        true
+    }
+
+    fn length(&self, name: &str) -> io::Result<u64> {
+        Ok(fs::metadata(self.path.join(name))?.len())
+    }
+
+    fn read_at(&self, name: &str, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let mut file = File::open(self.path.join(name))?;
+        file.seek(SeekFrom::Start(offset))?;
+        file.read_exact(buffer)
+    }
+
+    fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        let mut file = File::options().append(true).create(true).open(self.path.join(name))?;
+        file.write_all(bytes)?;
+        // A single sync at the end of a large snapshot would hold up the syncs of the log.
+        file.sync_data()
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        durable_file::rename(&self.path.join(from), &self.path.join(to))
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        durable_file::remove(&self.path.join(name))
+    }
+}
+
+impl fmt::Display for Directory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.display().fmt(f)
+    }
+}

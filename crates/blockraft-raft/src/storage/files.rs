@@ -1,0 +1,79 @@
+//! The files of a member, on a disk or in memory.
+
+use core::fmt::Display;
+use std::io;
+use std::sync::Arc;
+
+/// Named files. Every change is durable on return. A missing file is [`io::ErrorKind::NotFound`].
+pub(crate) trait Files: Display + Send + Sync {
+    /// Whether calls wait for a disk.
+    fn blocks(&self) -> bool;
+
+    fn length(&self, name: &str) -> io::Result<u64>;
+
+    /// Fills `buffer` from `offset` on.
+    fn read_at(&self, name: &str, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+
+    /// Creates the file if necessary. Its name is durable only after a `rename`.
+    fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()>;
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()>;
+
+    /// Succeeds also for a missing file.
+    fn remove(&self, name: &str) -> io::Result<()>;
+
+    /// Reads a small file.
+    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; self.length(name)?.min(SMALL_BYTES_MAX) as usize];
+        self.read_at(name, 0, &mut bytes).map(|()| bytes)
+    }
+
+    /// Replaces a small file atomically.
+    fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        let temporary = temporary(name);
+        self.remove(&temporary)?;
+        self.append(&temporary, bytes)?;
+        self.rename(&temporary, name)
+    }
+}
+
+/// Does `work` on a thread that may block, or at once for files in memory.
+pub(crate) async fn with_files<T: Send + 'static>(
+    files: &Arc<dyn Files>,
+    work: impl FnOnce(&dyn Files) -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    if !files.blocks() {
+        return work(files.as_ref());
+    }
+    let files = Arc::clone(files);
+    tokio::task::spawn_blocking(move || work(files.as_ref())).await.map_err(io::Error::other)?
+}
+
+/// `None` for a missing file.
+pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// The name of a file that the next start removes.
+pub(crate) fn temporary(purpose: impl Display) -> String {
+    format!("{purpose}{TEMPORARY}")
+}
+
+pub(crate) const TEMPORARY: &str = ".raft-tmp";
+
+/// The newest snapshot. With a database, the file exists only during an installation.
+pub(crate) const SNAPSHOT: &str = "snapshot";
+
+/// A snapshot of another member, before its installation.
+pub(crate) const RECEIVED: &str = "received.raft-tmp";
+
+/// The high-water marks of the peers.
+pub(crate) const WITNESS: &str = "witness";
+
+/// The report that this data is older than the member's promises. The peer who knows may be away at the next start.
+pub(crate) const ROLLED_BACK: &str = "rolled-back";
+
+const SMALL_BYTES_MAX: u64 = 64 << 10;

@@ -1,0 +1,127 @@
+//! The log and the files of a member in memory.
+
+use core::fmt;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_log::{MemoryDisk, MemoryLog};
+use parking_lot::Mutex;
+
+use crate::storage::files::Files;
+
+/// The storage of one member in memory, for tests. Keep the value to start the member again.
+///
+/// Clones are handles of the same storage. A start takes the storage away from a member that still runs.
+#[derive(Clone, Debug, Default)]
+pub struct MemoryStorage {
+    log: MemoryDisk,
+    content: Arc<Mutex<Content>>,
+}
+
+#[derive(Debug, Default)]
+struct Content {
+    files: Named,
+    /// Counts starts and power cuts.
+    opening: u64,
+    changes_until_power_cut: Option<u32>,
+}
+
+type Named = BTreeMap<String, Vec<u8>>;
+
+impl MemoryStorage {
+    /// An empty storage.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// A second storage with the present content, like a backup of a data directory.
+    #[must_use]
+    pub fn copy(&self) -> Self {
+        let content = self.content.lock();
+        let copied = Content { files: content.files.clone(), ..Content::default() };
+        Self { log: self.log.copy(), content: Arc::new(Mutex::new(copied)) }
+    }
+
+    /// Lets `changes` changes of files pass, and cuts the power after the next: log and files fail until the next start.
+    #[doc(hidden)]
+    pub fn cut_power_after(&self, changes: Option<u32>) {
+        self.content.lock().changes_until_power_cut = changes;
+    }
+
+    /// Whether the power cut is still to come.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaits_power_cut(&self) -> bool {
+        self.content.lock().changes_until_power_cut.is_some()
+    }
+
+    pub(crate) fn open(&self) -> (Arc<dyn Files>, MemoryLog) {
+        let mut content = self.content.lock();
+        content.opening += 1;
+        (Arc::new(Opened { storage: self.clone(), opening: content.opening }), self.log.open())
+    }
+}
+
+struct Opened {
+    storage: MemoryStorage,
+    opening: u64,
+}
+
+impl Opened {
+    fn with<T>(&self, work: impl FnOnce(&mut Content) -> Option<T>) -> io::Result<T> {
+        let mut content = self.storage.content.lock();
+        if content.opening != self.opening {
+            return Err(io::Error::other("the power was cut, or another member has started on this storage"));
+        }
+        work(&mut content).ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut Named) -> Option<T>) -> io::Result<()> {
+        self.with(|content| {
+            if content.changes_until_power_cut == Some(0) {
+                content.opening += 1;
+                self.storage.log.cut_power();
+            }
+            content.changes_until_power_cut = content.changes_until_power_cut.and_then(|left| left.checked_sub(1));
+            change(&mut content.files)
+        })?;
+        self.with(|_| Some(()))
+    }
+}
+
+impl Files for Opened {
+    fn blocks(&self) -> bool {
+        false
+    }
+
+    fn length(&self, name: &str) -> io::Result<u64> {
+        self.with(|content| Some(content.files.get(name)?.len() as u64))
+    }
+
+    fn read_at(&self, name: &str, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.with(|content| Some(io::Read::read_exact(&mut content.files.get(name)?.get(offset as usize..)?, buffer)))?
+    }
+
+    fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        self.change(|files| {
+            files.entry(name.to_owned()).or_default().extend_from_slice(bytes);
+            Some(())
+        })
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        self.change(|files| files.remove(from).map(|bytes| files.insert(to.to_owned(), bytes)))
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        self.change(|files| Some(files.remove(name)))
+    }
+}
+
+impl fmt::Display for Opened {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("memory")
+    }
+}

@@ -1,0 +1,116 @@
+//! Runs many futures as one.
+//!
+//! The parts of a member thus end together, and pass work to each other without waking another thread. Woken futures are
+//! polled in the order of their start. A simulation depends on that order, because tokio's `watch` wakes in random order.
+
+use core::fmt;
+use core::future::poll_fn;
+use core::pin::{Pin, pin};
+use core::task::{Context, Poll, Waker};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::task::Wake;
+
+use parking_lot::Mutex;
+
+/// Starts futures within a call of [`run`](Self::run).
+#[derive(Clone)]
+pub struct Tasks(Weak<Mutex<Schedule>>);
+
+#[derive(Default)]
+struct Schedule {
+    woken: Vec<u64>,
+    spawned: Vec<(u64, Task)>,
+    newest: u64,
+    /// The waker of the whole, while nothing is polled.
+    idle: Option<Waker>,
+}
+
+type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+impl Tasks {
+    /// Runs `main` and all that it spawns. The end of `main` drops the other futures.
+    pub async fn run<F: Future>(main: impl FnOnce(Self) -> F) -> F::Output {
+        let schedule = Arc::new(Mutex::new(Schedule { woken: vec![MAIN], ..Schedule::default() }));
+        let tasks = Self(Arc::downgrade(&schedule));
+        let waker_of = |id| Waker::from(Arc::new(Alarm { tasks: tasks.clone(), id }));
+        let (mut main, main_waker) = (pin!(main(tasks.clone())), waker_of(MAIN));
+        let (mut running, mut due) = (BTreeMap::new(), Vec::new());
+        poll_fn(|context| {
+            for _ in 0..ROUNDS_PER_POLL {
+                let mut schedule = schedule.lock();
+                if schedule.woken.is_empty() {
+                    schedule.idle = Some(context.waker().clone());
+                    return Poll::Pending;
+                }
+                core::mem::swap(&mut due, &mut schedule.woken);
+                running.extend(schedule.spawned.drain(..).map(|(id, task)| (id, (task, waker_of(id)))));
+                drop(schedule);
+                due.sort_unstable();
+                due.dedup();
+                for id in due.drain(..) {
+                    if let Some((task, waker)) = running.get_mut(&id) {
+                        if task.as_mut().poll(&mut Context::from_waker(waker)).is_ready() {
+                            running.remove(&id);
+                        }
+                    } else if id == MAIN
+                        && let Poll::Ready(output) = main.as_mut().poll(&mut Context::from_waker(&main_waker))
+                    {
+                        return Poll::Ready(output);
+                    }
+                }
+            }
+            context.waker().wake_by_ref();
+            Poll::Pending
+        })
+        .await
+    }
+
+    /// Starts `task`, unless the main future has ended.
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.wake(|schedule| {
+            schedule.newest += 1;
+            schedule.spawned.push((schedule.newest, Box::pin(task)));
+            schedule.newest
+        });
+    }
+
+    fn wake(&self, id: impl FnOnce(&mut Schedule) -> u64) {
+        let Some(schedule) = self.0.upgrade() else { return };
+        let mut schedule = schedule.lock();
+        let id = id(&mut schedule);
+        schedule.woken.push(id);
+        let idle = schedule.idle.take();
+        drop(schedule);
+        if let Some(idle) = idle {
+            idle.wake();
+        }
+    }
+}
+
+impl fmt::Debug for Tasks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tasks").finish_non_exhaustive()
+    }
+}
+
+/// The waker of one future.
+struct Alarm {
+    tasks: Tasks,
+    id: u64,
+}
+
+impl Wake for Alarm {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        self.tasks.wake(|_| self.id);
+    }
+}
+
+const MAIN: u64 = 0;
+
+/// After so many rounds, the runtime's other tasks get their turn.
+const ROUNDS_PER_POLL: usize = 16;

@@ -1,0 +1,112 @@
+//! Fetches the snapshots that leaders offer, and hands them to the driver.
+
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_core::LogPoint;
+use blockraft_driver::{Snapshot, SnapshotOffer};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use tokio::time::{sleep, timeout};
+use tracing::warn;
+
+use crate::app::App;
+use crate::applied::Applied;
+use crate::message::{Fetch, Message};
+use crate::running::Running;
+use crate::storage::checked_file;
+use crate::storage::files::{Files, RECEIVED, with_files};
+
+pub(crate) struct Import<A: App> {
+    pub(crate) running: Arc<Running<A>>,
+    pub(crate) files: Arc<dyn Files>,
+}
+
+impl<A: App> Import<A> {
+    /// Imports one snapshot at a time. The numbers of the transfers follow the random number `transfer`.
+    pub(crate) async fn run(self, mut transfer: u64) {
+        let offer = &self.running.transfers.offer;
+        let mut offers = offer.subscribe();
+        while let Some(SnapshotOffer { from, .. }) =
+            offers.wait_for(Option::is_some).await.ok().and_then(|offer| *offer)
+        {
+            transfer = transfer.wrapping_add(1);
+            if let Err(error) = self.import(from, transfer).await.and(self.clear().await) {
+                warn!(peer = from.0, %error, "snapshot_transfer_failed");
+                sleep(FAILURE_PAUSE).await;
+            }
+            // A leader repeats its offer with every heartbeat.
+            offer.send_replace(None);
+        }
+    }
+
+    async fn clear(&self) -> io::Result<()> {
+        with_files(&self.files, |files| files.remove(RECEIVED)).await
+    }
+
+    /// Also succeeds if the transfer is given up for another one.
+    async fn import(&self, source: NodeId, transfer: u64) -> io::Result<()> {
+        self.clear().await?;
+        let mut fetch = Fetch { transfer, offset: 0 };
+        loop {
+            let Some((total, chunk)) = self.fetch(source, fetch).await else { return Ok(()) };
+            fetch.offset += chunk.len() as u64;
+            with_files(&self.files, move |files| files.append(RECEIVED, &chunk)).await?;
+            if total <= fetch.offset {
+                break;
+            }
+        }
+        let mut install = core::pin::pin!(self.install());
+        loop {
+            if let Ok(installed) = timeout(REPEAT_INTERVAL, &mut install).await {
+                return installed;
+            }
+            Message::Fetch(fetch).send(source, self.running.transport.as_ref());
+        }
+    }
+
+    /// The length of the snapshot and a chunk. `None` if the source has dropped the snapshot, or is silent and deposed.
+    async fn fetch(&self, source: NodeId, wanted: Fetch) -> Option<(u64, Bytes)> {
+        let transport = self.running.transport.as_ref();
+        let answer = || async {
+            loop {
+                let (from, bulk) = transport.receive_bulk().await?;
+                if let Some(Message::Chunk { fetch, total }) = Message::decode(bulk.header)
+                    && (from.node, fetch) == (source, wanted)
+                {
+                    return (total != 0).then_some((total, bulk.body));
+                }
+            }
+        };
+        let mut silences = 0;
+        while silences < SILENCES_MAX || self.running.role().leader.is_none_or(|leader| leader == source) {
+            Message::Fetch(wanted).send(source, transport);
+            match timeout(REPEAT_INTERVAL, answer()).await {
+                Ok(answer) => return answer,
+                Err(_) => silences += 1,
+            }
+        }
+        None
+    }
+
+    async fn install(&self) -> io::Result<()> {
+        let check = |files: &dyn Files| {
+            checked_file::verify(files, RECEIVED)?;
+            Ok(checked_file::open::<Applied>(files, RECEIVED)?.0)
+        };
+        let Applied { position, chain, membership, membership_index, .. } = with_files(&self.files, check).await?;
+        let snapshot = Snapshot { point: LogPoint { position, chain }, membership, membership_index };
+        if self.running.driver.gate(Box::new(snapshot)).is_ok() {
+            self.running.transfers.judged.notified().await;
+        }
+        Ok(())
+    }
+}
+
+const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Unanswered requests after which a former leader is given up.
+const SILENCES_MAX: u64 = 6;
+
+const FAILURE_PAUSE: Duration = Duration::from_secs(5);

@@ -1,0 +1,206 @@
+//! The commands of this member's callers, from their arrival to their replies.
+//!
+//! The member learns the fate of its batches from its own state machine. A batch that a higher number has overtaken is
+//! never executed, so its commands return to the queue.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use blockraft_transport::Peer;
+use blockraft_types::Sequence;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+use tokio::time::{Instant, timeout_at};
+
+use crate::batch::{self, BatchId};
+use crate::error::{Error, ErrorKind, unavailable};
+
+pub(crate) struct Writes<R> {
+    pub(crate) own: Peer,
+    commands: Mutex<Commands<R>>,
+    arrived: Notify,
+    room: Notify,
+}
+
+struct Commands<R> {
+    /// Commands that no log can execute yet.
+    queue: VecDeque<Command<R>>,
+    queued_bytes: usize,
+    /// Batches that may be in a log.
+    open: BTreeMap<Sequence, Open<R>>,
+    /// The highest number that this process has given out or seen executed.
+    newest: Sequence,
+    closed: Option<Error>,
+}
+
+struct Open<R> {
+    commands: Vec<Command<R>>,
+    _settled: oneshot::Sender<()>,
+}
+
+struct Command<R> {
+    bytes: Vec<u8>,
+    deadline: Instant,
+    /// `None` once answered. Dropping the sender reports an unknown outcome.
+    caller: Option<oneshot::Sender<Result<R, Error>>>,
+}
+
+/// A batch on its way to the leader.
+pub(crate) struct Outgoing {
+    pub(crate) sequence: Sequence,
+    pub(crate) body: Bytes,
+    /// Resolves when nobody waits for the batch any more.
+    pub(crate) settled: oneshot::Receiver<()>,
+}
+
+impl<R> Writes<R> {
+    pub(crate) fn new(own: Peer) -> Self {
+        let commands = Commands {
+            queue: VecDeque::new(),
+            queued_bytes: 0,
+            open: BTreeMap::new(),
+            newest: Sequence(0),
+            closed: None,
+        };
+        Self { own, commands: Mutex::new(commands), arrived: Notify::new(), room: Notify::new() }
+    }
+
+    /// Queues a command once there is room, and waits for its reply.
+    pub(crate) async fn write(&self, bytes: Vec<u8>, deadline: Instant) -> Result<R, Error> {
+        let (caller, reply) = oneshot::channel();
+        let mut command = Command { bytes, deadline, caller: Some(caller) };
+        while let Some(back) = self.push(command)? {
+            command = back;
+            timeout_at(deadline, self.room.notified()).await.map_err(|_| unavailable())?;
+        }
+        reply.await.unwrap_or_else(|_| Err(ErrorKind::Unknown.saying(UNKNOWN)))
+    }
+
+    /// Returns the command if the queue is full.
+    fn push(&self, command: Command<R>) -> Result<Option<Command<R>>, Error> {
+        let mut commands = self.commands.lock();
+        if let Some(error) = &commands.closed {
+            return Err(error.clone());
+        }
+        if QUEUED_BYTES_MAX <= commands.queued_bytes {
+            return Ok(Some(command));
+        }
+        let was_empty = commands.queue.is_empty();
+        commands.queued_bytes += command.size();
+        commands.queue.push_back(command);
+        drop(commands);
+        if was_empty {
+            self.arrived.notify_one();
+        }
+        Ok(None)
+    }
+
+    /// Waits until the queue has a command.
+    pub(crate) async fn any_queued(&self) {
+        while self.commands.lock().queue.is_empty() {
+            self.arrived.notified().await;
+        }
+    }
+
+    /// Makes a batch of the oldest commands, if any still have callers.
+    pub(crate) fn begin(&self) -> Option<Outgoing> {
+        let mut all = self.commands.lock();
+        let (mut commands, mut size) = (Vec::with_capacity(all.queue.len().min(1024)), 0);
+        while let Some(command) = all.queue.pop_front_if(|next| size == 0 || size + next.size() <= BATCH_BYTES_MAX) {
+            size += command.size();
+            commands.extend(Some(command).filter(Command::is_awaited));
+        }
+        all.queued_bytes -= size;
+        if !all.queue.is_empty() {
+            self.arrived.notify_one();
+            self.room.notify_waiters();
+        }
+        commands.first()?;
+        let sequence = all.newest.plus(1);
+        let id = BatchId { node: self.own.node, boot: self.own.boot, sequence };
+        let body = batch::encode(id, commands.iter().map(|command| command.bytes.as_slice()));
+        let (sender, settled) = oneshot::channel();
+        all.newest = sequence;
+        all.open.insert(sequence, Open { commands, _settled: sender });
+        Some(Outgoing { sequence, body, settled })
+    }
+
+    /// Returns the commands of a batch to the queue. No log may ever execute the batch.
+    pub(crate) fn withdraw(&self, sequence: Sequence) {
+        let mut commands = self.commands.lock();
+        for command in commands.open.remove(&sequence).into_iter().flat_map(|open| open.commands).rev() {
+            commands.queued_bytes += command.size();
+            commands.queue.push_front(command);
+        }
+        self.arrived.notify_one();
+    }
+
+    /// Takes the replies to an executed batch of this member, which an earlier process may have sent.
+    pub(crate) fn executed(&self, batch: BatchId, replies: Vec<R>) {
+        let mut commands = self.commands.lock();
+        commands.newest = commands.newest.max(batch.sequence);
+        let open = if batch.boot == self.own.boot { commands.open.remove(&batch.sequence) } else { None };
+        let overtaken: Vec<Sequence> = commands.open.range(..=batch.sequence).map(|(sequence, _)| *sequence).collect();
+        drop(commands);
+        overtaken.into_iter().rev().for_each(|sequence| self.withdraw(sequence));
+        if let Some(open) = open {
+            open.commands.into_iter().zip(replies).for_each(|(mut command, reply)| command.answer(Ok(reply)));
+        }
+    }
+
+    /// A snapshot has replaced the state, and doesn't tell which of the batches up to `executed` it contains.
+    pub(crate) fn skipped(&self, executed: Sequence) {
+        let mut commands = self.commands.lock();
+        commands.newest = commands.newest.max(executed);
+        commands.open.retain(|sequence, _| executed < *sequence);
+    }
+
+    /// Answers the callers whose time is over.
+    pub(crate) fn expire(&self, now: Instant) {
+        let mut commands = self.commands.lock();
+        let is_late = |command: &&mut Command<R>| command.deadline <= now;
+        commands.queue.iter_mut().filter(is_late).for_each(|command| command.answer(Err(unavailable())));
+        commands.queue.retain(Command::is_awaited);
+        commands.queued_bytes = commands.queue.iter().map(Command::size).sum();
+        commands.open.retain(|_, open| {
+            open.commands.iter_mut().filter(is_late).for_each(|command| command.caller = None);
+            open.commands.iter().any(Command::is_awaited)
+        });
+        self.room.notify_waiters();
+    }
+
+    /// Answers all present and future callers.
+    pub(crate) fn close(&self, error: &Error) {
+        let mut commands = self.commands.lock();
+        commands.closed = Some(error.clone());
+        commands.queue.drain(..).for_each(|mut command| command.answer(Err(error.clone())));
+        commands.open.clear();
+        self.room.notify_waiters();
+    }
+}
+
+impl<R> Command<R> {
+    /// About the memory that the command takes.
+    const fn size(&self) -> usize {
+        self.bytes.len() + 128
+    }
+
+    fn is_awaited(&self) -> bool {
+        self.caller.as_ref().is_some_and(|caller| !caller.is_closed())
+    }
+
+    fn answer(&mut self, result: Result<R, Error>) {
+        if let Some(caller) = self.caller.take() {
+            let _caller_is_gone = caller.send(result);
+        }
+    }
+}
+
+/// Further callers wait.
+const QUEUED_BYTES_MAX: usize = 16 << 20;
+
+/// A larger command has a batch of its own.
+const BATCH_BYTES_MAX: usize = 1 << 20;
+
+const UNKNOWN: &str = "the command was sent, but this member stopped or lost touch with the majority before the reply: \
+    read the state to learn whether the command took effect";
