@@ -48,6 +48,13 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     readme::run(&mut Command::new(builds.program(EXAMPLE)), &scratch.path().join("empty"))?;
     println!("Built and ran the README's example in {} s.", started.elapsed().as_secs());
 
+    let started = Instant::now();
+    let source = git(["show", "HEAD:crates/blockraft-raft/examples/key_value.rs"])?;
+    let store = Example { source, dependencies: KEY_VALUE_DEPENDENCIES.replace("URL", &url) };
+    let folder = write_package(workspace, scratch.path(), "blockraft-key-value", &store)?;
+    process::run(builds.cargo("build").current_dir(folder).args(["--offline", "--config"]).arg(&config), LIMIT)?;
+    println!("Built the example key_value in {} s.", started.elapsed().as_secs());
+
     for dependent in DEPENDENTS {
         let started = Instant::now();
         dependent.check(workspace, &url, scratch.path(), &builds)?;
@@ -131,6 +138,15 @@ const DEPENDENTS: &[Dependent] = &[
         without: &["rocksdb", "librocksdb-sys"],
     },
 ];
+
+/// The default features of `tracing-subscriber` need a package that the workspace hasn't fetched.
+const KEY_VALUE_DEPENDENCIES: &str = "\
+anyhow = '1'
+blockraft-log-rocksdb.git = 'URL'
+blockraft-raft.git = 'URL'
+blockraft-transport-quic.git = 'URL'
+tokio = { version = '1', features = ['macros', 'rt-multi-thread', 'sync'] }
+tracing-subscriber = { version = '0.3', default-features = false, features = ['fmt'] }";
 
 const EXAMPLE: &str = "blockraft-readme";
 

@@ -25,6 +25,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         "--bin=blockraft-load",
         "--bin=blockraft-sim",
         "--example=check_bucket",
+        "--example=key_value",
         "--example=own_transport",
     ];
     let folder = programs::build_as_tests(workspace, &targets)?;
@@ -43,6 +44,7 @@ pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
     ["--seconds 30", "--seconds 60 --members", "--seconds 20 --files", all, "--seconds 1 --control lost-pin"]
         .into_iter()
         .try_for_each(|kind| trial(workspace, &format!("cluster --seed 1 {kind}")))?;
+    trial(workspace, "cluster --key-value --seconds 5")?;
     let mut over_tcp = command(workspace, "cluster --seed 1 --seconds 10 --faults kill")?;
     run_over_custom_transport(over_tcp.arg("--server-program").arg(build(workspace)?.join("examples/own_transport")))
 }

@@ -107,7 +107,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "dependents",
-        about: "from a git URL, the program installs, the README's example runs, core and client build alone",
+        about: "from a git URL, the program installs, the README's example runs, key_value, core and client build",
         when: When::TimeAllows { percent: 20 },
         run: dependents::check,
     },

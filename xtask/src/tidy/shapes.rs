@@ -32,6 +32,10 @@ fn first_line(file: &TextFile) -> Option<Finding> {
 fn size(file: &TextFile) -> Option<Finding> {
     let lines = file.text.lines().count();
     let excepted = EXCEPTED_SIZES.iter().any(|(path, _)| *path == file.path);
+    if file.path == SHORT_EXAMPLE && lines > SHORT_EXAMPLE_LINES_MAX {
+        let what = format!("{lines} lines, more than the {SHORT_EXAMPLE_LINES_MAX} that the manual promises");
+        return Some(Finding::in_file(&file.path, what, "move what every program needs into the library"));
+    }
     (lines > LINES_MAX && !excepted).then(|| {
         Finding::in_file(
             &file.path,
@@ -57,6 +61,9 @@ fn logic_in_declarations(file: &TextFile) -> Option<Finding> {
 
 const LINES_MAX: usize = 600;
 
+const SHORT_EXAMPLE: &str = "crates/blockraft-raft/examples/key_value.rs";
+const SHORT_EXAMPLE_LINES_MAX: usize = 60;
+
 /// Files that may be longer, each with its reason.
 const EXCEPTED_SIZES: &[(&str, &str)] = &[
     ("tests/released/api/catalog.rs", "a list of all that the crate offered"),
@@ -69,7 +76,7 @@ const DECLARATIONS: &[&str] = &["mod", "use", "extern"];
 
 #[cfg(test)]
 mod tests {
-    use super::{LINES_MAX, check};
+    use super::{LINES_MAX, SHORT_EXAMPLE, check};
     use crate::tidy::tree::Tree;
 
     #[test]
@@ -86,6 +93,12 @@ mod tests {
     fn a_file_that_grew_too_long_is_found() {
         let long = format!("//! Long.\n{}", "fn f() {}\n".repeat(LINES_MAX));
         assert!(check(&Tree::of_files(&[("a.rs", &long)])).first().unwrap().what.starts_with("601 lines"));
+    }
+
+    #[test]
+    fn the_key_value_example_may_have_sixty_lines() {
+        let findings = |lines| check(&Tree::of_files(&[(SHORT_EXAMPLE, &"//! Line.\n".repeat(lines))])).len();
+        assert_eq!([60, 61].map(findings), [0, 1]);
     }
 
     #[test]

@@ -7,7 +7,7 @@
 //!
 //! All runs share one stage, one nemesis and one outcome. The options choose the faults and one of three workloads
 //! (`plan.rs`): clients that race for blocks, clients that race for pins, or any set of features against a model. Only
-//! `--bucket` alone has stages of its own, which measure room and space with a real S3 server.
+//! `--key-value`, and `--bucket` alone, have stages of their own.
 //!
 //! A check that can't fail proves nothing, so there are controls: a run with a planted fault must fail because of that
 //! fault, not because of any other failure.
@@ -21,6 +21,7 @@ pub(crate) mod dice;
 mod faults;
 mod features;
 pub(crate) mod files;
+mod key_value;
 mod links;
 mod model;
 mod nemesis;
@@ -54,6 +55,7 @@ use crate::cluster::bucket::BucketRun;
 use crate::cluster::control::Control;
 use crate::cluster::course::Course;
 use crate::cluster::files::{COLLECTION, Files};
+use crate::cluster::key_value::KeyValueRun;
 use crate::cluster::model::clients::Clients;
 use crate::cluster::model::world::World;
 use crate::cluster::nemesis::Nemesis;
@@ -120,10 +122,18 @@ pub(crate) struct Cluster {
 
     #[command(flatten)]
     with_bucket: BucketRun,
+
+    #[command(flatten)]
+    of_example: KeyValueRun,
 }
 
 impl Cluster {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
+        if self.of_example.key_value {
+            let program = key_value::program(workspace, &self.choice)?;
+            let scratch = Scratch::claim(self.dir.as_deref(), "key-value")?;
+            return self.of_example.run(&program, scratch, self.seed, self.time());
+        }
         self.with_bucket.check()?;
         let lacking = disk::lacking();
         let plan = self.selection.plan(Setting {

@@ -1,0 +1,118 @@
+//! A process of the example, which answers each line with a line.
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Write};
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use xtask::live::wait;
+
+/// Killed when dropped.
+pub(crate) struct Member {
+    child: Mutex<Child>,
+    answers: Mutex<Receiver<String>>,
+    log: PathBuf,
+}
+
+impl Member {
+    pub(crate) fn start(command: &mut Command, log: PathBuf) -> Result<Self> {
+        let events = File::options().create(true).append(true).open(&log)?;
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(events).spawn()?;
+        let (output, (sender, answers)) = (child.stdout.take().context("no output")?, mpsc::sync_channel(1));
+        thread::spawn(move || {
+            let (mut output, mut line) = (BufReader::new(output), String::new());
+            // A kill may cut the last line short.
+            while output.read_line(&mut line).is_ok() && line.pop() == Some('\n') {
+                let _unwanted = sender.send(std::mem::take(&mut line));
+            }
+        });
+        Ok(Self { child: Mutex::new(child), answers: Mutex::new(answers), log })
+    }
+
+    pub(crate) fn send(&self, line: &str) -> Result<()> {
+        let sent = lock(&self.child).stdin.as_ref().context("no input")?.write_all(format!("{line}\n").as_bytes());
+        sent.with_context(|| self.last_words())
+    }
+
+    /// `None` after `limit`. Fails if the process has ended.
+    pub(crate) fn answer_within(&self, limit: Duration) -> Result<Option<String>> {
+        match lock(&self.answers).recv_timeout(limit) {
+            Err(RecvTimeoutError::Timeout) => Ok(None),
+            answer => answer.map(Some).with_context(|| self.last_words()),
+        }
+    }
+
+    pub(crate) fn answer(&self) -> Result<String> {
+        self.answer_within(PATIENCE)?.with_context(|| format!("no answer; {}", self.last_words()))
+    }
+
+    pub(crate) fn ask(&self, line: &str) -> Result<String> {
+        self.send(line)?;
+        self.answer()
+    }
+
+    /// Fails unless the answer begins with `expected`.
+    pub(crate) fn check(&self, line: &str, expected: &str) -> Result<()> {
+        let (answer, log) = (self.ask(line)?, self.log.display());
+        ensure!(answer.starts_with(expected), "`{line:.40}` got `{answer:.300}`, not `{expected:.40}`; see {log}");
+        Ok(())
+    }
+
+    /// Numbers from one answer to `stats`.
+    pub(crate) fn stats<const N: usize>(&self, names: [&str; N]) -> Result<[u64; N]> {
+        let (stats, mut numbers) = (self.ask("stats")?, [0; N]);
+        for (name, number) in names.iter().zip(&mut numbers) {
+            let field = stats.split(',').find(|field| field.contains(name)).unwrap_or_default();
+            let digits = field.trim_matches(|letter: char| !letter.is_ascii_digit());
+            *number = digits.parse().with_context(|| format!("no {name} in `{stats}`"))?;
+        }
+        Ok(numbers)
+    }
+
+    /// Whether this or an earlier process of the member has logged `words`.
+    pub(crate) fn has_said(&self, words: &str) -> bool {
+        fs::read_to_string(&self.log).is_ok_and(|log| log.contains(words))
+    }
+
+    pub(crate) fn process_id(&self) -> u32 {
+        lock(&self.child).id()
+    }
+
+    pub(crate) fn close_input(&self) {
+        lock(&self.child).stdin = None;
+    }
+
+    pub(crate) fn exit_status(&self) -> Result<ExitStatus> {
+        let status = wait::until(PATIENCE, || lock(&self.child).try_wait().ok()?);
+        status.with_context(|| format!("the process goes on; {}", self.last_words()))
+    }
+
+    /// SIGKILL.
+    pub(crate) fn kill(&self) {
+        let mut child = lock(&self.child);
+        let _gone_in_any_case = (child.kill(), child.wait());
+    }
+
+    pub(crate) fn last_words(&self) -> String {
+        let log = fs::read_to_string(&self.log).unwrap_or_default();
+        format!("{} ends with `{}`", self.log.display(), log.lines().last().unwrap_or_default())
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The limit of a wait for something that has to happen.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
