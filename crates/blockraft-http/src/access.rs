@@ -15,6 +15,7 @@ use blockraft_node::Consistency;
 use blockraft_node::token::parse;
 
 use crate::admission::is_local;
+use crate::audit;
 use crate::caller::{Caller, Reach, is_forwarded};
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
@@ -43,8 +44,10 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
                     // The handlers behind can trace no secret.
                     parts.headers.remove(header::AUTHORIZATION);
                     let is_holder = matches!(caller, Caller::Holder(..));
+                    let record = audit::admit(&mut parts, &caller);
                     parts.extensions.insert(caller);
                     let mut response = next.run(Request::from_parts(parts, body)).await;
+                    audit::end(&record, response.status());
                     if is_holder {
                         keep_private(response.headers_mut());
                     }
@@ -58,7 +61,7 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
 
 /// A shared cache would hand the answer to clients without a token.
 fn keep_private(headers: &mut HeaderMap) {
-    let Some(control) = headers.get(header::CACHE_CONTROL).and_then(|control| control.to_str().ok()) else { return };
+    let control = headers.get(header::CACHE_CONTROL).and_then(|control| control.to_str().ok()).unwrap_or("private");
     if let Ok(control) = HeaderValue::try_from(control.replace("public", "private")) {
         headers.insert(header::CACHE_CONTROL, control);
     }
@@ -71,7 +74,9 @@ async fn caller(
     request: &Parts,
 ) -> Result<Caller, (StatusCode, &'static str)> {
     let headers = &request.headers;
-    if reach == Reach::Loopback && !served.config.tokens_on_loopback && !is_forwarded(headers) {
+    // A public site often stands behind a proxy, whose requests can look like those of this machine.
+    let is_partly_open = audience == Audience::Readers && served.config.public_shared;
+    if reach == Reach::Loopback && !is_partly_open && !served.config.tokens_on_loopback && !is_forwarded(headers) {
         // A web page can point a domain name at this machine (DNS rebinding), and the browser would let the page read all
         // answers.
         let is_open = audience == Audience::Readers && (served.config.public_reads || served.config.insecure);
@@ -93,7 +98,7 @@ async fn caller(
     let is_read = matches!(request.method, Method::GET | Method::HEAD | Method::OPTIONS);
     if served.config.insecure {
         Ok(Caller::Anybody)
-    } else if audience == Audience::Readers && served.config.public_reads && is_read {
+    } else if audience == Audience::Readers && (served.config.public_reads || is_partly_open) && is_read {
         Ok(Caller::Reader)
     } else {
         Err((StatusCode::UNAUTHORIZED, "a token is needed, as `Authorization: Bearer …`\n"))
@@ -102,9 +107,10 @@ async fn caller(
 
 /// Whether `Host` is below `localhost` or in the configuration. Strangers can't point such a name anywhere.
 fn has_known_host(served: &Served, headers: &HeaderMap) -> bool {
-    headers.get_all(header::HOST).iter().all(|host| {
-        Authority::try_from(host.as_bytes()).is_ok_and(|host| served.config.hosts.find(host.host()).is_some())
-    })
+    headers
+        .get_all(header::HOST)
+        .iter()
+        .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| served.hosts().find(host.host()).is_some()))
 }
 
 async fn holder(served: &Served, request: &Parts) -> Result<Caller, (StatusCode, &'static str)> {

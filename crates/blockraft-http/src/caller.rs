@@ -17,7 +17,7 @@ pub(crate) enum Caller {
     Local,
     /// The holder of a token.
     Holder(TokenName, Token),
-    /// Any client of a gateway that is open for reading.
+    /// Any client of a gateway that is open for reading, wholly or in part.
     Reader,
     /// Any client, after the operator chose to do without tokens.
     Anybody,

@@ -10,7 +10,7 @@ use crate::served::HttpConfig;
 
 /// Tells browsers to let pages of all origins read the answers, if the configuration allows that.
 pub(crate) fn readable(router: Router, config: &HttpConfig) -> Router {
-    let (preflight, own_header) = match (config.cors, config.public_reads) {
+    let (preflight, own_header) = match (config.cors, config.public_reads || config.public_shared) {
         // Exactly as Kubo.
         (true, _) => (StatusCode::OK, None),
         (false, true) => (StatusCode::NO_CONTENT, Some("Blockraft-Position")),

@@ -17,7 +17,7 @@ pub(crate) mod origin;
 mod public_blocks;
 mod query;
 mod range;
-mod redirects;
+pub(crate) mod redirects;
 mod refusal;
 mod site;
 pub(crate) mod streamed;
@@ -48,6 +48,7 @@ use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::refusal::Refusal;
 use crate::hosts::{Host, LABEL_BYTES_MAX};
 use crate::served::Served;
+use crate::visibility::Visibility;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new()
@@ -64,7 +65,8 @@ pub(crate) fn by_host(router: Router<Arc<Served>>, served: &Arc<Served>) -> Rout
 async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Next) -> Response {
     let (mut request, body) = request.into_parts();
     let origin = Origin::of(&request, &served);
-    let host = origin.as_ref().and_then(|origin| Some((origin, served.config.hosts.find(origin.authority.host())?)));
+    let hosts = served.hosts();
+    let host = origin.as_ref().and_then(|origin| Some((origin, hosts.find(origin.authority.host())?)));
     let is_chosen_by_header = request.headers.contains_key(FORWARDED_HOST);
     let is_read = matches!(request.method, Method::GET | Method::HEAD);
     let mut response = match host {
@@ -86,14 +88,16 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
                 if let Ok(host) = origin.authority.as_str().parse() {
                     request.headers.insert(header::HOST, host);
                 }
-                serve_root(&served, &root, Some(label), request).await.into_response()
+                let visibility = Visibility::of(&served, &request);
+                serve_root(&served, visibility, &root, Some(label), request).await.into_response()
             }
             root => root.and_then(|root| origin.redirect_from_subdomain(&root, &request.uri)).into_response(),
         },
         Some((_, Host::Site(reference))) => {
             site::ignore_dates(&mut request.headers);
             let mut response = match site::root(&served.node, reference).await {
-                Ok(root) => serve_root(&served, &root, None, request).await.into_response(),
+                // The operator chose the root, and no path leads above it.
+                Ok(root) => serve_root(&served, Visibility::All, &root, None, request).await.into_response(),
                 Err(refusal) => refusal.into_response(),
             };
             site::limit_age(response.headers_mut(), Duration::ZERO);
@@ -110,11 +114,13 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
 /// Answers under an origin that belongs to one root. Only there can `_redirects` apply. `label` is the root in a host name.
 async fn serve_root(
     served: &Arc<Served>,
+    visibility: Visibility,
     root: &Cid,
     label: Option<&str>,
     request: Parts,
 ) -> Result<Response, Refusal> {
-    let (access, mut asked) = (PublicBlocks::new(Arc::clone(served)), Asked::below(root, request)?);
+    let mut asked = Asked::below(root, request)?;
+    let access = PublicBlocks::below(root, served, visibility).await?;
     let wants_page = match asked.chosen.form {
         Form::Value(form) => form.is_common() && asked.query.get("format").is_none(),
         ref form => matches!(form, Form::Content),
@@ -143,14 +149,19 @@ async fn serve_root(
 }
 
 async fn serve(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
-    answer(&PublicBlocks::new(served), &Asked::read(request.into_parts().0)?).await
+    let request = request.into_parts().0;
+    let (visibility, asked) = (Visibility::of(&served, &request), Asked::read(request)?);
+    answer(&PublicBlocks::below(&asked.path.root, &served, visibility).await?, &asked).await
 }
 
 /// Answers `/ipns/NAME/…`. Caches may keep content and redirects for the name's TTL.
 async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
     let mut request = request.into_parts().0;
+    let visibility = Visibility::of(&served, &request);
     let named = match Named::resolve(&served.node, &request.uri).await {
         Ok(named) => named,
+        // The cause would tell the names of the cluster from others.
+        Err(_) if visibility == Visibility::Shared => return Err(Refusal::unshared()),
         Err(refusal) if served.node.swarm().is_some() => {
             let mut response = refusal.into_response();
             site::limit_age(response.headers_mut(), Duration::ZERO);
@@ -158,13 +169,14 @@ async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Res
         }
         Err(refusal) => return Err(refusal),
     };
+    let access = PublicBlocks::below(&named.value.root, &served, visibility).await?;
     let host = Origin::of(&request, &served).map(|origin| origin.authority);
-    let answered = if host.is_some_and(|host| served.config.hosts.find(host.host()) == Some(Host::Domain)) {
+    let answered = if host.is_some_and(|host| served.hosts().find(host.host()) == Some(Host::Domain)) {
         // No content runs under the origin of such a domain.
         Ok(named.redirect(&request.uri))
     } else {
         site::ignore_dates(&mut request.headers);
-        answer(&PublicBlocks::new(served), &Asked::named(&named.start, &named.value, request)?).await
+        answer(&access, &Asked::named(&named.start, &named.value, request)?).await
     };
     let mut response = answered.into_response();
     let is_refused = response.status().is_client_error() || response.status().is_server_error();

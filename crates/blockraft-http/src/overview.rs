@@ -64,7 +64,7 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
 
 /// The gateway for links of the page; `None` if the gateway is off, or if links would need a token.
 fn gateway(config: &HttpConfig) -> Option<String> {
-    let address = config.gateway?;
+    let address = config.gateway.filter(|_| !config.public_shared)?;
     if address.ip().is_loopback() {
         return Some(format!("http://{address}"));
     }

@@ -24,6 +24,7 @@ use crate::gateway_url::GatewayUrl;
 use crate::routing::asker::Asker;
 use crate::routing::filters::passes;
 use crate::served::Served;
+use crate::visibility::Visibility;
 
 pub(crate) use gateways::announce;
 
@@ -41,15 +42,17 @@ async fn providers(
         Ok(cid) => cid,
         Err(error) => return (StatusCode::BAD_REQUEST, format!("{cid:?} is no CID: {error}\n")).into_response(),
     };
+    let is_visible = match Visibility::of(&served, &request).includes_root(&served, &cid).await {
+        Ok(is_visible) => is_visible,
+        Err(error) => return unavailable(&error),
+    };
     let is_here = match cid.target() {
+        _ if !is_visible => false,
         CidTarget::Inline(_) => served.denylist.current().of_path(&cid, &[]).is_none(),
         CidTarget::Stored(name) if served.denylist.current().of_block(name).is_some() => false,
         CidTarget::Stored(name) => match has(&served.node, *name).await {
             Ok(is_here) => is_here,
-            Err(error) => {
-                let retry = [(header::RETRY_AFTER, "1")];
-                return (StatusCode::SERVICE_UNAVAILABLE, retry, format!("{error}\n")).into_response();
-            }
+            Err(error) => return unavailable(&error),
         },
     };
     let gateways = if is_here { reachable(&served, &caller, &request).await } else { Vec::new() };
@@ -66,6 +69,10 @@ async fn providers(
     };
     let age = if is_here { "public, max-age=300" } else { "public, max-age=15" };
     ([(header::CONTENT_TYPE, media_type), (header::VARY, "Accept"), (header::CACHE_CONTROL, age)], body).into_response()
+}
+
+fn unavailable(error: &ReadError) -> Response {
+    (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], format!("{error}\n")).into_response()
 }
 
 /// Whether the gateway serves a block. Only absence needs a leader.

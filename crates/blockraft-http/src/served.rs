@@ -7,13 +7,17 @@ use std::sync::atomic::AtomicU64;
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_node::{Identity, Node};
 use blockraft_types::{Incarnation, NodeId};
+use parking_lot::RwLock;
+use tokio::sync::watch;
 
 use crate::active_denylist::ActiveDenylist;
 use crate::denylist::Denylist;
 use crate::gateway_url::GatewayUrl;
 use crate::hosts::Hosts;
+use crate::pin_census::PinCensus;
 use crate::pinning::filling::Filling;
 use crate::tls::Tls;
+use crate::traffic::Traffic;
 
 /// Where the server listens, and how it names itself.
 #[derive(Clone, Debug)]
@@ -36,6 +40,9 @@ pub struct HttpConfig {
     /// Whether all clients may read through the gateway and its routing. Otherwise, clients on other machines need a
     /// token.
     pub public_reads: bool,
+    /// Whether all clients may read the sites, and the blocks under pins that are marked for sharing. All other content of
+    /// the gateway then needs a token, also on this machine. Excludes `public_reads` and `insecure`.
+    pub public_shared: bool,
     /// Whether clients on other machines have all permissions without a token, and without TLS if `tls` is `None`.
     pub insecure: bool,
     /// Whether programs on this machine need tokens like all other clients: for a node behind a proxy.
@@ -55,15 +62,25 @@ pub(crate) struct Served {
     pub(crate) config: HttpConfig,
     /// The list in force. The one in `config` is empty.
     pub(crate) denylist: ActiveDenylist,
+    /// The hosts in force. Those in `config` are empty.
+    pub(crate) hosts: RwLock<watch::Receiver<Arc<Hosts>>>,
     /// Whether the gateway's address speaks TLS.
     pub(crate) has_tls_at_gateway: bool,
     /// The pins of the Pinning Service API that this node works on.
     pub(crate) filling: Filling,
+    /// The turn to walk from a block up to its pins, for a client without a token.
+    pub(crate) walk: tokio::sync::Mutex<()>,
     /// The number of answers with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
+    pub(crate) traffic: Arc<Traffic>,
+    pub(crate) pin_census: PinCensus,
 }
 
 impl Served {
+    pub(crate) fn hosts(&self) -> Arc<Hosts> {
+        Arc::clone(&self.hosts.read().borrow())
+    }
+
     /// A libp2p peer id for clients that expect one: the hash of the node's identity, in place of a libp2p key.
     pub(crate) fn peer_id(&self) -> String {
         let Identity { node, incarnation, .. } = self.node.status().identity;
@@ -90,6 +107,7 @@ impl HttpConfig {
             denylist: Denylist::default(),
             tls: None,
             public_reads: false,
+            public_shared: false,
             insecure: false,
             tokens_on_loopback: false,
             hosts: Hosts::default(),

@@ -7,14 +7,18 @@ use std::sync::Arc;
 use axum::Router;
 use blockraft_node::Node;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 
 use crate::access::{Audience, guarded};
 use crate::active_denylist::ActiveDenylist;
 use crate::buffering::Buffers;
 use crate::caller::Reach;
 use crate::connections::Door;
+use crate::hosts::Hosts;
 use crate::position::{carried, told};
 use crate::served::{HttpConfig, Served};
+use crate::settings_gate::gated;
+use crate::traffic::Route;
 use crate::{
     admission, connections, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc,
 };
@@ -78,6 +82,10 @@ impl Server {
         if config.insecure && config.tokens_on_loopback {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "insecure contradicts tokens_on_loopback"));
         }
+        if config.public_shared && (config.public_reads || config.insecure) {
+            let refusal = "public_reads and insecure open all content, and so contradict public_shared";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
+        }
         let allowed = config.tls.is_some() || config.insecure;
         let listen = async |address: Option<SocketAddr>| -> io::Result<Option<Listener>> {
             let Some(address) = address else { return Ok(None) };
@@ -102,10 +110,14 @@ impl Server {
             served: Arc::new(Served {
                 node,
                 denylist,
+                hosts: watch::channel(Arc::new(std::mem::take(&mut config.hosts))).1.into(),
                 has_tls_at_gateway: is_for_others && config.tls.is_some(),
                 config,
                 filling: Default::default(),
+                walk: Default::default(),
                 overloads: Arc::default(),
+                traffic: Arc::default(),
+                pin_census: Default::default(),
             }),
             buffers: Buffers::default(),
             api,
@@ -131,10 +143,17 @@ impl Server {
         self.served.denylist.clone()
     }
 
+    /// Makes the gateway go by the latest of `hosts`, in place of those of the configuration.
+    pub fn follow_hosts(&self, hosts: watch::Receiver<Arc<Hosts>>) {
+        *self.served.hosts.write() = hosts;
+    }
+
     /// Serves until the node stops.
     pub async fn run(self) {
         let [api, gateway] =
             [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, self.served.node.clone()));
+        let traffic = &self.served.traffic;
+        let (api, gateway) = (traffic.around(api, Route::at_api), traffic.around(gateway, |_| Route::Gateway));
         let tls = self.served.config.tls.clone();
         let serve = async |listener: Option<Listener>, router: Router| match listener {
             Some(Listener { socket, reach }) => {
@@ -145,6 +164,7 @@ impl Server {
         };
         tokio::select! {
             _ = routing::announce(&self.served) => {}
+            _ = self.served.pin_census.run(&self.served.node) => {}
             _ = self.served.node.stopped() => {}
             () = serve(self.api, api) => {}
             () = serve(self.gateway, gateway) => {}
@@ -169,7 +189,8 @@ impl Server {
         let reach = self.gateway.as_ref().map_or(Reach::Loopback, |gateway| gateway.reach);
         let routes = gateway::by_host(gateway::routes().merge(routing::routes()), &self.served);
         let routes = self.ready(carried(routes, &self.served));
-        cors::readable(guarded(routes, &self.served, reach, Audience::Readers), &self.served.config)
+        let routes = gated(guarded(routes, &self.served, reach, Audience::Readers), self.served.node.clone());
+        cors::readable(routes, &self.served.config)
     }
 
     /// Gives routes the shared state, and a separate bound on concurrent requests.

@@ -1,6 +1,7 @@
 //! Servers over a lone node in memory, asked through real sockets.
 
 mod access;
+mod audit;
 mod bucket;
 pub(crate) mod client;
 mod cold_reads;
@@ -31,4 +32,5 @@ mod subdomains;
 mod swarm;
 mod tls;
 mod trustless;
+mod visibility;
 mod web_sites;

@@ -4,12 +4,14 @@ use core::time::Duration;
 use std::fs::File;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use blockraft_http::{ActiveDenylist, HttpConfig, Server, Tls};
+use blockraft_http::{ActiveDenylist, Hosts, HttpConfig, Server, Tls};
 use blockraft_input::text;
 use blockraft_node::Node;
 use blockraft_transport_quic::pki::files::read_secret;
+use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -29,12 +31,14 @@ pub(crate) async fn start(
     node: &Node,
     beside: &Beside,
     denylist: ActiveDenylist,
+    hosts: watch::Receiver<Arc<Hosts>>,
     at_kubo_addresses: bool,
 ) -> Result<Http, anyhow::Error> {
     let (server, certificate) = match at_kubo_addresses {
         true => (bind_free(node, KUBO_ADDRESSES, versioned(beside), &denylist).await?, None),
         false => bind(node, beside, denylist).await?,
     };
+    server.follow_hosts(hosts);
     let (api, gateway) = (server.api_address(), server.gateway_address());
     let serving = node.task_watch().endless("http", server.run());
     if api.or(gateway).is_none() {
@@ -64,6 +68,7 @@ async fn bind(
     let certificate = Certificate::of(beside)?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
     (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
+    config.public_shared = beside.http_public_shared;
     config.tokens_on_loopback = beside.http_tokens_on_loopback;
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
     (config.hosts, config.cors) = (beside.http_hosts.clone(), beside.http_cors);
@@ -74,7 +79,8 @@ async fn bind(
         if let Some(address) = address {
             info!(api, %address, "serving_http");
             if beside.http_insecure && !address.ip().is_loopback() {
-                warn!(api, %address, "http_open_to_everybody");
+                let advice = "no request needs a token, even with a certificate, until http_insecure is false";
+                warn!(api, %address, advice, "http_open_to_everybody");
             }
         }
     }

@@ -13,7 +13,7 @@ use crate::gateway::content::is_unixfs;
 use crate::gateway::origin::redirect;
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::Query;
-use crate::gateway::redirects::Redirects;
+use crate::gateway::redirects::{REDIRECTS_BYTES_MAX, Redirects};
 use crate::gateway::refusal::Refusal;
 use crate::gateway::trail::follow;
 
@@ -60,8 +60,9 @@ async fn rules(access: &PublicBlocks, root: &Cid) -> Result<Option<String>, Refu
         Err(refusal) if refusal.is_about_a_name() => return Ok(None),
         found => found?,
     };
-    if FILE_BYTES_MAX < bytes {
-        return Err(unusable(&format!("redirects file size cannot exceed {FILE_BYTES_MAX} bytes, and is {bytes}")));
+    if REDIRECTS_BYTES_MAX < bytes {
+        let cause = format!("redirects file size cannot exceed {REDIRECTS_BYTES_MAX} bytes, and is {bytes}");
+        return Err(unusable(&cause));
     }
     let pieces: Vec<Bytes> = cat(access.clone(), cid, 0..bytes).try_collect().await?;
     // A comment in another encoding does no harm.
@@ -87,5 +88,3 @@ async fn file(access: &PublicBlocks, path: &ContentPath) -> Result<(Cid, u64), R
 fn unusable(cause: &str) -> Refusal {
     Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, format!("could not parse _redirects: {cause}"))
 }
-
-const FILE_BYTES_MAX: u64 = 64 << 10;

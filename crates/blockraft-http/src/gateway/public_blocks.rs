@@ -1,4 +1,4 @@
-//! The blocks of the cluster, without the blocks on the denylist.
+//! The blocks of the cluster, without those on the denylist and those hidden from the client.
 
 use std::sync::Arc;
 
@@ -12,13 +12,20 @@ use thiserror::Error;
 use crate::denylist::Reason;
 use crate::node_access::NodeAccess;
 use crate::served::Served;
+use crate::visibility::Visibility;
 
 /// Access to blocks for the answers of the gateway.
 #[derive(Clone, Debug)]
 pub(crate) struct PublicBlocks {
     blocks: NodeAccess,
     served: Arc<Served>,
+    visibility: Visibility,
 }
+
+/// A block that the client may not learn of.
+#[derive(Clone, Copy, Debug, Error)]
+#[error("only sites and shared pins are public here; a token is needed, as `Authorization: Bearer …`")]
+pub(crate) struct Unshared;
 
 /// A block on the denylist.
 #[derive(Clone, Copy, Debug, Error)]
@@ -29,14 +36,16 @@ pub(crate) struct DeniedBlock {
 }
 
 impl PublicBlocks {
-    pub(crate) fn new(served: Arc<Served>) -> Self {
+    /// Fails for a hidden root, before any answer can depend on the root.
+    pub(crate) async fn below(root: &Cid, served: &Arc<Served>, visibility: Visibility) -> Result<Self, AccessError> {
+        require(visibility.includes_root(served, root).await)?;
         let blocks = NodeAccess { node: served.node.clone(), consistency: Consistency::default() };
-        Self { blocks, served }
+        Ok(Self { blocks, served: Arc::clone(served), visibility })
     }
 
     /// The length of a block; `None` for an absent block. The bytes aren't read.
     pub(crate) async fn length(&self, name: Multihash) -> Result<Option<u64>, AccessError> {
-        self.check(&[name])?;
+        self.check(&[name]).await?;
         if let Some(own) = self.without_leader()
             && let Some(length) = length(&own, name).await?
         {
@@ -63,11 +72,20 @@ impl PublicBlocks {
         if cid.multihash().is_some() { None } else { self.denial_of(cid, &[]) }
     }
 
-    fn check(&self, names: &[Multihash]) -> Result<(), AccessError> {
+    async fn check(&self, names: &[Multihash]) -> Result<(), AccessError> {
+        // A shared block may link to hidden ones: under a direct pin, or when it is read with another codec.
+        for name in names {
+            require(self.visibility.includes(&self.served, *name).await)?;
+        }
         let denied = self.served.denylist.current();
         let denied = names.iter().find_map(|name| Some(DeniedBlock { name: *name, reason: denied.of_block(name)? }));
         denied.map_or(Ok(()), |denied| Err(AccessError::new("reading a block for a client", denied)))
     }
+}
+
+fn require(is_visible: Result<bool, ReadError>) -> Result<(), AccessError> {
+    let is_visible = is_visible.map_err(|source| AccessError::new("looking for a shared pin", source))?;
+    if is_visible { Ok(()) } else { Err(AccessError::new("reading a block for a client", Unshared)) }
 }
 
 async fn length(access: &NodeAccess, name: Multihash) -> Result<Option<u64>, AccessError> {
@@ -83,7 +101,7 @@ impl BlockAccess for PublicBlocks {
     }
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        self.check(names)?;
+        self.check(names).await?;
         if let Some(own) = self.without_leader() {
             let found = own.get_blocks(names).await?;
             if found.iter().all(Option::is_some) {
@@ -94,7 +112,7 @@ impl BlockAccess for PublicBlocks {
     }
 
     async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
-        self.check(names)?;
+        self.check(names).await?;
         if let Some(own) = self.without_leader() {
             let found = own.has_blocks(names).await?;
             if found.iter().all(|is_present| *is_present) {

@@ -5,6 +5,30 @@ use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use thiserror::Error;
 
+/// What the gateway would refuse or overlook in a `_redirects` file, as texts such as `line 2: …`.
+///
+/// Whether the site has the targets of the rules isn't checked.
+#[must_use]
+pub fn redirects_mistakes(file: &[u8]) -> Vec<String> {
+    if REDIRECTS_BYTES_MAX < file.len() as u64 {
+        return vec![format!("shorten the file to {REDIRECTS_BYTES_MAX} bytes")];
+    }
+    let mut mistakes = Vec::new();
+    for (line, text) in lines(&String::from_utf8_lossy(file)) {
+        let advice = if is_rule(text) {
+            Rule::read(line, text).and_then(|rule| rule.fill(&[])).err()
+        } else {
+            // The gateway takes all of this for one comment.
+            text.split('\r').any(|part| is_rule(part.trim())).then_some(LINE_ENDS)
+        };
+        mistakes.extend(advice.map(|advice| BadRule { line, advice }.to_string()));
+        if advice == Some(ENCODING) {
+            break;
+        }
+    }
+    mistakes
+}
+
 /// The rules of a file, in order.
 #[derive(Debug)]
 pub(crate) struct Redirects<'a>(Vec<Rule<'a>>);
@@ -43,9 +67,8 @@ enum Segment<'a> {
 
 impl<'a> Redirects<'a> {
     pub(crate) fn parse(text: &'a str) -> Result<Self, BadRule> {
-        let lines = (1..).zip(text.lines().map(|text| text.trim_start_matches('\u{feff}').trim()));
-        let rules = lines.filter(|(_, text)| !text.is_empty() && !text.starts_with('#'));
-        let rules = rules.map(|(line, text)| Rule::parse(line, text).map_err(|advice| BadRule { line, advice }));
+        let rules = lines(text).filter(|(_, text)| is_rule(text));
+        let rules = rules.map(|(line, text)| Rule::read(line, text).map_err(|advice| BadRule { line, advice }));
         rules.collect::<Result<_, _>>().map(Self)
     }
 
@@ -57,6 +80,16 @@ impl<'a> Redirects<'a> {
 }
 
 impl<'a> Rule<'a> {
+    /// As [`parse`](Self::parse), with advice about the likely cause instead of the rule's form.
+    fn read(line: usize, text: &'a str) -> Result<Self, &'static str> {
+        Self::parse(line, text).map_err(|advice| match text {
+            _ if text.contains('\0') => ENCODING,
+            _ if text.contains('\r') => LINE_ENDS,
+            _ if text.split_whitespace().any(|word| word.starts_with('#')) => "put the comment on a line of its own",
+            _ => advice,
+        })
+    }
+
     fn parse(line: usize, text: &'a str) -> Result<Self, &'static str> {
         let (from, to, status) = match *text.split_whitespace().collect::<Vec<_>>() {
             [from, to] => (from, to, "301"),
@@ -159,9 +192,24 @@ impl Destination {
     }
 }
 
+/// The lines with their numbers.
+fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    (1..).zip(text.lines().map(|text| text.trim_start_matches('\u{feff}').trim()))
+}
+
+fn is_rule(line: &str) -> bool {
+    !line.is_empty() && !line.starts_with('#')
+}
+
 fn placeholder(name: &str) -> Option<&str> {
     name.strip_prefix(':').filter(|name| !name.is_empty())
 }
+
+/// The length of the longest `_redirects` file that the gateway uses.
+pub const REDIRECTS_BYTES_MAX: u64 = 64 << 10;
+
+const ENCODING: &str = "save the file as UTF-8, not as UTF-16";
+const LINE_ENDS: &str = "end the lines with LF or CRLF, not with CR alone";
 
 const STATUSES: [u16; 9] = [200, 301, 302, 303, 307, 308, 404, 410, 451];
 const SCHEMES: [&str; 4] = ["http", "https", "ipfs", "ipns"];

@@ -9,7 +9,7 @@ use blockraft_files::{AccessError, CatError, FetchError, ListError, OpenError};
 use blockraft_node::ReadError;
 
 use crate::denylist::Reason;
-use crate::gateway::public_blocks::DeniedBlock;
+use crate::gateway::public_blocks::{DeniedBlock, Unshared};
 
 /// A status, and a text for people.
 #[derive(Debug)]
@@ -48,6 +48,11 @@ impl Refusal {
         Some(Self { cause: Cause::Bucket, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, text) })
     }
 
+    /// The one refusal for all content that isn't public, whether stored or not.
+    pub(crate) fn unshared() -> Self {
+        Self::of(StatusCode::UNAUTHORIZED, &Unshared)
+    }
+
     /// A refusal of content on the denylist.
     pub(crate) fn denied(reason: Reason) -> Self {
         match reason {
@@ -80,13 +85,18 @@ impl IntoResponse for Refusal {
         let is_bucket = self.cause == Cause::Bucket;
         // An outage of a bucket lasts longer than an election.
         let retry = is_temporary.then_some([(header::RETRY_AFTER, if is_bucket { "10" } else { "1" })]);
-        let caching = is_bucket.then_some([(header::CACHE_CONTROL, "no-store")]);
-        (self.status, headers, retry, caching, self.text + "\n").into_response()
+        let needs_token = self.status == StatusCode::UNAUTHORIZED;
+        let challenge = needs_token.then_some([(header::WWW_AUTHENTICATE, "Bearer")]);
+        let caching = (is_bucket || needs_token).then_some([(header::CACHE_CONTROL, "no-store")]);
+        (self.status, headers, retry, challenge, caching, self.text + "\n").into_response()
     }
 }
 
 impl From<AccessError> for Refusal {
     fn from(error: AccessError) -> Self {
+        if error.source.is::<Unshared>() {
+            return Self::unshared();
+        }
         if let Some(DeniedBlock { reason, .. }) = error.source.downcast_ref() {
             return Self::denied(*reason);
         }

@@ -34,9 +34,10 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     if !keep && !pin_name.is_empty() {
         return Err(Failure::bad_request("option pin-name needs a pin; leave out pin=false"));
     }
-    if pin_name.starts_with(SHARED_PREFIX) && call.node().sharing() == Sharing::Marked && !call.caller.may(Scope::Pin) {
+    let obeys_marks = call.node().sharing() == Sharing::Marked || call.served.config.public_shared;
+    if pin_name.starts_with(SHARED_PREFIX) && obeys_marks && !call.caller.may(Scope::Pin) {
         return Err(Failure::forbidden(format!(
-            "a pin-name that begins with {SHARED_PREFIX} shares the upload with the IPFS network, which needs a token with the scope {}",
+            "a pin-name that begins with {SHARED_PREFIX} shares the upload with everybody, which needs a token with the scope {}",
             Scope::Pin
         )));
     }

@@ -2,6 +2,7 @@
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 
+use crate::redirects_mistakes;
 use crate::tests::site::Site;
 
 async fn with_rules(site: &Site, rules: &str) -> Cid {
@@ -11,6 +12,27 @@ async fn with_rules(site: &Site, rules: &str) -> Cid {
 
 fn raw(text: &str) -> Cid {
     Block::hash(HashCode::Sha2_256, text.to_owned()).cid(Codec::RAW)
+}
+
+#[test]
+fn mistakes_are_told_with_their_lines() {
+    for sound in ["", "\u{feff}# a\r\n/a/:x /b/:x#c 302\r\n/* /index.html 200", &"#".repeat(65_536)] {
+        assert_eq!(redirects_mistakes(sound.as_bytes()), [""; 0]);
+    }
+    let wide: Vec<u8> = "\u{feff}/a /b\r\n/c /d\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (file, told) in [
+        (wide.as_slice(), "line 1: save the file as UTF-8"),
+        (b"# a\n\n/a /b 301!", "line 3: rules can't be forced"),
+        (b"a /b", "line 1: FROM"),
+        (b"/a /b 302 # moved", "line 1: put the comment"),
+        (b"# a\r/a /b\r", "line 1: end the lines"),
+        (b"/a /b\r/c /d\r", "line 1: end the lines"),
+        (b"/a /b\n/c https://a.example 200", "line 2: the gateway is no proxy"),
+        (&b"#".repeat(65_537), "shorten"),
+    ] {
+        let mistakes = redirects_mistakes(file);
+        assert!(mistakes.len() == 1 && mistakes[0].starts_with(told), "{told}: {mistakes:?}");
+    }
 }
 
 #[tokio::test]

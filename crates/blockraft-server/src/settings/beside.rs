@@ -30,6 +30,8 @@ pub(crate) struct Beside {
     pub(crate) http_key: Option<PathBuf>,
     /// Whether everybody may read through the gateway.
     pub(crate) http_public_reads: bool,
+    /// Whether everybody may read the sites and the shared pins, and nothing else.
+    pub(crate) http_public_shared: bool,
     /// Whether other machines may do everything without TLS and tokens.
     pub(crate) http_insecure: bool,
     /// Whether programs on this machine need tokens too.
@@ -82,6 +84,11 @@ impl Beside {
                 "does without the tokens that http_tokens_on_loopback demands: remove one",
             ));
         }
+        for (key, value) in [("http_public_reads", keys.http_public_reads), ("http_insecure", keys.http_insecure)] {
+            if keys.http_public_shared == Some(true) && value == Some(true) {
+                return Err(Mistake::new(key, "opens the content that http_public_shared hides: remove one"));
+            }
+        }
         let path = |field: &mut Option<PathBuf>| {
             *field = field.take().map(|path| folder.join(path));
             field.clone()
@@ -97,6 +104,7 @@ impl Beside {
             http_certificate: path(&mut keys.http_certificate),
             http_key: path(&mut keys.http_key),
             http_public_reads: or_default(&mut keys.http_public_reads),
+            http_public_shared: or_default(&mut keys.http_public_shared),
             http_insecure: or_default(&mut keys.http_insecure),
             http_tokens_on_loopback: or_default(&mut keys.http_tokens_on_loopback),
             http_denylist: path(&mut keys.http_denylist),
@@ -105,9 +113,9 @@ impl Beside {
             http_gateway_url: url.map_err(|_| Mistake::new("http_gateway_url", URL))?,
             http_kubo_version: keys.http_kubo_version.clone(),
             inline_under_load: or_default(&mut keys.inline_under_load),
-            collection: collection(keys),
+            collection: collection(keys, CollectionPolicy::default()),
             scrub: scrub(keys),
-            cold: cold(keys),
+            cold: cold(keys, ColdPolicy::default()),
             swarm,
         })
     }
@@ -126,10 +134,10 @@ fn hosts(keys: &mut Keys) -> Result<Hosts, Mistake> {
     Ok(hosts)
 }
 
-fn collection(keys: &mut Keys) -> CollectionPolicy {
-    let defaults = CollectionPolicy::default();
+pub(super) fn collection(keys: &mut Keys, defaults: CollectionPolicy) -> CollectionPolicy {
+    let usual = if defaults.mode == CollectionMode::Off { Collect::Off } else { Collect::Continuous };
     CollectionPolicy {
-        mode: match or_default(&mut keys.collect) {
+        mode: match keys.collect.get_or_insert(usual) {
             Collect::Off => CollectionMode::Off,
             Collect::Continuous => CollectionMode::Continuous,
         },
@@ -146,9 +154,8 @@ fn scrub(keys: &mut Keys) -> ScrubPolicy {
     policy
 }
 
-fn cold(keys: &mut Keys) -> ColdPolicy {
-    let mut policy = ColdPolicy::default();
-    policy.local_bytes = keys.local_bytes;
+pub(super) fn cold(keys: &mut Keys, mut policy: ColdPolicy) -> ColdPolicy {
+    policy.local_bytes = keys.local_bytes.or(policy.local_bytes);
     policy.pack_delay = seconds_or(&mut keys.bucket_pack_delay_seconds, policy.pack_delay);
     policy.checkpoint_interval = seconds_or(&mut keys.bucket_checkpoint_interval_seconds, policy.checkpoint_interval);
     policy.checkpoints_kept = *keys.bucket_checkpoints.get_or_insert(policy.checkpoints_kept as u64) as usize;
@@ -167,5 +174,6 @@ fn period_or(field: &mut Option<u64>, default: Option<Duration>) -> Option<Durat
 const URL: &str = "must be https://HOST or http://HOST:PORT, without user or path, with a host of at most 120 bytes";
 
 /// The settings without a meaning on a node without a gateway.
-const OF_THE_GATEWAY: [&str; 4] = ["http_subdomain_hosts", "http_sites", "http_cors", "http_gateway_url"];
+const OF_THE_GATEWAY: [&str; 5] =
+    ["http_public_shared", "http_subdomain_hosts", "http_sites", "http_cors", "http_gateway_url"];
 const GATEWAY: &str = "http_gateway, for example http_gateway = \"127.0.0.1:8080\"";

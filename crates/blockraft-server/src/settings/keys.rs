@@ -87,6 +87,8 @@ pub(super) struct Keys {
     #[serde(deserialize_with = "forms::flag")]
     pub(super) http_public_reads: Option<bool>,
     #[serde(deserialize_with = "forms::flag")]
+    pub(super) http_public_shared: Option<bool>,
+    #[serde(deserialize_with = "forms::flag")]
     pub(super) http_insecure: Option<bool>,
     #[serde(deserialize_with = "forms::flag")]
     pub(super) http_tokens_on_loopback: Option<bool>,

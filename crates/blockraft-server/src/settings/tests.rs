@@ -262,6 +262,8 @@ fn a_wrong_setting_for_web_sites_says_what_to_write() {
         ("[http_sites]\ncollect = 'continuous'", "move the setting"),
         ("[http_sites]\nhttp_cors = true", "move the setting"),
         ("http_sites = { 'a.example' = 'blockraft/token/ci' }", "can't be a site"),
+        ("http_public_shared = true\nhttp_public_reads = true", "remove one"),
+        ("http_public_shared = true\nhttp_insecure = true", "remove one"),
         ("http_cors = '*'", "http_cors must be true"),
         ("http_gateway_url = 'a.example'", "https://HOST"),
     ] {

@@ -1,6 +1,7 @@
 //! `blockraft add`.
 
 mod shape;
+mod site;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -105,6 +106,9 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
         Some(keeping) => keeping.pin(&roots, output).await,
         None => Exit::Done,
     };
+    if let (Some(client), Some(_), Exit::Done) = (&client, &arguments.reference, exit) {
+        site::warn(client, &entries, output).await;
+    }
     print(&entries, &arguments, output)?;
     if let Some(client) = client {
         client.close().await;

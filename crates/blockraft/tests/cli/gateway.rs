@@ -7,6 +7,22 @@ use crate::harness::LoneNode;
 use crate::http_client::HttpClient;
 
 #[test]
+fn a_gateway_can_be_public_for_marked_pins_alone() {
+    let mut node = LoneNode::start();
+    let [marked, other] = [&b"marked"[..], b"other"].map(|bytes| node.put(bytes));
+    node.terminate();
+    let settings = node.folder().join("blockraft-data/blockraft.toml");
+    fs::write(settings, "http_gateway = \"127.0.0.1:0\"\nhttp_public_shared = true\n").unwrap();
+    let log = node.folder().join("node.log");
+    node.start_again_with(Stdio::from(fs::File::create(&log).unwrap()));
+    assert_eq!(node.run(&["pin", "add", "--name", "public/a", &marked]).code, 0);
+    let http = HttpClient::from_traces(&fs::read_to_string(log).unwrap()).expect("the node tells its address");
+    for (cid, expected) in [(marked, 200), (other, 401)] {
+        assert_eq!(http.request(&format!("GET /ipfs/{cid}"), None).status, expected, "{cid}");
+    }
+}
+
+#[test]
 fn content_on_the_denylist_is_refused_and_the_rest_is_served() {
     let mut node = LoneNode::start();
     let [chosen, legal, open] = [&b"unwanted"[..], b"forbidden", b"open"].map(|bytes| node.put(bytes));

@@ -65,6 +65,28 @@ fn the_names_of_the_program_belong_to_it() {
 }
 
 #[test]
+fn an_upload_for_a_reference_warns_of_what_would_break_a_site() {
+    let node = LoneNode::start();
+    std::fs::create_dir(node.folder().join("s")).unwrap();
+    std::os::unix::fs::symlink("s", node.folder().join("current")).unwrap();
+    let wrong = "/a /b 301!\n/c /d\ne /f\n";
+    for (rules, arguments, warnings) in [
+        ("/a /b", "--ref www current/", &[][..]),
+        ("/a /b", "--ref www current", &["current is a symbolic link"]),
+        (wrong, "--ref www --quiet s", &["s/_redirects would break a site: line 1", "line 3"]),
+        (wrong, "--ref www --json -w s/_redirects", &["line 1", "line 3"]),
+        (wrong, "--ref www -w s", &[]),
+        (wrong, "s", &[]),
+    ] {
+        std::fs::write(node.folder().join("s/_redirects"), rules).unwrap();
+        let run = node.run(&["add"].into_iter().chain(arguments.split(' ')).collect::<Vec<_>>());
+        let said = &run.stderr;
+        assert_eq!((run.code, said.matches("warning: ").count()), (0, warnings.len()), "{arguments}: {said}");
+        assert!(warnings.iter().all(|warning| said.contains(warning)), "{arguments}: {said}");
+    }
+}
+
+#[test]
 fn a_reference_gets_what_is_added_and_imported() {
     let node = LoneNode::start();
     std::fs::write(node.folder().join("a"), "one").unwrap();
