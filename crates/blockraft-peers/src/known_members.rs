@@ -87,10 +87,14 @@ impl KnownMembers {
 
     /// Waits until a peer has refused this node as [`IdentityRefusal::OtherIncarnation`], and returns that peer.
     pub async fn taken_for_another(&self) -> NodeId {
+        self.refused_as(IdentityRefusal::OtherIncarnation).await
+    }
+
+    /// Waits until a peer has refused this node for `reason`, and returns that peer.
+    pub async fn refused_as(&self, reason: IdentityRefusal) -> NodeId {
         let mut judgements = self.judgements.subscribe();
         loop {
-            let is_other = |(_, why): &(NodeId, IdentityRefusal)| *why == IdentityRefusal::OtherIncarnation;
-            if let Some((by, _)) = judgements.borrow_and_update().keys().copied().find(is_other) {
+            if let Some((by, _)) = judgements.borrow_and_update().keys().copied().find(|(_, why)| *why == reason) {
                 return by;
             }
             // `self` owns the sender.

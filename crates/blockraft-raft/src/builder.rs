@@ -64,8 +64,8 @@ impl<A: App> Builder<A> {
     /// Members on empty storages found a group once all of them are up and list the same ids. If a listed member has a
     /// group already, this member waits for [`RaftNode::add_member`]. Afterwards the list only gives addresses.
     ///
-    /// **Keep the list current.** A member that lists only itself, and has lost its data, founds a second group. It stops
-    /// only when a former peer reaches it.
+    /// **Keep the list current.** A member that lists only itself, and has lost its data, founds a second group and
+    /// takes commands. Its former peers refuse it, but it learns so only once it lists them.
     #[doc(alias = "peers")]
     pub fn members(mut self, list: impl AsRef<str>) -> Self {
         self.members.extend([list.as_ref(), ","]);
@@ -108,7 +108,7 @@ impl<A: App> Builder<A> {
     /// [`RaftNode::stopped`] for later failures.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`] or [`ErrorKind::DataLost`].
+    /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`], [`ErrorKind::DataLost`] or [`ErrorKind::Removed`].
     ///
     /// # Panics
     /// Outside of a tokio runtime with time enabled.

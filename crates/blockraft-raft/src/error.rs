@@ -28,7 +28,7 @@ pub enum ErrorKind {
     Stopped,
     /// The member's storage, transport or application failed. Mend the cause, and start the member again.
     Failed,
-    /// The member's data is lost, older than its promises, or in use twice. Replace the member by one with a new id.
+    /// The member's data is lost, damaged, older than its promises, or in use twice. Replace it by a member with a new id.
     DataLost,
     /// The member was removed from its group.
     Removed,
@@ -79,6 +79,14 @@ pub(crate) fn unavailable() -> Error {
     )
 }
 
-/// The advice for [`ErrorKind::DataLost`].
-pub(crate) const REPLACE: &str = "if the member's newest data is gone, start it in an empty directory under a new id; then, \
+pub(crate) fn removed() -> Error {
+    ErrorKind::Removed.saying("this member was removed from its group")
+}
+
+/// An error of the kind [`ErrorKind::DataLost`] about the storage at `place`, with advice.
+pub(crate) fn lost(place: impl fmt::Display, what: impl fmt::Display) -> Error {
+    ErrorKind::DataLost.saying(format_args!("{place}: {what}; {REPLACE}"))
+}
+
+const REPLACE: &str = "if the member's newest data is gone, start it in an empty directory under a new id; then, \
     at another member, call `add_member` with the new id and `remove_member` with the old one";

@@ -62,6 +62,8 @@ mod error;
 mod formation;
 mod inbox;
 mod machine;
+#[cfg(doctest)]
+mod manual;
 mod member;
 mod member_list;
 mod message;
@@ -74,6 +76,8 @@ mod snapshot;
 mod state;
 mod storage;
 mod tasks;
+#[cfg(test)]
+mod tests;
 mod transfer;
 mod writes;
 

@@ -94,8 +94,10 @@ impl<A: App> StateMachine for Machine<A> {
     }
 
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<()>, ApplyError> {
-        let (mut index, mut own) = (LogIndex::ZERO, Vec::new());
+        let (mut index, mut own, mut is_removed_now) = (LogIndex::ZERO, Vec::new(), false);
         let changed = self.state.change(|Replica { app, applied }| {
+            // A removal within a snapshot doesn't tell which batches came before it.
+            let was_removed = applied.membership.is_removed(self.writes.own.node);
             for Entry { head, body } in entries {
                 index = head.position.index;
                 self.applied_bytes += body.len() as u64 + ENTRY_BYTES;
@@ -114,10 +116,14 @@ impl<A: App> StateMachine for Machine<A> {
                     replies.try_for_each(|reply| reply.map(drop))?;
                 }
             }
+            is_removed_now = !was_removed && applied.membership.is_removed(self.writes.own.node);
             app.database().map_or(Ok(()), |database| database.commit(&applied.to_record()?))
         });
         changed.map_err(|error| ApplyError { index, source: error.into() })?;
         own.into_iter().for_each(|(batch, replies)| self.writes.executed(batch, replies));
+        if is_removed_now {
+            self.writes.removed();
+        }
         Ok(vec![(); entries.len()])
     }
 

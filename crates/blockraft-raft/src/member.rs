@@ -5,30 +5,33 @@ use core::pin::Pin;
 use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 
 use blockraft_driver::rollback_check::RolledBack;
 use blockraft_driver::{
-    Driver, DriverConfig, DriverHandle, DriverParts, LogThread, RoleStatus, Standing, StartError, StopReason,
+    Driver, DriverConfig, DriverHandle, DriverParts, LogThread, RestoreFailure, Standing, StartError, StopReason,
 };
+use blockraft_log::ReadError;
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
 use blockraft_peers::{GuardedOutbox, Requests, RollbackGuard, confirm_rounds, keep_addresses, set_addresses};
-use blockraft_transport::{Peer, PeerAddress, Transport};
-use blockraft_types::{Membership, NodeId, Role, Term};
-use tokio::sync::{broadcast, mpsc, oneshot, watch};
+use blockraft_transport::{IdentityRefusal, Peer, PeerAddress, Transport};
+use blockraft_types::{Membership, NodeId};
+use parking_lot::Mutex;
+use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::warn;
 
 use crate::app::App;
-use crate::error::{Error, ErrorKind, REPLACE, failed};
+use crate::error::{Error, ErrorKind, failed, lost, removed};
 use crate::formation::{Formation, closed};
 use crate::inbox::Inbox;
 use crate::machine::Machine;
 use crate::opened::{Joined, Opened};
 use crate::proposer::{BATCHES_MAX, propose_batches};
-use crate::running::Running;
+use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
 use crate::state::{Replica, State};
 use crate::storage::files::{Files, ROLLED_BACK, WITNESS, with_files};
@@ -89,12 +92,12 @@ impl<A: App> Member<A> {
 
     async fn find_group(&self) -> Result<Membership, Error> {
         let formation = Formation { own: self.own, listed: &self.listed, transport: self.transport.as_ref() };
-        let roles = watch::Sender::new(RoleStatus { role: Role::Learner, term: Term(0), leader: None });
         tokio::select! {
             biased;
             () = self.shared.shutdown.notified() => Err(shut_down()),
             by = self.known.taken_for_another() => Err(self.taken_for_another(by)),
-            disowned = self.known.disowned(roles.subscribe()) => Err(of_disowned(disowned)),
+            by = self.known.refused_as(IdentityRefusal::Removed) => Err(of_disowned(Disowned::Removed { by })),
+            by = self.known.refused_as(IdentityRefusal::Superseded) => Err(of_disowned(Disowned::Superseded { by })),
             genesis = formation.genesis() => genesis,
         }
     }
@@ -144,19 +147,26 @@ impl<A: App> Member<A> {
             request_timeout,
         });
         self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));
-        let receiving = self.spawn_tasks(&running, guard, genesis);
+        let receiving = self.spawn_tasks(&running, genesis);
+        let write_witness = self.keep_witness(guard);
         self.shared.phase.send_replace(Phase::Running(Arc::clone(&running)));
         let reason = tokio::select! {
             biased;
             reason = running.driver.stopped() => self.of_driver(&reason).await,
-            () = self.shared.shutdown.notified() => shut_down(),
-            () = self.until_removed(&running, election) => ErrorKind::Removed.saying("this member was removed from its group"),
+            () = self.shared.shutdown.notified() => {
+                self.drain(4 * election).await;
+                shut_down()
+            }
+            () = self.until_removed(&running, election) => removed(),
             disowned = self.known.disowned(running.roles.clone()) => of_disowned(disowned),
             by = self.founded_by_mistake(&running) => self.taken_for_another(by),
             _ = receiving => closed(),
         };
         is_stopping.store(true, Ordering::Relaxed);
         running.driver.shutdown().await;
+        if let Err(error) = with_files(&self.files, write_witness).await {
+            warn!(%error, "witness_not_kept");
+        }
         Ok(reason)
     }
 
@@ -164,7 +174,8 @@ impl<A: App> Member<A> {
         &self,
         parts: DriverParts<Machine<A>, Gate>,
     ) -> Result<DriverHandle<Machine<A>, Gate>, Error> {
-        let (config, blocks) = (self.config, self.files.blocks());
+        let (mut config, blocks) = (self.config, self.files.blocks());
+        (config.replica.recent_bytes_max, config.replica.apply_bytes_max) = (RECENT_BYTES_MAX, APPLY_BYTES_MAX);
         let start = move || -> Result<Started<A>, StartError> {
             if blocks {
                 let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
@@ -176,9 +187,17 @@ impl<A: App> Member<A> {
             Ok((driver, Box::pin(turns)))
         };
         let (driver, turns) = self.blocking(start).await?.map_err(|error| match &error {
-            StartError::Restore { source } => {
-                ErrorKind::DataLost.saying(format_args!("{}; {REPLACE}", failed(&self.files)(source)))
-            }
+            StartError::Restore {
+                source:
+                    RestoreFailure::Gap { applied, .. }
+                    | RestoreFailure::AppliedBeyondLog { applied, .. }
+                    | RestoreFailure::Conflict { applied },
+            } => lost(&self.files, format_args!("the stored state, at entry {}, doesn't fit the log", applied.index)),
+            StartError::Restore {
+                source:
+                    source @ (RestoreFailure::Inconsistent { .. }
+                    | RestoreFailure::Unreadable { source: ReadError::Damaged { .. }, .. }),
+            } => lost(&self.files, source),
             _ => failed(&self.files)(error),
         })?;
         self.tasks.spawn(turns);
@@ -186,12 +205,7 @@ impl<A: App> Member<A> {
     }
 
     /// The result resolves when the transport has closed.
-    fn spawn_tasks(
-        &self,
-        running: &Arc<Running<A>>,
-        guard: Arc<RollbackGuard>,
-        genesis: Membership,
-    ) -> oneshot::Receiver<()> {
+    fn spawn_tasks(&self, running: &Arc<Running<A>>, genesis: Membership) -> oneshot::Receiver<()> {
         let (tasks, files) = (&self.tasks, || Arc::clone(&self.files));
         let inbox = Inbox {
             running: Arc::clone(running),
@@ -209,11 +223,19 @@ impl<A: App> Member<A> {
             .for_each(|_| tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(&self.shared.writes))));
         tasks.spawn(Import { running: Arc::clone(running), files: files() }.run(self.own.boot.0));
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
-        let files = files();
-        tasks.spawn(async move {
-            keep_marks(|| guard.marks(), |bytes| with_files(&files, move |files| files.replace(WITNESS, &bytes))).await;
-        });
         receiving
+    }
+
+    /// Writes the marks of the peers whenever they have changed. The result writes them once more.
+    fn keep_witness(&self, guard: Arc<RollbackGuard>) -> impl Fn(&dyn Files) -> io::Result<()> + Send + use<A> {
+        let one_at_a_time = Arc::new(Mutex::new(Arc::clone(&guard)));
+        let write = move |files: &dyn Files| {
+            let guard = one_at_a_time.lock();
+            files.replace(WITNESS, &guard.marks().encode())
+        };
+        let (files, last) = (Arc::clone(&self.files), write.clone());
+        self.tasks.spawn(async move { keep_marks(|| guard.marks(), |_| with_files(&files, write.clone())).await });
+        last
     }
 
     /// Tells the policy of each configuration. A removed member stays for a moment, to hand over and to answer callers.
@@ -229,16 +251,23 @@ impl<A: App> Member<A> {
         }
     }
 
-    /// A member that lists only itself founds a group at once, also after a loss of its data. Its old peers then object.
+    /// Takes no further commands, and gives the sent ones a moment to get their replies.
+    async fn drain(&self, patience: Duration) {
+        self.shared.writes.refuse(&shut_down());
+        let deadline = Instant::now() + patience;
+        while self.shared.writes.has_open_batch() && Instant::now() < deadline {
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// A member that lists only itself founds a group, also after a loss of its data. Its old peers object once it dials.
     async fn founded_by_mistake(&self, running: &Running<A>) -> NodeId {
         let by = self.known.taken_for_another().await;
         if running.membership().members().count() == 1 { by } else { pending().await }
     }
 
     fn taken_for_another(&self, by: NodeId) -> Error {
-        let (node, files) = (self.own.node, &self.files);
-        ErrorKind::DataLost
-            .saying(format_args!("member {by} knows member {node} with other data than that in {files}; {REPLACE}"))
+        lost(&self.files, format_args!("member {by} knows member {} with other data", self.own.node))
     }
 
     async fn of_driver(&self, reason: &StopReason) -> Error {
@@ -255,7 +284,7 @@ impl<A: App> Member<A> {
         if let Err(error) = with_files(&self.files, move |files| files.replace(ROLLED_BACK, report.as_bytes())).await {
             warn!(%error, "rollback_not_written_down");
         }
-        ErrorKind::DataLost.saying(format_args!("{found}; {REPLACE}"))
+        lost(&self.files, found)
     }
 
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Error> {
@@ -287,6 +316,11 @@ pub(crate) const WIRE_VERSION: u16 = 1;
 
 /// How often the deadlines of commands are checked. A timer for each command would cost more than the command.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Durable and unapplied entries in memory, less than the driver's defaults: glibc's allocator keeps as much for every
+/// thread on which the member has run.
+const RECENT_BYTES_MAX: u64 = 4 << 20;
+const APPLY_BYTES_MAX: u64 = 8 << 20;
 
 /// Further reads wait.
 const READ_ASKERS_MAX: usize = 4_096;

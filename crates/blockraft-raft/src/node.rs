@@ -12,7 +12,7 @@ use crate::batch::COMMAND_BYTES_MAX;
 use crate::error::{Error, ErrorKind, unavailable};
 use crate::running::Running;
 use crate::shared::Shared;
-use crate::snapshot::{decode, encode};
+use crate::snapshot::encode_readable;
 
 /// A member of a group that replicates the application `A`. Any member takes any request.
 ///
@@ -123,6 +123,8 @@ impl<A: App> RaftNode<A> {
     }
 
     /// Stops the member, and waits until its directory and its address are free. A leader hands over first.
+    ///
+    /// Commands that were sent already have four election timeouts to get their replies. All others fail without effect.
     pub async fn shutdown(&self) {
         self.0.shared.shutdown.notify_one();
         self.stopped().await;
@@ -159,15 +161,13 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// Encodes a command, and decodes it on trial: in the log, a command that can't be decoded would stop every member.
+/// Encodes a command. In the log, a command that can't be decoded would stop every member.
 fn checked_bytes<A: App>(command: &A::Command) -> Result<Vec<u8>, Error> {
-    let invalid = |error| ErrorKind::Invalid.saying(format_args!("{error}; {UNSUPPORTED}"));
-    let bytes = encode(command).map_err(invalid)?;
+    let bytes = encode_readable(command).map_err(|error| ErrorKind::Invalid.saying(error))?;
     if COMMAND_BYTES_MAX < bytes.len() {
         let text = format!("the command has {} bytes, and the limit is {COMMAND_BYTES_MAX}: split it", bytes.len());
         return Err(ErrorKind::TooLarge.saying(text));
     }
-    decode::<A::Command>(&bytes).map_err(invalid)?;
     Ok(bytes)
 }
 
@@ -188,5 +188,3 @@ impl<A: App> Drop for Handle<A> {
         self.shared.shutdown.notify_one();
     }
 }
-
-const UNSUPPORTED: &str = "avoid serde's `tag`, `untagged`, `flatten` and `skip_serializing_if`, and send JSON as text";

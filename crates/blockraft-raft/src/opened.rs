@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use blockraft_core::recovery::others_can_elect;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{LogThread, reconcile};
 use blockraft_log::{LogState, LogStore};
@@ -11,9 +10,10 @@ use blockraft_types::Membership;
 
 use crate::app::App;
 use crate::applied::Applied;
-use crate::error::{Error, ErrorKind, REPLACE, failed};
+use crate::error::{Error, failed, lost};
 use crate::machine::load;
 use crate::state::Replica;
+use crate::storage::checked_file::unreadable;
 use crate::storage::files::{Files, WITNESS};
 use crate::storage::identity::{GROUP, Identity};
 
@@ -39,10 +39,9 @@ impl<A: App> Opened<A> {
     /// An empty storage gets the identity `new`.
     pub(crate) fn new(mut app: A, files: Arc<dyn Files>, log: Box<dyn LogStore>, new: Identity) -> Result<Self, Error> {
         let identity = Identity::open(files.as_ref(), log.as_ref(), new)?;
-        let applied = load(&mut app, files.as_ref()).map_err(failed(format!("loading the state in {files}")))?;
+        let applied = load(&mut app, files.as_ref()).map_err(|error| unreadable(files.as_ref(), error))?;
         if identity.genesis.is_none() && applied.is_some() {
-            let what = format!("{files} is empty, but the application's database isn't, and the two belong together");
-            return Err(ErrorKind::DataLost.saying(format_args!("{what}; {REPLACE}")));
+            return Err(lost(files, "the storage is empty, but the application's database isn't"));
         }
         Ok(Self { app, applied, log, identity, files })
     }
@@ -56,8 +55,7 @@ impl<A: App> Opened<A> {
     /// Records the group if it is new, and brings the log in line with the state.
     pub(crate) fn join(self, genesis: Membership) -> Result<Joined<A>, Error> {
         let Self { app, applied, mut log, identity, files } = self;
-        let (node, what) = (identity.node, format!("opening the log in {files}"));
-        let lost = |what: &str| ErrorKind::DataLost.saying(format_args!("{files}: {what}; {REPLACE}"));
+        let what = format!("opening the log in {files}");
         if identity.genesis.is_none() {
             identity.join(genesis.clone(), files.as_ref(), log.as_mut()).map_err(failed(&what))?;
         }
@@ -65,11 +63,8 @@ impl<A: App> Opened<A> {
         if applied.is_installed {
             reconcile(log.as_mut(), GROUP, applied.anchor()).map_err(failed(&what))?;
         }
-        let log_state = log.load(GROUP).map_err(failed(&what))?.ok_or_else(|| lost("the log is missing"))?;
+        let log_state = log.load(GROUP).map_err(failed(&what))?.ok_or_else(|| lost(&files, "the log is missing"))?;
         let in_force = log_state.memberships.last().map_or(&applied.membership, |(_, newest)| newest).clone();
-        if log_state.lost_tail.is_some() && !others_can_elect(&in_force, node) {
-            return Err(lost("the log has lost its end, and the other members are no majority"));
-        }
         let log = if files.blocks() { LogThread::start(log) } else { LogThread::start_in_loop(log) };
         let (log, marks) = (log.map_err(failed(&what))?, marks_of(files.read(WITNESS)));
         Ok(Joined { replica: Replica { app, applied }, log, log_state, in_force, marks })

@@ -60,12 +60,15 @@ impl<A: App> Running<A> {
         self.change(&learner).await.map_err(change_error)?;
         let voter = MembershipChange::Reconfigure { promote: [node].into(), remove: BTreeSet::new() };
         let is_connected = || self.transport.peers().iter().any(|peer| peer.node == node && peer.connected.is_some());
+        // The time of a request may end just after the member has caught up, so another obstacle gets a second request.
+        let mut was_behind = true;
         loop {
             match self.change(&voter).await {
                 Err(MembersError::NotYet {
                     reason: MembersObstacle::Leader(ChangeRefusal::NotCaughtUp { .. }),
                     ..
-                }) if is_connected() => {}
+                }) if is_connected() => was_behind = true,
+                Err(MembersError::NotYet { .. }) if was_behind && is_connected() => was_behind = false,
                 promoted => return promoted.map_err(change_error),
             }
         }

@@ -14,9 +14,10 @@ type Writing = dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send;
 impl Snapshot {
     /// A snapshot of items, such as the pairs of a cloned map, for [`SnapshotReader::items`].
     ///
-    /// One item is encoded at a time. A small state can be a single item.
+    /// One item is encoded at a time, and decoded on trial: the log must not be dropped for a snapshot that can't be
+    /// read. A small state can be a single item.
     #[must_use]
-    pub fn of_items(items: impl IntoIterator<Item: Serialize> + Send + 'static) -> Self {
+    pub fn of_items(items: impl IntoIterator<Item: Serialize + DeserializeOwned> + Send + 'static) -> Self {
         Self::of_bytes(|out| items.into_iter().try_for_each(|item| write_item(out, &item)))
     }
 
@@ -86,11 +87,17 @@ impl fmt::Debug for SnapshotReader<'_> {
 }
 
 /// Writes four bytes of length, and the encoding of `item`.
-pub(crate) fn write_item(out: &mut dyn Write, item: &impl Serialize) -> io::Result<()> {
-    let bytes = encode(item)?;
+pub(crate) fn write_item(out: &mut dyn Write, item: &(impl Serialize + DeserializeOwned)) -> io::Result<()> {
+    let bytes = encode_readable(item)?;
     let length = u32::try_from(bytes.len()).map_err(|_| io::Error::other("an item has 4 GiB or more: split it"))?;
     out.write_all(&length.to_le_bytes())?;
     out.write_all(&bytes)
+}
+
+/// Encodes `value`, and decodes it on trial.
+pub(crate) fn encode_readable<T: Serialize + DeserializeOwned>(value: &T) -> io::Result<Vec<u8>> {
+    let readable = encode(value).and_then(|bytes| decode::<T>(&bytes).map(|_| bytes));
+    readable.map_err(|error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}")))
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
@@ -112,3 +119,5 @@ fn invalid<T>(verb: &str, cause: &dyn fmt::Display) -> io::Error {
         format!("postcard can't {verb} `{}`: {cause}", core::any::type_name::<T>()),
     )
 }
+
+const UNSUPPORTED: &str = "avoid serde's `tag`, `untagged`, `flatten` and `skip_serializing_if`, and keep JSON as text";

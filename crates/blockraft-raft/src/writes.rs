@@ -13,7 +13,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::batch::{self, BatchId};
-use crate::error::{Error, ErrorKind, unavailable};
+use crate::error::{Error, ErrorKind, removed, unavailable};
 
 pub(crate) struct Writes<R> {
     pub(crate) own: Peer,
@@ -169,13 +169,29 @@ impl<R> Writes<R> {
         self.room.notify_waiters();
     }
 
-    /// Answers all present and future callers.
-    pub(crate) fn close(&self, error: &Error) {
+    /// Answers the callers of queued and of future commands.
+    pub(crate) fn refuse(&self, error: &Error) {
         let mut commands = self.commands.lock();
         commands.closed = Some(error.clone());
         commands.queue.drain(..).for_each(|mut command| command.answer(Err(error.clone())));
-        commands.open.clear();
         self.room.notify_waiters();
+    }
+
+    pub(crate) fn has_open_batch(&self) -> bool {
+        !self.commands.lock().open.is_empty()
+    }
+
+    /// This member has applied its own removal, after which none of its batches is executed.
+    pub(crate) fn removed(&self) {
+        self.refuse(&removed());
+        let open = core::mem::take(&mut self.commands.lock().open);
+        open.into_values().flat_map(|open| open.commands).for_each(|mut command| command.answer(Err(removed())));
+    }
+
+    /// Answers all present and future callers.
+    pub(crate) fn close(&self, error: &Error) {
+        self.refuse(error);
+        self.commands.lock().open.clear();
     }
 }
 
@@ -203,4 +219,4 @@ const QUEUED_BYTES_MAX: usize = 16 << 20;
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
 const UNKNOWN: &str = "the command was sent, but this member stopped or lost touch with the majority before the reply: \
-    read the state to learn whether the command took effect";
+    the command may have taken effect or may still do so, and a repetition would be a second command";

@@ -6,11 +6,17 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::error::{Error, failed, lost};
 use crate::snapshot::{Snapshot, SnapshotReader, write_item};
 use crate::storage::files::{Files, temporary};
 
 /// Replaces the file `name` atomically, and returns its length.
-pub(crate) fn write(files: &dyn Files, name: &str, header: &impl Serialize, body: Snapshot) -> io::Result<u64> {
+pub(crate) fn write(
+    files: &dyn Files,
+    name: &str,
+    header: &(impl Serialize + DeserializeOwned),
+    body: Snapshot,
+) -> io::Result<u64> {
     let unfinished = temporary(name);
     files.remove(&unfinished)?;
     let write = || {
@@ -34,7 +40,7 @@ pub(crate) fn verify(files: &dyn Files, name: &str) -> io::Result<()> {
         source.consume(source.buffer().len());
     }
     files.read_at(name, source.get_ref().end, &mut stored)?;
-    if stored == hash.digest128().to_le_bytes() { Ok(()) } else { Err(invalid(name, DAMAGED)) }
+    if stored == hash.digest128().to_le_bytes() { Ok(()) } else { Err(damaged(name)) }
 }
 
 /// The header and the body of a [verified](verify) file.
@@ -42,14 +48,23 @@ pub(crate) fn open<'a, H: DeserializeOwned>(files: &'a dyn Files, name: &'a str)
     let (mut source, mut magic) = (Source::open(files, name)?, [0; MAGIC.len()]);
     source.read_exact(&mut magic)?;
     if magic != MAGIC {
-        return Err(invalid(name, "has a newer format: use the release that wrote it"));
+        return Err(io::Error::other(format!("the file `{name}` has a newer format: use the release that wrote it")));
     }
     Ok((SnapshotReader::new(&mut source).item()?, source))
 }
 
-fn invalid(name: &str, what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("the file `{name}` {what}"))
+/// The error of a start that can't read the member's own files. No further start mends a damaged file.
+pub(crate) fn unreadable(files: &dyn Files, error: io::Error) -> Error {
+    error.downcast::<Damaged>().map_or_else(failed(format!("loading {files}")), |damaged| lost(files, damaged))
 }
+
+fn damaged(name: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, Damaged(name.to_owned()))
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the file `{0}` is damaged")]
+struct Damaged(String);
 
 struct Sink<'a> {
     files: &'a dyn Files,
@@ -79,7 +94,7 @@ struct Source<'a> {
 
 impl<'a> Source<'a> {
     fn open(files: &'a dyn Files, name: &'a str) -> io::Result<BufReader<Self>> {
-        let end = files.length(name)?.checked_sub(CHECKSUM_BYTES as u64).ok_or_else(|| invalid(name, DAMAGED))?;
+        let end = files.length(name)?.checked_sub(CHECKSUM_BYTES as u64).ok_or_else(|| damaged(name))?;
         Ok(BufReader::with_capacity(end.min(READ_BYTES) as usize, Self { files, name, offset: 0, end }))
     }
 }
@@ -99,4 +114,3 @@ const MAGIC: [u8; 8] = *b"blkraft\x01";
 const CHECKSUM_BYTES: usize = 16;
 const WRITE_BYTES: usize = 4 << 20;
 const READ_BYTES: u64 = 256 << 10;
-const DAMAGED: &str = "is damaged: replace this member by one with a new id";

@@ -6,7 +6,7 @@ use blockraft_log::{Anchor, LogStore};
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Incarnation, Membership, NodeId, Position};
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, ErrorKind, REPLACE, failed};
+use crate::error::{Error, ErrorKind, failed, lost};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, ROLLED_BACK, SNAPSHOT, if_found};
@@ -22,21 +22,21 @@ pub(crate) struct Identity {
 impl Identity {
     /// Reads the identity, or stores `new` in an empty storage. Refuses a storage that has lost a part.
     pub(crate) fn open(files: &dyn Files, log: &dyn LogStore, new: Self) -> Result<Self, Error> {
-        let unreadable = || failed::<io::Error>(format!("reading {files}"));
-        let lost = |what: &str| ErrorKind::DataLost.saying(format_args!("{files}: {what}; {REPLACE}"));
-        if let Some(report) = if_found(files.read(ROLLED_BACK)).map_err(unreadable())? {
+        let (unreadable, lost) = (|error| checked_file::unreadable(files, error), |what: &str| lost(files, what));
+        if let Some(report) = if_found(files.read(ROLLED_BACK)).map_err(unreadable)? {
             return Err(lost(&String::from_utf8_lossy(&report)));
         }
         let read = || checked_file::verify(files, NAME).and_then(|()| Ok(checked_file::open::<Self>(files, NAME)?.0));
-        let stored = if_found(read()).map_err(unreadable())?;
+        let stored = if_found(read()).map_err(unreadable)?;
         let log = log.load(GROUP).map_err(failed(format!("reading the log in {files}")))?;
         let has_taken_part =
             log.as_ref().is_some_and(|log| log.hard_state.term.0 != 0 || log.last.position != Position::ZERO)
-                || if_found(files.length(SNAPSHOT)).map_err(unreadable())?.is_some();
+                || if_found(files.length(SNAPSHOT)).map_err(unreadable)?.is_some();
         match stored {
             Some(Self { node, .. }) if node != new.node => Err(ErrorKind::Invalid
                 .saying(format_args!("{files} belongs to member {node}: give member {} a place of its own", new.node))),
             Some(Self { genesis: Some(_), .. }) if log.is_none() => Err(lost("the log is missing")),
+            _ if log.as_ref().is_some_and(|log| log.lost_tail.is_some()) => Err(lost("the log has lost its end")),
             Some(Self { genesis: None, .. }) | None if has_taken_part => {
                 Err(lost("the file `identity` is missing or old"))
             }

@@ -59,10 +59,10 @@ impl<A: App> Import<A> {
         }
         let mut install = core::pin::pin!(self.install());
         loop {
+            Message::Fetch(fetch).send(source, self.running.transport.as_ref());
             if let Ok(installed) = timeout(REPEAT_INTERVAL, &mut install).await {
                 return installed;
             }
-            Message::Fetch(fetch).send(source, self.running.transport.as_ref());
         }
     }
 

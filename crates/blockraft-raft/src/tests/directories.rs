@@ -1,0 +1,113 @@
+//! Members on directories, with their threads and in real time. The logs are in memory.
+
+use core::pin::pin;
+use core::task::{Context, Waker};
+use core::time::Duration;
+use std::fs;
+use std::sync::{Arc, mpsc};
+
+use blockraft_log::{LogStore, MemoryDisk};
+use blockraft_types::{Membership, NodeId};
+use tempfile::TempDir;
+
+use crate::applied::Applied;
+use crate::error::{Error, ErrorKind};
+use crate::state::{Replica, State};
+use crate::storage::identity::GROUP;
+use crate::tests::group::{Group, assert_error, soon};
+use crate::tests::list::{Command, List};
+
+struct Disk {
+    folder: TempDir,
+    log: MemoryDisk,
+}
+
+impl Disk {
+    fn new() -> Self {
+        Self { folder: TempDir::new().unwrap(), log: MemoryDisk::new() }
+    }
+
+    async fn start(&self, group: &mut Group, id: u64) -> Result<(), Error> {
+        group.config.request_timeout = Duration::from_secs(100);
+        let log = self.log.clone();
+        let builder = group.builder(id).on_disk(self.folder.path().join("new/data"), move |_| Ok(log.open()));
+        group.nodes.insert(id, builder.start().await?);
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn members_on_disk_send_a_snapshot_and_start_again_at_once() {
+    let (mut group, disks) = (Group::planned(1), [(1, Disk::new()), (2, Disk::new())]);
+    group.host(2).lock().has_database = true;
+    for (id, disk) in &disks {
+        disk.start(&mut group, *id).await.unwrap();
+    }
+    soon(async {
+        while disks[0].1.log.copy().open().load(GROUP).unwrap().is_none_or(|log| log.anchor.position.index.0 == 0) {
+            group.write(1, 1).await;
+        }
+    })
+    .await;
+    group[1].add_member(NodeId(2), "host:2").await.unwrap();
+    for (id, disk) in &disks {
+        group.write(*id, 1).await;
+        group.shut_down(*id).await;
+        assert_eq!(Arc::strong_count(group.host(*id)), 1, "the application is dropped");
+        disk.start(&mut group, *id).await.unwrap();
+        assert_eq!(group.host(*id).lock().restores, 1);
+    }
+    group.check().await;
+    group.shut_down(1).await;
+    group.shut_down(2).await;
+}
+
+#[tokio::test]
+async fn a_directory_is_locked_until_a_panic_and_loses_only_temporary_files() {
+    let (mut group, disk) = (Group::planned(1), Disk::new());
+    disk.start(&mut group, 1).await.unwrap();
+    group.write(1, 1).await;
+    let files = ["for-2.raft-tmp", "notes.tmp"].map(|name| disk.folder.path().join("new/data").join(name));
+    files.iter().for_each(|file| fs::write(file, "text").unwrap());
+    assert_error(&disk.start(&mut group, 1).await.unwrap_err(), ErrorKind::Failed, "a running member");
+    assert!(files[0].exists());
+
+    group.host(1).lock().failing = Some("apply");
+    assert_eq!(group[1].append_entry(Command::Ignore(String::new())).await.unwrap_err().kind(), ErrorKind::Unknown);
+    assert_error(&group.stopped(1).await, ErrorKind::Failed, "panicked");
+    disk.start(&mut group, 1).await.unwrap();
+    group.check().await;
+    assert_eq!(files.map(|file| file.exists()), [false, true]);
+    group.shut_down(1).await;
+}
+
+#[tokio::test]
+async fn a_log_that_is_missing_or_has_lost_its_end_is_refused() {
+    let (mut group, mut disk) = (Group::planned(3), Disk::new());
+    disk.start(&mut group, 1).await.unwrap();
+    group.start(2).await.unwrap();
+    group.start(3).await.unwrap();
+    group.write(1, 1).await;
+    disk.log.remember();
+    group.write(1, 1).await;
+    group.shut_down(1).await;
+    disk.log.lose_tail();
+    assert_error(&disk.start(&mut group, 1).await.unwrap_err(), ErrorKind::DataLost, "lost its end");
+    disk.log = MemoryDisk::new();
+    assert_error(&disk.start(&mut group, 1).await.unwrap_err(), ErrorKind::DataLost, "log is missing");
+}
+
+#[test]
+fn a_read_that_nobody_polls_does_not_stop_the_apply_thread() {
+    let (done, ended) = mpsc::channel();
+    std::thread::spawn(move || {
+        let state = State::new(true);
+        state.set(Some(Replica { app: List::default(), applied: Applied::new(Membership::default()) }));
+        let mut read = pin!(state.read(|_| ()));
+        let mut is_ready = || read.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        let during = state.change(|_| Ok(is_ready())).unwrap();
+        state.change(|_| Ok(())).unwrap();
+        done.send((during, is_ready())).unwrap();
+    });
+    assert_eq!(ended.recv_timeout(Duration::from_secs(20)), Ok((false, true)));
+}

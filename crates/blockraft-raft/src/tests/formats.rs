@@ -1,0 +1,113 @@
+//! The bytes that members store and send. Later releases must read them.
+
+use core::fmt::Write;
+use std::io;
+
+use blockraft_types::{BootNonce, Incarnation, Membership, NodeId, Sequence};
+
+use crate::app::App;
+use crate::applied::Applied;
+use crate::batch::{self, BatchId};
+use crate::error::ErrorKind;
+use crate::machine::load;
+use crate::message::{Answer, Fetch, Message};
+use crate::node::RaftNode;
+use crate::snapshot::{Snapshot, SnapshotReader};
+use crate::storage::checked_file;
+use crate::storage::identity::Identity;
+use crate::storage::memory::MemoryStorage;
+use crate::tests::group::{Group, assert_error, pass, soon};
+use crate::tests::list::{Command, List};
+
+#[test]
+fn all_formats_have_their_golden_bytes() {
+    let (node, incarnation) = (BATCH.node, Incarnation::from_bytes([7; 16]));
+    let (voters, addresses) = ([(node, incarnation)].into(), [(node, "a:7".to_owned())].into());
+    let genesis = Membership { voters, addresses, ..Membership::default() };
+    let (files, mut log) = MemoryStorage::new().open();
+    Identity { node, incarnation, genesis: None }.join(genesis.clone(), files.as_ref(), &mut log).unwrap();
+    let mut applied = Applied::new(genesis.clone());
+    assert!(applied.admit(BATCH));
+    (applied.position.term.0, applied.position.index.0, applied.membership_index.0) = (4, 9, 6);
+    checked_file::write(files.as_ref(), "snapshot", &applied, Snapshot::of_items([1_u64, 300])).unwrap();
+    let fetch = Fetch { transfer: 5, offset: 300 };
+    let answer = |answer| Message::Answer { round: 9, answer }.encode();
+    let mut text = String::new();
+    for (name, bytes) in [
+        ("identity", files.read("identity").unwrap().into()),
+        ("snapshot", files.read("snapshot").unwrap().into()),
+        ("record", applied.to_record().unwrap().into()),
+        ("batch", batch::encode(BATCH, COMMANDS.into_iter())),
+        ("inquiry", Message::Inquiry { round: 9 }.encode()),
+        ("empty", answer(Answer::Empty { listed: vec![node] })),
+        ("member", answer(Answer::Member { genesis: genesis.encode() })),
+        ("stranger", answer(Answer::Stranger)),
+        ("id-used", answer(Answer::IdUsed { next: node })),
+        ("fetch", Message::Fetch(fetch).encode()),
+        ("chunk", Message::Chunk { fetch, total: 400 }.encode()),
+    ] {
+        writeln!(text, "{name} {bytes:x}").unwrap();
+    }
+    assert!(text == include_str!("golden.txt"), "\n{text}");
+
+    let (mut list, mut record) = (List::default(), applied.to_record().unwrap());
+    assert_eq!(load(&mut list, files.as_ref()).unwrap().unwrap().to_record().unwrap(), record);
+    assert_eq!(list.numbers, [1, 300]);
+    assert_eq!(Applied::of_record(&record).unwrap().executed(node), BATCH.sequence);
+    record[0] += 1;
+    assert!(Applied::of_record(&record).is_err());
+}
+
+#[test]
+fn a_cut_or_newer_batch_is_an_error() {
+    let count = |body: &[u8]| Some(batch::decode(body).ok()?.1.collect::<io::Result<Vec<_>>>().ok()?.len());
+    let mut body = batch::encode(BATCH, COMMANDS.into_iter()).to_vec();
+    assert_eq!((0..=body.len()).filter_map(|end| count(&body[..end])).collect::<Vec<_>>(), [0, 1, 2]);
+    body[0] += 1;
+    assert_eq!(count(&body), None);
+}
+
+#[test]
+fn an_item_that_cannot_be_decoded_fails_the_snapshot() {
+    let write = |item: Command| Snapshot::of_items([item]).write_to(&mut io::sink());
+    write(Command::Push(1)).unwrap();
+    assert!(write(Command::Unreadable).unwrap_err().to_string().contains("can't decode"));
+}
+
+/// A program that knows neither the commands nor the snapshots of a list.
+struct Older;
+
+impl App for Older {
+    type Command = u8;
+    type Reply = ();
+
+    fn apply(&mut self, _: u8) {}
+
+    fn snapshot(&self) -> Snapshot {
+        Snapshot::of_bytes(|_| Ok(()))
+    }
+
+    fn restore(&mut self, _: SnapshotReader<'_>) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_program_that_cannot_read_a_command_or_a_snapshot_stops_and_harms_nothing() {
+    let mut group = Group::of(1).await;
+    for words in ["knows this command", "must read all"] {
+        group.shut_down(1).await;
+        let older = RaftNode::builder(NodeId(1), Older).members("1=a:7").in_memory(&group.storages[&1]);
+        let reason = match older.transport(group.network.clone()).start().await {
+            Ok(node) => soon(node.stopped()).await,
+            Err(reason) => reason,
+        };
+        assert_error(&reason, ErrorKind::Failed, words);
+        group.start(1).await.unwrap();
+        group.write(1, 20).await;
+        pass(100).await;
+    }
+}
+
+const BATCH: BatchId = BatchId { node: NodeId(2), boot: BootNonce(300), sequence: Sequence(3) };
+const COMMANDS: [&[u8]; 2] = [b"ab", b""];

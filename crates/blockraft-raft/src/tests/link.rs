@@ -1,0 +1,105 @@
+//! A transport on which frames take a millisecond, with faults that a test chooses.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_frames::node::{self, NodeMessage};
+use blockraft_transport::{Binding, Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::message::Message;
+
+#[derive(Debug)]
+pub(super) struct Link {
+    inner: Arc<dyn Transport>,
+    traffic: Arc<Mutex<Traffic>>,
+    under_way: mpsc::UnboundedSender<(Instant, NodeId, Bytes)>,
+}
+
+/// The faults of all links, and what the links have carried.
+#[derive(Debug, Default)]
+pub(super) struct Traffic {
+    /// The next message that fits is lost.
+    pub(super) loses: Option<fn(&NodeMessage) -> bool>,
+    pub(super) doubles_requests: bool,
+    pub(super) damages_next_chunk: bool,
+    /// Only for tests with `start_paused`.
+    pub(super) chunk_time: Duration,
+    pub(super) transfers: BTreeSet<u64>,
+    /// The newest process of each member.
+    pub(super) bindings: BTreeMap<u64, Binding>,
+}
+
+impl Link {
+    pub(super) fn new(inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<Self> {
+        let ((under_way, mut frames), sender) = (mpsc::unbounded_channel(), Arc::clone(&inner));
+        tokio::spawn(async move {
+            while let Some((arrival, to, frame)) = frames.recv().await {
+                sleep_until(arrival).await;
+                let _lost = sender.send(to, frame);
+            }
+        });
+        Arc::new(Self { inner, traffic, under_way })
+    }
+}
+
+#[async_trait]
+impl Transport for Link {
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        SendError::check_size(&frame)?;
+        let mut traffic = self.traffic.lock();
+        let copies = match node::decode(frame.clone()) {
+            Ok(message) if traffic.loses.take_if(|fits| fits(&message)).is_some() => 0,
+            Ok(_) if traffic.doubles_requests => 2,
+            _ => 1,
+        };
+        for _ in 0..copies {
+            let _runtime_has_ended = self.under_way.send((Instant::now() + LATENCY, to, frame.clone()));
+        }
+        Ok(())
+    }
+
+    async fn bulk(&self, to: NodeId, mut transfer: Bulk) -> Result<(), BulkError> {
+        if let Some(Message::Chunk { fetch, .. }) = Message::decode(transfer.header.clone()) {
+            self.traffic.lock().transfers.insert(fetch.transfer);
+        }
+        if core::mem::take(&mut self.traffic.lock().damages_next_chunk) {
+            transfer.body = transfer.body.iter().map(|byte| byte ^ 1).collect();
+        }
+        let time = self.traffic.lock().chunk_time;
+        sleep(time).await;
+        self.inner.bulk(to, transfer).await
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        self.inner.receive().await
+    }
+
+    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
+        self.inner.receive_bulk().await
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        self.inner.set_peer(node, address);
+    }
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        self.inner.peers()
+    }
+
+    fn exchanges_versions(&self) -> bool {
+        self.inner.exchanges_versions()
+    }
+
+    async fn close(&self) {
+        self.inner.close().await;
+    }
+}
+
+const LATENCY: Duration = Duration::from_millis(1);

@@ -1,0 +1,98 @@
+//! The application of the tests: a list of numbers, in memory or in a database.
+
+use std::io;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use crate::app::{App, Database};
+use crate::snapshot::{Snapshot, SnapshotReader};
+
+#[derive(Default)]
+pub(super) struct List {
+    pub(super) numbers: Vec<u64>,
+    host: Arc<Mutex<Host>>,
+}
+
+/// What outlasts a process.
+#[derive(Default)]
+pub(super) struct Host {
+    pub(super) has_database: bool,
+    pub(super) committed: Rows,
+    pub(super) synced: Rows,
+    pub(super) restores: u32,
+    /// The method whose next call fails.
+    pub(super) failing: Option<&'static str>,
+}
+
+/// The numbers and the position.
+pub(super) type Rows = (Vec<u64>, Option<Vec<u8>>);
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Command {
+    Push(u64),
+    Ignore(String),
+    #[serde(skip_deserializing)]
+    Unreadable,
+}
+
+impl List {
+    pub(super) fn on(host: &Arc<Mutex<Host>>) -> Self {
+        Self { numbers: host.lock().committed.0.clone(), host: Arc::clone(host) }
+    }
+}
+
+impl Host {
+    fn call(&mut self, method: &str) -> io::Result<()> {
+        let failing = self.failing.take_if(|failing| *failing == method);
+        failing.map_or(Ok(()), |_| Err(io::Error::other(format!("{method} is broken"))))
+    }
+}
+
+impl App for List {
+    type Command = Command;
+    type Reply = usize;
+
+    fn apply(&mut self, command: Command) -> usize {
+        if let Command::Push(number) = command {
+            self.numbers.push(number);
+        }
+        self.host.lock().call("apply").unwrap();
+        self.numbers.len()
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        Snapshot::of_items(self.numbers.clone())
+    }
+
+    fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        let mut host = self.host.lock();
+        host.restores += 1;
+        host.committed.0.clear();
+        host.synced.0.clear();
+        host.call("restore")?;
+        self.numbers = snapshot.items().collect::<io::Result<_>>()?;
+        Ok(())
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        if self.host.lock().has_database { Some(self) } else { None }
+    }
+}
+
+impl Database for List {
+    fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
+        Ok(self.host.lock().committed.1.clone())
+    }
+
+    fn commit(&mut self, position: &[u8]) -> io::Result<()> {
+        let mut host = self.host.lock();
+        host.call("commit").map(|()| host.committed = (self.numbers.clone(), Some(position.to_vec())))
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        let mut host = self.host.lock();
+        host.call("sync").map(|()| host.synced = host.committed.clone())
+    }
+}
