@@ -44,6 +44,8 @@ pub struct Denylist {
     functions: BTreeSet<HashCode>,
     /// Rules read so far: the number of the next rule.
     read: usize,
+    /// The hash of the text, if that has rules.
+    pub(crate) fingerprint: Option<Multihash>,
 }
 
 /// Why content isn't served.
@@ -171,6 +173,7 @@ impl FromStr for Denylist {
                 list.read(line, usual).ok_or_else(wrong)?;
             }
         }
+        list.fingerprint = (!list.is_empty()).then(|| Multihash::of(HashCode::Sha2_256, text.as_bytes()));
         Ok(list)
     }
 }

@@ -91,6 +91,16 @@ impl Hosts {
         Ok(())
     }
 
+    /// The host names of the sites, each with the name of its reference.
+    pub fn sites(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.sites.iter().map(|(host, reference)| (host.as_str(), reference.as_str()))
+    }
+
+    /// Removes all sites, and keeps the domains.
+    pub fn clear_sites(&mut self) {
+        self.sites.clear();
+    }
+
     /// The meaning of a host name without a port; `None` for a name of the path gateway.
     pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<Host<'a>> {
         let name = name.strip_suffix('.').unwrap_or(name);

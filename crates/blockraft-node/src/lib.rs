@@ -107,6 +107,10 @@ pub mod members;
 pub mod node;
 pub mod parts;
 mod renamed;
+#[doc(hidden)]
+pub mod request_record;
+#[doc(hidden)]
+pub mod settings_gate;
 pub mod start;
 pub mod status;
 pub mod swarm;
@@ -125,6 +129,7 @@ mod pins;
 mod plane;
 mod read;
 mod scrub;
+mod settings_state;
 mod tasks;
 mod waiting;
 mod work_tracker;

@@ -92,6 +92,7 @@ pub(crate) struct Shared {
     /// Turns for changes of quotas; the calls of one token share one.
     pub(crate) charging: [tokio::sync::Mutex<()>; 16],
     pub(crate) swarm: Attachment,
+    pub(crate) settings: crate::settings_state::SettingsState,
     pub(crate) tasks: Tasks,
     pub(crate) work_tracker: WorkTracker,
     /// Set once a stop has closed the parts, which a later node may open again.

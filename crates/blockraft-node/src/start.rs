@@ -391,6 +391,7 @@ impl Wiring {
             folders_turn: Arc::default(),
             charging: Default::default(),
             swarm: Attachment::default(),
+            settings: Default::default(),
             tasks,
             work_tracker,
             closed: OnceCell::new(),

@@ -3,7 +3,7 @@
 //! The crate `blockraft-swarm` implements the seam with libp2p. Without a swarm, a node fetches and shares nothing.
 
 pub(crate) mod attachment;
-mod config;
+pub(crate) mod config;
 mod descent;
 mod fetch;
 pub(crate) mod fetch_orders;

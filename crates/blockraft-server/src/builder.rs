@@ -22,6 +22,7 @@ use crate::assembly::assemble;
 use crate::bucket::key_file::KeyFile;
 use crate::bucket::opener::DefaultOpener;
 use crate::certificates::{ADMIN_FOLDER, AuthorityFolder};
+use crate::cluster_settings::follower::{Follower, Known};
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::denylist_file::DenylistFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
@@ -32,6 +33,7 @@ use crate::http_server::KUBO_ADDRESSES;
 use crate::location::{self, LONE_ADDRESS};
 use crate::parts::custom::{CustomParts, PartError, Rebuild, StoreContext, TransportContext, opener};
 use crate::server::Server;
+use crate::settings::shared::Shared;
 use crate::settings::sources::{Loaded, Overrides};
 use crate::settings::{Beside, Report, Settings};
 use crate::supervisor::Supervisor;
@@ -282,7 +284,7 @@ impl ServerBuilder {
         };
         let Some(address) = expected.map(|expected| settings.listen_for(expected)) else { return Ok(report) };
         report.set_default("listen", address);
-        let is_lone = data_dir.map_or(self.plan.is_none(), location::is_lone);
+        let is_lone = self.plan.is_none() && data_dir.is_none_or(location::is_lone);
         if self.has_standard_ports && is_lone && leaves_kubo_addresses(&beside, address) {
             report.set_default("http_api", KUBO_ADDRESSES.api);
             report.set_default("http_gateway", KUBO_ADDRESSES.gateway);
@@ -306,13 +308,16 @@ impl ServerBuilder {
         let (plan, opened) = (self.plan, path.clone());
         let (directory, volume) = blocking(move || open(&opened, plan.as_ref())).await?;
         let directory = Arc::new(directory);
+        let (own, dir) = (Shared::of(&beside), path.clone());
+        let known = blocking(move || Ok(Known::read(&dir, own))).await?;
         let default_opener = DefaultOpener::new(&path);
         let raft = self.overrides.raft;
-        let assembled = assemble(&directory, &settings, raft, beside.cold, default_opener, self.custom).await;
+        let assembled = assemble(&directory, &settings, raft, known.cold(), default_opener, self.custom).await;
         let (assembled, clients) =
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.node.clone(), assembled.quic.local_address());
-        node.set_collection_policy(beside.collection);
+        let follower = Follower::start(&node, known, denylist.clone()).await;
+        let hosts = follower.hosts();
         node.set_scrub_policy(beside.scrub);
         node.set_inline_under_load(beside.inline_under_load);
 
@@ -321,20 +326,23 @@ impl ServerBuilder {
         let renew_from = beside.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
         let mut supervisor = Supervisor::new(directory, assembled, renew_from, started);
         supervisor.scan_catalog(beside.scrub.period);
+        let is_lone = volume.is_none() && location::is_lone(&path);
         if let Some(volume) = volume {
-            supervisor.tasks.spawn("client folder", volume.keep_client(node.clone(), file));
+            supervisor.tasks.spawn("client folder", volume.keep_client(node.clone(), path.clone(), file));
         }
+        supervisor.tasks.spawn("cluster settings", follower.run());
         if let Some(file) = denylist_file {
             supervisor.tasks.spawn("denylist", file.keep(denylist.clone()));
         }
-        let is_default = self.has_standard_ports && leaves_kubo_addresses(&beside, address) && location::is_lone(&path);
+        let is_default = self.has_standard_ports && leaves_kubo_addresses(&beside, address) && is_lone;
         let listening = async {
             // First, so that no request meets the node without its swarm.
             if let Some(swarm) = swarm {
                 supervisor.swarm = Some(swarm.open(node.clone(), &path, denylist.clone()).await?);
             }
             supervisor.serve_clients(clients);
-            let http = http_server::start(&node, &beside, denylist, is_default).await.or_kind(ErrorKind::Network)?;
+            let http = http_server::start(&node, &beside, denylist, hosts, is_default).await;
+            let http = http.or_kind(ErrorKind::Network)?;
             supervisor.http = http.threads;
             Ok((http.api, http.gateway))
         };

@@ -11,6 +11,7 @@
 //!   witness         what the node has seen of the others; made by the first process that serves it
 //!   membership      a copy of the configuration in force, for a start without the catalog
 //!   catalog.damaged asks for a rebuild of the catalog; the old files wait in catalog/damaged/ meanwhile
+//!   cluster-settings  the settings of the cluster, as the node last obeyed them; only if the cluster has any
 //!   lost-keys       the keys that the node refuses, as its catalog last listed them; mostly there is no such file
 //!   rolled-back     why the directory isn't served any more, if others know more of its past than it holds
 //!   custom-parts    the stores that an embedding program has replaced, each with a folder such as log.custom/

@@ -52,6 +52,7 @@ pub mod address;
 pub mod backup;
 pub mod birth;
 pub mod certificates;
+pub mod cluster_settings;
 pub mod data_dir;
 pub mod http_tokens;
 pub mod init;
@@ -104,6 +105,8 @@ pub use cure::cure_for;
 pub use error::{ErrorKind, Removed, ServerError};
 pub use folders::AddError;
 pub use formation::admission::{AdmitError, Admitted, admit};
+#[doc(hidden)]
+pub use formation::names::MemberNames;
 pub use formation::plan::{ClusterPlan, PlanError};
 pub use formation::secret::{ClusterSecret, SecretError};
 pub use parts::custom::{PartError, StoreContext, TransportContext};

@@ -9,6 +9,7 @@ mod keys;
 mod node;
 mod raft;
 mod report;
+pub(crate) mod shared;
 pub(crate) mod sources;
 pub(crate) mod swarm;
 

@@ -3,6 +3,7 @@
 mod backups;
 mod buckets;
 mod checkpoints;
+mod cluster_settings;
 mod custom_stores;
 mod custom_transport;
 mod damages;

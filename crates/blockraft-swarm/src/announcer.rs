@@ -54,6 +54,7 @@ impl Announcer {
 
     /// Ends after [`ROUND_TIME`], but not before the last root. Otherwise the same roots would always be left out.
     async fn round(&self) -> Result<(), ReadError> {
+        let sharing = self.share.sharing();
         let (end, mut round) = (Instant::now() + ROUND_TIME, self.begin().await?);
         // Tasks, since futures that wait unpolled would keep the places for reads that the listing needs.
         let (mut running, mut looks, mut resume) = (JoinSet::new(), interval(LOOK_PERIOD), Instant::now());
@@ -82,6 +83,10 @@ impl Announcer {
                     }
                 },
                 _ = looks.tick() => self.note_reading(self.list_new(&mut round).await),
+            }
+            // Other pins are shared now, which a new round lists.
+            if sharing != self.share.sharing() {
+                return Ok(());
             }
             if end <= Instant::now() && round.listing.is_none() && round.backlog.queue(Rank::OldRoot).is_empty() {
                 return Ok(());

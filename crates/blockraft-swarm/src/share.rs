@@ -22,23 +22,29 @@ impl Share {
         Self { node, config, walks: Arc::new(Semaphore::new(WALKS_MAX)) }
     }
 
-    /// The length of a shared block. Only the node's own replica is asked, so strangers cause no work for the leader.
+    /// The length of a shared block. The leader is only asked whether the settings are current, and not for each block.
     pub(crate) async fn length(&self, name: Multihash) -> Result<Option<usize>, ReadError> {
-        if self.config.share == Sharing::Off || (self.config.is_denied)(&name) {
+        self.node.until_settings_hold().await?;
+        let sharing = self.sharing();
+        if sharing == Sharing::Off || (self.config.is_denied)(&name) {
             return Ok(None);
         }
         let length = self.node.stat(name, Consistency::Local).await?.value.map(|row| row.length as usize);
         let Some(length) = length.filter(|length| *length <= BLOCK_BYTES_MAX) else { return Ok(None) };
-        if self.config.share == Sharing::All {
+        if sharing == Sharing::All {
             return Ok(Some(length));
         }
         let _place = self.walks.acquire().await;
         Ok(self.node.is_marked_shared(name).await?.then_some(length))
     }
 
+    pub(crate) fn sharing(&self) -> Sharing {
+        self.node.cluster_sharing().unwrap_or(self.config.share)
+    }
+
     /// Whether a pin's blocks are announced after completion.
     pub(crate) fn includes(&self, pin: &PinInfo) -> bool {
-        self.config.share == Sharing::All || pin.name.as_str().starts_with(SHARED_PREFIX)
+        self.sharing() == Sharing::All || pin.name.as_str().starts_with(SHARED_PREFIX)
     }
 }
 

@@ -70,7 +70,7 @@ pub(crate) enum Command {
     Secret(SecretArguments),
     /// Run one node until told to stop; without a cluster, a lone node
     Serve(ServeArguments),
-    /// Show a node's settings, or check them before a restart
+    /// Change settings for all members, or show and check those of one node
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Put files, or standard input, as blocks and print their CIDs
@@ -199,7 +199,10 @@ impl Cli {
             3 => "debug,quinn=info,rustls=info",
             _ => "trace",
         };
-        let filter = trace_filter(std::env::var(EnvFilter::DEFAULT_ENV).ok().as_deref(), filter);
+        let mut filter = trace_filter(std::env::var(EnvFilter::DEFAULT_ENV).ok().as_deref(), filter);
+        if matches!(&self.command, Command::Serve(arguments) if arguments.log_requests) {
+            filter = filter.add_directive("blockraft_requests=debug".parse().expect("a target and a level"));
+        }
         tracing_subscriber::fmt()
             .fmt_fields(EscapedFields)
             .with_env_filter(filter)

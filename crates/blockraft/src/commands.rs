@@ -10,6 +10,7 @@ pub(crate) mod can_stop;
 pub(crate) mod cat;
 pub(crate) mod chroot;
 pub(crate) mod client;
+pub(crate) mod cluster_config;
 pub(crate) mod config;
 pub(crate) mod dag;
 pub(crate) mod export;

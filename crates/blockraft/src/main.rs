@@ -10,6 +10,7 @@ mod interrupt;
 mod ipfs_habits;
 mod keeping;
 mod manual;
+mod member_name;
 mod migration;
 mod output;
 mod panics;
@@ -84,7 +85,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
                 unreachable!("they have returned already")
             }
             Command::Serve(arguments) => commands::serve::run(arguments, output).await,
-            Command::Config(command) => commands::config::run(&command, output),
+            Command::Config(command) => commands::config::run(&command, output).await,
             Command::Put(arguments) => commands::put::run(arguments, output).await,
             Command::Get(arguments) => commands::get::run(arguments, output).await,
             Command::Has(arguments) => commands::has::run(arguments, output).await,

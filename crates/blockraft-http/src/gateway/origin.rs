@@ -29,8 +29,7 @@ impl Origin {
         let sound = |host: &str| host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
         let direct = first(header::HOST).map_or_else(|| request.uri.authority().cloned(), sound);
         // Caches store answers by `Host`, so no other header may bring foreign content under the origin of a root.
-        let is_of_root =
-            |host: &Authority| served.config.hosts.find(host.host()).is_some_and(|host| host != Host::Domain);
+        let is_of_root = |host: &Authority| served.hosts().find(host.host()).is_some_and(|host| host != Host::Domain);
         let authority = match first(FORWARDED_HOST) {
             Some(host) if !direct.as_ref().is_some_and(is_of_root) => sound(host)?,
             Some(_) | None => direct?,

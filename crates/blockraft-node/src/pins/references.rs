@@ -1,7 +1,7 @@
 //! Named references to CIDs, and publishing a finished import.
 
 use blockraft_catalog::{
-    GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage, RequestCommand,
+    ClusterVersion, GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage, RequestCommand,
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -11,6 +11,7 @@ use thiserror::Error;
 use crate::answer::Answer;
 use crate::node::Node;
 use crate::read::read_error::ReadError;
+use crate::settings_gate::SETTINGS;
 use crate::write::once::foreign_outcome;
 
 /// Why a reference was not changed.
@@ -113,6 +114,10 @@ impl Node {
         turn: Option<Turn>,
         change: ReferenceChange,
     ) -> Result<Position, ReferenceError> {
+        // An older member would ignore the setting.
+        if change.name.as_str().starts_with(SETTINGS) {
+            self.require_version(ClusterVersion::Upkeep).await?;
+        }
         let (outcome, position) = match self.request(turn, RequestCommand::ChangeReference(change.clone())).await {
             Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {
                 self.graph_command(GraphCommand::MoveReference(change)).await?

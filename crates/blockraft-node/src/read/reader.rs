@@ -562,7 +562,7 @@ impl Reader {
     }
 }
 
-fn storage(error: RowError) -> ReadError {
+pub(crate) fn storage(error: RowError) -> ReadError {
     ReadError::Storage { what: error.to_string() }
 }
 

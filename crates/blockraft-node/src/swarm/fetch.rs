@@ -61,6 +61,7 @@ pub(super) struct Progress {
 
 impl<'a> Fetch<'a> {
     pub(super) async fn begin(node: &'a Node, config: &'a SwarmConfig, pin: PinId, job: &Job) -> Result<Self, End> {
+        node.until_settings_hold().await?;
         let found = node.pin_set().get(pin, Consistency::Local).await?.ok_or(End::Gone)?;
         let source = node.swarm().ok_or(End::Interrupted)?.source(&found.cid);
         source.add_origins(&Notes::read(node, pin, Consistency::Local).await?.origins());

@@ -133,7 +133,8 @@ impl Node {
     #[must_use]
     pub fn sharing(&self) -> Sharing {
         let attached = self.shared.swarm.swarm.lock();
-        attached.as_ref().filter(|(swarm, _)| 0 < swarm.strong_count()).map_or(Sharing::Off, |(_, config)| config.share)
+        let attached = attached.as_ref().filter(|(swarm, _)| 0 < swarm.strong_count());
+        attached.map_or(Sharing::Off, |(_, config)| self.cluster_sharing().unwrap_or(config.share))
     }
 
     /// The fetches of this node.

@@ -126,7 +126,7 @@ fn read(path: &Path) -> Result<Entries, SettingsError> {
 }
 
 /// Refuses what is wrong with a value of any form.
-fn screen(key: &str, given: &Given) -> Result<(), Mistake> {
+pub(super) fn screen(key: &str, given: &Given) -> Result<(), Mistake> {
     if !Keys::names().contains(&key) {
         if matches!(given, Given::Toml(Value::Table(_))) && nearest(key, &[]) != Some("http_sites") {
             return Err(Mistake::new(

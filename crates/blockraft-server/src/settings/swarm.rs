@@ -45,11 +45,7 @@ fn config(keys: &mut Keys, folder: PathBuf) -> SwarmConfig {
     config.fetch = or_default(&mut keys.swarm_fetch);
     config.fetch_timeout = seconds_or(&mut keys.swarm_fetch_timeout_seconds, config.fetch_timeout);
     config.gateways = or_default(&mut keys.swarm_gateways);
-    config.share = match or_default(&mut keys.swarm_share) {
-        Share::Off => Sharing::Off,
-        Share::Marked => Sharing::Marked,
-        Share::All => Sharing::All,
-    };
+    config.share = sharing(or_default(&mut keys.swarm_share));
     config.announce = or_default(&mut keys.swarm_announce);
     config.announce_blocks = *keys.swarm_announce_blocks.get_or_insert(config.announce_blocks as u64) as usize;
     config.listen = or_default(&mut keys.swarm_listen);
@@ -61,6 +57,14 @@ fn config(keys: &mut Keys, folder: PathBuf) -> SwarmConfig {
     config.dnslink = or_default(&mut keys.swarm_dnslink);
     config.dns_server = keys.swarm_dns_server;
     config
+}
+
+pub(super) const fn sharing(share: Share) -> Sharing {
+    match share {
+        Share::Off => Sharing::Off,
+        Share::Marked => Sharing::Marked,
+        Share::All => Sharing::All,
+    }
 }
 
 const FETCH: &str = "swarm_fetch = true";

@@ -164,6 +164,27 @@ async fn a_start_with_a_swarm_fails_cleanly() {
 }
 
 #[tokio::test]
+async fn a_swarm_follows_the_settings_of_the_cluster() {
+    use blockraft_client::{Client, ClientConfig};
+    use blockraft_node::swarm::Sharing;
+
+    use crate::cluster_settings::{DENYLIST, set};
+
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let server = lone(folder.path()).set("swarm_share", "all").start().await.expect("created");
+    let config = ClientConfig::load(server.client_dir().expect("made")).expect("readable");
+    let (client, node) = (Client::connect(config).await.expect("connected"), server.node());
+    let name = Multihash::of(HashCode::Sha2_256, b"denied");
+    let state = async || (node.sharing(), node.swarm().expect("attached").shares(name).await);
+    assert_eq!(state().await, (Sharing::All, true));
+    set(&client, "swarm_share", "marked").await.expect("set");
+    set(&client, DENYLIST, &format!("/ipfs/{}", Cid::v1(Codec::RAW, name))).await.expect("set");
+    node.until_settings_hold().await.expect("in force");
+    assert_eq!(state().await, (Sharing::Marked, false));
+    server.shutdown().await.expect("stopped");
+}
+
+#[tokio::test]
 async fn a_swarm_without_a_gateway_follows_the_denylist() {
     let folder = tempfile::tempdir().expect("a temporary directory");
     let [first, second] = ["first", "second"].map(|text| Multihash::of(HashCode::Sha2_256, text.as_bytes()));

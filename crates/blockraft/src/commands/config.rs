@@ -4,6 +4,7 @@ use blockraft_server::settings::{Setting, Source};
 use clap::Subcommand;
 use serde_json::json;
 
+use crate::commands::cluster_config::{self, ClusterCommand};
 use crate::commands::serve::{ServeArguments, Start};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -16,22 +17,24 @@ pub(crate) enum ConfigCommand {
     /// Try the settings, and the files that they name, as `serve` would; changes nothing
     #[command(long_about = None, after_help = CHECK_HELP)]
     Check(ServeArguments),
+    #[command(flatten)]
+    Cluster(ClusterCommand),
 }
 
-pub(crate) fn run(command: &ConfigCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: &ConfigCommand, output: &mut Output) -> Result<Exit, Failure> {
     let report = match command {
         ConfigCommand::Show(arguments) => Start::of(arguments)?.builder().read_settings(),
         ConfigCommand::Check(arguments) => Start::of(arguments)?.builder().check_settings(),
+        ConfigCommand::Cluster(command) => return cluster_config::run(command, output).await,
     };
     let report = report.map_err(|error| Failure::failed("reading the settings", &error))?;
     report.warnings.iter().for_each(|warning| output.warn(warning));
-    match command {
-        ConfigCommand::Show(_) => report.settings.iter().try_for_each(|setting| show(setting, output))?,
-        ConfigCommand::Check(_) => {
-            let file = report.file.map(|file| file.display().to_string());
-            let text = format!("the settings are valid; file: {}", file.as_deref().unwrap_or("none"));
-            output.line(text, || json!({ "file": file, "warnings": report.warnings }))?;
-        }
+    if matches!(command, ConfigCommand::Show(_)) {
+        report.settings.iter().try_for_each(|setting| show(setting, output))?;
+    } else {
+        let file = report.file.map(|file| file.display().to_string());
+        let text = format!("the settings are valid; file: {}", file.as_deref().unwrap_or("none"));
+        output.line(text, || json!({ "file": file, "warnings": report.warnings }))?;
     }
     Ok(Exit::Done)
 }
@@ -55,7 +58,8 @@ const SHOW_HELP: &str = "\
 Examples:
   blockraft config show --data /srv/blockraft
 
-The command asks no node: a running node keeps the settings of its start.
+The command asks no node: a running node keeps the settings of its start. The values of
+`blockraft config ls` take precedence.
 
 JSON, for each setting: {\"key\", \"value\", \"source\"}
 The source is \"default\", \"flag\", \"variable\" with the field \"variable\", or \"file\" with the fields \"file\" and \"line\".";

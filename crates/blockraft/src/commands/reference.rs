@@ -107,7 +107,9 @@ async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, Fa
             }
             output.line(format_args!("{target}  {}", escaped(name)), || object(name, &reference.current))?;
         }
-        after = page.next;
+        // The program's own references can fill many pages.
+        let skips = page.next.as_deref().is_some_and(is_reserved) && !is_reserved(&prefix);
+        after = page.next.max(skips.then(|| format!("{RESERVED}{}", char::MAX)));
         if after.is_none() {
             break;
         }

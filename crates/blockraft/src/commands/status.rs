@@ -11,6 +11,7 @@ use std::time::UNIX_EPOCH;
 
 use blockraft::certificates::WARNING_DAYS;
 use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
+use blockraft_server::MemberNames;
 use blockraft_types::{LogIndex, LostTail, NodeId};
 use blockraft_wire::client::{Connection, GroupStatus, Reserve};
 use clap::Args;
@@ -43,16 +44,18 @@ pub(crate) struct StatusArguments {
 }
 
 pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let (Heard { nodes, certificate_days, put_times, healths, buckets, audits }, lack) = match arguments.wait {
-        Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds)).await?,
-        None => (ask(&arguments.connection).await?, None),
-    };
+    let (Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits }, lack) =
+        match arguments.wait {
+            Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds)).await?,
+            None => (ask(&arguments.connection).await?, None),
+        };
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
+    let names = arguments.connection.names_from(&nodes).await?;
     let catalog_fault = catalogs::fault(&nodes, &audits);
     match output.format() {
         Format::Text => {
-            print_table(&nodes, &healths, commit_max, output)?;
+            print_table(&nodes, &names, &healths, commit_max, output)?;
             if let Some(bucket) = newest_bucket(&nodes, &buckets) {
                 output.line(report::summary(bucket), || Value::Null)?;
                 report::troubles(bucket).iter().for_each(|trouble| output.remark(trouble));
@@ -61,6 +64,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         Format::Json => {
             for (member, status) in &nodes {
                 let mut object = object(member, status, commit_max);
+                if let Some(name) = names.of(member.node) {
+                    object["name"] = json!(name);
+                }
                 if let Some(days) = certificate_days.get(&member.node) {
                     object["certificate_days"] = json!(days);
                 }
@@ -69,6 +75,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                 }
                 if let Some(bucket) = buckets.get(&member.node) {
                     object["bucket"] = report::object(member.node, bucket);
+                }
+                if !differences.is_empty() {
+                    object["settings_differences"] = json!(differences);
                 }
                 if let Some(fault) = &catalog_fault {
                     object["catalog_fault"] = json!(fault);
@@ -104,6 +113,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     if let Some(lack) = &lack {
         output.remark(format_args!("not ready: {lack}"));
     }
+    differences.iter().for_each(|difference| output.remark(difference));
     catalog_fault.iter().for_each(|fault| output.remark(fault));
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
     Ok(match lack {
@@ -114,7 +124,13 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     })
 }
 
-fn print_table(nodes: &[Asked], healths: &Healths, commit_max: u64, output: &mut Output) -> Result<(), Failure> {
+fn print_table(
+    nodes: &[Asked],
+    names: &MemberNames,
+    healths: &Healths,
+    commit_max: u64,
+    output: &mut Output,
+) -> Result<(), Failure> {
     if let Some(status) = nodes.iter().find_map(|(_, status)| status.as_ref().ok()) {
         output.line(format_args!("cluster {}, release {}", status.cluster, status.release), || Value::Null)?;
         for (member, other) in nodes {
@@ -140,6 +156,7 @@ fn print_table(nodes: &[Asked], healths: &Healths, commit_max: u64, output: &mut
             }
         }
     }
+    table.column("name", nodes.iter().map(|(member, _)| names.of(member.node)).collect());
     for line in table.lines() {
         output.line(line, || Value::Null)?;
     }
@@ -305,7 +322,7 @@ fn uptime(ms: u64) -> String {
 const AFTER_HELP: &str = "\
 The columns: `log` is the first and last entry that the node holds, `commit` the last that it knows to be committed,
 `applied` the last that its blocks show, `lag` how many committed entries it has yet to apply, `reaches` the other
-members that it is connected with.
+members that it is connected with. A member that starts with `serve --members` has a `name`, in JSON too.
 
 `free` is the room on the node's disk, reserve included. `store` is working, full, stalled or failed. `damage` counts the
 copies found damaged and repaired since the node's start, and those that are unrepairable now. `scrubbed` is the end of the

@@ -11,7 +11,8 @@ fn only_the_administrator_lists_imports_collects_and_makes_tokens() {
     let node = LoneNode::start();
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     let unpinned = node.put(b"unpinned");
-    for line in ["imports ls", "imports end --all", "token add ci --scope read", "token rm ci", "gc --remove"] {
+    let lines = ["imports ls", "imports end --all", "token add ci --scope read", "token rm ci", "gc --remove"];
+    for line in ["config set collect off", "config unset collect"].into_iter().chain(lines) {
         let arguments: Vec<&str> = line.split(' ').collect();
         let refused = node.run(&[&arguments[..], &["--client", "guest"]].concat());
         assert!(

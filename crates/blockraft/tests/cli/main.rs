@@ -5,6 +5,7 @@
 mod add_options;
 mod addresses;
 mod administrator;
+mod audit;
 mod backups;
 mod bad_input;
 mod blocks;
@@ -12,6 +13,7 @@ mod bucket;
 mod cars;
 mod certificates;
 mod checkpoints;
+mod cluster_settings;
 mod cold_reads;
 mod config;
 mod containers;

@@ -16,6 +16,8 @@ pub(crate) enum Control {
     KeptGarbage,
     /// The restored backup lacks the last change
     StaleBackup,
+    /// The cluster's denylist is removed
+    LostDenial,
 }
 
 impl Control {
@@ -26,6 +28,7 @@ impl Control {
             Self::LostPin => Some(("pins", "found {}, expected one of [{\"pin ")),
             Self::LostFile => Some(("folders", "found {}, expected one of [{\"file /a/oldest")),
             Self::KeptGarbage => Some(("blocks", "garbage stays: 1 blocks")),
+            Self::LostDenial => Some(("settings", "the gateway goes by another denylist")),
             Self::StaleBackup => Some(("backups", "restored-backup: wrong facts")),
         }
     }

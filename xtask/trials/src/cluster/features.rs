@@ -9,6 +9,7 @@ mod folders;
 mod orders;
 mod pins;
 mod references;
+mod settings;
 mod tokens;
 
 use crate::cluster::model::world::Feature;
@@ -25,4 +26,5 @@ pub(crate) const ALL: &[&Feature] = &[
     &eviction::FEATURE,
     &backups::FEATURE,
     &collection::FEATURE,
+    &settings::FEATURE,
 ];

@@ -1,11 +1,14 @@
 //! Requests the status of every node.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use blockraft_client::status::furthest;
-use blockraft_client::{BucketPhase, BucketStatus, CatalogAudit, Client, PutTimes};
+use blockraft_client::{BucketPhase, BucketStatus, CatalogAudit, Client, GraphError, PutTimes};
+use blockraft_server::cluster_settings::differences;
 use blockraft_types::NodeId;
 use futures::future::join_all;
+use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
 use crate::exit::Failure;
@@ -25,6 +28,8 @@ pub(crate) struct Heard {
     pub(crate) put_times: BTreeMap<NodeId, PutTimes>,
     pub(crate) healths: Healths,
     pub(crate) buckets: Buckets,
+    /// The settings in which members differ, as sentences.
+    pub(crate) differences: Vec<String>,
     pub(crate) audits: BTreeMap<NodeId, CatalogAudit>,
 }
 
@@ -40,8 +45,14 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
     let (healths, buckets) = tokio::join!(healths(&client, &nodes), buckets(&client, &nodes));
     let audits = audits(&client, &nodes).await;
+    let differences = match timeout(COMPARISON_TIME_MAX, differences(&client, &nodes)).await {
+        Ok(Ok(differences)) => differences,
+        // Members without references have recorded nothing.
+        Ok(Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) => Vec::new(),
+        Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
+    };
     client.close().await;
-    Ok(Heard { nodes, certificate_days, put_times, healths, buckets, audits })
+    Ok(Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits })
 }
 
 pub(crate) async fn buckets(client: &Client, nodes: &[Asked]) -> Buckets {
@@ -61,3 +72,5 @@ pub(crate) async fn audits(client: &Client, nodes: &[Asked]) -> BTreeMap<NodeId,
 pub(crate) fn newest_bucket<'a>(nodes: &[Asked], buckets: &'a Buckets) -> Option<&'a BucketStatus> {
     buckets.get(&furthest(nodes)?.node)
 }
+
+const COMPARISON_TIME_MAX: Duration = Duration::from_secs(5);

@@ -1,0 +1,23 @@
+//! Keeps the gateway from answering by outdated settings of the cluster.
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::{StatusCode, header};
+use axum::middleware::{Next, from_fn};
+use axum::response::IntoResponse;
+use blockraft_node::Node;
+use tracing::debug;
+
+/// Belongs outside of the check of access, which needs the host names of the sites.
+pub(crate) fn gated(router: Router, node: Node) -> Router {
+    router.layer(from_fn(move |request: Request, next: Next| {
+        let node = node.clone();
+        async move {
+            let Err(error) = node.until_settings_hold().await else { return next.run(request).await };
+            debug!(%error, "http_settings_not_confirmed");
+            let headers = [(header::RETRY_AFTER, "1"), (header::CACHE_CONTROL, "no-store")];
+            let text = "this node isn't up to date; ask again later, or ask another node\n";
+            (StatusCode::SERVICE_UNAVAILABLE, headers, text).into_response()
+        }
+    }))
+}

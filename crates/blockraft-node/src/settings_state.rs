@@ -1,0 +1,18 @@
+//! How far a node obeys the cluster's settings.
+
+use blockraft_types::LogIndex;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+
+use crate::swarm::config::Sharing;
+
+#[derive(Debug, Default)]
+pub(crate) struct SettingsState {
+    /// The entry whose settings are in force; `None` if nobody follows the settings.
+    pub(crate) in_force: watch::Sender<Option<LogIndex>>,
+    /// Whether the node has given up waiting for a leader.
+    pub(crate) is_alone: watch::Sender<bool>,
+    /// Notified by a request that waits for newer settings.
+    pub(crate) is_awaited: Notify,
+    pub(crate) sharing: Mutex<Option<Sharing>>,
+}

@@ -1,0 +1,81 @@
+//! Names the members that go by other settings than the rest.
+
+use std::collections::BTreeMap;
+
+use blockraft_catalog::Target;
+use blockraft_client::condition::Asked;
+use blockraft_client::{Client, Consistency, GraphError, ListedReference};
+use blockraft_node::settings_gate::SETTINGS;
+use blockraft_types::NodeId;
+use serde::de::DeserializeOwned;
+
+use crate::cluster_settings::operations::listed;
+use crate::cluster_settings::records::{Head, STANCES, Stance};
+use crate::settings::shared::{DENYLIST, KEYS};
+
+/// A sentence for each setting in which members differ. `nodes` is from [`Client::status_all`]. Needs no quorum.
+///
+/// # Errors
+/// A request failed.
+pub async fn differences(client: &Client, nodes: &[Asked]) -> Result<Vec<String>, GraphError> {
+    let records = listed(client, STANCES, Consistency::Local).await?;
+    let heads = listed(client, SETTINGS, Consistency::Local).await?;
+    let members = nodes.iter().filter_map(|(member, status)| {
+        let had_time = status.as_ref().is_ok_and(|status| REPORTED_WITHIN_MS <= status.uptime_ms);
+        Some((member.node, record(&records, &format!("{STANCES}{}", member.node.0)).or(had_time.then(Vec::new))?))
+    });
+    let is_set =
+        |key: &str| record::<Head>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some());
+    Ok(compare(&members.collect(), is_set))
+}
+
+fn record<R: DeserializeOwned>(all: &[ListedReference], name: &str) -> Option<R> {
+    Target(all.iter().find(|listed| listed.name == name)?.current.target.clone()).record().ok()
+}
+
+fn compare(members: &BTreeMap<NodeId, Vec<Stance>>, is_set: impl Fn(&str) -> bool) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for (place, key) in KEYS.iter().enumerate() {
+        let mut groups = BTreeMap::<_, Vec<String>>::new();
+        for (node, stances) in members {
+            let stance = stances.get(place).copied().unwrap_or_default();
+            groups.entry(stance.own).or_default().push(format!("node {node}"));
+            if stance.fails {
+                let hint = "see `cluster_setting_unusable` in its log";
+                sentences.push(format!("node {node} can't use the cluster's {key}: {hint}"));
+            }
+        }
+        if 1 < groups.len() && (*key == DENYLIST || !is_set(key)) {
+            let mut groups: Vec<String> = groups.into_values().map(|nodes| nodes.join(", ")).collect();
+            groups.sort();
+            let rest = if *key == DENYLIST { "FILE`, and empty their own lists" } else { "VALUE`" };
+            let groups = groups.join(" | ");
+            sentences.push(format!("members differ in {key} ({groups}): run `blockraft config set {key} {rest}"));
+        }
+    }
+    sentences
+}
+
+/// How long after its start a member without a record counts as having the defaults.
+const REPORTED_WITHIN_MS: u64 = 5_000;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_types::NodeId;
+
+    use super::compare;
+    use crate::cluster_settings::records::{Stance, cid_of};
+    use crate::settings::shared::KEYS;
+
+    #[test]
+    fn a_value_of_the_cluster_ends_every_difference_but_that_of_denylists() {
+        let own = vec![Stance { own: Some([0xff; 4]), fails: false }; KEYS.len()];
+        let _fits = cid_of(&own);
+        let mut members = [1, 2].map(|node| (NodeId(node), own.clone())).into();
+        assert!(compare(&members, |_| false).is_empty());
+        members.insert(NodeId(3), Vec::new());
+        assert_eq!(compare(&members, |_| false).len(), KEYS.len());
+        let left = compare(&members, |_| true);
+        assert!(left.len() == 1 && left[0].contains("http_denylist (node 1, node 2 | node 3)"), "{left:?}");
+    }
+}

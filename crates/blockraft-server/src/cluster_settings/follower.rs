@@ -1,0 +1,201 @@
+//! Puts the cluster's settings in force at a member.
+//!
+//! The member also keeps them in a file. After a crash or a rebuild, its catalog is older until a leader is back.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+use blockraft_catalog::Target;
+use blockraft_http::{ActiveDenylist, Hosts};
+use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
+use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use crate::cluster_settings::records::{Head, PART_BYTES, Stored, VALUE_BYTES_MAX};
+use crate::cluster_settings::reporter::Reporter;
+use crate::durable_file;
+use crate::settings::shared::{DENYLIST, SHARE, Shared, Values};
+
+/// A member's own settings, and the last known ones of the cluster.
+pub(crate) struct Known {
+    own: Shared,
+    path: PathBuf,
+    kept: Arc<Kept>,
+}
+
+/// The content of the file.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Kept {
+    /// The index of the last change.
+    changed: u64,
+    values: Values,
+}
+
+pub(crate) struct Follower {
+    node: Node,
+    watch: SettingsWatch,
+    known: Known,
+    /// The index of the last change that was read from the catalog.
+    read: Option<u64>,
+    in_force: Shared,
+    denylist: ActiveDenylist,
+    hosts: watch::Sender<Arc<Hosts>>,
+    unusable: watch::Sender<BTreeSet<String>>,
+}
+
+impl Known {
+    /// Blocks on the file. Without a readable one, the catalog alone counts.
+    pub(crate) fn read(data_dir: &Path, own: Shared) -> Self {
+        let path = data_dir.join("cluster-settings");
+        let kept = match fs::read_to_string(&path) {
+            Ok(text) => toml::from_str(&text).map_err(|error| error.message().to_owned()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Kept::default()),
+            Err(error) => Err(error.to_string()),
+        };
+        let kept = kept.inspect_err(|error| warn!(path = %path.display(), error, "cluster_settings_not_kept"));
+        Self { own, path, kept: Arc::new(kept.unwrap_or_default()) }
+    }
+
+    /// The policy to start the node with.
+    pub(crate) fn cold(&self) -> ColdPolicy {
+        self.own.under(&self.kept.values).0.cold
+    }
+}
+
+impl Follower {
+    /// Puts in force what the member knows by itself.
+    pub(crate) async fn start(node: &Node, known: Known, denylist: ActiveDenylist) -> Self {
+        let mut follower = Self {
+            node: node.clone(),
+            watch: SettingsWatch::new(node.clone()),
+            read: None,
+            in_force: Shared { cold: known.cold(), collection: node.collection_policy(), ..Shared::default() },
+            known,
+            denylist,
+            hosts: watch::Sender::default(),
+            unusable: watch::Sender::default(),
+        };
+        follower.look().await;
+        if follower.read.is_none() {
+            follower.obey(Arc::clone(&follower.known.kept), BTreeMap::new()).await;
+        }
+        follower
+    }
+
+    pub(crate) fn hosts(&self) -> watch::Receiver<Arc<Hosts>> {
+        self.hosts.subscribe()
+    }
+
+    /// Runs until the future is dropped.
+    pub(crate) async fn run(mut self) {
+        let (node, denylist) = (self.node.clone(), self.denylist.clone());
+        let reporter = Reporter { node, own: self.known.own.unusual(), denylist, unusable: self.unusable.subscribe() };
+        tokio::join!(reporter.run(), self.follow());
+    }
+
+    async fn follow(&mut self) {
+        loop {
+            self.watch.due().await;
+            self.look().await;
+        }
+    }
+
+    async fn look(&mut self) {
+        // The node is stopping, or its disk fails, which is reported elsewhere. Requests wait meanwhile.
+        let _tried_again = self.try_look().await;
+    }
+
+    async fn try_look(&mut self) -> Result<(), ReadError> {
+        let mut found = self.watch.look()?;
+        if found.changed.0 < self.known.kept.changed {
+            // Only a leader can tell that the change is really gone, as after a forced recovery.
+            let confirming = timeout(PATIENCE, self.node.count(Consistency::Linearizable));
+            if self.node.current_leader().is_none() || !matches!(confirming.await, Ok(Ok(_))) {
+                self.watch.obeyed(found.applied);
+                return Ok(());
+            }
+            found = self.watch.look()?;
+        }
+        if self.read != Some(found.changed.0) {
+            let (mut values, mut problems) = (Values::new(), BTreeMap::new());
+            for (name, reference) in &found.all {
+                let key = name.as_str().trim_start_matches(SETTINGS);
+                let text = match reference.target.record::<Head>().map(|head| head.value) {
+                    Ok(None) => continue,
+                    Ok(Some(stored)) => stored.join(self.parts(key, stored).await?),
+                    Err(_) => None,
+                };
+                if text.is_none() {
+                    problems.insert(key.to_owned(), "is damaged, or of a later release: set it again".to_owned());
+                }
+                let text = text.or_else(|| self.known.kept.values.get(key).cloned());
+                values.extend(text.map(|text| (key.to_owned(), text)));
+            }
+            // A later change has removed the parts.
+            if !problems.is_empty() && self.watch.look()?.changed != found.changed {
+                return Ok(());
+            }
+            self.obey(Arc::new(Kept { changed: found.changed.0, values }), problems).await;
+            self.read = Some(found.changed.0);
+        }
+        self.watch.obeyed(found.applied);
+        Ok(())
+    }
+
+    async fn parts(&self, key: &str, stored: Stored) -> Result<Vec<Target>, ReadError> {
+        let (mut parts, mut after) = (Vec::new(), None);
+        loop {
+            let page = self.node.references(stored.prefix(key), after, usize::MAX, Consistency::Local).await?.value;
+            parts.extend(page.references.into_iter().map(|(_, part)| part.target));
+            after = page.next;
+            if after.is_none() || VALUE_BYTES_MAX / PART_BYTES < parts.len() {
+                return Ok(parts);
+            }
+        }
+    }
+
+    async fn obey(&mut self, kept: Arc<Kept>, mut problems: BTreeMap<String, String>) {
+        let before = core::mem::replace(&mut self.known.kept, Arc::clone(&kept));
+        let keys: BTreeSet<&String> = before.values.keys().chain(kept.values.keys()).collect();
+        for key in keys.into_iter().filter(|key| before.values.get(*key) != kept.values.get(*key)) {
+            info!(key, index = kept.changed, "cluster_setting_changed");
+        }
+        let (new, path, denylist) = (Arc::clone(&kept), self.known.path.clone(), self.denylist.clone());
+        let parsed = spawn_blocking(move || {
+            if new != before
+                && let Err(error) = durable_file::replace_toml(&path, &*new)
+            {
+                warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
+            }
+            new.values.get(DENYLIST).map_or("", String::as_str).parse().map(|list| denylist.replace_of_cluster(list))
+        });
+        if !matches!(parsed.await, Ok(Ok(()))) {
+            problems.insert(DENYLIST.to_owned(), "has a line that is no rule for this release".to_owned());
+        }
+        let (shared, unusable) = self.known.own.under(&kept.values);
+        problems.extend(unusable);
+        // A policy that the program has given its node stays until the settings change it.
+        if shared.collection != self.in_force.collection {
+            self.node.set_collection_policy(shared.collection);
+        }
+        if shared.cold != self.in_force.cold {
+            self.node.set_cold_policy(shared.cold);
+        }
+        self.watch.share(shared.sharing.filter(|_| kept.values.contains_key(SHARE)));
+        self.hosts.send_replace(Arc::new(shared.hosts.clone()));
+        self.in_force = shared;
+        for (key, problem) in &problems {
+            warn!(key, problem, "cluster_setting_unusable");
+        }
+        self.unusable.send_replace(problems.into_keys().collect());
+    }
+}
+
+const PATIENCE: Duration = Duration::from_secs(1);

@@ -1,0 +1,72 @@
+//! Keeps a member's record of its own settings true, so that any client can compare the members.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use blockraft_blocks::{HashCode, Multihash};
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_http::ActiveDenylist;
+use blockraft_node::{ClusterVersion, Consistency, Node};
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tracing::debug;
+
+use crate::cluster_settings::records::{STANCES, Stance, cid_of};
+use crate::settings::shared::{DENYLIST, KEYS, Values};
+
+pub(super) struct Reporter {
+    pub(super) node: Node,
+    /// The member's values that aren't the defaults.
+    pub(super) own: Values,
+    pub(super) denylist: ActiveDenylist,
+    /// The keys whose value in the cluster the member can't use.
+    pub(super) unusable: watch::Receiver<BTreeSet<String>>,
+}
+
+impl Reporter {
+    /// Nothing is written while the record is right.
+    pub(super) async fn run(self) {
+        loop {
+            if self.node.current_leader().is_some()
+                && let Err(error) = self.report().await
+            {
+                debug!(%error, "own_settings_not_recorded");
+            }
+            sleep(LOOK_PAUSE).await;
+        }
+    }
+
+    async fn report(&self) -> Result<(), anyhow::Error> {
+        let node = &self.node;
+        let records = node.references(STANCES.to_owned(), None, usize::MAX, Consistency::Local).await?.value.references;
+        let members: Vec<String> =
+            node.memberships().borrow().membership.members().map(|(id, _)| format!("{STANCES}{}", id.0)).collect();
+        let name = Label::new(format!("{STANCES}{}", node.status().node().0))?;
+        let expected = records.iter().find(|(other, _)| *other == name).map(|(_, record)| record.target.clone());
+        let stances: Vec<Stance> = KEYS.iter().map(|key| self.stance(key)).collect();
+        let is_needed = stances.iter().any(|stance| stance.fails || stance.own.is_some() && 1 < members.len());
+        let target = is_needed.then(|| Target(cid_of(&stances)));
+        if expected != target && members.iter().any(|member| member == name.as_str()) {
+            // A member of an older release has no record, and would seem to differ.
+            node.require_version(ClusterVersion::Upkeep).await?;
+            node.change_reference(ReferenceChange { name, expected, target }).await?;
+        }
+        for (name, record) in records {
+            if node.is_leader() && !members.iter().any(|member| member == name.as_str()) {
+                node.change_reference(ReferenceChange { name, expected: Some(record.target), target: None }).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn stance(&self, key: &str) -> Stance {
+        let hash = match key {
+            DENYLIST => self.denylist.fingerprint(),
+            _ => self.own.get(key).map(|text| Multihash::of(HashCode::Sha2_256, text.as_bytes())),
+        };
+        let own = hash.and_then(|hash| hash.as_bytes().last_chunk().copied());
+        Stance { own, fails: self.unusable.borrow().contains(key) }
+    }
+}
+
+const LOOK_PAUSE: Duration = Duration::from_secs(1);

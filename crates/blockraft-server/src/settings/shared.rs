@@ -1,0 +1,128 @@
+//! The settings that a cluster can hold for all members, laid over those of one member.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use blockraft_http::{Denylist, Hosts};
+use blockraft_input::value;
+use blockraft_node::swarm::Sharing;
+use blockraft_node::{ColdPolicy, CollectionPolicy};
+use toml::Table;
+
+use crate::settings::beside::{Beside, cold, collection};
+use crate::settings::forms::Given;
+use crate::settings::keys::{Keys, Mistake};
+use crate::settings::sources::screen;
+use crate::settings::swarm::sharing;
+
+/// The cluster's values by key, each in the form of a variable. The denylist is there as its text.
+pub(crate) type Values = BTreeMap<String, String>;
+
+/// What the settings come to at one member, apart from the denylist.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Shared {
+    pub(crate) hosts: Hosts,
+    /// `None` without a swarm.
+    pub(crate) sharing: Option<Sharing>,
+    pub(crate) collection: CollectionPolicy,
+    pub(crate) cold: ColdPolicy,
+}
+
+impl Shared {
+    pub(crate) fn of(beside: &Beside) -> Self {
+        let sharing = beside.swarm.as_ref().map(|swarm| swarm.config(PathBuf::new()).share);
+        Self { hosts: beside.http_hosts.clone(), sharing, collection: beside.collection, cold: beside.cold }
+    }
+
+    /// These settings with the cluster's values in their place, and the problems of values by key.
+    pub(crate) fn under(&self, values: &Values) -> (Self, BTreeMap<String, String>) {
+        let mut shared = self.clone();
+        let taken = values.iter().filter(|(key, _)| *key != DENYLIST).map(|(key, text)| shared.take(key, text));
+        let problems = taken.filter_map(Result::err).map(|Mistake { key, problem }| (key, problem)).collect();
+        (shared, problems)
+    }
+
+    /// A text for each value that isn't the default. Equal values have equal texts.
+    pub(crate) fn unusual(&self) -> Values {
+        self.texts().difference(&Self::default().texts()).cloned().collect()
+    }
+
+    fn texts(&self) -> BTreeSet<(String, String)> {
+        let mut keys = Keys::default();
+        collection(&mut keys, self.collection);
+        cold(&mut keys, self.cold);
+        keys.http_sites = Some(self.hosts.sites().map(|(host, name)| (host.to_owned(), name.to_owned())).collect());
+        let table = Table::try_from(keys).unwrap_or_default();
+        let share = (SHARE.to_owned(), format!("{:?}", self.sharing.unwrap_or_default()));
+        table.into_iter().map(|(key, value)| (key, value.to_string())).chain([share]).collect()
+    }
+
+    fn take(&mut self, key: &str, text: &str) -> Result<(), Mistake> {
+        let given = Given::Text(text.to_owned());
+        check_given(key, &given)?;
+        let mut keys = Keys::read(vec![(key, &given)])?;
+        (self.collection, self.cold) = (collection(&mut keys, self.collection), cold(&mut keys, self.cold));
+        match (keys.swarm_share.map(sharing), &mut self.sharing) {
+            (Some(wanted), Some(sharing)) => *sharing = wanted,
+            (None | Some(Sharing::Off), _) => {}
+            (Some(_), None) => return Err(Mistake::new(key, "needs a swarm: give this member swarm_listen")),
+        }
+        let mut taken = Ok(());
+        if let Some(sites) = keys.http_sites {
+            self.hosts.clear_sites();
+            for (host, name) in sites {
+                taken = taken.and(self.hosts.add_site(&host, &name));
+            }
+        }
+        taken.map_err(|error| Mistake::new(key, format!("is invalid: {error}")))
+    }
+}
+
+/// Refuses a key that a cluster can't hold.
+pub(crate) fn check_key(key: &str) -> Result<(), String> {
+    check_given(key, &Given::Text(String::new())).map_err(sentence)
+}
+
+/// The text to store for a valid value.
+pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
+    if key == DENYLIST {
+        return text.parse::<Denylist>().map(|_| text).map_err(|error| error.to_string());
+    }
+    let (mut member, text) = (Shared { sharing: Some(Sharing::Off), ..Shared::default() }, value::clean(text));
+    member.take(key, text).map(|()| text).map_err(sentence)
+}
+
+fn check_given(key: &str, given: &Given) -> Result<(), Mistake> {
+    screen(key, given)?;
+    if KEYS.contains(&key) {
+        return Ok(());
+    }
+    let all = KEYS.join(", ");
+    Err(Mistake::new(key, format!("belongs to each member: write it into blockraft.toml. A cluster holds {all}")))
+}
+
+fn sentence(Mistake { key, problem }: Mistake) -> String {
+    format!("{} {problem}", key.escape_debug())
+}
+
+/// The settings that a cluster can hold.
+// Members report by the places in this list, so a new key goes to the end.
+pub const KEYS: &[&str] = &[
+    DENYLIST,
+    "http_sites",
+    SHARE,
+    "collect",
+    "collect_after_seconds",
+    "collect_blocks_per_second",
+    "bucket_pack_delay_seconds",
+    "bucket_checkpoint_interval_seconds",
+    "bucket_checkpoints",
+    "bucket_removal_delay_seconds",
+    "bucket_scrub_period_seconds",
+    "bucket_scrub_bytes_per_second",
+];
+
+/// The key whose value in the cluster is the text of a list, and not the name of a file.
+pub const DENYLIST: &str = "http_denylist";
+
+pub(crate) const SHARE: &str = "swarm_share";

@@ -1,0 +1,156 @@
+//! Tests of the settings that a cluster holds.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_client::{Client, ClientConfig, ReferenceChange};
+use blockraft_node::swarm::Sharing;
+use blockraft_node::{CollectionMode, Consistency};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::{interval, timeout};
+
+use crate::cluster_settings::records::PARTS;
+use crate::cluster_settings::{ClusterSettingError, DENYLIST, KEYS, VALUE_BYTES_MAX, differences, get, set, unset};
+use crate::settings::shared::{Shared, checked};
+use crate::tests::stored_cluster::{PATIENCE, StoredCluster};
+use crate::{Server, ServerBuilder};
+
+fn lone(dir: &Path) -> ServerBuilder {
+    Server::builder(dir.join("data"))
+        .create_if_missing()
+        .set("disk_reserve_bytes", 0)
+        .set("http_gateway", "127.0.0.1:0")
+}
+
+async fn admin(server: &Server) -> Client {
+    Client::connect(ClientConfig::load(server.client_dir().unwrap()).unwrap()).await.unwrap()
+}
+
+fn block(text: &'static str) -> (Block, String) {
+    let block = Block::hash(HashCode::Sha2_256, text);
+    let path = format!("/ipfs/{}", Cid::v1(Codec::RAW, *block.multihash()));
+    (block, path)
+}
+
+async fn status(server: &Server, path: &str) -> u16 {
+    let (mut stream, mut answer) = (TcpStream::connect(server.http_gateway().unwrap()).await.unwrap(), String::new());
+    let request = format!("GET {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).await.unwrap();
+    stream.read_to_string(&mut answer).await.unwrap();
+    answer[9..12].parse().unwrap()
+}
+
+async fn until_status_says(client: &Client, words: &str) {
+    let mut looks = interval(Duration::from_millis(50));
+    let said = async {
+        while !differences(client, &client.status_all().await).await.unwrap().concat().contains(words) {
+            looks.tick().await;
+        }
+    };
+    timeout(PATIENCE, said).await.expect(words);
+}
+
+#[test]
+fn each_key_changes_its_own_value_and_no_other() {
+    let own = Shared { sharing: Some(Sharing::Off), ..Shared::default() };
+    let mut shared = own.clone();
+    let texts = ["a.example=www", "ALL", "continuous"].into_iter().chain(std::iter::repeat("77"));
+    for (place, (key, text)) in KEYS[1..].iter().zip(texts).enumerate() {
+        shared = shared.under(&[((*key).to_owned(), checked(key, text).unwrap().to_owned())].into()).0;
+        assert!(shared.unusual().contains_key(*key) && shared.unusual().len() == place + 1, "{key}");
+    }
+    assert!(own.unusual().is_empty());
+}
+
+#[test]
+fn a_site_that_a_member_cannot_serve_costs_no_other() {
+    let mut own = Shared::default();
+    own.hosts.add_domain("a.example").unwrap();
+    own.hosts.add_site("own.example", "own").unwrap();
+    let (shared, problems) = own.under(&[("http_sites".to_owned(), "a.example=a,b.example=b".to_owned())].into());
+    assert_eq!((shared.hosts.sites().collect::<Vec<_>>(), problems.len()), (vec![("b.example", "b")], 1));
+}
+
+#[test]
+fn a_mistake_is_refused_with_its_cure() {
+    for (key, text, words) in [
+        ("colect", "off", "did you mean collect?"),
+        ("local_bytes", "1GiB", "blockraft.toml"),
+        ("collect", "yes", "\"continuous\""),
+        ("bucket_checkpoints", "0", "from 1 to 100"),
+        ("http_sites", "a.example=blockraft/token/ci", "can't be a site"),
+        (DENYLIST, "denied.txt", "line 1"),
+    ] {
+        let refusal = checked(key, text).unwrap_err();
+        assert!(refusal.contains(words), "{refusal}");
+    }
+}
+
+#[tokio::test]
+async fn both_denylists_hold_and_damage_lifts_no_denial() {
+    let folder = tempfile::tempdir().unwrap();
+    let ([(first, own), (second, common)], file) = (["own", "common"].map(block), folder.path().join("denied.txt"));
+    fs::write(&file, format!("{own}\n!{common}\n")).unwrap();
+    let server = lone(folder.path()).set(DENYLIST, file.display()).start().await.unwrap();
+    assert!(server.node().put_many_once(vec![first, second]).await.iter().all(Result::is_ok));
+    let client = admin(&server).await;
+    let statuses = async || [status(&server, &own).await, status(&server, &common).await];
+    let parts = async || server.node().references(PARTS.into(), None, 1_000, Consistency::Linearizable).await.unwrap();
+    assert_eq!(statuses().await, [410, 200]);
+
+    // More than a page of parts, some of which end within a character.
+    let list = format!("# {}\n!{own}\n{common} gateway_status=451\n", "é".repeat(7_000));
+    set(&client, DENYLIST, &list).await.unwrap();
+    assert_eq!(statuses().await, [410, 451]);
+    assert_eq!(get(&client, DENYLIST).await.unwrap(), Some(list));
+    assert_eq!(server.node().status().catalog.blocks, 2, "the list is no block");
+    let excess = set(&client, DENYLIST, &"#".repeat(VALUE_BYTES_MAX + 1)).await;
+    assert!(matches!(excess, Err(ClusterSettingError::Invalid(_))));
+
+    let (name, part) = parts().await.value.references.pop().unwrap();
+    let damage = ReferenceChange { name: name.into(), expected: Some(part.target.0), target: None };
+    client.change_reference(damage).await.unwrap();
+    set(&client, "collect", "off").await.unwrap();
+    assert!(matches!(get(&client, DENYLIST).await, Err(ClusterSettingError::Foreign(_))));
+    assert_eq!(statuses().await, [410, 451]);
+    until_status_says(&client, "node 1 can't use the cluster's http_denylist").await;
+
+    assert!(unset(&client, DENYLIST).await.unwrap() && !unset(&client, DENYLIST).await.unwrap());
+    assert_eq!(statuses().await, [410, 200]);
+    assert_eq!(parts().await.value.references.len(), 1, "only the value of `collect` stays");
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_value_overrides_the_own_one_until_it_is_unset_and_rivals_leave_a_whole_value() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = lone(folder.path()).set("collect", "continuous").start().await.unwrap();
+    let client = admin(&server).await;
+    let mode = async || server.node().until_settings_hold().await.map(|()| server.node().collection_policy().mode);
+    set(&client, "collect", "off").await.unwrap();
+    assert_eq!(mode().await.unwrap(), CollectionMode::Off);
+    unset(&client, "collect").await.unwrap();
+    assert_eq!(mode().await.unwrap(), CollectionMode::Continuous);
+
+    let lists = ["a", "b"].map(|letter| format!("# {}", letter.repeat(500)));
+    let outcomes: [_; 2] = tokio::join!(set(&client, DENYLIST, &lists[0]), set(&client, DENYLIST, &lists[1])).into();
+    let stored = get(&client, DENYLIST).await.unwrap().unwrap();
+    assert!(lists.iter().zip(&outcomes).any(|(list, outcome)| *list == stored && outcome.is_ok()), "{outcomes:?}");
+
+    set(&client, "swarm_share", "all").await.unwrap();
+    until_status_says(&client, "node 1 can't use the cluster's swarm_share").await;
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn without_a_quorum_the_kept_settings_outweigh_an_older_catalog() {
+    let (cluster, (_, denied)) = (StoredCluster::formed(3), block("denied"));
+    let kept = format!("changed = 9\n[values]\nhttp_denylist = \"{denied}\"\n");
+    fs::write(cluster.dir(1).join("cluster-settings"), kept).unwrap();
+    let server = cluster.builder(1, &[]).set("http_gateway", "127.0.0.1:0").start().await.unwrap();
+    assert_eq!([status(&server, &denied).await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
+    server.shutdown().await.unwrap();
+}

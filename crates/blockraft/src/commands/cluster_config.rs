@@ -1,0 +1,173 @@
+//! `blockraft config set`, `unset`, `get` and `ls`.
+
+use std::fs::File;
+use std::io;
+
+use blockraft_client::Client;
+use blockraft_input::text;
+use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX};
+use blockraft_server::typed::{path, refuse_secret};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use crate::commands::pin;
+use crate::connection::ConnectionArguments;
+use crate::exit::{Exit, Failure};
+use crate::output::{Format, Output};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClusterCommand {
+    /// Change a setting for all members, without a restart
+    #[command(after_help = SET_HELP)]
+    Set {
+        #[command(flatten)]
+        of: KeyArguments,
+        /// The value, written as in the setting's variable; for the denylist a file, or - for standard input
+        #[arg(value_name = "VALUE")]
+        value: String,
+    },
+    /// Remove the cluster's value, so that each member goes by its own setting
+    #[command(after_help = UNSET_HELP)]
+    Unset(KeyArguments),
+    /// Print the cluster's value of a setting
+    #[command(after_help = GET_HELP)]
+    Get(KeyArguments),
+    /// List the settings that the cluster holds for all members
+    #[command(after_help = LS_HELP)]
+    Ls {
+        #[command(flatten)]
+        connection: ConnectionArguments,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct KeyArguments {
+    /// The setting, as in blockraft.toml
+    #[arg(value_name = "KEY", value_parser = parse_key)]
+    key: String,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result<Exit, Failure> {
+    let client = match command {
+        ClusterCommand::Set { of, .. } | ClusterCommand::Unset(of) | ClusterCommand::Get(of) => &of.connection,
+        ClusterCommand::Ls { connection } => connection,
+    };
+    let client = client.connect().await?;
+    let done = match command {
+        ClusterCommand::Set { of, value } => set(&client, &of.key, value, output).await,
+        ClusterCommand::Unset(of) => unset(&client, &of.key, output).await,
+        ClusterCommand::Get(of) => get(&client, &of.key, output).await,
+        ClusterCommand::Ls { .. } => list(&client, output).await,
+    };
+    client.close().await;
+    done
+}
+
+async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
+    let value = if key == DENYLIST { read_list(value)? } else { value.to_owned() };
+    // A failed download or an unset variable of the shell must not lift all denials, or end all sites.
+    if value.trim().is_empty() {
+        let hint = format!("`blockraft config unset {key}` removes the cluster's value");
+        return Err(Failure::usage("the value is empty").hint(hint));
+    }
+    cluster_settings::set(client, key, &value).await.map_err(failure)?;
+    output.line(format_args!("{key}  set"), || json!({ "key": key, "outcome": "set" }))?;
+    Ok(Exit::Done)
+}
+
+fn read_list(typed: &str) -> Result<String, Failure> {
+    // UTF-16 takes twice the room.
+    let bytes_max = 2 * VALUE_BYTES_MAX as u64 + 2;
+    if typed == "-" {
+        return text::read(io::stdin(), bytes_max).map_err(|error| Failure::failed("reading standard input", &error));
+    }
+    let file = path(typed).map_err(Failure::usage)?;
+    let read = File::open(&file).and_then(|file| text::read(file, bytes_max));
+    read.map_err(|error| Failure::failed(format_args!("reading {}", file.display()), &error))
+}
+
+async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Failure> {
+    let existed = cluster_settings::unset(client, key).await.map_err(failure)?;
+    let (word, exit) = if existed { ("unset", Exit::Done) } else { ("not set", Exit::Absent) };
+    output.line(format_args!("{key}  {word}"), || json!({ "key": key, "outcome": word }))?;
+    Ok(exit)
+}
+
+async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Failure> {
+    let value = cluster_settings::get(client, key).await.map_err(failure)?;
+    match (output.format(), &value) {
+        (Format::Json, _) => output.line("", || json!({ "key": key, "value": value }))?,
+        (Format::Text, None) => output.remark(format_args!("the cluster has no {key}: each member goes by its own")),
+        // As stored, and with a line end, so that rules can be appended.
+        (Format::Text, Some(list)) if key == DENYLIST => {
+            output.bytes(format!("{}\n", list.strip_suffix('\n').unwrap_or(list)).as_bytes())?;
+        }
+        (Format::Text, Some(value)) => output.line(value, || Value::Null)?,
+    }
+    Ok(if value.is_some() { Exit::Done } else { Exit::Absent })
+}
+
+async fn list(client: &Client, output: &mut Output) -> Result<Exit, Failure> {
+    let mut exit = Exit::Done;
+    for (key, value) in cluster_settings::list(client).await.map_err(|error| pin::failure(&error))? {
+        match value {
+            Ok(value) => {
+                let shown = if key == DENYLIST { &format!("lines: {}", value.lines().count()) } else { &value };
+                output.line(format_args!("{key}  {shown}"), || json!({ "key": key, "value": value }))?;
+            }
+            Err(error) => {
+                output.complain(error);
+                exit = Exit::Failed;
+            }
+        }
+    }
+    Ok(exit)
+}
+
+fn parse_key(text: &str) -> Result<String, String> {
+    refuse_secret(text)?;
+    Ok(blockraft_input::value::clean(text).to_owned())
+}
+
+fn failure(error: ClusterSettingError) -> Failure {
+    match error {
+        ClusterSettingError::Cluster(error) => pin::failure(&error),
+        ClusterSettingError::Invalid(problem) => Failure::usage(problem),
+        other => Failure { exit: Exit::Failed, message: other.to_string(), hint: None },
+    }
+}
+
+const SET_HELP: &str = "\
+Examples:
+  blockraft config set http_denylist denied.txt
+  blockraft config set http_sites www.example.org=www,docs.example.org=docs
+  blockraft config set collect continuous
+
+Keys: http_denylist, http_sites, swarm_share, collect, collect_… and bucket_…. Needs the client `admin`.
+The value replaces the cluster's last one, and overrides each member's own. A member's own denylist holds in addition.
+
+JSON: {\"key\", \"outcome\"}";
+
+const UNSET_HELP: &str = "\
+Examples:
+  blockraft config unset collect
+
+Needs the client `admin`. The exit code is 3 if the cluster had no value.
+
+JSON: {\"key\", \"outcome\"}";
+
+const GET_HELP: &str = "\
+Examples:
+  blockraft config get http_denylist
+
+The exit code is 3 if the cluster has no value.
+
+JSON: {\"key\", \"value\"}";
+
+const LS_HELP: &str = "\
+Examples:
+  blockraft config ls
+
+JSON, for each value: {\"key\", \"value\"}";

@@ -1,0 +1,84 @@
+//! The settings that a cluster holds, at members that were away, wiped or restored.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use serde_json::json;
+
+use crate::deployment::Deployment;
+use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::http_client::HttpClient;
+use crate::trio::free_addresses;
+
+/// The status of an answer of a container's gateway, as soon as that listens.
+fn status(deployment: &Deployment, number: usize, host: &str, path: &str) -> u16 {
+    let gateway = HttpClient::from_traces(&deployment.line_with(number, "serving_http api=\"gateway\"")).unwrap();
+    let (mut stream, mut answer) = (TcpStream::connect(gateway.address).unwrap(), String::new());
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    write!(stream, "GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n").unwrap();
+    stream.read_to_string(&mut answer).unwrap();
+    answer[9..12].parse().unwrap()
+}
+
+#[test]
+fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_quorum() {
+    let mut deployment = Deployment::compose();
+    fs::create_dir(deployment.volume(0)).unwrap();
+    fs::write(deployment.volume(0).join("blockraft.toml"), "collect_after_seconds = 77\n").unwrap();
+    (0..3).for_each(|number| deployment.start(number));
+    deployment.until_healthy();
+    let [denied, page] = ["denied", "page"].map(|text| deployment.put(0, text, 30).text().trim().to_owned());
+    deployment.done(0, &format!("ref set www {page}"));
+    let denied = format!("/ipfs/{denied}");
+    let answers = |of: &Deployment| [status(of, 2, "127.0.0.1", &denied), status(of, 2, "www.example.org", "/")];
+    assert_eq!(answers(&deployment), [200, 404]);
+    deployment.done(0, "config set http_sites other.example.org=www");
+
+    deployment.stop(2, "TERM");
+    fs::write(deployment.volume(0).with_file_name("denied.txt"), &denied).unwrap();
+    deployment.done(0, "config set http_denylist denied.txt");
+    deployment.done(0, "config set http_sites www.example.org=www");
+    deployment.start(2);
+    assert_eq!(answers(&deployment), [410, 200], "after an absence");
+
+    deployment.wipe(2);
+    deployment.start(2);
+    let waiting = deployment.line_with(2, "waiting_for_admission");
+    let admit = waiting.rsplit('`').nth(1).unwrap().strip_prefix("blockraft ").unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| deployment.done(2, admit));
+        assert_eq!(answers(&deployment), [410, 200], "during the admission");
+    });
+
+    let differs = || deployment.exec(0, "status").stderr.contains("differ in collect_after_seconds (node 1 | node 2");
+    wait_until("status names the member", PATIENCE, differs);
+
+    (0..3).for_each(|number| drop(deployment.stop(number, "TERM")));
+    deployment.start(2);
+    assert_eq!(answers(&deployment), [410, 200], "without a quorum");
+}
+
+#[test]
+fn values_are_set_listed_restored_and_unset() {
+    let mut node = LoneNode::start();
+    assert_eq!(node.run(&["config", "get", "collect"]).code, 3);
+    assert_eq!(node.run(&["config", "set", "collect", "sometimes"]).code, 2);
+    assert_eq!(node.run_with(&["config", "set", "http_denylist", "-"], b"/ipfs/bafkqaaa").code, 0);
+    assert_eq!(node.run_with(&["config", "set", "http_denylist", "-"], b"").code, 2);
+    assert_eq!(node.run(&["config", "get", "http_denylist"]).text(), "/ipfs/bafkqaaa\n");
+    node.done(&["config", "set", "collect_after_seconds", "1h30m"]);
+    node.done(&["config", "unset", "http_denylist"]);
+    assert_eq!(node.run(&["config", "unset", "http_denylist"]).code, 3);
+    let listed = [json!({ "key": "collect_after_seconds", "value": "1h30m" })];
+    assert_eq!(node.done(&["config", "ls"]), listed);
+
+    node.done(&["backup", "create", "backups"]);
+    node.terminate();
+    fs::remove_dir_all(node.folder().join("blockraft-data")).unwrap();
+    node.done(&["backup", "restore", "backups", "--data", "blockraft-data", "--address", &free_addresses(1)[0]]);
+    node.start_again();
+    assert_eq!(node.done(&["config", "ls"]), listed);
+    node.done(&["config", "set", "collect_after_seconds", "2h"]);
+    assert_eq!(node.run(&["config", "get", "collect_after_seconds"]).text(), "2h\n");
+}
