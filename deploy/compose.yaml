@@ -13,6 +13,7 @@ x-member: &member
     BLOCKRAFT_DATA: /data
     BLOCKRAFT_CLIENT: /data/client
     # No TLS and no tokens: only this host and the containers of this project can reach the ports.
+    # A certificate alone demands no tokens; compose.tls.yaml turns on both.
     BLOCKRAFT_HTTP_INSECURE: "true"
     BLOCKRAFT_HTTP_API: 0.0.0.0:5001
     BLOCKRAFT_HTTP_GATEWAY: 0.0.0.0:8080

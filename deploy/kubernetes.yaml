@@ -50,6 +50,7 @@ spec:
             - { name: BLOCKRAFT_DATA, value: /data }
             - { name: BLOCKRAFT_CLIENT, value: /data/client }
             # No TLS and no tokens: the NetworkPolicy below decides who may read, write and delete.
+            # A certificate alone demands no tokens; kustomization.yaml turns on both.
             - { name: BLOCKRAFT_HTTP_INSECURE, value: "true" }
             - { name: BLOCKRAFT_HTTP_API, value: "0.0.0.0:5001" }
             - { name: BLOCKRAFT_HTTP_GATEWAY, value: "0.0.0.0:8080" }

@@ -59,7 +59,7 @@ pub(crate) fn files(dir: &Path, name: &str) -> Vec<PathBuf> {
 }
 
 /// The folder in which [`find`] finds `dir` too.
-fn around(dir: &Path) -> Option<PathBuf> {
+pub(crate) fn around(dir: &Path) -> Option<PathBuf> {
     let dir = absolute(dir).ok()?;
     let is_inner = dir.ends_with(ON_VOLUME) || is_lone(&dir);
     dir.parent().filter(|outer| is_inner && !DataDir::exists(outer)).map(Path::to_owned)

@@ -27,7 +27,7 @@ use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Posit
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::rebuild::kept;
-use crate::{durable_file, rollback_verdict};
+use crate::{durable_file, location, rollback_verdict};
 
 /// The part of a cluster's state that a data directory holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +45,15 @@ pub struct Recovered {
     pub before: Remnant,
     /// The executed plan.
     pub plan: Plan,
+}
+
+/// The data directory on the volume `folder`, or else `folder` itself.
+///
+/// # Errors
+///
+/// The folder holds several members, or an unfinished restore.
+pub fn data_dir_in(folder: &Path) -> Result<PathBuf, anyhow::Error> {
+    Ok(location::find(folder)?.unwrap_or_else(|| folder.to_owned()))
 }
 
 /// Examines the data directory of a stopped node.

@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
+use blockraft_client::condition::Asked;
 use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, Member};
 use blockraft_graph::path::{ContentPath, ParsePathError};
 use blockraft_input::value;
+use blockraft_server::MemberNames;
 use blockraft_transport_quic::Credentials;
 use blockraft_types::NodeId;
 use clap::{Args, ValueEnum};
 
 use crate::exit::{Failure, causes};
+use crate::member_name::IdOrName;
 use crate::typed;
 
 /// The cluster to connect to, and the time limit of requests.
@@ -21,9 +24,9 @@ pub(crate) struct ConnectionArguments {
     /// The client folder of the cluster
     #[arg(long = "client", value_name = "DIR", env = "BLOCKRAFT_CLIENT", default_value = "blockraft-data/client", value_parser = typed::path())]
     dir: PathBuf,
-    /// The node to ask first; any node can serve any request
-    #[arg(long, value_name = "ID")]
-    node: Option<u64>,
+    /// The node to ask first, by id or name; any node can serve any request
+    #[arg(long, value_name = "MEMBER")]
+    node: Option<IdOrName>,
     /// How long one request may take, such as 30 or 5m, including all attempts; longer over a slow link or at full disks
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = typed::seconds(1..=86_400))]
     timeout: u64,
@@ -86,7 +89,40 @@ impl ConnectionArguments {
     }
 
     pub(crate) async fn connect(&self) -> Result<Client, Failure> {
-        self.connect_with(self.node.map(NodeId)).await
+        self.connect_with(self.preferred().await?).await
+    }
+
+    /// The node to ask first.
+    pub(crate) async fn preferred(&self) -> Result<Option<NodeId>, Failure> {
+        self.id_if_given(self.node.as_ref()).await
+    }
+
+    pub(crate) async fn id_if_given(&self, member: Option<&IdOrName>) -> Result<Option<NodeId>, Failure> {
+        let Some(member) = member else { return Ok(None) };
+        self.id_of(member).await.map(Some)
+    }
+
+    /// The id of a member. Only a name needs the cluster.
+    pub(crate) async fn id_of(&self, member: &IdOrName) -> Result<NodeId, Failure> {
+        match member {
+            IdOrName::Id(node) => Ok(*node),
+            // Boxed, or the future of every command would grow.
+            IdOrName::Name(_) => member.among(&Box::pin(self.names()).await?),
+        }
+    }
+
+    /// Asks all members for the names, also members that the client folder lacks.
+    pub(crate) async fn names(&self) -> Result<MemberNames, Failure> {
+        let client = self.connect_with(None).await?;
+        let nodes = client.status_all().await;
+        client.close().await;
+        self.names_from(&nodes).await
+    }
+
+    /// Asks the members that have just answered for the names of all.
+    pub(crate) async fn names_from(&self, nodes: &[Asked]) -> Result<MemberNames, Failure> {
+        let members = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.clone()).collect();
+        Ok(MemberNames::ask(&ClientConfig { members, ..self.config()? }).await)
     }
 
     /// Connects to `node`, or to another member if `node` doesn't answer.
@@ -98,10 +134,9 @@ impl ConnectionArguments {
         Client::connect(ClientConfig { prefer, ..self.config()? }).await.map_err(|error| Failure::connect(&error))
     }
 
-    /// The contents of the client folder, with the options of the command line.
+    /// The contents of the client folder, with the time limit of the command line.
     pub(crate) fn config(&self) -> Result<ClientConfig, Failure> {
         let mut config = ClientConfig::load(&self.dir).map_err(|error| Failure::load(&error))?;
-        config.prefer = self.node.map(NodeId);
         config.options.request_time_max = Duration::from_secs(self.timeout);
         config.options.connect_time_max = config.options.connect_time_max.min(config.options.request_time_max);
         Ok(config)

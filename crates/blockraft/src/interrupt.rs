@@ -10,10 +10,11 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag::register_conditional_default;
-use signal_hook::low_level::{emulate_default_handler, exit};
+use signal_hook::low_level::{emulate_default_handler, exit, raise};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
+use tracing::info;
 
 use crate::exit::{Exit, Failure};
 
@@ -40,6 +41,22 @@ pub(crate) async fn interruptible(command: impl Future<Output = Result<Exit, Fai
 /// Lets a signal wait until the client has ended its imports.
 pub(crate) fn await_imports_of(client: &Client) {
     IMPORTER.get_or_init(|| client.clone());
+}
+
+/// Lets SIGHUP stop a node as SIGTERM does, unless SIGHUP has no effect: under `nohup`, or on a container's first process.
+pub(crate) fn terminate_at_hang_up() -> Result<(), Failure> {
+    if ignored_signals() & (1 << (SIGHUP - 1)) != 0 || std::process::id() == 1 {
+        return Ok(());
+    }
+    let mut hang_ups =
+        signal(SignalKind::hangup()).map_err(|error| Failure::failed("listening for signals", &error))?;
+    tokio::spawn(async move {
+        if hang_ups.recv().await.is_some() {
+            info!("received_sighup");
+            let _unknown_signal = raise(SIGTERM);
+        }
+    });
+    Ok(())
 }
 
 fn listen(is_fatal: Arc<AtomicBool>) -> io::Result<oneshot::Receiver<i32>> {

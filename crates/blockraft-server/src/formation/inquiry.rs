@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use crate::data_dir::{DataDir, MemberEntry, hex};
+use crate::formation::volume::Volume;
 use crate::whereabouts::{self, Whereabouts};
 
 /// A member's answer.
@@ -46,6 +47,9 @@ pub(crate) struct Running {
     pub(crate) next_id: NodeId,
     pub(crate) genesis: Vec<MemberEntry>,
     pub(crate) members: Vec<Known>,
+    /// The addresses in the member's plan, by name. Empty without a plan, and from release 0.2.0.
+    #[serde(default)]
+    pub(crate) listed: BTreeMap<String, String>,
 }
 
 /// A member of a configuration.
@@ -114,6 +118,8 @@ pub(crate) async fn ask(
 /// Answers for a running node, if the head of a request is the question.
 pub(crate) fn answerer(directory: &DataDir, node: &Node) -> impl Fn(&[u8]) -> Option<Bytes> + Send + use<> {
     let (path, file, memberships) = (directory.path().to_owned(), directory.identity.clone(), node.memberships());
+    // An unreadable plan has stopped the start of a member that has one.
+    let listed = Volume::listed_around(&path).unwrap_or_default();
     move |head| {
         if head != QUESTION {
             return None;
@@ -133,6 +139,7 @@ pub(crate) fn answerer(directory: &DataDir, node: &Node) -> impl Fn(&[u8]) -> Op
             next_id: membership.next_id(),
             genesis: file.members.clone(),
             members: membership.members().map(known).collect(),
+            listed: listed.clone(),
         };
         Answer::Running(running).encode()
     }

@@ -1,7 +1,7 @@
 //! The files beside the data directory of a member that starts with a secret.
 //!
 //! ```text
-//! node/                          the data directory
+//! node/                          the data directory; `node-1/` after a restore
 //! plan.toml                      the member's name and the list of members, as of the last start
 //! client/                        the folder of the client `admin`, which follows the membership
 //! ca.pem ca.key cluster.toml     the authority, as in the folder that `init` makes
@@ -26,7 +26,7 @@ use crate::data_dir::{DataDir, FORMAT, NodeFile, read_credentials};
 use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::formation::plan::ClusterPlan;
 use crate::formation::secret::ClusterSecret;
-use crate::location::ON_VOLUME;
+use crate::location::{self, ON_VOLUME};
 use crate::shown_certificate::RENEWAL_DAYS;
 use crate::whereabouts::Whereabouts;
 use crate::{durable_file, whereabouts};
@@ -68,6 +68,12 @@ impl Volume {
 
     pub(crate) fn path(&self) -> &Path {
         &self.0
+    }
+
+    /// The members' addresses by name, at the last start of a data directory. Empty if it had no plan.
+    pub(crate) fn listed_around(data_dir: &Path) -> Result<BTreeMap<String, String>, anyhow::Error> {
+        let Some(volume) = location::around(data_dir).map(Self) else { return Ok(BTreeMap::new()) };
+        Ok(volume.last_plan()?.map(|plan| plan.members).unwrap_or_default())
     }
 
     fn last_plan(&self) -> Result<Option<PlanFile>, anyhow::Error> {
@@ -200,15 +206,15 @@ impl Volume {
     }
 
     /// Keeps the members and the certificate in the client's folder up to date, until the node stops.
-    pub(crate) async fn keep_client(self, node: Node, file: NodeFile) {
+    pub(crate) async fn keep_client(self, node: Node, data_dir: PathBuf, file: NodeFile) {
         let mut memberships = node.memberships();
         loop {
-            let (volume, file, membership) =
-                (self.clone(), file.clone(), memberships.borrow_and_update().membership.clone());
+            let (volume, data_dir, file, membership) =
+                (self.clone(), data_dir.clone(), file.clone(), memberships.borrow_and_update().membership.clone());
             let updating = spawn_blocking(move || {
                 // A new member first replays the configurations from before its admission.
                 if membership.incarnation(file.node).is_some() {
-                    let addresses = whereabouts::of_members(&volume.0.join(ON_VOLUME), &file, &membership);
+                    let addresses = whereabouts::of_members(&data_dir, &file, &membership);
                     volume.warn_of_unlisted(&addresses)?;
                     volume.save_members(&addresses)?;
                 }
@@ -229,10 +235,12 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
     ensure!(
         found == wanted,
         "{path} belongs to cluster {found}, and the secret to cluster {wanted}: use the cluster's own secret, which \
-         `blockraft secret --ca DIR` prints from a folder with ca.key"
+         `blockraft secret --ca DIR` prints from a folder with ca.key, such as a restored volume"
     );
+    // The folder of a restored or lone node is a volume too. No other folder may get the authority's key.
+    let is_own = |folder: &Path| last.is_some() || Birth::read(folder).is_ok_and(|birth| birth.cluster == found);
     ensure!(
-        directory.ends_with(ON_VOLUME),
+        directory.ends_with(ON_VOLUME) || (location::is_lone(directory) && directory.parent().is_some_and(is_own)),
         "{path} was not made with a secret: start without one, or move the directory to `{ON_VOLUME}` in a folder of its own"
     );
     if let Some(PlanFile { name, .. }) = last {

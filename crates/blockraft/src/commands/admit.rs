@@ -1,6 +1,7 @@
 //! `blockraft members admit`.
 
-use blockraft_client::{ChangeMembersError, Member};
+use blockraft_client::{ChangeMembersError, ClientConfig, Member};
+use blockraft_input::value;
 use blockraft_server::{AdmitError, Admitted, address, admit};
 use blockraft_transport::PeerAddress;
 use clap::Args;
@@ -13,16 +14,34 @@ use crate::output::Output;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct AdmitArguments {
-    /// The address of the waiting member, as in `serve --members`
-    #[arg(value_name = "HOST:PORT", value_parser = address::parse)]
-    address: PeerAddress,
+    /// The name or the HOST:PORT of the waiting member, as in `serve --members`
+    #[arg(value_name = "MEMBER", value_parser = parse_waiting)]
+    waiting: Waiting,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
+#[derive(Clone, Debug)]
+enum Waiting {
+    At(PeerAddress),
+    Named(String),
+}
+
+fn parse_waiting(text: &str) -> Result<Waiting, address::AddressError> {
+    match text.contains(':') {
+        true => address::parse(text).map(Waiting::At),
+        false => Ok(Waiting::Named(value::clean(text).to_lowercase())),
+    }
+}
+
 pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let AdmitArguments { address, connection } = arguments;
-    let admitted = admit(&connection.config()?, &address).await.map_err(|error| failure(&address, &error))?;
+    let AdmitArguments { waiting, connection } = arguments;
+    let address = match waiting {
+        Waiting::At(address) => address,
+        Waiting::Named(name) => address_of(&name, &connection).await?,
+    };
+    let config = ClientConfig { prefer: connection.preferred().await?, ..connection.config()? };
+    let admitted = admit(&config, &address).await.map_err(|error| failure(&address, &error))?;
     let Admitted { node, replaced, is_voter, .. } = admitted;
     let state = if is_voter { "votes" } else { "is catching up, and then votes" };
     let instead: Vec<String> = replaced.iter().map(|old| format!("; node {old} was removed")).collect();
@@ -40,6 +59,15 @@ pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Resul
     }
     output.remark("other client folders than this one and those on the members' volumes need `blockraft members save`");
     Ok(Exit::Done)
+}
+
+async fn address_of(name: &str, connection: &ConnectionArguments) -> Result<PeerAddress, Failure> {
+    let message = match connection.names().await?.addresses(name).as_slice() {
+        [address] => return Ok(address.clone()),
+        [] => format!("no running member tells an address for the name {name:?}"),
+        [one, other, ..] => format!("the name {name:?} is ambiguous: it stands for {one} and {other}"),
+    };
+    Err(Failure::usage(message).hint("use HOST:PORT, and give all members the same --members"))
 }
 
 fn failure(address: &PeerAddress, error: &AdmitError) -> Failure {

@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use blockraft_client::{CanStop, StopVerdict};
-use blockraft_types::NodeId;
 use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
+use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::typed;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct CanStopArguments {
-    /// The member to stop
-    #[arg(value_name = "ID")]
-    id: u64,
+    /// The member to stop, by id or name
+    #[arg(value_name = "MEMBER")]
+    member: IdOrName,
     /// Wait for a yes, at most this long
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = typed::seconds(1..=86_400))]
     wait: u64,
@@ -26,7 +26,8 @@ pub(crate) struct CanStopArguments {
 }
 
 pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let (client, node) = (arguments.connection.connect().await?, NodeId(arguments.id));
+    let node = arguments.connection.id_of(&arguments.member).await?;
+    let client = arguments.connection.connect().await?;
     let CanStop { verdict, older, .. } = client.can_stop(node, Duration::from_secs(arguments.wait)).await;
     client.close().await;
     let reasons = match verdict {

@@ -11,6 +11,7 @@ use serde_json::json;
 
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
+use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
 use crate::typed;
@@ -89,8 +90,8 @@ pub(crate) struct RmArguments {
 #[derive(Debug, Args)]
 pub(crate) struct KeysArguments {
     /// The member whose key is meant, if members hold different keys under the name, as with `self`
-    #[arg(long, value_name = "ID")]
-    of: Option<u64>,
+    #[arg(long, value_name = "MEMBER")]
+    of: Option<IdOrName>,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -98,10 +99,8 @@ pub(crate) struct KeysArguments {
 impl KeysArguments {
     /// Runs `work` with the keys of all members.
     pub(crate) async fn with<T>(&self, work: impl AsyncFnOnce(KeySet) -> Result<T, Failure>) -> Result<T, Failure> {
-        with_keys(&self.connection, async |keys| {
-            work(self.of.map(NodeId).into_iter().fold(keys, KeySet::of_member)).await
-        })
-        .await
+        let of = self.connection.id_if_given(self.of.as_ref()).await?;
+        with_keys(&self.connection, async |keys| work(of.into_iter().fold(keys, KeySet::of_member)).await).await
     }
 }
 

@@ -31,6 +31,7 @@ use crate::commands::status::asked::{buckets, healths, newest_bucket, of_leader}
 use crate::commands::status::health::Condition;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
+use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::size;
 use crate::typed;
@@ -120,30 +121,30 @@ pub(crate) struct MoveArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct PromoteArguments {
-    /// The learner
-    #[arg(value_name = "ID")]
-    id: u64,
+    /// The learner, by id or name
+    #[arg(value_name = "MEMBER")]
+    member: IdOrName,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArguments {
-    /// The member
-    #[arg(value_name = "ID")]
-    id: u64,
+    /// The member, by id or name
+    #[arg(value_name = "MEMBER")]
+    member: IdOrName,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplaceArguments {
-    /// The member to remove, which may be dead
-    #[arg(value_name = "ID")]
-    old: u64,
-    /// The learner to promote
-    #[arg(long, value_name = "ID")]
-    with: u64,
+    /// The member to remove, which may be dead, by id or name
+    #[arg(value_name = "MEMBER")]
+    old: IdOrName,
+    /// The learner to promote, by id or name
+    #[arg(long, value_name = "MEMBER")]
+    with: IdOrName,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -161,8 +162,8 @@ pub(crate) struct SaveArguments {
 }
 
 pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<Exit, Failure> {
-    let reconfigure = |promote: Option<u64>, remove: Option<u64>| {
-        let set = |id: Option<u64>| id.map(NodeId).into_iter().collect::<BTreeSet<_>>();
+    let reconfigure = |promote: Option<NodeId>, remove: Option<NodeId>| {
+        let set = |id: Option<NodeId>| id.into_iter().collect::<BTreeSet<_>>();
         MembershipChange::Reconfigure { promote: set(promote), remove: set(remove) }
     };
     match command {
@@ -178,13 +179,16 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         MembersCommand::Move(arguments) => move_member(&arguments, output).await,
         MembersCommand::Relocate(arguments) => relocate::run(&arguments, output),
         MembersCommand::Renew(arguments) => renew::run(&arguments, output).await,
-        MembersCommand::Promote(PromoteArguments { id, connection }) => {
+        MembersCommand::Promote(PromoteArguments { member, connection }) => {
+            let id = connection.id_of(&member).await?;
             change_members(&connection, reconfigure(Some(id), None), None, output).await
         }
-        MembersCommand::Remove(RemoveArguments { id, connection }) => {
+        MembersCommand::Remove(RemoveArguments { member, connection }) => {
+            let id = connection.id_of(&member).await?;
             change_members(&connection, reconfigure(None, Some(id)), None, output).await
         }
         MembersCommand::Replace(ReplaceArguments { old, with, connection }) => {
+            let (old, with) = (connection.id_of(&old).await?, connection.id_of(&with).await?);
             change_members(&connection, reconfigure(Some(with), Some(old)), None, output).await
         }
         MembersCommand::Revert(RevertArguments { connection }) => {
@@ -214,6 +218,7 @@ async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<E
     // Only the leader knows the lag of each member.
     let lags = of_leader(&nodes).map_or(&[][..], |group| &group.members);
     let reached = addresses(&client, status);
+    let names = connection.names_from(&nodes).await?;
     for group in &status.groups {
         for member in &group.members {
             let kind = match member.kind {
@@ -228,9 +233,16 @@ async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<E
             let mark = if leads { "  leads" } else { "" };
             let lag = lags.iter().find(|lag| lag.node == member.node).and_then(|lag| lag.payload_lag_bytes);
             let lacks = lag.map_or_else(String::new, |bytes| format!("  lacks {}", size::human(bytes)));
-            output.line(format_args!("{}  {kind}  {shown}{lacks}{mark}", member.node), || {
+            let name = names.of(member.node);
+            let named = name.map_or_else(String::new, |name| format!("  named {name}"));
+            output.line(format_args!("{}  {kind}  {shown}{lacks}{named}{mark}", member.node), || {
                 let node = member.node.0;
-                json!({ "node": node, "kind": kind, "address": address, "leads": leads, "payload_lag_bytes": lag })
+                let mut object =
+                    json!({ "node": node, "kind": kind, "address": address, "leads": leads, "payload_lag_bytes": lag });
+                if let Some(name) = name {
+                    object["name"] = json!(name);
+                }
+                object
             })?;
         }
     }
@@ -488,7 +500,8 @@ const PAUSE: Duration = Duration::from_millis(300);
 
 const AFTER_HELP: &str = "\
 A member that starts with `serve --members` is new, or has lost its volume:
-  blockraft members admit db-3:4001
+  blockraft members admit db-3
+Such a member keeps its name when it gets a new id. A number always means an id.
 
 A fourth node, in a cluster that `init` formed:
   blockraft members invite --address 10.0.0.4:4001 --ca cluster --out node-4.token
@@ -530,7 +543,7 @@ of members updates client.toml in the client folder that it uses, `invite` only 
 log doesn't hold any more, all blocks are counted, although it may have most of them.
 
 JSON of list: {\"node\", \"kind\": \"voter\" | \"learner\" | \"joining\" | \"leaving\", \"address\", \"leads\",
-\"payload_lag_bytes\": null if nobody says}
+\"payload_lag_bytes\": null if nobody says, \"name\": only if it has one}
 JSON of save: {\"node\", \"address\"}
 JSON of renew: {\"node\", \"certificate_days\": how many days the certificate is valid}
 JSON of the others: {\"outcome\": \"already so\" | \"changed\" | \"not yet\" | \"refused\", \"reason\"}, and \"node\" if invited";

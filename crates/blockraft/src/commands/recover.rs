@@ -5,11 +5,14 @@ use std::path::{Path, PathBuf};
 
 use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, recover, survey};
 use blockraft_driver::forced_recovery::Plan;
+use blockraft_server::MemberNames;
+use blockraft_server::recover::data_dir_in;
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
 
 use crate::exit::{Exit, Failure};
+use crate::member_name::{IdOrName, legend};
 use crate::output::Output;
 use crate::typed;
 
@@ -18,12 +21,12 @@ use crate::typed;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct RecoverArguments {
-    /// The data directory of a stopped node; several to find the furthest, one to recover
+    /// The data directory or the volume of a stopped node; several to find the furthest, one to recover
     #[arg(long, value_name = "DIR", required = true, value_parser = typed::path())]
     data: Vec<PathBuf>,
-    /// The ids of the nodes that never come back, such as 2,3
-    #[arg(long, value_name = "IDS", value_delimiter = ',', requires = "accept_data_loss")]
-    lost: Vec<u64>,
+    /// The ids or names of the nodes that never come back, such as 2,3 or db-2,db-3
+    #[arg(long, value_name = "MEMBERS", value_delimiter = ',', requires = "accept_data_loss")]
+    lost: Vec<IdOrName>,
     /// Recover the node, and lose all data that only the lost nodes had
     #[arg(long)]
     accept_data_loss: bool,
@@ -31,8 +34,10 @@ pub(crate) struct RecoverArguments {
 
 pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Result<Exit, Failure> {
     let RecoverArguments { data, lost, accept_data_loss } = arguments;
+    let data = data.iter().map(|path| data_dir_in(path).map_err(|error| unreadable(path, &error)));
+    let data = data.collect::<Result<Vec<_>, _>>()?;
     match data.as_slice() {
-        [survivor] if *accept_data_loss => go_on(survivor, &lost.iter().copied().map(NodeId).collect(), output).await,
+        [survivor] if *accept_data_loss => go_on(survivor, lost, output).await,
         _ if *accept_data_loss => {
             Err(Failure::usage("one node goes on alone: name its data directory, and no other, with --data"))
         }
@@ -43,10 +48,8 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
 async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure> {
     let mut surveys = Vec::with_capacity(directories.len());
     for path in directories {
-        let surveyed = survey(path)
-            .map_err(|error| Failure::failed(format_args!("looking into {}", path.display()), error.as_ref()))?;
-        let rolled_back = is_rolled_back(path)
-            .map_err(|error| Failure::failed(format_args!("looking into {}", path.display()), error.as_ref()))?;
+        let surveyed = survey(path).map_err(|error| unreadable(path, &error))?;
+        let rolled_back = is_rolled_back(path).map_err(|error| unreadable(path, &error))?;
         surveys.push((path, surveyed, rolled_back));
     }
     if surveys.iter().any(|(_, survey, _)| surveys.iter().any(|(_, other, _)| other.cluster != survey.cluster)) {
@@ -99,23 +102,40 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
         )?;
     }
     if let Some((path, survey, _)) = surveys.iter().max_by_key(|(_, survey, _)| survey.remnant.reach()) {
+        match MemberNames::read(path, survey.remnant.membership()) {
+            Ok(names) => legend(&names).iter().for_each(|legend| output.remark(legend)),
+            Err(error) => output.warn(format_args!("the members' names are unknown: {error:#}")),
+        }
         name_checkpoint(path, survey.remnant.reach(), output).await;
     }
     output.remark("nothing was changed; see `blockraft recover --help` before you go on with one of them");
     Ok(Exit::Done)
 }
 
-async fn go_on(path: &Path, lost: &BTreeSet<NodeId>, output: &mut Output) -> Result<Exit, Failure> {
-    let recovered = recover(path, lost)
+async fn go_on(path: &Path, lost: &[IdOrName], output: &mut Output) -> Result<Exit, Failure> {
+    let mut names = MemberNames::default();
+    if lost.iter().any(|member| matches!(member, IdOrName::Name(_))) {
+        let Survey { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
+        let membership = remnant.membership();
+        names = MemberNames::read(path, membership).map_err(|error| unreadable(path, &error))?;
+        // After a recovery, the names of the lost members are still listed, but have no ids.
+        let is_gone = |member: &IdOrName| match member {
+            IdOrName::Id(node) => membership.is_removed(*node),
+            IdOrName::Name(name) => !names.addresses(name).is_empty() && member.among(&names).is_err(),
+        };
+        let is_alone = membership.members().map(|(node, _)| node).eq([remnant.node]);
+        if is_alone && remnant.lost_tail.is_none() && lost.iter().all(is_gone) {
+            return already_so(remnant.node, output);
+        }
+    }
+    let lost = lost.iter().map(|member| member.among(&names)).collect::<Result<BTreeSet<_>, _>>()?;
+    let recovered = recover(path, &lost)
         .await
         .map_err(|error| Failure::failed(format_args!("recovering {}", path.display()), error.as_ref()))?;
     let Recovered { before: remnant, plan } = recovered;
     let node = remnant.node;
     let succession = match plan {
-        Plan::AlreadySo => {
-            output.line("already so", || json!({ "outcome": "already so", "node": node.0 }))?;
-            return Ok(Exit::Done);
-        }
+        Plan::AlreadySo => return already_so(node, output),
         Plan::Append(succession) => succession,
     };
     let position = succession.entry.head.position;
@@ -163,6 +183,15 @@ async fn go_on(path: &Path, lost: &BTreeSet<NodeId>, output: &mut Output) -> Res
         .remark("a member with a secret starts with its usual command; `blockraft members admit` takes in the others");
     name_checkpoint(path, remnant.reach(), output).await;
     Ok(Exit::Done)
+}
+
+fn already_so(node: NodeId, output: &mut Output) -> Result<Exit, Failure> {
+    output.line("already so", || json!({ "outcome": "already so", "node": node.0 }))?;
+    Ok(Exit::Done)
+}
+
+fn unreadable(path: &Path, error: &anyhow::Error) -> Failure {
+    Failure::failed(format_args!("looking into {}", path.display()), error.as_ref())
 }
 
 async fn name_checkpoint(path: &Path, reach: Position, output: &Output) {

@@ -13,6 +13,7 @@ use serde_json::json;
 
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
+use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::typed;
 use crate::validity;
@@ -20,9 +21,9 @@ use crate::validity;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct RenewArguments {
-    /// The member for which to write a token, with --out
-    #[arg(value_name = "ID")]
-    id: Option<u64>,
+    /// The member for which to write a token, by id or name, with --out
+    #[arg(value_name = "MEMBER")]
+    member: Option<IdOrName>,
     /// The member's data directory, which may be in use
     #[arg(long, value_name = "DIR", value_parser = typed::path())]
     data: Option<PathBuf>,
@@ -46,7 +47,8 @@ pub(crate) struct RenewArguments {
 }
 
 pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let (node, validity) = match (arguments.id.map(NodeId), &arguments.out, &arguments.data, &arguments.token) {
+    let named = arguments.connection.id_if_given(arguments.member.as_ref()).await?;
+    let (node, validity) = match (named, &arguments.out, &arguments.data, &arguments.token) {
         (None, None, Some(data), None) => AuthorityFolder::open(&arguments.ca)
             .and_then(|folder| folder.renew_node(data))
             .map_err(|error| Failure::certificate(&error))?,
@@ -110,6 +112,6 @@ With the key on another machine:
   blockraft members renew 3 --ca cluster --out node-3.token     (where ca.key is)
   blockraft members renew --data node-3 --token node-3.token    (on the member's machine)
 Delete the token afterwards: it holds the node's key. A member that joined later is asked for its incarnation, unless
---incarnation names it. Nothing else needs a running cluster.
+--incarnation names it. Nothing else needs a running cluster, except a name in place of the id.
 
 A running member loads its new certificate within seconds.";

@@ -37,8 +37,7 @@ pub(crate) struct ScrubArguments {
 pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<Exit, Failure> {
     let ScrubArguments { connection, catalogs } = arguments;
     // The client folder may not name the chosen member yet.
-    let mut config = connection.config()?;
-    let only = config.prefer.take();
+    let (config, only) = (connection.config()?, connection.preferred().await?);
     let client = Client::connect(config).await.map_err(|error| Failure::connect(&error))?;
     let members = client.status_all().await;
     let mut nodes: Vec<NodeId> = members.iter().map(|(member, _)| member.node).collect();

@@ -16,6 +16,7 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::exit::{Exit, Failure};
+use crate::interrupt::terminate_at_hang_up;
 use crate::output::Output;
 use crate::panics;
 use crate::threads::Threads;
@@ -25,7 +26,7 @@ use crate::variables;
 ///
 /// Without --data, the node is a lone one in ./blockraft-data, which is created if missing. With --data, the directory
 /// must exist: `blockraft init` makes the directories of a cluster, and --new makes the directory of a lone node. With
-/// --members, the directory may be empty. SIGINT and SIGTERM hand leadership over before the node stops.
+/// --members, the directory may be empty. SIGINT, SIGTERM and SIGHUP hand leadership over before the node stops.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ServeArguments {
@@ -63,6 +64,9 @@ pub(crate) struct ServeArguments {
     #[arg(long, value_name = "N", env = "BLOCKRAFT_THREADS", default_value = "auto")]
     #[arg(value_parser = variables::text(Threads::parse))]
     pub(crate) threads: Threads,
+    /// Log a line for each request of a client. Removals and administrative changes are logged by default
+    #[arg(long)]
+    pub(crate) log_requests: bool,
 }
 
 /// What the arguments of `serve` ask for.
@@ -113,6 +117,7 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
     let start = Start::of(&arguments)?;
     let has_plan = start.plan.is_some();
     let attempt = format!("serving {}", start.options.data_dir.display());
+    terminate_at_hang_up()?;
     let panicked = panics::first();
     let served = tokio::select! {
         served = serve_through_rebuilds(start, output) => served,

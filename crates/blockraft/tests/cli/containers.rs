@@ -1,7 +1,13 @@
 //! Clusters from one secret, with the commands and variables of the shipped compose file and StatefulSet.
 
+use std::fs;
+use std::sync::Arc;
+
 use blockraft::data_dir::{DataDir, NodeFile};
+use blockraft_server::recover::data_dir_in;
 use serde_json::{Value, json};
+use signal_hook::consts::SIGHUP;
+use signal_hook::flag::register_conditional_default;
 
 use crate::deployment::Deployment;
 
@@ -17,7 +23,7 @@ fn formed(mut deployment: Deployment, order: [usize; 3]) -> (Deployment, String)
 /// Checks that the containers are the given voters of one cluster, and that each has the block.
 fn is_one_cluster(deployment: &Deployment, nodes: [u64; 3], cid: &str) {
     deployment.until_healthy();
-    let files = [0, 1, 2].map(|number| NodeFile::read(&deployment.volume(number).join("node")).unwrap());
+    let files = [0, 1, 2].map(|number| NodeFile::read(&data_dir_in(&deployment.volume(number)).unwrap()).unwrap());
     for (number, (file, node)) in files.iter().zip(nodes).enumerate() {
         assert_eq!((file.node.0, file.genesis()), (node, files[0].genesis()));
         let got = deployment.exec(number, &format!("get {cid} --node {node} --consistency linearizable"));
@@ -48,9 +54,12 @@ fn any_order_of_starts_gives_one_cluster() {
 
 #[test]
 fn a_formation_and_a_clean_stop_trace_no_unexpected_node_and_no_error() {
+    // Under `nohup`, only a handler here gives the children the default.
+    register_conditional_default(SIGHUP, Arc::new(true.into())).unwrap();
     let (mut deployment, _) = formed(Deployment::compose(), [0, 1, 2]);
-    for number in 0..3 {
-        let traces = deployment.stop(number);
+    for (number, signal) in ["TERM", "HUP", "TERM"].into_iter().enumerate() {
+        let traces = deployment.stop(number, signal);
+        assert_eq!(traces.contains("received_sighup"), signal == "HUP", "{traces}");
         assert!(!traces.contains("unexpected node") && !traces.contains("ERROR"), "{traces}");
     }
 }
@@ -107,6 +116,96 @@ fn two_wiped_members_of_three_acknowledge_no_write_until_a_forced_recovery() {
         deployment.done(number, &named_command(&deployment, number));
     }
     is_one_cluster(&deployment, [4, 5, 3], &cid);
+}
+
+#[test]
+fn a_name_follows_a_replacement_and_stands_for_a_member_that_is_down() {
+    let (mut deployment, cid) = formed(Deployment::compose(), [0, 1, 2]);
+    deployment.wipe(1);
+    deployment.start(1);
+    assert_eq!(deployment.done(0, "members admit Node-2")[0]["node"], 4);
+    is_one_cluster(&deployment, [1, 4, 3], &cid);
+    assert_eq!(deployment.done(0, "members can-stop node-2 --wait 60 --node NODE-3")[0]["node"], 4);
+
+    (1..3).for_each(|number| deployment.kill(number));
+    for command in ["status", "members list"] {
+        let members = deployment.done(0, command);
+        assert!(members.iter().any(|member| member["node"] == 4 && member["name"] == "node-2"), "{members:?}");
+        let shown = deployment.exec(0, command);
+        assert!(shown.text().lines().any(|line| line.starts_with("4 ") && line.contains(" node-2")), "{command}");
+    }
+
+    deployment.kill(0);
+    let recover = |lost: &str| format!("recover --data volume-0 --lost {lost} --accept-data-loss");
+    let refused = deployment.exec(0, &recover("node-2,node-4"));
+    assert!(refused.code == 2 && refused.stderr.contains("node-2 is node 4"), "{}", refused.stderr);
+    assert_eq!(deployment.done(0, &recover("node-2,3"))[0]["outcome"], "recovered");
+    assert_eq!(deployment.done(0, &recover("node-2,3"))[0]["outcome"], "already so");
+    assert_ne!(deployment.exec(0, &recover("node-1")).code, 0);
+}
+
+#[test]
+fn a_name_that_the_lists_give_to_two_members_is_refused() {
+    let (mut deployment, _) = formed(Deployment::compose(), [0, 1, 2]);
+    deployment.kill(0);
+    // With its last plan, the member would take the list for a change of addresses.
+    fs::remove_file(deployment.volume(0).join("plan.toml")).unwrap();
+    deployment.set(0, "BLOCKRAFT_MEMBERS", "node-1=node-1:4001,node-2=node-3:4001,node-3=node-2:4001");
+    deployment.start(0);
+    deployment.until_healthy();
+    for command in ["members remove node-2", "members admit node-2"] {
+        let refused = deployment.exec(1, command);
+        assert!(refused.code == 2 && refused.stderr.contains("is ambiguous"), "{}", refused.stderr);
+    }
+    let names: Value = deployment.done(1, "members list").iter().map(|member| member["name"].clone()).collect();
+    assert_eq!(names, json!(["node-1", null, null]));
+    deployment.done(1, "members remove node-1");
+}
+
+#[test]
+fn the_manual_leads_from_a_backup_to_three_members() {
+    let (mut deployment, cid) = formed(Deployment::compose(), [0, 1, 2]);
+    let identity = |deployment: &Deployment| NodeFile::read(&data_dir_in(&deployment.volume(0)).unwrap()).unwrap();
+    let before = identity(&deployment).cluster;
+    let page = include_str!("../../../../docs/setup/containers.md");
+    let section = page.split("\n## ").find(|section| section.starts_with("Back up and restore")).unwrap();
+    for line in section.lines().filter_map(|line| line.strip_prefix("docker compose ")) {
+        match line {
+            "down --volumes" => (0..3).for_each(|number| deployment.wipe(number)),
+            "up --detach" => (0..3).for_each(|number| deployment.start(number)),
+            _ => {
+                let command = line.split_once(" node-1 ").unwrap().1.trim_start_matches("blockraft ");
+                let command = command.replace("/data", "volume-0").replace("/backups", "backups");
+                let redirected = command.strip_suffix(" > secrets/cluster");
+                let run = deployment.exec(0, redirected.unwrap_or(&command));
+                assert_eq!(run.code, 0, "{line}: {}", run.stderr);
+                if redirected.is_some() {
+                    fs::write(deployment.path("secret"), run.stdout).unwrap();
+                }
+            }
+        }
+    }
+    assert_ne!(identity(&deployment).cluster, before);
+    deployment.kill(0);
+    deployment.start(0);
+    is_one_cluster(&deployment, [1, 2, 3], &cid);
+}
+
+#[test]
+fn with_tls_the_health_checks_pass_and_no_member_is_open() {
+    for (deployment, serve) in
+        [(Deployment::compose_with_tls(), "serve --name node-1"), (Deployment::kubernetes_with_tls(), "serve")]
+    {
+        let (mut deployment, _) = formed(deployment, [0, 1, 2]);
+        let added = deployment.exec(0, "token add ci --scope read --node 1");
+        let ask = |number, token| deployment.status_of(number, "POST /api/v0/version", token);
+        assert_eq!([0, 1, 2].map(|number| ask(number, None)), [401; 3]);
+        assert_eq!(ask(0, Some(added.text().trim())), 200);
+
+        deployment.set(0, "BLOCKRAFT_HTTP_INSECURE", "true");
+        let refused = deployment.exec(0, serve);
+        assert!(refused.code != 0 && refused.stderr.contains("does without the tokens"), "{}", refused.stderr);
+    }
 }
 
 #[test]

@@ -1,15 +1,19 @@
 //! Runs the containers of the files in `deploy` as processes: folders stand for mounts, and loopback ports for hosts.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use rcgen::{CertifiedKey, generate_simple_self_signed};
+use rustls::pki_types::CertificateDer;
 use serde_json::Value;
 use tempfile::TempDir;
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::harness::{PATIENCE, Run, program, run_in, wait_until};
 use crate::http_client::HttpClient;
+use crate::https;
 use crate::trio::free_addresses;
 
 /// A container as its file describes it.
@@ -31,6 +35,8 @@ pub(crate) struct Deployment {
     containers: Vec<Container>,
     addresses: Vec<String>,
     running: Vec<Option<Child>>,
+    /// The certificate for HTTPS.
+    certificate: Option<CertificateDer<'static>>,
 }
 
 impl Deployment {
@@ -71,25 +77,78 @@ impl Deployment {
                 variables: template["env"].as_vec().unwrap().iter().map(variable).collect(),
                 volume: text(&template["volumeMounts"][0]["mountPath"]),
                 secret: text(&template["volumeMounts"][1]["mountPath"]) + "/cluster",
-                probes: ["startupProbe", "livenessProbe", "readinessProbe"]
-                    .map(|probe| text(&template[probe]["httpGet"]["path"]))
-                    .into(),
+                probes: PROBES.map(|probe| text(&template[probe]["httpGet"]["path"])).into(),
             }
         };
         Self::of((0..set["spec"]["replicas"].as_i64().unwrap()).map(container).collect())
+    }
+
+    pub(crate) fn compose_with_tls() -> Self {
+        let (mut deployment, file) = (Self::compose(), load("compose.tls.yaml"));
+        for container in &mut deployment.containers {
+            let service = &file[0]["services"][container.host.as_str()];
+            let mount = text(&service["volumes"][0]).split(':').nth(1).unwrap().to_owned();
+            for (name, value) in service["environment"].as_hash().unwrap() {
+                container.variables.push((text(name), text(value).replacen(&mount, "tls", 1)));
+            }
+            let check = texts(&service["healthcheck"]["test"]).pop().unwrap();
+            container.probes = vec![check.strip_prefix("https://127.0.0.1:5001").unwrap().to_owned()];
+        }
+        deployment.with_certificate([0o755, 0o600])
+    }
+
+    pub(crate) fn kubernetes_with_tls() -> Self {
+        let patch = YamlLoader::load_from_str(&text(&load("kustomization.yaml")[0]["patches"][0]["patch"])).unwrap();
+        let (mut deployment, pod) = (Self::kubernetes(), &patch[0]["spec"]["template"]["spec"]);
+        let template = &pod["containers"][0];
+        let mount = text(&template["volumeMounts"][0]["mountPath"]);
+        for container in &mut deployment.containers {
+            for entry in template["env"].as_vec().unwrap() {
+                container.variables.push((text(&entry["name"]), text(&entry["value"]).replacen(&mount, "tls", 1)));
+            }
+        }
+        assert_eq!(PROBES.map(|probe| text(&template[probe]["httpGet"]["scheme"])), ["HTTPS"; 3]);
+        let mode = pod["volumes"][0]["secret"]["defaultMode"].as_i64().unwrap();
+        // With `fsGroup`, the folder of a mount hands its group down.
+        deployment.with_certificate([0o2755, u32::try_from(mode).unwrap()])
+    }
+
+    /// Writes the folder `tls`, with the modes of folder and key.
+    fn with_certificate(mut self, modes: [u32; 2]) -> Self {
+        let CertifiedKey { cert, signing_key } = generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+        fs::create_dir(self.path("tls")).unwrap();
+        fs::write(self.path("tls/tls.crt"), cert.pem()).unwrap();
+        fs::write(self.path("tls/tls.key"), signing_key.serialize_pem()).unwrap();
+        for (name, mode) in ["tls", "tls/tls.key"].into_iter().zip(modes) {
+            fs::set_permissions(self.path(name), fs::Permissions::from_mode(mode)).unwrap();
+        }
+        self.certificate = Some(cert.der().clone());
+        self
+    }
+
+    /// Overrides a variable of a container.
+    pub(crate) fn set(&mut self, number: usize, name: &str, value: &str) {
+        self.containers[number].variables.push((name.to_owned(), value.to_owned()));
+    }
+
+    /// A path in the working folder of all containers.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
     }
 
     fn of(containers: Vec<Container>) -> Self {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("secret"), run_in(folder.path(), &["secret"], b"").stdout).unwrap();
         let (addresses, running) = (free_addresses(containers.len()), containers.iter().map(|_| None).collect());
-        Self { folder, containers, addresses, running }
+        Self { folder, containers, addresses, running, certificate: None }
     }
 
     /// The program with the environment of a container.
     fn program(&self, number: usize) -> Command {
         let Container { variables, volume, secret, .. } = &self.containers[number];
         let mut command = program(self.folder.path());
+        // A loopback address would have no TLS.
+        let http = if self.certificate.is_some() { "0.0.0.0:0" } else { "127.0.0.1:0" };
         for (name, value) in variables {
             let mut value = value.replace(secret, "secret").replace(volume, &format!("volume-{number}"));
             for (container, address) in self.containers.iter().zip(&self.addresses) {
@@ -99,7 +158,7 @@ impl Deployment {
                 !value.starts_with('/') && !value.contains(":4001"),
                 "{name} leads outside of the deployment: {value}"
             );
-            command.env(name, if value.starts_with("0.0.0.0:") { "127.0.0.1:0" } else { &value });
+            command.env(name, if value.starts_with("0.0.0.0:") { http } else { &value });
         }
         // Timeouts so long that a busy machine causes no elections, and no reserved disk space, for small file systems.
         command.env("BLOCKRAFT_ELECTION_MIN_MS", "600").env("BLOCKRAFT_ELECTION_MAX_MS", "1200");
@@ -139,10 +198,10 @@ impl Deployment {
         }
     }
 
-    /// Stops a container with SIGTERM, and returns its traces.
-    pub(crate) fn stop(&mut self, number: usize) -> String {
+    /// Stops a container with a signal such as `TERM`, and returns its traces.
+    pub(crate) fn stop(&mut self, number: usize, signal: &str) -> String {
         let mut process = self.running[number].take().unwrap();
-        assert!(Command::new("kill").arg(process.id().to_string()).status().unwrap().success());
+        assert!(Command::new("kill").args(["-s", signal, &process.id().to_string()]).status().unwrap().success());
         assert!(process.wait().unwrap().success());
         self.traces(number)
     }
@@ -172,11 +231,19 @@ impl Deployment {
     pub(crate) fn until_healthy(&self) {
         for (number, container) in self.containers.iter().enumerate() {
             self.line_with(number, " serving node=");
-            let http = HttpClient::from_traces(&self.traces(number)).unwrap();
             for probe in &container.probes {
-                wait_until(probe, PATIENCE, || http.request(&format!("GET {probe}"), None).status == 200);
+                wait_until(probe, PATIENCE, || self.status_of(number, &format!("GET {probe}"), None) == 200);
             }
         }
+    }
+
+    /// The status of a request to a container's API.
+    pub(crate) fn status_of(&self, number: usize, line: &str, token: Option<&str>) -> u16 {
+        let http = HttpClient::from_traces(&self.traces(number)).unwrap();
+        let Some(trusted) = &self.certificate else {
+            return token.into_iter().fold(http, HttpClient::with_token).request(line, None).status;
+        };
+        https::request(http.address.port(), trusted, line, token).split(' ').nth(1).unwrap().parse().unwrap()
     }
 
     /// Runs the program inside a container.
@@ -221,3 +288,5 @@ fn text(value: &Yaml) -> String {
 fn texts(list: &Yaml) -> Vec<String> {
     list.as_vec().unwrap().iter().map(text).collect()
 }
+
+const PROBES: [&str; 3] = ["startupProbe", "livenessProbe", "readinessProbe"];

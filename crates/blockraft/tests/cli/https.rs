@@ -17,6 +17,11 @@ use crate::harness::LoneNode;
 
 /// The whole answer to a command.
 fn post(port: u16, trusted: &CertificateDer<'static>, command: &str, token: Option<&str>) -> String {
+    request(port, trusted, &format!("POST /api/v0/{command}"), token)
+}
+
+/// The whole answer to a request such as `GET /ready`.
+pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, token: Option<&str>) -> String {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).unwrap();
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
@@ -27,7 +32,7 @@ fn post(port: u16, trusted: &CertificateDer<'static>, command: &str, token: Opti
     socket.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     let mut stream = StreamOwned::new(connection, socket);
     let token = token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default();
-    write!(stream, "POST /api/v0/{command} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{token}\r\n").unwrap();
+    write!(stream, "{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{token}\r\n").unwrap();
     let mut answer = Vec::new();
     // A reset connection is an end as well.
     let _ended = stream.read_to_end(&mut answer);

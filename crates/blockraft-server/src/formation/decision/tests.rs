@@ -36,7 +36,15 @@ impl<'a> Member<'a> {
             return Answer::Empty(Empty { name: plan.name.clone(), incarnation, listed: plan.listed() });
         };
         let (genesis, members) = (file.members.clone(), Vec::new());
-        Answer::Running(Running { incarnation, index: 0, is_committed: true, next_id: NodeId(4), genesis, members })
+        Answer::Running(Running {
+            incarnation,
+            index: 0,
+            is_committed: true,
+            next_id: NodeId(4),
+            genesis,
+            members,
+            listed: plan.listed(),
+        })
     }
 }
 
@@ -102,8 +110,15 @@ fn a_newcomer_takes_its_id_only_from_a_committed_configuration() {
     let newcomer = Member::empty(&plan, 9).decider;
     let incarnation = newcomer.incarnation;
     let members = vec![Known { node: NodeId(4), incarnation, is_voter: false, address: None }];
-    let mut running =
-        Running { incarnation, index: 7, is_committed: false, next_id: NodeId(5), genesis: Vec::new(), members };
+    let mut running = Running {
+        incarnation,
+        index: 7,
+        is_committed: false,
+        next_id: NodeId(5),
+        genesis: Vec::new(),
+        members,
+        listed: plan.listed(),
+    };
     assert_eq!(newcomer.identity_in(&running), None);
     running.is_committed = true;
     assert!(matches!(

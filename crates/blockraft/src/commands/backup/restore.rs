@@ -144,6 +144,9 @@ async fn new_node(
             file.display()
         ));
     }
+    output.remark(format_args!(
+        "For `serve --members`, all members need the new secret: `blockraft secret --ca {data_dir}` prints it."
+    ));
     if !arguments.with_tokens {
         output.remark("The new cluster has no tokens; `blockraft token add` makes new ones.");
     }
@@ -153,6 +156,8 @@ async fn new_node(
 const AFTER_HELP: &str = "\
 --data needs no cluster. The new cluster has a new id and new keys, and grows with `blockraft members
 invite --ca DIR`. After a failure, repeat the command: the restored blocks are kept.
+DIR is also a volume for `serve --members`, which needs no --address: give all members the output of
+`blockraft secret --ca DIR`, start the others on empty volumes, and run `blockraft members admit` for each.
 JSON: {\"backup\": as from `backup ls`, \"data_dir\", \"client_dir\", \"lost_blocks\", \"bucket_folder\"}
 
 --bucket takes s3://bucket/prefix or an absolute folder, and makes a folder of the new cluster's own there.

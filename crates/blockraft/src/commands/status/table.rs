@@ -16,6 +16,18 @@ impl Table {
         self.rows.push(cells);
     }
 
+    /// Adds a last column with a cell for each row, unless no row has one.
+    pub(super) fn column(&mut self, header: &str, cells: Vec<Option<&str>>) {
+        if cells.iter().all(Option::is_none) {
+            return;
+        }
+        let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
+        for (row, cell) in self.rows.iter_mut().zip([Some(header)].into_iter().chain(cells)) {
+            row.resize(columns, String::new());
+            row.push(cell.unwrap_or("-").to_owned());
+        }
+    }
+
     pub(super) fn lines(&self) -> Vec<String> {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
         let width = |column: usize| {

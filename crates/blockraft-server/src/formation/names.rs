@@ -1,0 +1,84 @@
+//! The names of members that start with a secret.
+//!
+//! A member's list gives each name an address, and its configuration gives that address an id. So a name follows
+//! replacements, and one member can tell the names of all.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use blockraft_client::ClientConfig;
+use blockraft_transport::PeerAddress;
+use blockraft_types::{Membership, NodeId};
+use futures::future::join_all;
+
+use crate::data_dir::NodeFile;
+use crate::formation::inquiry::{Answer, ask};
+use crate::formation::volume::Volume;
+use crate::whereabouts::{self, Whereabouts};
+
+/// The names in the members' lists, in lower case. Lists that differ can give a name several meanings.
+#[derive(Clone, Debug, Default)]
+pub struct MemberNames(BTreeMap<String, Meanings>);
+
+#[derive(Clone, Debug, Default)]
+struct Meanings {
+    nodes: BTreeSet<NodeId>,
+    addresses: BTreeSet<String>,
+}
+
+impl MemberNames {
+    /// Asks the members of `config`. Those that don't answer, or have no list, add nothing.
+    pub async fn ask(config: &ClientConfig) -> Self {
+        let asking = config.members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster));
+        let answers = join_all(asking).await;
+        let running = || answers.iter().flatten().filter_map(Answer::running);
+        let mut names = Self::default();
+        let Some(newest) = running().max_by_key(|running| running.index) else { return names };
+        for running in running() {
+            let mut addresses = running.addresses();
+            // A member that lags still knows the id from before a replacement.
+            addresses.retain(|node, _| newest.members.iter().any(|member| member.node == *node));
+            names.add(&running.listed, &addresses);
+        }
+        names
+    }
+
+    /// Reads the names on the volume around a data directory whose configuration is `membership`.
+    ///
+    /// # Errors
+    /// A file can't be read.
+    pub fn read(data_dir: &Path, membership: &Membership) -> Result<Self, anyhow::Error> {
+        let addresses = whereabouts::of_members(data_dir, &NodeFile::read(data_dir)?, membership);
+        let mut names = Self::default();
+        names.add(&Volume::listed_around(data_dir)?, &addresses);
+        Ok(names)
+    }
+
+    fn add(&mut self, listed: &BTreeMap<String, String>, addresses: &Whereabouts) {
+        // Commands read a number as an id, which may be that of another member.
+        for (name, address) in listed.iter().filter(|(name, _)| name.parse::<u64>().is_err()) {
+            let holders = addresses.iter().filter(|(_, held)| held.as_str().eq_ignore_ascii_case(address));
+            let meanings = self.0.entry(name.clone()).or_default();
+            meanings.nodes.extend(holders.map(|(node, _)| *node));
+            meanings.addresses.insert(address.clone());
+        }
+    }
+
+    /// Each name with each member that it stands for.
+    pub fn members(&self) -> impl Iterator<Item = (&str, NodeId)> {
+        self.0.iter().flat_map(|(name, meanings)| meanings.nodes.iter().map(move |node| (name.as_str(), *node)))
+    }
+
+    /// A name that stands for `node` alone.
+    #[must_use]
+    pub fn of(&self, node: NodeId) -> Option<&str> {
+        self.0.iter().find(|(_, meanings)| meanings.nodes.iter().eq([&node])).map(|(name, _)| name.as_str())
+    }
+
+    /// The addresses that are listed under `name`, with or without a member there.
+    #[must_use]
+    pub fn addresses(&self, name: &str) -> Vec<PeerAddress> {
+        let listed = self.0.get(name).into_iter().flat_map(|meanings| &meanings.addresses);
+        listed.filter_map(|address| address.parse().ok()).collect()
+    }
+}

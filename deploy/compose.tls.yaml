@@ -1,0 +1,18 @@
+# TLS and tokens for compose.yaml. docs/setup/containers.md says how to apply this file.
+x-tls: &tls
+  environment:
+    BLOCKRAFT_HTTP_CERTIFICATE: /tls/tls.crt
+    BLOCKRAFT_HTTP_KEY: /tls/tls.key
+    BLOCKRAFT_HTTP_INSECURE: "false"
+    # With this setting, a member refuses to start if BLOCKRAFT_HTTP_INSECURE becomes true again.
+    BLOCKRAFT_HTTP_TOKENS_ON_LOOPBACK: "true"
+  # The whole folder, since the mount of a single file would miss a renewed certificate.
+  volumes: ["./secrets/tls:/tls:ro"]
+  healthcheck:
+    # The certificate isn't for 127.0.0.1, and the check sends no secret.
+    test: [CMD, curl, --fail, --silent, --insecure, "https://127.0.0.1:5001/ready"]
+
+services:
+  node-1: *tls
+  node-2: *tls
+  node-3: *tls
