@@ -4,6 +4,7 @@ mod bucket;
 mod page;
 mod swarm;
 mod text;
+mod usage;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -43,6 +44,8 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         https_end: served.config.tls.as_ref().and_then(Tls::end),
         is_insecure: served.config.insecure,
         overloads: served.overloads.load(Ordering::Relaxed),
+        traffic: Arc::clone(&served.traffic),
+        pins: served.pin_census.latest(),
     };
     let page = page(env!("CARGO_PKG_VERSION"), &node.status(), &measured);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)

@@ -21,6 +21,7 @@ use blockraft_catalog::PinId;
 use blockraft_node::{ChargeError, Node};
 use tokio::time::timeout;
 
+use crate::audit::Audited;
 use crate::caller::Caller;
 use crate::rpc::guard::{BY_ADDRESS, Distrust, distrust};
 use crate::rpc::json::json;
@@ -98,16 +99,23 @@ async fn replace(
     State(served): State<Arc<Served>>,
     Path(id): Path<String>,
     Extension(caller): Extension<Caller>,
+    Extension(Audited(record)): Extension<Audited>,
     request: Request,
 ) -> Result<Response, Refusal> {
     let Posted { order, cid, ignored } = read(request.into_body(), &served.node, &caller).await?;
-    let old = Entry::read(&served.node, parse_id(&id)?).await?.id;
+    let Entry { id: old, pin, .. } = Entry::read(&served.node, parse_id(&id)?).await?;
+    record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned(), cid.to_string()]);
     let id = served.node.pin_set().place_instead(old, order).await.map_err(|error| refusal_of(error, &cid))?;
     answer(&served, id, StatusCode::ACCEPTED, ignored).await
 }
 
-async fn remove(State(served): State<Arc<Served>>, Path(id): Path<String>) -> Result<Response, Refusal> {
-    let id = Entry::read(&served.node, parse_id(&id)?).await?.id;
+async fn remove(
+    State(served): State<Arc<Served>>,
+    Path(id): Path<String>,
+    Extension(Audited(record)): Extension<Audited>,
+) -> Result<Response, Refusal> {
+    let Entry { id, pin, .. } = Entry::read(&served.node, parse_id(&id)?).await?;
+    record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
     served.node.pin_set().cancel(id).await?;
     Ok(StatusCode::ACCEPTED.into_response())
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::http::header::CONTENT_DISPOSITION;
+use axum::http::header::{CONTENT_DISPOSITION, TRAILER};
 use axum::http::{HeaderValue, Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
@@ -25,6 +25,7 @@ mod add;
 mod add_limits;
 mod add_lines;
 mod add_options;
+mod audit;
 mod block;
 mod call;
 mod car;
@@ -85,15 +86,23 @@ async fn answer(
     let lacks_swarm = served.node.swarm().is_none() && counterparts::needs_swarm(command.trim_end_matches('/'));
     // Every client may learn what to do instead.
     let scope = if lacks_swarm { Scope::Read } else { guard::scope_of(&command) };
+    let record = audit::begin(&parts, &caller, command.trim_end_matches('/'));
     if let Some(refusal) = guard::refusal(&parts, &caller, &command, scope) {
+        crate::audit::end(&record, refusal.status());
         drain_refused(&parts.headers, body).await;
         return refusal;
     }
-    let call = Call::new(served, caller, Request::from_parts(parts, body));
+    let call = Call::new(served, caller, record.clone(), Request::from_parts(parts, body));
     let rest = call.body.clone();
     let file_name = call.query.text("filename").map(str::to_owned);
-    let mut response =
-        admit(command.trim_end_matches('/'), call, lacks_swarm).await.unwrap_or_else(IntoResponse::into_response);
+    let answered = admit(command.trim_end_matches('/'), call, lacks_swarm).await;
+    match &answered {
+        _ if lacks_swarm => record.end(|| "refused: no swarm".to_owned()),
+        // The command of a stream may still run, and notes its outcome itself.
+        Ok(response) if response.headers().contains_key(TRAILER) => {}
+        Ok(_) | Err(_) => record.end(|| audit::outcome(&answered)),
+    }
+    let mut response = answered.unwrap_or_else(IntoResponse::into_response);
     if let Some(name) = file_name.filter(|_| matches!(&*command, "cat" | "get") && response.status().is_success()) {
         // Browsers save the answer, and never show a stranger's file at the address of the RPC.
         let value = HeaderValue::try_from(disposition("attachment", &name));

@@ -218,6 +218,6 @@ pub const TOKENS: &str = "blockraft/token/";
 pub const USAGES: &str = "blockraft/usage/";
 
 /// The prefix of a token's text. Scanners for secrets can find tokens in published files by the prefix.
-const TEXT_PREFIX: &str = "blockraft_";
+pub(crate) const TEXT_PREFIX: &str = "blockraft_";
 
 const NAME_BYTES_MAX: usize = 64;

@@ -19,7 +19,9 @@
 //!    most half of it. An answer without room for its blocks is refused as overloaded. Blocks that don't fit into an
 //!    answer are left out.
 
+mod actions;
 mod answer_room;
+mod audit;
 mod buckets;
 mod dumps;
 mod graphs;

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use tracing::{debug, error};
 
 use crate::answer_room::{AnswerRoom, Share};
+use crate::audit::Records;
 use crate::buckets;
 use crate::dumps;
 use crate::graphs;
@@ -93,7 +94,9 @@ impl Service {
     pub async fn answer(&self, client: &ClientName, head: Bytes, tail: Bytes) -> Answering {
         let mut share = self.room.share(client);
         let served = &self.served;
-        let frame = match AnyRequest::decode_parts(head, tail) {
+        let request = AnyRequest::decode_parts(head, tail);
+        let records = Records::begin(client, request.as_ref().ok());
+        let frame = match request {
             Ok(AnyRequest::Basic(request)) => operations::perform(served, client, &mut share, request).await.encode(),
             Ok(AnyRequest::PutTimes) => served.node.put_times().encode(),
             Ok(AnyRequest::Graph(request)) => graphs::perform(served, client, request).await.encode(),
@@ -110,7 +113,11 @@ impl Service {
                 refused(GiveUpReason::Malformed).encode()
             }
         };
-        Answering::of(frame, share)
+        let answering = Answering::of(frame, share);
+        if let Some(records) = records {
+            records.end(&answering.head, &answering.tail);
+        }
+        answering
     }
 }
 

@@ -1,5 +1,6 @@
 //! The state of a node in the text format of Prometheus.
 
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
@@ -11,6 +12,8 @@ use blockraft_wire::client::{Histogram, PutTimes};
 
 use crate::metrics::text::{Kind, Page};
 use crate::overview::store_word;
+use crate::pin_census::PinCount;
+use crate::traffic::Traffic;
 
 /// What a node measures beside its state.
 #[derive(Debug)]
@@ -25,6 +28,8 @@ pub(crate) struct Measured {
     pub(crate) https_end: Option<i64>,
     pub(crate) is_insecure: bool,
     pub(crate) overloads: u64,
+    pub(crate) traffic: Arc<Traffic>,
+    pub(crate) pins: Option<PinCount>,
     pub(crate) last_backup: Option<u64>,
     pub(crate) bucket: BucketStatus,
     pub(crate) swarm: Option<(SwarmStatus, FetchCounts)>,
@@ -61,6 +66,8 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     let help = "1 if clients of HTTP on other machines need no token, else 0.";
     page.gauge("blockraft_http_insecure", help, u8::from(measured.is_insecure));
     page.counter("blockraft_http_overloads_total", "HTTP requests refused with status 429.", measured.overloads);
+    page.http_requests(&measured.traffic);
+    page.pins(measured.pins);
     page.troubles(status, measured.reserve.as_ref());
     page.snapshot(measured.health.snapshot_blocks);
     page.scrub(&measured.scrub);

@@ -136,7 +136,7 @@ pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, Failure> {
 }
 
 pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
-    let (text, access) = (call.cid_text()?, call.access());
+    let (text, access, record) = (call.cid_text()?, call.access(), call.record.clone());
     let (force, quiet) = (call.query.flag("force", false)?, call.query.flag("quiet", false)?);
     let mut cids = Vec::new();
     for path in call.query.some_arguments()? {
@@ -145,7 +145,13 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     call.stream(Form::Lines, |output| async move {
         for cid in cids {
             let hash = text.text(&cid);
-            match remove(&access.node, &cid).await? {
+            let outcome = remove(&access.node, &cid).await?;
+            record.end_object(match outcome {
+                DeleteOutcome::Deleted => "done",
+                DeleteOutcome::Absent => "absent",
+                DeleteOutcome::HeldByPin => "refused: pinned",
+            });
+            match outcome {
                 DeleteOutcome::Deleted if quiet => {}
                 DeleteOutcome::Absent if force && quiet => {}
                 DeleteOutcome::Absent if force => output.line(&json!({ "Hash": hash })).await?,

@@ -8,14 +8,17 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Request, StatusCode, Version};
 use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
+use blockraft_node::request_record::RequestRecord;
 use blockraft_node::swarm::Swarm;
 use blockraft_node::{Consistency, Node};
 use bytes::Bytes;
+use futures::FutureExt;
 use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
 use crate::node_access::NodeAccess;
 use crate::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
+use crate::rpc::audit::outcome;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::counterparts::NO_SWARM;
 use crate::rpc::deadline::Deadline;
@@ -33,6 +36,8 @@ pub(crate) struct Call {
     pub(crate) served: Arc<Served>,
     pub(crate) query: Query,
     pub(crate) caller: Caller,
+    /// For the audit log. Its objects are the arguments.
+    pub(crate) record: RequestRecord,
     pub(crate) deadline: Deadline,
     late: LateFailure,
     headers: HeaderMap,
@@ -40,7 +45,7 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    pub(crate) fn new(served: Arc<Served>, caller: Caller, request: Request<Body>) -> Self {
+    pub(crate) fn new(served: Arc<Served>, caller: Caller, record: RequestRecord, request: Request<Body>) -> Self {
         let (parts, body) = request.into_parts();
         let body = until_revoked(body, &served.node, &caller);
         let patience = if parts.extensions.get::<Hurried>().is_some() { HURRIED_PATIENCE } else { UPLOAD_PATIENCE };
@@ -48,6 +53,7 @@ impl Call {
             served,
             query: Query::parse(parts.uri.query().unwrap_or_default()),
             caller,
+            record,
             deadline: Deadline::default(),
             late: late_failure(&parts),
             headers: parts.headers,
@@ -65,6 +71,7 @@ impl Call {
             let bytes = part.into_bytes(ARGUMENT_BYTES_MAX).await?.ok_or_else(too_long)?;
             let text = str::from_utf8(&bytes).map_err(|_| Failure::bad_request("the arguments are no text"))?;
             self.query.add_arguments(text)?;
+            self.record.about(|| self.query.arguments());
         }
         // The connection stays open only behind a whole request.
         self.body.clone().drain().await;
@@ -107,8 +114,9 @@ impl Call {
         C: FnOnce(Output) -> F,
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
-        let deadline = self.deadline.clone();
-        stream(self.late, form, move |output| deadline.bound(command(output)))
+        let (deadline, record) = (self.deadline.clone(), self.record.clone());
+        let note = move |done: &Result<(), Failure>| record.end(|| outcome(done));
+        stream(self.late, form, move |output| deadline.bound(command(output)).inspect(note))
     }
 
     /// Answers an upload with lines.
@@ -116,12 +124,13 @@ impl Call {
     where
         F: Future<Output = Result<(), Failure>> + Send + 'static,
     {
-        let (late, deadline) = (self.late, self.deadline.clone());
+        let (late, deadline, record) = (self.late, self.deadline.clone(), self.record);
         let (upload, rest) = (Upload::of(&self.headers, self.body.clone())?, self.body);
         stream(late, Form::Lines, |output| {
             let command = deadline.bound(command(upload, output));
             async move {
                 let done = command.await;
+                record.end(|| outcome(&done));
                 if done.is_err() {
                     rest.drain().await;
                 }

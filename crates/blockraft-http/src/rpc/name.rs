@@ -36,6 +36,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
         return Err(Failure::new(format!("{}; {advice}", Failure::absent(&cid).message())));
     }
     let reference = Label::new(reference_of(key, key_name, &keys))?;
+    call.record.about(|| [key_name, reference.as_str(), path]);
     let made = set(node, &reference, &cid).await?;
     match swarm.publish(key_name, reference.as_str(), publishing).await {
         Ok(_) => {}

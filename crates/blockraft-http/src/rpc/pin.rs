@@ -77,6 +77,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
             Err(PinError::PinnedRecursively) => return Err(Failure::new(format!("{cid} is pinned recursively"))),
             Err(error) => return Err(error.into()),
         }
+        call.record.end_object("done");
     }
     Ok(json(&json!({ "Pins": removed })))
 }

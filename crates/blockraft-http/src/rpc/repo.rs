@@ -23,10 +23,10 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
 
 /// Removes all blocks without a pin, for the whole cluster.
 pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
-    let (text, node) = (call.cid_text()?, call.node().clone());
+    let (text, node, record) = (call.cid_text()?, call.node().clone(), call.record.clone());
     let quiet = call.query.flag("silent", false)?;
     call.stream(Form::Lines, |output| async move {
-        let (mut after, mut spared) = (None, 0);
+        let (mut after, mut spared, mut blocks) = (None, 0, 0);
         loop {
             let (sweep, removed) = match node.sweep(after, PAGE).await {
                 Err(error @ CollectError::Pinning) => {
@@ -35,6 +35,8 @@ pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
                 }
                 swept => swept?.value,
             };
+            blocks += sweep.blocks;
+            record.about(|| [format!("{blocks} blocks")]);
             for multihash in removed.into_iter().filter(|_| !quiet) {
                 output.line(&json!({ "Key": { "/": text.text(&Cid::v1(Codec::RAW, multihash)) } })).await?;
             }

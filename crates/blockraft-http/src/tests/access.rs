@@ -1,7 +1,6 @@
 //! Who may do what, from this machine and from elsewhere.
 
 use std::io;
-use std::sync::{Arc, Mutex};
 
 use blockraft_blocks::Codec;
 use blockraft_catalog::ReferenceChange;
@@ -10,6 +9,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use crate::caller::Reach;
+use crate::tests::audit::Trace;
 use crate::tests::client::{ask, exchange, request};
 use crate::tests::secure::{Secure, token, upload};
 use crate::tests::site::Site;
@@ -196,26 +196,9 @@ async fn a_removed_token_ends_at_once() {
     assert_eq!(secure.post(&text, "version", b"").await.status, 401);
 }
 
-#[derive(Clone, Default)]
-struct Trace(Arc<Mutex<Vec<u8>>>);
-
-impl io::Write for Trace {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().extend_from_slice(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 #[tokio::test]
 async fn no_trace_holds_a_secret() {
-    let trace = Trace::default();
-    let writer = trace.clone();
-    let subscriber = tracing_subscriber::fmt().with_max_level(tracing::Level::TRACE);
-    let _traced = tracing::subscriber::set_default(subscriber.with_writer(move || writer.clone()).finish());
+    let (trace, _traced) = Trace::at(tracing::Level::TRACE);
     let secure = Secure::new(|_| {}).await;
     let text = token(&secure.site.access.node, "ci", Scope::Write, Some(3), None).await;
     assert_eq!(secure.post(&text, "block/put", b"abc").await.status, 200);
@@ -226,7 +209,7 @@ async fn no_trace_holds_a_secret() {
     request.headers_mut().insert("authorization", format!("Bearer {text}").parse().unwrap());
     assert_eq!(tls::ask(&client, request).await.unwrap().status(), 200);
     let secret = text.rsplit('_').next().unwrap();
-    let traced = String::from_utf8_lossy(&trace.0.lock().unwrap()).into_owned();
+    let traced = String::from_utf8_lossy(&trace.0.lock()).into_owned();
     assert!(!traced.is_empty() && !traced.contains(secret), "{traced}");
 }
 

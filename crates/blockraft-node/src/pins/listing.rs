@@ -60,6 +60,14 @@ impl PinSet {
         Ok(page)
     }
 
+    /// Whether each pin on a local page of [`list`](Self::list) is complete. Reads no block. Public only for the metrics.
+    #[doc(hidden)]
+    pub async fn completeness(&self, after: Option<Multihash>) -> Result<PinPage<bool, Multihash>, ReadError> {
+        let look = move |rows: &CatalogReader<_>| rows.pins_by_root(after, LIST_LIMIT_MAX);
+        let PinPage { items, next } = self.node.shared.reader.look_up(Consistency::Local, look).await?.value;
+        Ok(PinPage { items: items.into_iter().filter_map(PinInfo::listed).map(|pin| pin.is_complete).collect(), next })
+    }
+
     /// A page of at most `limit` (1 to 1,000) pins with an [id](PinInfo::id), the oldest first.
     ///
     /// # Errors

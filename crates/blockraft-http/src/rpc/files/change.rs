@@ -9,6 +9,7 @@ use blockraft_node::{FoldersError, Obstacle, ReadError, WriteError};
 use serde_json::json;
 use tokio::io::AsyncReadExt;
 
+use crate::rpc::audit::outcome;
 use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
 use crate::rpc::files::arguments::{naming, now, path_at, path_or_root, stored_content};
@@ -83,6 +84,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
             Ok(path) => editor.change(&Change::Remove { path, recursive, force }).await.map_err(unremoved),
             Err(error) => Err(error.into()),
         };
+        call.record.end_object(&outcome(&removed));
         failures.extend(removed.err().map(|failure| failure.about(&String::from_utf8_lossy(text))));
     }
     // As in Kubo, the status is 200, and each failure has a line. Clients take any text for a failure.

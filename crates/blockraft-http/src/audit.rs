@@ -1,0 +1,58 @@
+//! The records of an HTTP request for the audit log and the request log. They travel in the request's extensions.
+
+use axum::http::request::Parts;
+use axum::http::{Extensions, Method, StatusCode};
+use blockraft_node::request_record::{Log, RequestRecord};
+
+use crate::admission::Remote;
+use crate::caller::Caller;
+use crate::token::Scope;
+
+/// A record for the request log; absent while that log is off.
+#[derive(Clone, Debug)]
+pub(crate) struct Logged(pub(crate) RequestRecord);
+
+/// A record for the audit log; absent unless the route is audited.
+#[derive(Clone, Debug)]
+pub(crate) struct Audited(pub(crate) RequestRecord);
+
+/// Notes the caller of an admitted request, and begins the audit record.
+///
+/// Every method that may change something is audited, on new routes too. Strangers without rights can't fill the log.
+pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
+    if let Some(Logged(record)) = request.extensions.get() {
+        name(record, caller);
+    }
+    let (method, path) = (&request.method, request.uri.path());
+    let is_stranger = !matches!(caller, Caller::Holder(..)) && !caller.may(Scope::Write);
+    // The RPC decides for each command, and a new pin removes nothing.
+    if method.is_safe() || is_stranger || path.starts_with("/api/v0/") || (method == Method::POST && path == "/pins") {
+        return RequestRecord::default();
+    }
+    let record = begin(Log::Audit, &request.extensions, || format!("{method} {path}"));
+    name(&record, caller);
+    request.extensions.insert(Audited(record.clone()));
+    record
+}
+
+pub(crate) fn begin(log: Log, request: &Extensions, action: impl FnOnce() -> String) -> RequestRecord {
+    RequestRecord::begin(log, request.get::<Remote>().map(|remote| remote.0), action)
+}
+
+pub(crate) fn name(record: &RequestRecord, caller: &Caller) {
+    if let Caller::Holder(name, _) = caller {
+        record.by(|| format!("token:{name}"));
+    } else if matches!(caller, Caller::Local) {
+        record.by(|| "local".to_owned());
+    }
+}
+
+/// Takes the outcome from the status.
+pub(crate) fn end(record: &RequestRecord, status: StatusCode) {
+    record.end(|| match status.as_u16() {
+        ..400 => "done".to_owned(),
+        404 => "absent".to_owned(),
+        500.. => format!("error: {status}"),
+        _ => format!("refused: {status}"),
+    });
+}

@@ -1,0 +1,44 @@
+//! The metrics of HTTP requests and of pins.
+
+use std::sync::atomic::Ordering;
+
+use crate::metrics::text::{Kind, Page};
+use crate::pin_census::PinCount;
+use crate::traffic::{ROUTES, SECONDS, STATUSES, Traffic};
+
+impl Page {
+    pub(super) fn http_requests(&mut self, traffic: &Traffic) {
+        const REQUESTS: &str = "blockraft_http_requests_total";
+        const TIME: &str = "blockraft_http_request_seconds";
+        self.family(
+            REQUESTS,
+            Kind::Counter,
+            "HTTP requests by the class of their status; none if the client left first.",
+        );
+        for (route, name) in ROUTES {
+            for (status, count) in STATUSES.iter().zip(&traffic.of(route).statuses) {
+                self.sample(REQUESTS, &[("route", &name), ("status", status)], count.load(Ordering::Relaxed));
+            }
+        }
+        self.family(TIME, Kind::Histogram, "The time until an HTTP answer began, or the client left.");
+        for (route, name) in ROUTES {
+            let (counters, mut seen) = (traffic.of(route), 0);
+            for (end, count) in SECONDS.iter().map(f64::to_string).chain(["+Inf".to_owned()]).zip(&counters.times) {
+                seen += count.load(Ordering::Relaxed);
+                self.sample(&format!("{TIME}_bucket"), &[("route", &name), ("le", &end)], seen);
+            }
+            let seconds = counters.microseconds.load(Ordering::Relaxed) as f64 / 1e6;
+            self.sample(&format!("{TIME}_sum"), &[("route", &name)], seconds);
+            self.sample(&format!("{TIME}_count"), &[("route", &name)], seen);
+        }
+    }
+
+    pub(super) fn pins(&mut self, count: Option<PinCount>) {
+        const PINS: &str = "blockraft_pins";
+        self.family(PINS, Kind::Gauge, "Pins in the cluster at the node's latest count; absent before the first.");
+        if let Some(count) = count {
+            self.sample(PINS, &[("state", &"complete")], count.complete);
+            self.sample(PINS, &[("state", &"incomplete")], count.incomplete);
+        }
+    }
+}

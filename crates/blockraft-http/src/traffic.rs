@@ -1,0 +1,102 @@
+//! Counts and times all requests, and begins their records for the request log.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn};
+use blockraft_node::request_record::Log;
+use tokio::time::Instant;
+
+use crate::audit::{self, Logged};
+
+/// The counters of a server, for each [`Route`].
+#[derive(Debug, Default)]
+pub(crate) struct Traffic([Counters; ROUTES.len()]);
+
+/// A group of routes. No text of a client becomes a label.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Route {
+    Gateway,
+    Rpc,
+    Pins,
+    Other,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Counters {
+    /// Requests for each of [`STATUSES`].
+    pub(crate) statuses: [AtomicU64; STATUSES.len()],
+    /// Requests for each of [`SECONDS`], and longer ones.
+    pub(crate) times: [AtomicU64; SECONDS.len() + 1],
+    pub(crate) microseconds: AtomicU64,
+}
+
+/// A request, which is counted when dropped.
+struct Pending<'a> {
+    counters: &'a Counters,
+    begun: Instant,
+    status: Option<StatusCode>,
+}
+
+impl Traffic {
+    pub(crate) fn around(self: &Arc<Self>, router: Router, route_of: fn(&str) -> Route) -> Router {
+        let traffic = Arc::clone(self);
+        router.layer(from_fn(move |mut request: Request, next: Next| {
+            let traffic = Arc::clone(&traffic);
+            async move {
+                let (method, path) = (request.method(), request.uri().path());
+                let pending = Pending { counters: traffic.of(route_of(path)), begun: Instant::now(), status: None };
+                let record = audit::begin(Log::Requests, request.extensions(), || format!("{method} {path}"));
+                if record.is_on() {
+                    request.extensions_mut().insert(Logged(record.clone()));
+                }
+                let response = next.run(request).await;
+                pending.end(response.status());
+                record.end(|| response.status().as_str().to_owned());
+                response
+            }
+        }))
+    }
+
+    pub(crate) const fn of(&self, route: Route) -> &Counters {
+        &self.0[route as usize]
+    }
+}
+
+impl Route {
+    pub(crate) fn at_api(path: &str) -> Self {
+        match path.split('/').nth(1) {
+            Some("api") => Self::Rpc,
+            Some("pins") => Self::Pins,
+            _ => Self::Other,
+        }
+    }
+}
+
+impl Pending<'_> {
+    fn end(mut self, status: StatusCode) {
+        self.status = Some(status);
+    }
+}
+
+impl Drop for Pending<'_> {
+    fn drop(&mut self) {
+        let time = self.begun.elapsed();
+        let class = self.status.map_or(0, |status| usize::from(status.as_u16() / 100).clamp(2, 5) - 1);
+        self.counters.statuses[class].fetch_add(1, Ordering::Relaxed);
+        self.counters.times[SECONDS.partition_point(|end| *end < time.as_secs_f64())].fetch_add(1, Ordering::Relaxed);
+        self.counters.microseconds.fetch_add(time.as_micros() as u64, Ordering::Relaxed);
+    }
+}
+
+pub(crate) const ROUTES: [(Route, &str); 4] =
+    [(Route::Gateway, "gateway"), (Route::Rpc, "rpc"), (Route::Pins, "pins"), (Route::Other, "other")];
+
+/// The first is for requests that ended before their answer.
+pub(crate) const STATUSES: [&str; 5] = ["none", "2xx", "3xx", "4xx", "5xx"];
+
+pub(crate) const SECONDS: [f64; 14] =
+    [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0];

@@ -1,0 +1,159 @@
+//! The lines of the audit log and of the request log. Public only for the node's front ends; may change in any release.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use tracing::{Level, debug, enabled, field, info};
+
+use crate::token::TEXT_PREFIX;
+
+/// The facts of a request, which are logged when the last clone is dropped, so also after a cancellation.
+///
+/// The default logs nothing, and evaluates no argument.
+#[derive(Clone, Debug, Default)]
+pub struct RequestRecord(Option<Arc<Mutex<Facts>>>);
+
+/// The destination of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Log {
+    /// Removals and administrative changes, with all their objects.
+    Audit,
+    /// All requests, each with its first objects.
+    Requests,
+}
+
+#[derive(Debug)]
+struct Facts {
+    log: Option<Log>,
+    begun: Instant,
+    who: String,
+    from: Option<IpAddr>,
+    action: String,
+    objects: Vec<String>,
+    /// The outcomes of the first objects. The others have `outcome`.
+    outcomes: Vec<String>,
+    outcome: Option<String>,
+}
+
+impl RequestRecord {
+    /// A record with an unknown outcome; the default if `log` is off.
+    pub fn begin(log: Log, from: Option<IpAddr>, action: impl FnOnce() -> String) -> Self {
+        let is_on = match log {
+            Log::Audit => enabled!(target: AUDIT_TARGET, Level::INFO),
+            Log::Requests => enabled!(target: REQUESTS_TARGET, Level::DEBUG),
+        };
+        Self(is_on.then(|| {
+            Arc::new(Mutex::new(Facts {
+                log: Some(log),
+                begun: Instant::now(),
+                who: "anonymous".to_owned(),
+                from,
+                action: shown(&action()),
+                objects: Vec::new(),
+                outcomes: Vec::new(),
+                outcome: None,
+            }))
+        }))
+    }
+
+    /// Whether the record will be logged.
+    #[must_use]
+    pub const fn is_on(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Names the authenticated caller.
+    pub fn by(&self, who: impl FnOnce() -> String) {
+        self.change(|facts| facts.who = shown(&who()));
+    }
+
+    /// Replaces the objects.
+    pub fn about<I: IntoIterator<Item: AsRef<str>>>(&self, objects: impl FnOnce() -> I) {
+        self.change(|facts| {
+            let most = if facts.log == Some(Log::Audit) { usize::MAX } else { LINE_OBJECTS_MAX };
+            facts.objects = objects().into_iter().take(most).map(|object| shown(object.as_ref())).collect();
+        });
+    }
+
+    /// Sets the outcome of the next object.
+    pub fn end_object(&self, outcome: &str) {
+        self.change(|facts| facts.outcomes.push(shown(outcome)));
+    }
+
+    /// Sets the outcome of all other objects.
+    pub fn end(&self, outcome: impl FnOnce() -> String) {
+        self.change(|facts| facts.outcome = Some(shown(&outcome())));
+    }
+
+    /// Logs nothing after all.
+    pub fn discard(&self) {
+        self.change(|facts| facts.log = None);
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Facts)) {
+        if let Some(facts) = &self.0 {
+            change(&mut facts.lock());
+        }
+    }
+}
+
+impl Facts {
+    /// All texts are quoted and escaped here, whatever the subscriber does.
+    fn write(&self, objects: &[&str], outcome: &str) {
+        let (who, action, from) = (&self.who, &self.action, self.from.map(field::display));
+        match self.log {
+            Some(Log::Audit) => info!(target: AUDIT_TARGET, ?who, ?action, ?objects, ?outcome, from, "audited"),
+            Some(Log::Requests) => {
+                let ms = self.begun.elapsed().as_millis();
+                debug!(target: REQUESTS_TARGET, ?who, ?action, ?objects, ?outcome, from, ms, "requested");
+            }
+            None => {}
+        }
+    }
+}
+
+impl Drop for Facts {
+    fn drop(&mut self) {
+        let outcome =
+            |place: usize| self.outcomes.get(place).or(self.outcome.as_ref()).map_or("unknown", String::as_str);
+        if self.objects.is_empty() {
+            self.write(&[], outcome(0));
+        }
+        let mut line = Vec::new();
+        for (place, object) in self.objects.iter().enumerate() {
+            line.push(object.as_str());
+            if place + 1 == self.objects.len() || line.len() == LINE_OBJECTS_MAX || outcome(place + 1) != outcome(place)
+            {
+                self.write(&line, outcome(place));
+                line.clear();
+            }
+        }
+    }
+}
+
+/// The start of `text`, without the secret of a token that was pasted in the wrong place.
+fn shown(text: &str) -> String {
+    let (before, rest) = text.split_at(text.find(TEXT_PREFIX).unwrap_or(text.len()));
+    let mut shown = before.to_owned();
+    for piece in rest.split_inclusive('_') {
+        let behind = piece.trim_start_matches(|letter: char| letter.is_ascii_hexdigit());
+        shown.extend(if piece.len() - behind.len() < SECRET_DIGITS_MIN { [piece, ""] } else { ["…", behind] });
+    }
+    if let Some((end, _)) = shown.char_indices().nth(LETTERS_MAX) {
+        shown.replace_range(end.., "…");
+    }
+    shown
+}
+
+const REQUESTS_TARGET: &str = "blockraft_requests";
+
+const AUDIT_TARGET: &str = "blockraft_audit";
+
+const LINE_OBJECTS_MAX: usize = 16;
+
+const LETTERS_MAX: usize = 512;
+
+/// Half of a secret.
+const SECRET_DIGITS_MIN: usize = 32;

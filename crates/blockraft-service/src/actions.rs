@@ -1,0 +1,188 @@
+//! The name and the object of each native request, and whether the request is audited.
+
+// The wire's enums can grow, so each match needs a `_`. The lint reports every variant that reaches one.
+#![warn(clippy::wildcard_enum_match_arm)]
+
+use blockraft_blocks::{Cid, Multihash};
+use blockraft_types::MembershipChange;
+use blockraft_wire::client::graph::{CollectPurpose, Vertex};
+use blockraft_wire::client::swarm::SwarmOperation;
+use blockraft_wire::client::{
+    AnyRequest, AuditScope, BucketOperation, DumpOperation, GraphChange, GraphOperation, Inspection, Operation,
+    ReferenceChange, UnpinNames, UnverifiedBlock,
+};
+
+/// A request as the logs describe it. Making one allocates nothing.
+pub(crate) struct Action<'a>(pub(crate) &'static str, pub(crate) Audited, pub(crate) Object<'a>);
+
+/// Whether a request gets a line in the audit log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Audited {
+    Yes,
+    No,
+    /// Unless this page of a collection removes nothing.
+    UnlessIdle,
+}
+
+/// What a request is about. Pins may have a name.
+pub(crate) enum Object<'a> {
+    None,
+    Blocks(&'a [Multihash]),
+    Uploads(&'a [UnverifiedBlock]),
+    Vertex(&'a Vertex, Option<&'a str>),
+    Pin(&'a Cid, Option<&'a str>),
+    Name(&'a str),
+    Names([&'a str; 2]),
+    Reference(&'a ReferenceChange),
+    Members(&'a MembershipChange),
+    Scope(&'a AuditScope),
+}
+
+impl<'a> Action<'a> {
+    pub(crate) const MALFORMED: Self = plain("malformed");
+
+    pub(crate) fn of(request: &'a AnyRequest) -> Self {
+        match request {
+            AnyRequest::Basic(request) => basic(&request.operation),
+            AnyRequest::PutTimes => plain("put/times"),
+            AnyRequest::PutProgress(_) => plain("put/progress"),
+            AnyRequest::Graph(request) => graph(&request.operation),
+            AnyRequest::Dump(operation) => dump(operation),
+            AnyRequest::Inspection(request) => inspection(request),
+            AnyRequest::Bucket(operation) => bucket(operation),
+            AnyRequest::Swarm(operation) => swarm(operation),
+        }
+    }
+}
+
+fn basic(operation: &Operation) -> Action<'_> {
+    match operation {
+        Operation::Delete { multihashes } | Operation::DeleteInSession { multihashes, .. } => {
+            audited("block/rm", Object::Blocks(multihashes))
+        }
+        Operation::ChangeMembers(change) => audited("members/change", Object::Members(change)),
+        Operation::Put { blocks } | Operation::PutInSession { blocks, .. } => {
+            about("block/put", Object::Uploads(blocks))
+        }
+        Operation::Get { multihashes, .. } => about("block/get", Object::Blocks(multihashes)),
+        Operation::Stat { multihashes, .. } => about("block/stat", Object::Blocks(multihashes)),
+        Operation::List { .. } => plain("block/ls"),
+        Operation::Status => plain("status"),
+        Operation::OpenSession => plain("session/open"),
+    }
+}
+
+fn graph(operation: &GraphOperation) -> Action<'_> {
+    match operation {
+        GraphOperation::InSession { change, .. } => in_session(change),
+        GraphOperation::Unpin { root, .. } => audited("pin/rm", Object::Vertex(root, Some(""))),
+        GraphOperation::UnpinNamed { root, name, .. } => audited("pin/rm", Object::Vertex(root, name.as_deref())),
+        GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => reference(change),
+        GraphOperation::Collect { purpose: CollectPurpose::Preview, .. } | GraphOperation::Survey { .. } => {
+            plain("repo/survey")
+        }
+        GraphOperation::Collect { after, .. } | GraphOperation::Sweep { after } => {
+            Action("repo/gc", if after.is_none() { Audited::Yes } else { Audited::UnlessIdle }, Object::None)
+        }
+        GraphOperation::Pin { root, .. } => about("pin/add", Object::Vertex(root, None)),
+        GraphOperation::PinNamed { root, name, .. } | GraphOperation::PinNoted { root, name, .. } => {
+            about("pin/add", Object::Vertex(root, Some(name)))
+        }
+        GraphOperation::Pins { .. } | GraphOperation::NamedPins { .. } | GraphOperation::Cover { .. } => {
+            plain("pin/ls")
+        }
+        GraphOperation::Reference { name, .. } => about("ref/get", Object::Name(name)),
+        GraphOperation::References { prefix, .. } => about("ref/ls", Object::Name(prefix)),
+        GraphOperation::Imports => plain("import/ls"),
+        GraphOperation::OpenImport => plain("import/open"),
+        GraphOperation::KeepImport { .. } => plain("import/keep"),
+        // Every upload ends an import.
+        GraphOperation::EndImport { .. } => plain("import/end"),
+        _ => UNKNOWN,
+    }
+}
+
+fn in_session(change: &GraphChange) -> Action<'_> {
+    match change {
+        GraphChange::RemovePins(root, options) => {
+            let name = if let UnpinNames::Only(name) = &options.names { Some(name.as_str()) } else { None };
+            audited("pin/rm", Object::Pin(root, name))
+        }
+        GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => reference(change),
+        GraphChange::AddPin(root, options) => about("pin/add", Object::Pin(root, Some(&options.name))),
+        GraphChange::OpenImport => plain("import/open"),
+        GraphChange::EndImport(_) => plain("import/end"),
+        _ => UNKNOWN,
+    }
+}
+
+fn reference(change: &ReferenceChange) -> Action<'_> {
+    let audited = if change.name.starts_with(SETTING_PARTS) { Audited::No } else { Audited::Yes };
+    Action(if change.target.is_some() { "ref/set" } else { "ref/rm" }, audited, Object::Reference(change))
+}
+
+const fn dump(operation: &DumpOperation) -> Action<'_> {
+    match operation {
+        DumpOperation::Page { number: 0, .. } => audited("backup/begin", Object::None),
+        DumpOperation::Page { .. } | DumpOperation::Blocks { .. } => plain("backup/read"),
+        DumpOperation::Close { .. } => plain("backup/end"),
+        _ => UNKNOWN,
+    }
+}
+
+const fn inspection(request: &Inspection) -> Action<'_> {
+    match request {
+        Inspection::Audit(Some(scope)) => audited("catalogs/compare", Object::Scope(scope)),
+        Inspection::Audit(_) => plain("catalogs/status"),
+        Inspection::Scrub(_) => plain("repo/verify"),
+        Inspection::Health => plain("health"),
+        Inspection::Bucket | Inspection::BucketFailure(_) => plain("bucket/status"),
+        _ => UNKNOWN,
+    }
+}
+
+const fn bucket(operation: &BucketOperation) -> Action<'_> {
+    match operation {
+        BucketOperation::Attach(_) => audited("bucket/attach", Object::None),
+        BucketOperation::Detach => audited("bucket/detach", Object::None),
+        BucketOperation::Checkpoint => audited("bucket/checkpoint", Object::None),
+        BucketOperation::Purge => audited("bucket/purge", Object::None),
+        BucketOperation::Adopt => audited("bucket/adopt", Object::None),
+        BucketOperation::Status => plain("bucket/status"),
+        _ => UNKNOWN,
+    }
+}
+
+fn swarm(operation: &SwarmOperation) -> Action<'_> {
+    match operation {
+        SwarmOperation::AddKey(name, key) => {
+            audited(if key.is_some() { "key/import" } else { "key/gen" }, Object::Name(name))
+        }
+        SwarmOperation::ExportKey(name) => audited("key/export", Object::Name(name)),
+        SwarmOperation::RemoveKey(name) => audited("key/rm", Object::Name(name)),
+        SwarmOperation::Publish { key, reference, .. } => audited("name/publish", Object::Names([key, reference])),
+        SwarmOperation::Unpublish(key) => audited("name/unpublish", Object::Name(key)),
+        SwarmOperation::OrderFetch { root, options, .. } => about("pin/add", Object::Pin(root, Some(&options.name))),
+        SwarmOperation::Fetch(_) | SwarmOperation::FetchOf(..) => plain("pin/status"),
+        SwarmOperation::Keys(_) => plain("key/ls"),
+        SwarmOperation::Resolve { name, .. } => about("name/resolve", Object::Name(name)),
+        _ => UNKNOWN,
+    }
+}
+
+const fn audited<'a>(name: &'static str, object: Object<'a>) -> Action<'a> {
+    Action(name, Audited::Yes, object)
+}
+
+const fn about<'a>(name: &'static str, object: Object<'a>) -> Action<'a> {
+    Action(name, Audited::No, object)
+}
+
+const fn plain(name: &'static str) -> Action<'static> {
+    about(name, Object::None)
+}
+
+/// A cluster setting may have thousands of these references. Its own reference, which is audited, puts them in force.
+const SETTING_PARTS: &str = "blockraft/config-part/";
+
+const UNKNOWN: Action<'static> = audited("unknown", Object::None);

@@ -1,0 +1,149 @@
+//! What the audit log and the request log say about native requests.
+
+use blockraft_blocks::{Cid, Codec, Multihash};
+use blockraft_node::request_record::{Log, RequestRecord};
+use blockraft_transport_quic::ClientName;
+use blockraft_wire::client::swarm::SwarmAnswer;
+use blockraft_wire::client::{
+    Answer, AnyRequest, BucketAnswer, ChangeMembersOutcome, DeleteOutcome, GraphAnswer, GraphResponse,
+    InspectionAnswer, Refusal, Response,
+};
+use bytes::Bytes;
+
+use crate::actions::{Action, Audited, Object};
+use crate::references::OWN_NAMES;
+
+/// The records of a request under way.
+pub(crate) struct Records {
+    audit: RequestRecord,
+    request: RequestRecord,
+    audited: Audited,
+}
+
+impl Records {
+    /// `None` if no log takes the request.
+    pub(crate) fn begin(client: &ClientName, request: Option<&AnyRequest>) -> Option<Self> {
+        let Action(name, audited, object) = request.map_or(Action::MALFORMED, Action::of);
+        let begin = |log| {
+            let record = RequestRecord::begin(log, None, || name.to_owned());
+            record.by(|| format!("client:{client}"));
+            record.about(|| texts(&object));
+            record
+        };
+        let audit = if audited == Audited::No { RequestRecord::default() } else { begin(Log::Audit) };
+        let request = begin(Log::Requests);
+        (audit.is_on() || request.is_on()).then_some(Self { audit, request, audited })
+    }
+
+    /// Takes the outcome from the frame that the client gets.
+    pub(crate) fn end(self, head: &Bytes, tail: &Bytes) {
+        let outcome = if let Ok(response) = Response::decode_parts(head.clone(), tail.clone()) {
+            match response {
+                Response::Answered { answer, .. } => self.of_basic(answer),
+                Response::Refused(Refusal::OutcomeUnknown) => return,
+                Response::Refused(Refusal::GiveUp { reason }) => format!("refused: {reason:?}"),
+                Response::Refused(Refusal::RetryLater { reason }) => format!("error: {reason:?}"),
+                Response::Refused(Refusal::RetryElsewhere { reason, .. }) => format!("error: {reason:?}"),
+            }
+        } else if let Ok(GraphResponse::Answered { answer, .. }) =
+            GraphResponse::decode_parts(head.clone(), tail.clone())
+        {
+            self.of_graph(answer)
+        } else if let Ok((_, SwarmAnswer::Failed(fault, _))) = SwarmAnswer::decode_parts(head.clone(), tail.clone()) {
+            format!("error: {fault:?}")
+        } else if let Ok(InspectionAnswer::Failed(cause)) = InspectionAnswer::decode_parts(head.clone(), tail.clone()) {
+            format!("error: {cause}")
+        } else {
+            // A mistyped address may hold keys, and a failure may quote the address.
+            match BucketAnswer::decode_parts(head.clone(), tail.clone()) {
+                Ok(BucketAnswer::Status(status)) => {
+                    self.audit.about(|| [&status.folder]);
+                    DONE.to_owned()
+                }
+                Ok(BucketAnswer::Failed(_)) => "error".to_owned(),
+                Err(_) if !head.is_empty() => DONE.to_owned(),
+                Ok(_) | Err(_) => return,
+            }
+        };
+        self.audit.end(|| outcome.clone());
+        self.request.end(|| outcome);
+    }
+
+    fn of_basic(&self, answer: Answer) -> String {
+        match answer {
+            Answer::Delete { outcomes } => {
+                for outcome in outcomes {
+                    self.audit.end_object(match outcome {
+                        DeleteOutcome::Deleted => DONE,
+                        DeleteOutcome::Absent => "absent",
+                        DeleteOutcome::HeldByPin => "refused: pinned",
+                    });
+                }
+            }
+            Answer::ChangeMembers { outcome } => match outcome {
+                ChangeMembersOutcome::Changed => {}
+                ChangeMembersOutcome::AlreadySo => return "already so".to_owned(),
+                ChangeMembersOutcome::NotYet { .. } => return "not yet".to_owned(),
+                ChangeMembersOutcome::Refused { refusal } => return format!("refused: {refusal}"),
+            },
+            Answer::Put { .. } | Answer::Get { .. } | Answer::Stat { .. } | Answer::List { .. } => {}
+            Answer::Status(_) | Answer::SessionOpened { .. } => {}
+        }
+        DONE.to_owned()
+    }
+
+    #[warn(clippy::wildcard_enum_match_arm)]
+    fn of_graph(&self, answer: GraphAnswer) -> String {
+        let collected = |blocks: u64| {
+            if blocks == 0 && self.audited == Audited::UnlessIdle {
+                self.audit.discard();
+            }
+            self.audit.about(|| [format!("{blocks} blocks")]);
+            DONE
+        };
+        let outcome = match answer {
+            GraphAnswer::Collected { blocks, .. } => collected(blocks),
+            GraphAnswer::Swept(sweep) => collected(sweep.blocks),
+            GraphAnswer::Unpinned { existed: false } | GraphAnswer::PinsRemoved { widest: None } => "absent",
+            GraphAnswer::PinGoesOn => "not yet",
+            GraphAnswer::PinIncomplete { .. } => "error: blocks are missing",
+            GraphAnswer::PinRefused { reason } => return format!("refused: {reason}"),
+            GraphAnswer::HeldByImport => "refused: collection is paused",
+            GraphAnswer::ImportsFull
+            | GraphAnswer::ImportExpired
+            | GraphAnswer::ReferenceDiffers
+            | GraphAnswer::MemberTooOld { .. } => return format!("refused: {answer:?}"),
+            GraphAnswer::Unpinned { .. } | GraphAnswer::PinsRemoved { .. } | GraphAnswer::ReferenceChanged => DONE,
+            GraphAnswer::ImportOpened { .. } | GraphAnswer::ImportFound | GraphAnswer::Imports(_) => DONE,
+            GraphAnswer::Pinned { .. } | GraphAnswer::Pins { .. } | GraphAnswer::NamedPins { .. } => DONE,
+            GraphAnswer::Reference { .. } | GraphAnswer::References { .. } => DONE,
+            GraphAnswer::Surveyed(_) | GraphAnswer::Cover { .. } => DONE,
+            _ => "unknown",
+        };
+        outcome.to_owned()
+    }
+}
+
+fn texts(object: &Object<'_>) -> Vec<String> {
+    let raw = |multihash: &Multihash| Cid::v1(Codec::RAW, *multihash).to_string();
+    let pin = |root: &Cid, name: Option<&str>| [root.to_string()].into_iter().chain(name.map(str::to_owned)).collect();
+    match *object {
+        Object::None => Vec::new(),
+        Object::Blocks(multihashes) => multihashes.iter().map(raw).collect(),
+        Object::Uploads(blocks) => blocks.iter().map(|block| raw(&block.multihash)).collect(),
+        Object::Vertex(root, name) => pin(&Cid::v1(root.codec, root.multihash), name),
+        Object::Pin(root, name) => pin(root, name),
+        Object::Name(name) => vec![name.to_owned()],
+        Object::Names(names) => names.map(str::to_owned).into(),
+        // The targets of these references are records, such as the hash of a token.
+        Object::Reference(change) if change.name.starts_with(OWN_NAMES) => vec![change.name.clone()],
+        Object::Reference(change) => {
+            let text = |cid: Option<&Cid>| cid.map(Cid::to_string).unwrap_or_default();
+            vec![change.name.clone(), text(change.expected.as_ref()), text(change.target.as_ref())]
+        }
+        Object::Members(change) => vec![format!("{change:?}")],
+        Object::Scope(scope) => vec![format!("{scope:?}")],
+    }
+}
+
+const DONE: &str = "done";

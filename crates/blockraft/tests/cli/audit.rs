@@ -1,0 +1,56 @@
+//! The audit log and the request log of the native protocol.
+
+use std::fs;
+
+use tempfile::NamedTempFile;
+
+use crate::harness::LoneNode;
+
+#[test]
+fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() {
+    let log = NamedTempFile::new().unwrap();
+    let node = LoneNode::start_with(log.reopen().unwrap().into(), &[]);
+    let cid = node.put(b"a block");
+    node.done(&["pin", "add", &cid]);
+    node.done(&["stat", &cid]);
+    assert_eq!(lines(&log, "audited"), [""; 0]);
+
+    assert_ne!(node.run(&["rm", &cid]).code, 0);
+    node.done(&["pin", "rm", &cid]);
+    node.done(&["rm", &cid]);
+    node.done(&["token", "add", "ci", "--scope", "read"]);
+    node.done(&["token", "rm", "ci"]);
+    node.done(&["gc", "--remove"]);
+    node.done(&["client", "issue", "guest", "--out", "guest"]);
+    assert_ne!(node.run(&["token", "add", "own", "--scope", "admin", "--client", "guest"]).code, 0);
+    let audited = lines(&log, "audited");
+    for (action, object, outcome) in [
+        ("block/rm", cid.as_str(), "refused: pinned"),
+        ("pin/rm", &cid, "done"),
+        ("block/rm", &cid, "done"),
+        ("ref/set", "blockraft/token/ci", "done"),
+        ("ref/rm", "blockraft/token/ci", "done"),
+        ("repo/gc", "0 blocks", "done"),
+    ] {
+        let line = format!("who=\"client:admin\" action={action:?} objects=[{object:?}] outcome={outcome:?}");
+        assert!(audited.contains(&line), "{line} in {audited:#?}");
+    }
+    let refused = |line: &String| line.starts_with("who=\"client:guest\"") && line.ends_with("\"refused: Forbidden\"");
+    assert!(audited.iter().any(refused), "{audited:#?}");
+    assert_eq!(lines(&log, "requested"), [""; 0]);
+}
+
+#[test]
+fn a_flag_turns_the_request_log_on() {
+    let log = NamedTempFile::new().unwrap();
+    let node = LoneNode::start_with(log.reopen().unwrap().into(), &["--log-requests"]);
+    let put = format!("action=\"block/put\" objects=[{:?}] outcome=\"done\" ms=", node.put(b"a block"));
+    let requested = lines(&log, "requested");
+    assert!(requested.iter().any(|line| line.contains(&put)), "{requested:#?}");
+}
+
+/// The fields of an event's lines.
+fn lines(log: &NamedTempFile, event: &str) -> Vec<String> {
+    let (log, event) = (fs::read_to_string(log.path()).unwrap(), format!(": {event} "));
+    log.lines().filter_map(|line| Some(line.split_once(&event)?.1.to_owned())).collect()
+}
