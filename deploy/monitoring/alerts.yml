@@ -202,6 +202,25 @@ groups:
           summary: The last backup is {{ $value | humanizeDuration }} old.
           action: Read `journalctl -u blockraft-backup`, and run `blockraft backup create`.
 
+      - alert: BlockraftNeverBackedUp
+        expr: max by (job) (blockraft_blocks) > 0 unless on (job) blockraft_backup_timestamp_seconds
+        for: 36h
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has blocks, and has never been backed up.
+          action: Run `blockraft backup create`, and schedule it for every night.
+
+      - alert: BlockraftBlocksFell
+        # The maximum over the members ignores a member that starts empty.
+        expr: >-
+          max by (job) (max_over_time(blockraft_blocks[1h])) - max by (job) (blockraft_blocks) > 100
+          and max by (job) (blockraft_blocks) < 0.8 * max by (job) (max_over_time(blockraft_blocks[1h]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has {{ $value }} blocks fewer than within the last hour, a fall of more than 20 %.
+          action: Look for `audited` in the logs of all members. If the removal was a mistake, stop `blockraft backup prune` and restore the roots.
+
       - alert: BlockraftBucketTrouble
         expr: blockraft_bucket_trouble == 1
         for: 5m

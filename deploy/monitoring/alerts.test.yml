@@ -1,0 +1,39 @@
+# Run with `promtool test rules alerts.test.yml`. Each job is a cluster; those without an expected alert are the controls.
+rule_files: [alerts.yml]
+evaluation_interval: 5m
+tests:
+  - interval: 5m
+    input_series:
+      - { series: 'blockraft_blocks{job="never", instance="a"}', values: 5+0x450 }
+      - { series: 'blockraft_blocks{job="empty", instance="a"}', values: 0+0x450 }
+      - { series: 'blockraft_blocks{job="saved", instance="a"}', values: 5+0x450 }
+      - { series: 'blockraft_backup_timestamp_seconds{job="saved", instance="b"}', values: 0+300x450 }
+    promql_expr_test:
+      - { expr: &firing 'count by (alertname, job) (ALERTS{alertstate="firing"})', eval_time: 35h, exp_samples: [] }
+      - expr: *firing
+        eval_time: 37h
+        exp_samples: [{ labels: '{alertname="BlockraftNeverBackedUp", job="never"}', value: 1 }]
+
+  - interval: 5m
+    input_series:
+      - { series: 'blockraft_blocks{job="fell", instance="a"}', values: 1000 1000 700+0x20 }
+      - { series: 'blockraft_blocks{job="emptied", instance="a"}', values: 1000 1000 0+0x20 }
+      - { series: 'blockraft_blocks{job="slight", instance="a"}', values: 1000 1000 850+0x20 }
+      - { series: 'blockraft_blocks{job="tiny", instance="a"}', values: 50 50 0+0x20 }
+      - { series: 'blockraft_blocks{job="replaced", instance="a"}', values: 1000 1000 0+0x20 }
+      - { series: 'blockraft_blocks{job="replaced", instance="b"}', values: 1000+0x22 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="BlockraftBlocksFell", job="fell"}', value: 1 }
+          - { labels: '{alertname="BlockraftBlocksFell", job="emptied"}', value: 1 }
+      - { expr: *firing, eval_time: 90m, exp_samples: [] }
+
+  - interval: 5m
+    input_series:
+      - { series: 'up{job="blockraft", instance="a"}', values: 0 0 0 0 0 }
+      - { series: 'up{job="blockraft", instance="b"}', values: 1 1 1 0 0 }
+    promql_expr_test:
+      - { expr: &down 'count(ALERTS{alertstate="firing", alertname="BlockraftAllNodesDown"})', eval_time: 10m, exp_samples: [] }
+      - { expr: *down, eval_time: 20m, exp_samples: [{ labels: '{}', value: 1 }] }
