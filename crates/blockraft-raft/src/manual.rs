@@ -1,0 +1,3 @@
+//! The examples of the manual, compiled as tests.
+#![doc = include_str!("../../../docs/rust/state-machine.md")]
+#![doc = include_str!("../../../docs/rust/raft-groups.md")]
