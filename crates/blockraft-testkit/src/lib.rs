@@ -1,1 +1,42 @@
 //! Tests your state machine or transport in whole Raft groups under faults.
+//!
+//! A [`Simulation`] runs your application in virtual time, and finds replicas that differ. [`cluster_suite!`] runs
+//! members over your transport.
+//!
+//! # Where it stands
+//!
+//! Floor 5, on `blockraft-raft`. Make it a dev-dependency, since it enables tokio's feature `test-util`.
+//!
+//! # Example
+//!
+//! ```
+//! use blockraft_testkit::{Simulation, rand::Rng};
+//! # use blockraft_raft::{App, Snapshot, SnapshotReader};
+//!
+//! #[derive(Debug, Default, PartialEq)]
+//! struct Sum(u64);
+//! # impl App for Sum {
+//! #     type Command = u64;
+//! #     type Reply = ();
+//! #     fn apply(&mut self, number: u64) { self.0 += number }
+//! #     fn snapshot(&self) -> Snapshot { Snapshot::of_items([self.0]) }
+//! #     fn restore(&mut self, mut from: SnapshotReader<'_>) -> std::io::Result<()> { from.item().map(|sum| self.0 = sum) }
+//! # }
+//!
+//! let report = Simulation::new(Sum::default, |rng| rng.random_range(0..100)).seeds(0..3).check()?;
+//! assert!(report.acknowledged_commands > 0);
+//! # Ok::<(), blockraft_testkit::Failure>(())
+//! ```
+
+mod hooked;
+#[cfg(doctest)]
+mod manual;
+mod simulation;
+#[doc(hidden)]
+pub mod suite;
+
+pub use rand;
+
+pub use simulation::Simulation;
+pub use simulation::failure::Failure;
+pub use simulation::report::Report;

@@ -89,8 +89,8 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "seeds",
-        about: "2,000 simulated clusters break no law and meet every situation",
-        when: When::TimeAllows { percent: 5 },
+        about: "2,000 simulated clusters and 1,000 groups of RaftNodes break no law and meet every situation",
+        when: When::TimeAllows { percent: 10 },
         run: seeds,
     },
     Step {
@@ -168,7 +168,13 @@ fn package(workspace: &Workspace) -> Result<()> {
 }
 
 fn seeds(workspace: &Workspace) -> Result<()> {
-    runs::sim(workspace, "--seeds 2000 --all-marks")
+    runs::sim(workspace, "--seeds 2000 --all-marks")?;
+    // With the whole workspace, the binaries are those of the step `test`.
+    let (mut cargo, mut output) = (workspace.cargo(), String::new());
+    cargo.args(["test", "--locked", "--workspace", "--lib", "--quiet", "a_sound_application_breaks_no_law"]);
+    process::run_watched(cargo.env("BLOCKRAFT_TEST_SEEDS", "1000"), minutes(20), |line| output.push_str(line))?;
+    anyhow::ensure!(output.contains(" 1 passed"), "the simulation of blockraft-testkit did not run");
+    Ok(())
 }
 
 const fn minutes(minutes: u64) -> Duration {

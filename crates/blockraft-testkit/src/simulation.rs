@@ -1,0 +1,113 @@
+//! Runs an application in groups under seeded faults.
+
+mod clients;
+pub(crate) mod failure;
+mod ledger;
+mod link;
+mod model;
+mod nemesis;
+mod operator;
+mod process;
+pub(crate) mod report;
+mod run;
+mod watcher;
+mod world;
+
+use core::fmt::{self, Debug};
+use std::sync::Arc;
+
+use blockraft_raft::App;
+use rand::rngs::StdRng;
+
+use crate::simulation::failure::{Failure, Law};
+use crate::simulation::model::{Model, difference};
+use crate::simulation::report::Report;
+
+/// A test of an [`App`] on real `RaftNode`s, in one thread and in virtual time.
+///
+/// Each seed gives a group of one to five members, clients, and some seconds of faults: crashes, power cuts within
+/// snapshots, restarts, pauses, cut links, and lost, repeated or late messages. Meanwhile members are added, removed,
+/// wiped and replaced.
+///
+/// # Laws
+///
+/// - After each command and each restore, a member's state equals that of a copy that has only applied commands.
+/// - All members apply the same commands in the same order, with equal replies.
+/// - An acknowledged command takes effect once, a refused command never, and any other at most once.
+/// - Reads and writes are linearizable.
+/// - Nothing panics, no member stops without a cause, and every member serves after the faults.
+///
+/// # Limits
+///
+/// A seed repeats commands and faults as long as the versions of the crates stay the same. It doesn't control the
+/// application's own randomness, such as the order of a `HashMap`: that failure may recur at another command, or only in
+/// some runs. All members share one machine and a moment of real time, so a use of the date or the environment goes
+/// unnoticed. A snapshot is written before the next command, so it needn't be frozen to pass.
+///
+/// An application with a [`Database`](blockraft_raft::Database) gets a commit after each command and restore, and must
+/// return that position. No database is opened twice, so atomicity and durability need tests of their own.
+#[must_use]
+pub struct Simulation {
+    model: Arc<Model>,
+    seeds: Box<dyn Iterator<Item = u64>>,
+}
+
+impl Simulation {
+    /// `new_app` makes an empty application that shares nothing with the others, and `command` draws a command.
+    ///
+    /// A seed has some hundred commands. Draw keys from a small set, so that commands meet.
+    pub fn new<A: App<Reply: PartialEq + Debug> + PartialEq + Debug>(
+        new_app: impl Fn() -> A + Send + Sync + 'static,
+        command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
+    ) -> Self {
+        Self::of(Model::new(new_app, command, difference))
+    }
+
+    /// As [`new`](Self::new), but compares states by `fingerprint`, for example by the rows of a database.
+    pub fn with_fingerprint<A: App<Reply: PartialEq + Debug>, F: PartialEq + Debug>(
+        new_app: impl Fn() -> A + Send + Sync + 'static,
+        command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
+        fingerprint: impl Fn(&A) -> F + Send + Sync + 'static,
+    ) -> Self {
+        Self::of(Model::new(new_app, command, move |found, expected| {
+            difference(&fingerprint(found), &fingerprint(expected))
+        }))
+    }
+
+    fn of(model: Model) -> Self {
+        Self { model: Arc::new(model), seeds: Box::new(0..100) }
+    }
+
+    /// Replaces the default seeds, `0..100`.
+    pub fn seeds(self, seeds: impl IntoIterator<Item = u64, IntoIter: 'static>) -> Self {
+        Self { seeds: Box::new(seeds.into_iter()), ..self }
+    }
+
+    /// Runs one seed after the other.
+    ///
+    /// # Errors
+    /// The first broken law.
+    ///
+    /// # Panics
+    /// Without seeds, and within a tokio runtime.
+    pub fn check(mut self) -> Result<Report, Failure> {
+        assert!(
+            tokio::runtime::Handle::try_current().is_err(),
+            "a simulation has its own runtime: use a plain `#[test]`"
+        );
+        let report = self.seeds.try_fold(Report::default(), |report, seed| {
+            Law::Runs.catching(|| run::run(&self.model, seed, report)).map_err(|breach| Failure { seed, breach })
+        })?;
+        assert!(report.seeds > 0, "a simulation needs at least one seed");
+        Ok(report)
+    }
+}
+
+impl Debug for Simulation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Simulation").finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,90 @@
+//! A broken law, and its probable cause.
+
+use core::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// A broken law. `Debug` and `Display` both give the finding, its probable cause, and the seed.
+#[derive(Clone)]
+pub struct Failure {
+    pub(crate) seed: u64,
+    pub(crate) breach: Breach,
+}
+
+impl Failure {
+    /// The seed that repeats the run.
+    #[must_use]
+    pub const fn seed(&self) -> u64 {
+        self.seed
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { seed, breach: Breach { law, finding } } = self;
+        write!(f, "seed {seed}: {finding}\nProbable cause: {}.\nRepeat the run with `.seeds([{seed}])`.", law.cause())
+    }
+}
+
+impl fmt::Debug for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl core::error::Error for Failure {}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Breach {
+    pub(crate) law: Law,
+    pub(crate) finding: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Law {
+    Deterministic,
+    Restores,
+    Encodes,
+    Commits,
+    NeverPanics,
+    SameOrder,
+    Once,
+    Linearizable,
+    Runs,
+    Recovers,
+}
+
+impl Law {
+    pub(crate) fn broken(self, finding: impl fmt::Display) -> Breach {
+        Breach { law: self, finding: finding.to_string() }
+    }
+
+    /// A panic in `work` breaks this law.
+    pub(crate) fn catching<T>(self, work: impl FnOnce() -> Result<T, Breach>) -> Result<T, Breach> {
+        catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
+            let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
+            Err(self.broken(format_args!("panic: {}", text.unwrap_or("no message"))))
+        })
+    }
+
+    const fn cause(self) -> &'static str {
+        match self {
+            Self::Deterministic => {
+                "`apply` or the first state depends on the order of a hash map, a clock, randomness or shared data. The \
+                 seed controls none of these"
+            }
+            Self::Restores => {
+                "`snapshot` omits a part of the state, or `restore` doesn't read all of it or keeps a part of the old state"
+            }
+            Self::Encodes => {
+                "the command is too large, or uses serde's `tag`, `untagged`, `flatten` or `skip_serializing_if`"
+            }
+            Self::Commits => "the `Database` doesn't store the position",
+            Self::NeverPanics => {
+                "a mistake in the application or its test. `apply` must refuse a wrong command with a reply"
+            }
+            Self::SameOrder | Self::Once | Self::Linearizable | Self::Runs | Self::Recovers => {
+                "a mistake in blockraft. Please report it with this text"
+            }
+        }
+    }
+}

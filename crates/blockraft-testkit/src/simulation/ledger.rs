@@ -1,0 +1,84 @@
+//! The order of all commands, and what the callers were told.
+//!
+//! A state is named by its count of commands. Since all members share one order, a history is linearizable if no answer
+//! has a lower count than an answer that preceded the request.
+
+use crate::simulation::failure::{Breach, Law};
+
+#[derive(Default)]
+pub(crate) struct Ledger {
+    /// By ticket.
+    commands: Vec<(Vec<u8>, Fate)>,
+    /// Tickets, as first applied.
+    order: Vec<usize>,
+    /// The highest count in any answer.
+    pub(crate) answered: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Open,
+    Refused,
+    Applied { count: usize },
+}
+
+impl Ledger {
+    /// Returns the command's ticket.
+    pub(crate) fn submit(&mut self, command: Vec<u8>) -> usize {
+        self.commands.push((command, Fate::Open));
+        self.commands.len() - 1
+    }
+
+    /// The command that leads to the state `count`.
+    pub(crate) fn command(&self, count: usize) -> Vec<u8> {
+        self.commands[self.order[count - 1]].0.clone()
+    }
+
+    pub(crate) fn applied(&mut self, ticket: usize, count: usize) -> Result<(), Breach> {
+        match self.commands[ticket].1 {
+            Fate::Applied { count: first } if first == count => Ok(()),
+            _ if count != self.order.len() + 1 => {
+                Err(Law::SameOrder.broken(format_args!("members disagree on command {count}")))
+            }
+            Fate::Applied { count: first } => {
+                Err(Law::Once.broken(format_args!("command {count} repeats command {first}")))
+            }
+            Fate::Refused => Err(refused_and_applied(count)),
+            Fate::Open => {
+                self.commands[ticket].1 = Fate::Applied { count };
+                self.order.push(ticket);
+                Ok(())
+            }
+        }
+    }
+
+    pub(crate) fn acknowledged(&mut self, ticket: usize, count: usize) -> Result<(), Breach> {
+        if self.commands[ticket].1 != (Fate::Applied { count }) {
+            return Err(Law::Once.broken(format_args!("the reply to command {count} went to another caller")));
+        }
+        self.answered = self.answered.max(count);
+        Ok(())
+    }
+
+    pub(crate) fn refused(&mut self, ticket: usize) -> Result<(), Breach> {
+        match core::mem::replace(&mut self.commands[ticket].1, Fate::Refused) {
+            Fate::Applied { count } => Err(refused_and_applied(count)),
+            Fate::Open | Fate::Refused => Ok(()),
+        }
+    }
+
+    /// `before` is the value of `answered` when the read began.
+    pub(crate) fn read(&mut self, before: usize, count: usize) -> Result<(), Breach> {
+        if count < before {
+            return Err(
+                Law::Linearizable.broken(format_args!("a read saw {count} commands after an answer with {before}"))
+            );
+        }
+        self.answered = self.answered.max(count);
+        Ok(())
+    }
+}
+
+fn refused_and_applied(count: usize) -> Breach {
+    Law::Once.broken(format_args!("command {count} took effect, although it was refused"))
+}

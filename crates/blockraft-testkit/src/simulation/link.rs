@@ -1,0 +1,69 @@
+//! The outgoing traffic of a simulated process, with its delays and faults.
+
+use core::hash::{Hash, Hasher};
+use core::sync::atomic::{AtomicU32, Ordering};
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::hash::DefaultHasher;
+use std::sync::{Arc, Weak};
+
+use blockraft_raft::NodeId;
+use blockraft_transport::{Faulty, SendError, Transport};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep_until};
+
+use crate::hooked::Hooks;
+use crate::simulation::world::{Fault, World};
+
+pub(crate) struct Link {
+    /// Gone at a crash, so that no destructor sends a frame.
+    life: Weak<Arc<World>>,
+    node: NodeId,
+    sound: Arc<dyn Transport>,
+    faulty: Arc<dyn Transport>,
+    /// The arrival of the last frame to each peer.
+    arrivals: Mutex<BTreeMap<NodeId, Instant>>,
+    chunks: AtomicU32,
+}
+
+impl Link {
+    pub(crate) fn new(world: &World, life: Weak<Arc<World>>, node: NodeId, sound: Arc<dyn Transport>) -> Self {
+        let faulty = Arc::new(Faulty::new(Arc::clone(&sound), world.faults, world.draw(0..u64::MAX)));
+        Self { life, node, sound, faulty, arrivals: Mutex::default(), chunks: AtomicU32::new(0) }
+    }
+}
+
+impl Hooks for Link {
+    fn inner(&self) -> &Arc<dyn Transport> {
+        if self.life.upgrade().is_some_and(|world| world.has_faults()) { &self.faulty } else { &self.sound }
+    }
+
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        let world = self.life.upgrade().ok_or(SendError::Closed)?;
+        let earliest = Instant::now() + Duration::from_millis(world.draw(world.delay.clone()));
+        let arrival =
+            *self.arrivals.lock().entry(to).and_modify(|last| *last = earliest.max(*last)).or_insert(earliest);
+        let mut trace = DefaultHasher::new();
+        [world.report().trace, (arrival - world.began).as_millis() as u64, self.node.0, to.0, frame.len() as u64]
+            .hash(&mut trace);
+        world.report().trace = trace.finish();
+        let inner = Arc::clone(self.inner());
+        world.tasks.spawn(async move {
+            sleep_until(arrival).await;
+            let _lost_on_the_way = inner.send(to, frame);
+        });
+        Ok(())
+    }
+
+    /// A small snapshot has three chunks. The receiver stores the last, and its next change begins the installation.
+    async fn passes_bulk(&self, to: NodeId) -> bool {
+        let Some(world) = self.life.upgrade().as_deref().cloned() else { return false };
+        let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;
+        if world.one_in(if is_last { 2 } else { 16 }) {
+            world.strike(to, Fault::PowerCut { after_changes: 1 + u32::from(world.one_in(4)) });
+        }
+        world.wait(1..40).await;
+        true
+    }
+}

@@ -1,0 +1,98 @@
+//! Changes the members during the faults, one change at a time.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_raft::{Error, ErrorKind, NodeId, RaftNode};
+use tokio::time::timeout_at;
+
+use crate::hooked::placeholder;
+use crate::simulation::failure::{Breach, Law};
+use crate::simulation::process::Process;
+use crate::simulation::watcher::Watcher;
+use crate::simulation::world::{FAULT_TIME, World};
+
+pub(crate) struct Operator<'a> {
+    world: &'a Arc<World>,
+    /// The members that are asked for changes.
+    voters: BTreeSet<NodeId>,
+    newest: NodeId,
+}
+
+impl<'a> Operator<'a> {
+    /// Founds the group. Returns after the faults, once the last change is finished.
+    pub(crate) async fn run(world: &'a Arc<World>) -> Result<(), Breach> {
+        let size = [1, 1, 2, 3, 3, 3, 3, 5][world.draw(0..8) as usize];
+        let mut operator = Self { world, voters: (1..=size).map(NodeId).collect(), newest: NodeId(size) };
+        world.members.lock().clone_from(&operator.voters);
+        operator.voters.iter().for_each(|id| Process::spawn(world, *id));
+        operator.insist("founding the group", async |node| node.members().await.map(drop)).await?;
+        loop {
+            world.outage().await;
+            world.outage().await;
+            if !world.has_faults() {
+                return Ok(());
+            }
+            let size = operator.voters.len() as u64;
+            if size <= world.draw(1..5) { operator.add().await? } else { operator.remove(world.victim()).await? }
+        }
+    }
+
+    async fn add(&mut self) -> Result<(), Breach> {
+        self.newest.0 += 1;
+        let Self { world, newest: id, .. } = *self;
+        world.members.lock().insert(id);
+        Process::spawn(world, id);
+        self.insist(&format!("adding member {id}"), async |node| node.add_member(id, placeholder(id)).await).await?;
+        world.report().added_members += 1;
+        world.report().growths_from_one += u64::from(self.voters.len() == 1);
+        self.voters.insert(id);
+        Ok(())
+    }
+
+    /// If the others are a majority, the member may first lose its data and get a successor.
+    async fn remove(&mut self, id: NodeId) -> Result<(), Breach> {
+        let world = self.world;
+        world.members.lock().remove(&id);
+        world.report().removed_leaders += u64::from(world.leads(id));
+        if 3 <= self.voters.len() && world.one_in(2) {
+            world.report().wiped_members += 1;
+            self.voters.remove(&id);
+            Process::spawn(world, id);
+            self.add().await?;
+        }
+        self.insist(&format!("removing member {id}"), async |node| node.remove_member(id).await).await?;
+        world.report().removed_members += 1;
+        self.voters.remove(&id);
+        if world.one_in(2) {
+            world.processes.lock().remove(&id);
+        }
+        Ok(())
+    }
+
+    /// Repeats a request after the errors that faults explain.
+    async fn insist(
+        &self,
+        what: &str,
+        request: impl AsyncFn(RaftNode<Watcher>) -> Result<(), Error>,
+    ) -> Result<(), Breach> {
+        let (world, mut last) = (self.world, "no answer".to_owned());
+        let attempts = async {
+            loop {
+                world.wait(1..50).await;
+                let Some(node) = world.pick(self.voters.iter()).and_then(|id| world.node(*id)) else { continue };
+                let Err(error) = request(node).await else { return true };
+                last = format!("{error:?}");
+                if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Stopped | ErrorKind::Failed) {
+                    return false;
+                }
+            }
+        };
+        let is_done = timeout_at(world.began + FAULT_TIME + PATIENCE, attempts).await == Ok(true);
+        if is_done { Ok(()) } else { Err(Law::Recovers.broken(format_args!("{what} failed: {last}"))) }
+    }
+}
+
+/// The time for a change after the end of the faults.
+const PATIENCE: Duration = Duration::from_secs(15);

@@ -1,0 +1,164 @@
+//! The process of a member, which starts again after each fault.
+
+use core::future::poll_fn;
+use core::pin::{Pin, pin};
+use core::task::Poll;
+use std::sync::{Arc, Weak};
+
+use blockraft_raft::{Error, ErrorKind, MemoryStorage, NodeId, RaftNode};
+use blockraft_transport::{Binding, TransportOpener};
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
+
+use crate::hooked::{Hooked, member_list};
+use crate::simulation::failure::Law;
+use crate::simulation::link::Link;
+use crate::simulation::watcher::{Remains, Watcher};
+use crate::simulation::world::{Fault, World};
+
+pub(crate) struct Process {
+    world: Arc<World>,
+    id: NodeId,
+    storage: MemoryStorage,
+    remains: Arc<Mutex<Remains>>,
+    was_wiped: bool,
+}
+
+impl Process {
+    /// Starts the member `id` on an empty storage, in the place of an earlier process.
+    pub(crate) fn spawn(world: &Arc<World>, id: NodeId) {
+        let (sender, mut faults) = mpsc::channel(1);
+        let was_wiped = world.processes.lock().insert(id, sender).is_some();
+        let process =
+            Self { world: Arc::clone(world), id, storage: MemoryStorage::new(), remains: Arc::default(), was_wiped };
+        process.remains.lock().is_database = world.one_in(4);
+        world.tasks.spawn(async move {
+            process.world.wait(1..100).await;
+            while !faults.is_closed() && process.live(&mut faults).await.is_some() {
+                process.world.outage().await;
+            }
+        });
+    }
+
+    /// One start and its end. `None` if no other start follows.
+    async fn live(&self, faults: &mut mpsc::Receiver<Fault>) -> Option<()> {
+        let Self { world, id, storage, remains, .. } = self;
+        let watcher = world.judge.check(|| Watcher::new(*id, Arc::clone(&world.judge), Arc::clone(remains)))?;
+        let life = Arc::new(Arc::clone(world));
+        let member = pin!(self.run(watcher, Arc::downgrade(&life)));
+        let end = self.suffer(member, faults).await;
+        drop(life);
+        world.running.lock().remove(id);
+        storage.cut_power_after(None);
+        if world.one_in(2) {
+            let Remains { committed, synced, .. } = &mut *remains.lock();
+            committed.clone_from(synced);
+        }
+        end
+    }
+
+    /// Polls the member until a fault or a stop ends it.
+    async fn suffer(
+        &self,
+        mut member: Pin<&mut impl Future<Output = Error>>,
+        faults: &mut mpsc::Receiver<Fault>,
+    ) -> Option<()> {
+        let Self { world, id, storage, .. } = self;
+        let (mut is_armed, mut is_stopping, mut polls) = (false, false, (Instant::now(), 0));
+        loop {
+            let until_power_cut = poll_fn(|context| {
+                let now = Instant::now();
+                polls = (now, if polls.0 == now { polls.1 + 1 } else { 0 });
+                assert!(polls.1 < POLLS_MAX, "member {id} is in a loop that never waits");
+                if is_armed && !world.has_faults() {
+                    is_armed = false;
+                    storage.cut_power_after(None);
+                }
+                let polled = member.as_mut().poll(context);
+                if is_armed && !storage.awaits_power_cut() { Poll::Ready(None) } else { polled.map(Some) }
+            });
+            let fault = tokio::select! {
+                biased;
+                fault = faults.recv() => fault?,
+                stop = until_power_cut => {
+                    match stop {
+                        None => world.report().power_cuts += 1,
+                        Some(reason) if is_stopping && reason.kind() == ErrorKind::Stopped => world.report().shutdowns += 1,
+                        Some(reason) => {
+                            self.judge_stop(&reason);
+                            return None;
+                        }
+                    }
+                    return Some(());
+                }
+            };
+            match fault {
+                _ if !world.has_faults() => {}
+                Fault::Crash => {
+                    world.report().crashes += 1;
+                    return Some(());
+                }
+                Fault::PowerCut { after_changes } => {
+                    is_armed = true;
+                    storage.cut_power_after(Some(after_changes));
+                }
+                Fault::Shutdown => {
+                    let Some(node) = world.node(*id) else { continue };
+                    is_stopping = true;
+                    world.tasks.spawn(async move { node.shutdown().await });
+                }
+                Fault::Pause => {
+                    world.report().pauses += 1;
+                    let mut pause = pin!(world.outage());
+                    loop {
+                        tokio::select! {
+                            biased;
+                            () = &mut pause => break,
+                            fault = faults.recv() => fault.map(drop)?,
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Runs the member, and returns the reason of its stop.
+    async fn run(&self, watcher: Watcher, life: Weak<Arc<World>>) -> Error {
+        let (world, id, remains) = (Arc::clone(&self.world), self.id, Arc::clone(&self.remains));
+        let list = member_list(world.members.lock().iter().copied().filter(|other| *other != id).chain([id]));
+        let builder = RaftNode::builder(id, watcher).members(list).config(world.config).in_memory(&self.storage);
+        let builder = builder.transport(move |binding: Binding| async move {
+            remains.lock().is_loaded = true;
+            let endpoint = world.network.clone().open(binding).await?;
+            Ok(Arc::new(Hooked(Link::new(&world, life, id, endpoint))))
+        });
+        let (spawn, spawned) = oneshot::channel();
+        let owner = async {
+            let node = builder.start_with(self.world.fork(), |task| drop(spawn.send(task))).await?;
+            self.world.running.lock().insert(id, node.clone());
+            Ok(node.stopped().await)
+        };
+        let task = async {
+            if let Ok(task) = spawned.await {
+                task.await;
+            }
+        };
+        let (Ok(reason) | Err(reason), ()) = tokio::join!(owner, task);
+        reason
+    }
+
+    fn judge_stop(&self, reason: &Error) {
+        let is_expected = match reason.kind() {
+            ErrorKind::Removed => !self.world.members.lock().contains(&self.id),
+            ErrorKind::DataLost | ErrorKind::Invalid => self.was_wiped,
+            _ => false,
+        };
+        if !is_expected {
+            self.world.judge.fail(Law::Runs.broken(format_args!("member {} stopped: {reason:?}", self.id)));
+        }
+    }
+}
+
+/// Polls of a member while the virtual time stands still.
+const POLLS_MAX: u32 = 100_000;

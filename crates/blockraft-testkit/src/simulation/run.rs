@@ -1,0 +1,66 @@
+//! The run of one seed: faults, a rest, and a last request at every member.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_raft::Tasks;
+use parking_lot::Mutex;
+use tokio::sync::mpsc;
+use tokio::time::{sleep_until, timeout};
+
+use crate::simulation::clients::{make_requests, read, write};
+use crate::simulation::failure::{Breach, Law};
+use crate::simulation::model::Model;
+use crate::simulation::nemesis::make_faults;
+use crate::simulation::operator::Operator;
+use crate::simulation::report::Report;
+use crate::simulation::watcher::Judge;
+use crate::simulation::world::{FAULT_TIME, World};
+
+/// Adds the run to `report`.
+pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Breach> {
+    report.seeds += 1;
+    let ((breaches, mut found), (ledger, replies)) = (mpsc::channel(1), Default::default());
+    let judge = Arc::new(Judge { model: Arc::clone(model), ledger, replies, report: Mutex::new(report), breaches });
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+    runtime.expect("a runtime without I/O needs no resources").block_on(Tasks::run(|tasks| async move {
+        let world = Arc::new(World::new(judge, tasks, seed));
+        let played = tokio::select! {
+            biased;
+            Some(breach) = found.recv() => return Err(breach),
+            played = timeout(RUN_TIME_MAX, play(&world)) => played,
+        };
+        found.try_recv().map_or(Ok(()), Err)?;
+        played.unwrap_or_else(|_| Err(Law::Recovers.broken("a request never ended"))).map_err(|breach| {
+            breach.law.broken(format_args!("{}\n  members: {:?}", breach.finding, world.running.lock().values()))
+        })?;
+        Ok(world.report().clone())
+    }))
+}
+
+async fn play(world: &Arc<World>) -> Result<(), Breach> {
+    let (open, mut requests) = mpsc::channel(1);
+    world.tasks.spawn(make_requests(Arc::clone(world), open));
+    world.tasks.spawn(make_faults(Arc::clone(world)));
+    Operator::run(world).await?;
+    requests.recv().await;
+    sleep_until(world.began + FAULT_TIME + REST).await;
+    let members = world.members.lock().clone();
+    for id in &members {
+        let broken = |what: &str| Law::Recovers.broken(format_args!("after the faults, member {id} {what}"));
+        let failed = |error| broken(&format!("fails: {error:?}"));
+        let node = world.node(*id).ok_or_else(|| broken("doesn't start"))?;
+        read(world, &node).await.map_err(failed)?;
+        write(world, &node).await.map_err(failed)?;
+        let known = node.members().await.map_err(failed)?;
+        if !known.voters.keys().eq(&members) || known.members().count() != members.len() {
+            return Err(broken(&format!("has {known:?} instead of the voters {members:?}")));
+        }
+    }
+    Ok(())
+}
+
+/// The time from the end of the faults until no request may fail.
+const REST: Duration = Duration::from_secs(2);
+
+const RUN_TIME_MAX: Duration = Duration::from_secs(60);

@@ -1,0 +1,206 @@
+use std::collections::HashMap;
+use std::io;
+
+use blockraft_raft::{App, Database, Snapshot, SnapshotReader};
+use rand::Rng;
+use rand::rngs::StdRng;
+
+use crate::simulation::Simulation;
+use crate::simulation::failure::{Breach, Failure, Law};
+use crate::simulation::ledger::Ledger;
+use crate::simulation::model::difference;
+
+/// A cache that evicts its lowest key. Its snapshot has the order of the hash map.
+#[derive(Debug, Default, PartialEq)]
+struct Cache {
+    pairs: HashMap<u8, u8>,
+    evictions: u64,
+    position: Option<Vec<u8>>,
+    flaw: Option<Flaw>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Flaw {
+    EvictsInHashOrder,
+    RepliesInHashOrder,
+    ForgetsField,
+    KeepsOldPairs,
+    ReadsTooLittle,
+    ForgetsPosition,
+    Panics,
+}
+
+impl App for Cache {
+    type Command = (u8, u8);
+    type Reply = (Option<u8>, u64);
+
+    fn apply(&mut self, (key, value): (u8, u8)) -> Self::Reply {
+        let old = self.pairs.insert(key, value);
+        if self.pairs.len() > 4 {
+            let mut keys = self.pairs.keys().copied();
+            let evicted = match self.flaw {
+                Some(Flaw::EvictsInHashOrder) => keys.next(),
+                Some(Flaw::RepliesInHashOrder) => return (keys.next(), 0),
+                Some(Flaw::Panics) => panic!("the cache is full"),
+                _ => keys.min(),
+            };
+            self.pairs.remove(&evicted.unwrap());
+            self.evictions += 1;
+        }
+        (old, self.evictions)
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        let evictions = if self.flaw == Some(Flaw::ForgetsField) { 0 } else { self.evictions };
+        Snapshot::of_items([(self.pairs.clone(), evictions)])
+    }
+
+    fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        let old = self.pairs.clone();
+        if self.flaw != Some(Flaw::ReadsTooLittle) {
+            (self.pairs, self.evictions) = snapshot.item()?;
+        }
+        if self.flaw == Some(Flaw::KeepsOldPairs) {
+            self.pairs.extend(old);
+        }
+        Ok(())
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        if self.position.is_some() { Some(self) } else { None }
+    }
+}
+
+impl Database for Cache {
+    fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
+        Ok(self.position.clone().filter(|_| self.flaw != Some(Flaw::ForgetsPosition)))
+    }
+
+    fn commit(&mut self, position: &[u8]) -> io::Result<()> {
+        self.position = Some(position.to_vec());
+        Ok(())
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn command(chance: &mut StdRng) -> (u8, u8) {
+    (chance.random_range(0..12), chance.random())
+}
+
+fn simulation(flaw: Option<Flaw>) -> Simulation {
+    Simulation::new(move || Cache { flaw, ..Cache::default() }, command)
+}
+
+/// The failure, and its repetition by the seed.
+fn flagged(flaw: Flaw, law: Law, words: &str) -> [Failure; 2] {
+    let first = simulation(Some(flaw)).check().unwrap_err();
+    let failures = [simulation(Some(flaw)).seeds([first.seed()]).check().unwrap_err(), first];
+    for failure in &failures {
+        let text = format!("{failure:?}");
+        assert_eq!(failure.breach.law, law, "{text}");
+        assert!(text.contains(words) && text.contains(&format!(".seeds([{}])", failure.seed())), "{text}");
+    }
+    failures
+}
+
+/// CI's step `seeds` raises the number. Each half of the seeds has a thread.
+#[test]
+fn a_sound_application_breaks_no_law_and_meets_every_situation() {
+    let seeds = std::env::var("BLOCKRAFT_TEST_SEEDS").map_or(40, |seeds| seeds.parse().unwrap());
+    let halves =
+        [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(|| simulation(None).seeds(half).check()));
+    for half in halves {
+        let report = format!("{:?}", half.join().unwrap().unwrap());
+        println!("{report}");
+        assert!(!report.contains(": 0,"));
+    }
+}
+
+#[test]
+fn the_same_seeds_give_the_same_trace() {
+    let [first, again, other] = [0..3, 0..3, 3..4].map(|seeds| simulation(None).seeds(seeds).check().unwrap());
+    assert_eq!(first, again);
+    assert_ne!(first.trace, other.trace);
+}
+
+#[test]
+fn a_dependence_on_hash_order_is_flagged_and_repeated() {
+    flagged(Flaw::EvictsInHashOrder, Law::Deterministic, "order of a hash map");
+    flagged(Flaw::RepliesInHashOrder, Law::Deterministic, "the replies to command");
+}
+
+#[test]
+fn a_wrong_snapshot_or_restore_is_flagged_and_repeated() {
+    for (flaw, words) in [
+        (Flaw::ForgetsField, "evictions: 0"),
+        (Flaw::KeepsOldPairs, "after restoring"),
+        (Flaw::ReadsTooLittle, "unread"),
+    ] {
+        let [first, again] = flagged(flaw, Law::Restores, words).map(|failure| failure.to_string());
+        assert_eq!(first.lines().next(), again.lines().next());
+    }
+}
+
+#[test]
+fn a_panic_is_reported_with_its_message() {
+    flagged(Flaw::Panics, Law::NeverPanics, "the cache is full");
+}
+
+#[test]
+fn a_database_is_judged_by_its_fingerprint_its_replies_and_its_position() {
+    let law = |flaw, seeds| {
+        let new = move || Cache { flaw, position: Some(Vec::new()), ..Cache::default() };
+        let checked = Simulation::with_fingerprint(new, command, |cache| cache.pairs.clone()).seeds(0..seeds).check();
+        checked.err().map(|failure| failure.breach.law)
+    };
+    assert_eq!(law(None, 2), None);
+    assert_eq!(law(Some(Flaw::EvictsInHashOrder), 20), Some(Law::Deterministic));
+    assert_eq!(law(Some(Flaw::ForgetsField), 20), Some(Law::Restores));
+    assert_eq!(law(Some(Flaw::ForgetsPosition), 20), Some(Law::Commits));
+}
+
+#[test]
+fn the_ledger_notices_each_wrong_history() {
+    let law = |history: fn(&mut Ledger) -> Result<(), Breach>| {
+        let mut ledger = Ledger::default();
+        assert_eq!([ledger.submit(Vec::new()), ledger.submit(Vec::new())], [0, 1]);
+        ledger.applied(0, 1).unwrap();
+        history(&mut ledger).err().map(|breach| breach.law)
+    };
+    assert_eq!(law(|ledger| ledger.applied(0, 1).and(ledger.read(ledger.answered, 0)).and(ledger.refused(1))), None);
+    assert_eq!(law(|ledger| ledger.applied(1, 1)), Some(Law::SameOrder));
+    assert_eq!(law(|ledger| ledger.applied(0, 2)), Some(Law::Once));
+    assert_eq!(law(|ledger| ledger.refused(0)), Some(Law::Once));
+    assert_eq!(law(|ledger| ledger.refused(1).and(ledger.applied(1, 2))), Some(Law::Once));
+    assert_eq!(law(|ledger| ledger.acknowledged(1, 1)), Some(Law::Once));
+    assert_eq!(law(|ledger| ledger.acknowledged(0, 1).and(ledger.read(ledger.answered, 0))), Some(Law::Linearizable));
+    assert_eq!(law(|ledger| ledger.read(0, 1).and(ledger.read(ledger.answered, 0))), Some(Law::Linearizable));
+}
+
+#[test]
+fn long_values_are_shown_around_their_difference() {
+    let [found, expected] = ["left", "right"].map(|word| ["ä".repeat(9_000), "ö".repeat(9_000)].join(word));
+    let text = difference(&found, &expected).unwrap();
+    assert!(text.contains("äleftö") && text.contains("ärightö") && text.len() < 5_000);
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn the_simulation_notices_each_mistake_of_a_raft_node() {
+    for (mistake, laws) in [
+        ("RepeatedBatchExecuted", &[Law::Once][..]),
+        ("BatchInDoubtWithdrawn", &[Law::Once]),
+        ("InstallationNotReconciled", &[Law::Runs]),
+        ("StartWithFirstMembers", &[Law::Runs, Law::Recovers, Law::SameOrder, Law::Linearizable]),
+        ("ReadWithoutCatchUp", &[Law::Linearizable]),
+        ("SnapshotOfferIgnored", &[Law::Recovers]),
+    ] {
+        blockraft_raft::planted::choose(Some(mistake));
+        let failure = simulation(None).seeds(0..300).check().expect_err(mistake);
+        println!("{mistake}: {failure}");
+        assert!(laws.contains(&failure.breach.law));
+    }
+}

@@ -1,0 +1,132 @@
+//! The checks of [`cluster_suite!`](crate::cluster_suite).
+
+mod cluster;
+mod wiring;
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_raft::{COMMAND_BYTES_MAX, NodeId, RaftConfig};
+use blockraft_transport::suite::Fixture;
+
+use crate::hooked::placeholder;
+use crate::suite::cluster::{Cluster, PATIENCE, until};
+
+/// Makes tests that run whole `RaftNode`s over a transport, in real time.
+///
+/// The expression makes a [`Fixture`], as for `transport_suite!`. It is evaluated once per test, within a tokio runtime.
+/// The tests cover formation, a leader that is cut off in one or both directions, a restart at a new address, the largest
+/// command, and a snapshot for a new member. Links are cut above the transport, whose connections stay open.
+///
+/// ```
+/// # use std::{sync::Arc, time::Duration};
+/// use blockraft_transport::suite::{Fixture, Started};
+/// use blockraft_transport::{Network, Peer};
+///
+/// struct InProcess(Network);
+///
+/// #[async_trait::async_trait]
+/// impl Fixture for InProcess {
+///     async fn start(&self, peer: Peer) -> Started {
+///         Started { transport: Arc::new(self.0.endpoint(peer)), address: self.0.address() }
+///     }
+///     async fn sleep(&self, time: Duration) {
+///         tokio::time::sleep(time).await;
+///     }
+/// }
+///
+/// blockraft_testkit::cluster_suite!(InProcess(Network::new()));
+/// ```
+#[macro_export]
+macro_rules! cluster_suite {
+    ($fixture:expr) => {
+        $crate::cluster_suite!(@check $fixture;
+            a_group_forms_and_carries_the_largest_command,
+            a_leader_that_is_cut_off_is_replaced_and_catches_up,
+            a_leader_that_hears_nobody_is_replaced_and_catches_up,
+            a_restarted_member_catches_up,
+            a_new_member_gets_a_snapshot
+        );
+    };
+    (@check $fixture:expr; $($check:ident),*) => {
+        $(
+            #[test]
+            fn $check() {
+                $crate::suite::block_on(async { $crate::suite::$check(::std::sync::Arc::new($fixture)).await });
+            }
+        )*
+    };
+}
+
+pub fn block_on(check: impl Future<Output = ()>) {
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a test can start a runtime");
+    runtime
+        .block_on(async { tokio::time::timeout(3 * PATIENCE, check).await.expect("every call of the transport ends") });
+}
+
+pub async fn a_group_forms_and_carries_the_largest_command(fixture: Arc<dyn Fixture>) {
+    // Heartbeats wait behind the command.
+    let mut cluster = Cluster::form(fixture, 3, config(Duration::from_secs(1))).await;
+    let [_, follower, _] = cluster.leader_first().await;
+    // The length of the text takes four bytes.
+    cluster.write(follower, COMMAND_BYTES_MAX - 4).await;
+    cluster.finish().await;
+}
+
+pub async fn a_leader_that_is_cut_off_is_replaced_and_catches_up(fixture: Arc<dyn Fixture>) {
+    replace_leader(fixture, |leader, other| vec![(leader, other), (other, leader)]).await;
+}
+
+pub async fn a_leader_that_hears_nobody_is_replaced_and_catches_up(fixture: Arc<dyn Fixture>) {
+    replace_leader(fixture, |leader, other| vec![(other, leader)]).await;
+}
+
+async fn replace_leader(fixture: Arc<dyn Fixture>, links: fn(NodeId, NodeId) -> Vec<(NodeId, NodeId)>) {
+    let mut cluster = Cluster::form(fixture, 3, config(ELECTION)).await;
+    let [leader, second, third] = cluster.leader_first().await;
+    cluster.wiring.lock().cut = [links(leader, second), links(leader, third)].concat();
+    cluster.write(second, 10).await;
+    cluster.write(third, 10).await;
+    let stale = cluster.node(leader).read_stale(|texts| texts.all.len()).await.expect("the old leader runs");
+    assert!(stale <= cluster.written.len() - 2, "a command has crossed a cut link");
+    cluster.wiring.lock().cut.clear();
+    cluster.finish().await;
+}
+
+pub async fn a_restarted_member_catches_up(fixture: Arc<dyn Fixture>) {
+    let mut cluster = Cluster::form(fixture, 3, config(ELECTION)).await;
+    // A transport may treat the lower and the higher id of a pair differently.
+    for id in [NodeId(1), NodeId(3)] {
+        cluster.stop(id).await;
+        cluster.write(NodeId(2), 10).await;
+        cluster.start(id, 3).await;
+    }
+    cluster.finish().await;
+}
+
+pub async fn a_new_member_gets_a_snapshot(fixture: Arc<dyn Fixture>) {
+    let mut cluster = Cluster::form(fixture, 1, config(ELECTION).with_max_log_entries(16)).await;
+    let (old, new) = (NodeId(1), NodeId(2));
+    for _ in 0..32 {
+        cluster.write(old, 32 << 10).await;
+    }
+    until("the log is compacted", || (cluster.node(old).stats().log_size < 32).then_some(())).await;
+    cluster.start(new, 2).await;
+    let added = tokio::time::timeout(PATIENCE, cluster.node(old).add_member(new, placeholder(new))).await;
+    added.expect("the bulk lane carries the snapshot").expect("the new member is reached");
+    assert!(cluster.node(new).read(|texts| texts.was_restored).await.expect("the new member serves"));
+    cluster.finish().await;
+}
+
+fn config(election: Duration) -> RaftConfig {
+    RaftConfig::default()
+        .with_election_timeout_min(election)
+        .with_election_timeout_max(2 * election)
+        .with_request_timeout(PATIENCE)
+}
+
+const ELECTION: Duration = Duration::from_millis(300);
+
+#[cfg(test)]
+mod tests;

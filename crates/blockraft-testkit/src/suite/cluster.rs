@@ -1,0 +1,133 @@
+//! Members over a fixture's transports, and the commands that they must hold.
+
+#![expect(clippy::panic, reason = "a check fails by panicking, as any test does")]
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_raft::{App, MemoryStorage, NodeId, RaftConfig, RaftNode, Snapshot, SnapshotReader};
+use blockraft_transport::Binding;
+use blockraft_transport::suite::Fixture;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use crate::hooked::{Hooked, member_list};
+use crate::suite::wiring::{Wired, Wiring};
+
+pub(crate) struct Cluster {
+    fixture: Arc<dyn Fixture>,
+    config: RaftConfig,
+    storages: BTreeMap<NodeId, MemoryStorage>,
+    nodes: BTreeMap<NodeId, RaftNode<Texts>>,
+    pub(crate) wiring: Arc<Mutex<Wiring>>,
+    pub(crate) written: Vec<String>,
+}
+
+impl Cluster {
+    /// Returns once every member has taken a command.
+    pub(crate) async fn form(fixture: Arc<dyn Fixture>, size: u64, config: RaftConfig) -> Self {
+        let (storages, nodes, wiring, written) = Default::default();
+        let mut cluster = Self { fixture, config, storages, nodes, wiring, written };
+        for id in 1..=size {
+            cluster.start(NodeId(id), size).await;
+        }
+        for id in 1..=size {
+            cluster.write(NodeId(id), 10).await;
+        }
+        cluster
+    }
+
+    pub(crate) async fn start(&mut self, node: NodeId, size: u64) {
+        let (fixture, wiring) = (Arc::clone(&self.fixture), Arc::clone(&self.wiring));
+        let builder = RaftNode::builder(node, Texts::default())
+            .members(member_list((1..=size).map(NodeId)))
+            .config(self.config)
+            .in_memory(self.storages.entry(node).or_default())
+            .transport(move |binding: Binding| async move {
+                let started = fixture.start(binding.peer()).await;
+                wiring.lock().set(node, Some(started.clone()));
+                Ok(Arc::new(Hooked(Wired { node, inner: started.transport, wiring })))
+            });
+        self.nodes.insert(node, builder.start().await.expect("the member starts"));
+    }
+
+    pub(crate) async fn stop(&self, id: NodeId) {
+        self.node(id).shutdown().await;
+        self.wiring.lock().set(id, None);
+    }
+
+    pub(crate) fn node(&self, id: NodeId) -> &RaftNode<Texts> {
+        &self.nodes[&id]
+    }
+
+    /// The members of a group of three.
+    pub(crate) async fn leader_first(&self) -> [NodeId; 3] {
+        let mut ids = [1, 2, 3].map(NodeId);
+        let leader = until("a leader is elected", || ids.iter().position(|id| self.node(*id).is_leader())).await;
+        ids.swap(0, leader);
+        ids
+    }
+
+    pub(crate) async fn write(&mut self, id: NodeId, bytes: usize) {
+        let mut text = format!("{:06},", self.written.len()).repeat(bytes.div_ceil(7));
+        text.truncate(bytes);
+        self.written.push(text.clone());
+        match self.node(id).append_entry(text).await {
+            Ok(count) => assert_eq!(count, self.written.len(), "each command takes effect once"),
+            Err(error) => panic!("a command of {bytes} bytes failed at member {id}: {error}\n{:#?}", self.nodes),
+        }
+    }
+
+    /// Reads all commands and writes another at every member, and stops the group.
+    pub(crate) async fn finish(mut self) {
+        for (id, node) in self.nodes.clone() {
+            let is_whole = node.read(|texts| texts.all == self.written).await;
+            assert!(matches!(is_whole, Ok(true)), "member {id} lacks commands: {is_whole:?}\n{:#?}", self.nodes);
+            self.write(id, 10).await;
+        }
+        for id in self.nodes.keys() {
+            self.stop(*id).await;
+        }
+    }
+}
+
+pub(crate) async fn until<T>(expected: &str, found: impl Fn() -> Option<T>) -> T {
+    let began = Instant::now();
+    loop {
+        if let Some(found) = found() {
+            return found;
+        }
+        assert!(began.elapsed() < PATIENCE, "expected within {PATIENCE:?}: {expected}");
+        sleep(Duration::from_millis(10)).await;
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Texts {
+    pub(crate) all: Vec<String>,
+    pub(crate) was_restored: bool,
+}
+
+impl App for Texts {
+    type Command = String;
+    type Reply = usize;
+
+    fn apply(&mut self, text: String) -> usize {
+        self.all.push(text);
+        self.all.len()
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        Snapshot::of_items(self.all.clone())
+    }
+
+    fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        *self = Self { all: snapshot.items().collect::<io::Result<_>>()?, was_restored: true };
+        Ok(())
+    }
+}
+
+/// Long enough for a loaded machine.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);

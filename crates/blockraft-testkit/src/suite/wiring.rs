@@ -1,0 +1,71 @@
+//! Cuts the links of any transport, and hands out the addresses that a fixture chooses at each start.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_raft::NodeId;
+use blockraft_transport::suite::Started;
+use blockraft_transport::{PeerAddress, SendError, Transport};
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::hooked::Hooks;
+
+/// Each pair is a source and a target.
+#[derive(Default)]
+pub(crate) struct Wiring {
+    pub(crate) cut: Vec<(NodeId, NodeId)>,
+    dialled: BTreeSet<(NodeId, NodeId)>,
+    started: BTreeMap<NodeId, Started>,
+}
+
+impl Wiring {
+    /// Records a start or a stop. Nobody dials a stopped member, since another test may get its port.
+    pub(crate) fn set(&mut self, node: NodeId, started: Option<Started>) {
+        self.started.remove(&node);
+        self.started.extend(started.map(|started| (node, started)));
+        self.dialled.retain(|(source, _)| *source != node);
+        self.dialled.iter().filter(|(_, target)| *target == node).for_each(|link| self.announce(*link));
+    }
+
+    fn announce(&self, link @ (source, target): (NodeId, NodeId)) {
+        let wanted = self.started.get(&target).filter(|_| self.dialled.contains(&link));
+        if let Some(source) = self.started.get(&source) {
+            source.transport.set_peer(target, wanted.map(|target| target.address.clone()));
+        }
+    }
+}
+
+pub(crate) struct Wired {
+    pub(crate) node: NodeId,
+    pub(crate) inner: Arc<dyn Transport>,
+    pub(crate) wiring: Arc<Mutex<Wiring>>,
+}
+
+impl Wired {
+    fn reaches(&self, to: NodeId) -> bool {
+        !self.wiring.lock().cut.contains(&(self.node, to))
+    }
+}
+
+impl Hooks for Wired {
+    fn inner(&self) -> &Arc<dyn Transport> {
+        &self.inner
+    }
+
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        if self.reaches(to) { self.inner.send(to, frame) } else { Ok(()) }
+    }
+
+    async fn passes_bulk(&self, to: NodeId) -> bool {
+        self.reaches(to)
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        let (mut wiring, link) = (self.wiring.lock(), (self.node, node));
+        let has_changed = if address.is_some() { wiring.dialled.insert(link) } else { wiring.dialled.remove(&link) };
+        if has_changed {
+            wiring.announce(link);
+        }
+    }
+}
