@@ -247,6 +247,12 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         if is_taken { Dispatch::Queued } else { Dispatch::Dropped }
     }
 
+    /// As [`deliver`](Self::deliver), for a decoded message of this group from a peer that has proved its identity.
+    pub fn receive_from(&self, from: Peer, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+        let is_taken = self.shared.admits(from) && self.shared.inbox.push_message(from.node, message, bodies);
+        if is_taken { Dispatch::Queued } else { Dispatch::Dropped }
+    }
+
     /// Hands in a message of the member `from`; the caller vouches that the transport proved the sender's identity.
     ///
     /// Prefer [`deliver`](Self::deliver). **An id doesn't tell a member from a node that lost its data**, whose vote can
@@ -256,6 +262,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// incarnation with [`memberships`](Self::memberships).
     ///
     /// Never waits: when too many messages wait already, the message is dropped, as by a network.
+    #[deprecated(since = "0.3.0", note = "a wiped member's vote can lose writes: use `deliver` or `receive_from`")]
     pub fn receive(&self, from: NodeId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
         if let Some(peers) = self.shared.outbox.upgrade().and_then(|outbox| outbox.connected_peers())
             && !peers.into_iter().any(|peer| peer.node == from && self.shared.admits(peer))

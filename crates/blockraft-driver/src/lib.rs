@@ -117,7 +117,7 @@
 //!
 //! 1. Create a group's log on the store before [`LogThread::start`]; hand each group to one [`Driver::start`].
 //! 2. Hand all that the transport receives to [`DriverHandle::deliver`]. Without a transport, see
-//!    [`receive`](DriverHandle::receive), [`peer_connected`](DriverHandle::peer_connected) and
+//!    [`receive_from`](DriverHandle::receive_from), [`peer_connected`](DriverHandle::peer_connected) and
 //!    [`peer_disconnected`](DriverHandle::peer_disconnected).
 //! 3. Watch [`DriverHandle::stopped`]. A reason other than [`StopReason::Shutdown`] should end the process: a failed
 //!    write is never tried again, and a state machine that skipped an entry would differ from the others.

@@ -45,7 +45,7 @@ pub enum RestoreFailure {
     /// The log has already dropped entries that the state machine lacks.
     #[error(
         "the state machine stands at {applied}, but the log begins after {anchor}; \
-         state that `flush` confirmed is lost: replace this member"
+         state that the state machine had confirmed as flushed is lost"
     )]
     Gap {
         /// Where the state machine stands.

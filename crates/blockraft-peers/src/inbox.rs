@@ -83,7 +83,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
                 self.shared.rollback_guard.heard(from, &message.message, &self.shared.memberships.borrow().membership);
                 if self.shared.rollback_guard.may_talk(from.node) {
                     before_raft(from.node, &message.message, &message.bodies);
-                    self.shared.driver.receive(from.node, message.message, message.bodies);
+                    self.shared.driver.receive_from(from, message.message, message.bodies);
                 }
             } else {
                 debug!(peer = from.node.0, group = message.group.0, "message_of_unknown_group");

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::io;
 
 use blockraft_blocks_segment::OpenError as BlocksError;
+use blockraft_driver::RestoreFailure;
 use blockraft_log_rocksdb::OpenError as LogError;
 use blockraft_node::StartError;
 use blockraft_transport_quic::BindError;
@@ -22,6 +23,9 @@ pub fn cure_for(error: &anyhow::Error) -> Option<&'static str> {
 fn of_cause(cause: &(dyn Error + 'static)) -> Option<&'static str> {
     if let Some(error) = cause.downcast_ref::<LogError>() {
         return (!matches!(error, LogError::Locked { .. } | LogError::Newer { .. })).then_some(LOG);
+    }
+    if matches!(cause.downcast_ref(), Some(RestoreFailure::AppliedBeyondLog { .. } | RestoreFailure::Conflict { .. })) {
+        return Some(LOG);
     }
     if matches!(cause.downcast_ref(), Some(BlocksError::Missing { .. })) {
         return Some(BLOCKS);

@@ -1,6 +1,7 @@
 //! Three members in one process count together: another state machine, no payloads, a log in memory.
 //!
 //! Run it with `cargo run -p blockraft-driver --example counter`.
+#![allow(deprecated, reason = "the example is as it was released")]
 #![expect(clippy::print_stdout, reason = "an example speaks to its reader")]
 
 use std::error::Error;

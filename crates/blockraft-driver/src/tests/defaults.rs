@@ -228,6 +228,7 @@ fn deliver(handle: &Handle, incoming: Incoming) {
     handle.deliver(incoming);
 }
 
+#[expect(deprecated, reason = "released programs call `receive`")]
 fn receive(handle: &Handle, incoming: Incoming) {
     let Incoming::Message { from, frame } = incoming else { return };
     for message in raft::decode(frame).unwrap() {

@@ -241,6 +241,7 @@ pub(super) fn new_disk(group: GroupId, membership: &Membership) -> MemoryDisk {
     disk
 }
 
+#[expect(deprecated, reason = "released programs call `receive`")]
 async fn pump(transport: Arc<dyn Transport>, handle: Handle) {
     while let Some(incoming) = transport.receive().await {
         match incoming {
