@@ -93,9 +93,9 @@ async fn the_end_of_a_leader_gives_callers_at_other_members_no_error() {
         let writer = group.keep_writing(follower, Duration::ZERO);
         pass(moment / 2).await;
         if moment % 2 == 0 {
-            group.crash(leader).await
+            group.crash(leader).await;
         } else {
-            group.shut_down(leader).await
+            group.shut_down(leader).await;
         }
         writer.await.unwrap();
         group.start(leader).await.unwrap();

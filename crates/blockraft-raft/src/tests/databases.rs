@@ -1,7 +1,7 @@
 //! An application that stores its state and its position itself.
 
 use crate::error::ErrorKind;
-use crate::tests::group::{Group, MANY, assert_error, pass, soon};
+use crate::tests::group::{COMPACTION, Group, MANY, assert_error, pass, soon};
 use crate::tests::list::{Command, Rows};
 use crate::tests::transfers::with_lagging_member;
 
@@ -9,7 +9,7 @@ use crate::tests::transfers::with_lagging_member;
 async fn compacted() -> Group {
     let group = Group::planned(1).with_databases().started().await;
     group.write(1, MANY).await;
-    pass(100).await;
+    pass(COMPACTION).await;
     group.write(1, 3).await;
     group
 }

@@ -16,7 +16,7 @@ use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::checked_file;
 use crate::storage::identity::Identity;
 use crate::storage::memory::MemoryStorage;
-use crate::tests::group::{Group, assert_error, pass, soon};
+use crate::tests::group::{COMPACTION, Group, assert_error, pass, soon};
 use crate::tests::list::{Command, List};
 
 #[test]
@@ -105,7 +105,7 @@ async fn a_program_that_cannot_read_a_command_or_a_snapshot_stops_and_harms_noth
         assert_error(&reason, ErrorKind::Failed, words);
         group.start(1).await.unwrap();
         group.write(1, 20).await;
-        pass(100).await;
+        pass(COMPACTION).await;
     }
 }
 

@@ -197,3 +197,6 @@ pub(super) fn assert_error(error: &Error, kind: ErrorKind, words: &str) {
 
 /// So many writes make every log drop the earlier entries.
 pub(super) const MANY: u64 = 50;
+
+/// Within so many milliseconds, a log that is too long is compacted.
+pub(super) const COMPACTION: u64 = 200;

@@ -4,7 +4,7 @@ use blockraft_transport::{Binding, Network, TransportOpener};
 use blockraft_types::NodeId;
 
 use crate::error::ErrorKind;
-use crate::tests::group::{Group, MANY, assert_error, pass};
+use crate::tests::group::{COMPACTION, Group, MANY, assert_error, pass};
 
 #[tokio::test(start_paused = true)]
 async fn a_wiped_member_does_not_vote_and_the_advice_replaces_it() {
@@ -128,7 +128,7 @@ async fn connects(network: &Network, binding: Binding, to: u64) -> bool {
 async fn every_damage_of_identity_and_snapshot_is_a_loss() {
     let mut group = Group::of(1).await;
     group.write(1, 20).await;
-    pass(100).await;
+    pass(COMPACTION).await;
     group.shut_down(1).await;
     let storage = group.storages[&1].clone();
     for name in ["identity", "snapshot"] {

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use crate::tests::group::{Group, MANY, pass, until};
+use crate::tests::group::{COMPACTION, Group, MANY, pass, until};
 
 /// A group with a stopped follower that needs a snapshot, and the roles with that follower last.
 pub(super) async fn with_lagging_member(planned: Group) -> (Group, [u64; 3]) {
@@ -17,7 +17,7 @@ pub(super) async fn with_lagging_member(planned: Group) -> (Group, [u64; 3]) {
 async fn a_slow_transfer_under_writes_needs_one_snapshot_and_then_frees_the_log() {
     let mut group = Group::of(1).await;
     group.write(1, MANY).await;
-    pass(100).await;
+    pass(COMPACTION).await;
     group.traffic.lock().chunk_time = Duration::from_secs(35);
     let writer = group.keep_writing(1, Duration::from_millis(500));
     group.add(1, 2).await;
@@ -36,7 +36,7 @@ async fn a_member_that_catches_up_just_at_the_timeout_is_added() {
         group.config.request_timeout = Duration::from_secs(1);
         let mut group = group.started().await;
         group.write(1, MANY).await;
-        pass(100).await;
+        pass(COMPACTION).await;
         group.traffic.lock().chunk_time = Duration::from_millis(milliseconds);
         group.add(1, 2).await;
     }
@@ -72,7 +72,7 @@ async fn a_receiver_that_has_gone_holds_the_log_only_for_a_while() {
     until(|| !group.traffic.lock().transfers.is_empty()).await;
     group.crash(lagging).await;
     group.write(leader, MANY).await;
-    pass(100).await;
+    pass(COMPACTION).await;
     assert!(MANY <= group[leader].stats().log_size);
     pass(32_000).await;
     assert!(group[leader].stats().log_size <= 16);
