@@ -6,6 +6,7 @@ use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{AsOf, Label, Reference};
+use blockraft_member::freshness::Moment;
 use blockraft_types::LogIndex;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout_at};
 
@@ -39,7 +40,8 @@ impl Node {
     /// Waits until this node obeys the cluster's settings, as recent as a [confirmed](crate::Consistency::Confirmed) read.
     ///
     /// After three seconds without a leader, the last known settings will do. Call this before you give a block to a
-    /// stranger. A node without a server has no such settings, and returns at once.
+    /// stranger. A node without a server has no such settings, and returns at once. So does a node that has caught up
+    /// since its start, in a cluster that never had a setting.
     ///
     /// # Errors
     /// The node is behind, or is new and hasn't caught up.
@@ -48,6 +50,11 @@ impl Node {
         let Some(in_force) = *gate.in_force.borrow() else { return Ok(()) };
         let deadline = reader.deadline();
         if reader.freshness.proof(reader.now()).is_none() {
+            // At the clock's origin, a proof of any age is valid.
+            let has_caught_up = reader.freshness.proof(Moment(Duration::ZERO)).is_some();
+            if has_caught_up && self.settings_references()?.all.is_empty() {
+                return Ok(());
+            }
             let mut is_alone = gate.is_alone.subscribe();
             let alone = async { is_alone.wait_for(|alone| *alone && self.current_leader().is_none()).await.is_ok() };
             tokio::select! {

@@ -11,5 +11,5 @@ mod reporter;
 
 pub use crate::settings::shared::{DENYLIST, KEYS};
 pub use differences::differences;
-pub use operations::{ClusterSettingError, get, list, set, unset};
+pub use operations::{ClusterSettingError, deny, get, list, set, unset};
 pub use records::VALUE_BYTES_MAX;

@@ -129,7 +129,7 @@ impl Follower {
                 let key = name.as_str().trim_start_matches(SETTINGS);
                 let text = match reference.target.record::<Head>().map(|head| head.value) {
                     Ok(None) => continue,
-                    Ok(Some(stored)) => stored.join(self.parts(key, stored).await?),
+                    Ok(Some(runs)) => self.text(key, runs).await?,
                     Err(_) => None,
                 };
                 if text.is_none() {
@@ -147,6 +147,14 @@ impl Follower {
         }
         self.watch.obeyed(found.applied);
         Ok(())
+    }
+
+    async fn text(&self, key: &str, runs: Vec<Stored>) -> Result<Option<String>, ReadError> {
+        let mut texts = Vec::new();
+        for run in runs {
+            texts.push(run.join(self.parts(key, run).await?));
+        }
+        Ok(texts.into_iter().collect())
     }
 
     async fn parts(&self, key: &str, stored: Stored) -> Result<Vec<Target>, ReadError> {

@@ -10,14 +10,14 @@ use futures::{TryStreamExt, stream};
 use thiserror::Error;
 use tracing::debug;
 
-use crate::cluster_settings::records::{Head, PART_BYTES, PARTS, Stored, VALUE_BYTES_MAX, cid_of};
-use crate::settings::shared::{KEYS, check_key, checked};
+use crate::cluster_settings::records::{Head, PART_BYTES, PARTS, RUNS_MAX, Stored, VALUE_BYTES_MAX, cid_of, reuse};
+use crate::settings::shared::{DENYLIST, KEYS, check_key, checked};
 
 /// Why a setting of the cluster wasn't read or changed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ClusterSettingError {
-    /// The key or the value is wrong. Nothing was sent.
+    /// The key or the value is wrong. Nothing was changed.
     #[error("{0}")]
     Invalid(String),
     /// Another change of this key came in between.
@@ -36,29 +36,23 @@ pub enum ClusterSettingError {
 /// # Errors
 /// See [`ClusterSettingError`]. The call may be repeated after any error.
 pub async fn set(client: &Client, key: &str, value: &str) -> Result<(), ClusterSettingError> {
-    if VALUE_BYTES_MAX < value.len() {
-        let most = VALUE_BYTES_MAX >> 20;
-        let problem = format!("a cluster holds at most {most} MiB for a setting: keep the rest in the members' files");
-        return Err(ClusterSettingError::Invalid(problem));
+    let value = valid(key, value)?;
+    write(client, key, read(client, key).await?, value).await
+}
+
+/// Appends rules to the cluster's denylist. Unlike [`get`] followed by [`set`], this never undoes a concurrent change.
+///
+/// # Errors
+/// See [`ClusterSettingError`]. The call may be repeated after any error; the rules may then stand twice.
+pub async fn deny(client: &Client, rules: &str) -> Result<(), ClusterSettingError> {
+    valid(DENYLIST, rules)?;
+    let found = read(client, DENYLIST).await?;
+    let mut list = found.text(DENYLIST)?;
+    if !list.is_empty() && !list.ends_with('\n') {
+        list.push('\n');
     }
-    let value = checked(key, value).map_err(ClusterSettingError::Invalid)?;
-    let (expected, claim) = next_claim(client, key).await?;
-    if expected.is_none() {
-        refuse_old_members(client).await?;
-    }
-    move_head(client, key, expected, claim).await?;
-    let stored = Stored { generation: claim.claimed, bytes: value.len() };
-    let prefix = stored.prefix(key);
-    let mut parts = Vec::new();
-    for (number, part) in value.as_bytes().chunks(PART_BYTES).enumerate() {
-        parts.push(ReferenceChange {
-            name: format!("{prefix}{number:08x}"),
-            expected: None,
-            target: Some(cid_of(&part)),
-        });
-    }
-    change_parts(client, parts).await?;
-    move_head(client, key, Some(cid_of(&claim)), Head { value: Some(stored), ..claim }).await
+    list.push_str(rules);
+    write(client, DENYLIST, found, valid(DENYLIST, &list)?).await
 }
 
 /// Lets each member go by its own setting again. Returns whether the cluster had a value.
@@ -67,9 +61,9 @@ pub async fn set(client: &Client, key: &str, value: &str) -> Result<(), ClusterS
 /// See [`ClusterSettingError`]. The call may be repeated after any error.
 pub async fn unset(client: &Client, key: &str) -> Result<bool, ClusterSettingError> {
     check_key(key).map_err(ClusterSettingError::Invalid)?;
-    let (expected, claim) = next_claim(client, key).await?;
-    if expected.is_some() {
-        move_head(client, key, expected, Head { value: None, ..claim }).await?;
+    let Found { record, claim, .. } = read_head(client, key).await?;
+    if record.is_some() {
+        move_head(client, key, record, &Head { claimed: claim.claimed, value: None }).await?;
     }
     Ok(claim.value.is_some())
 }
@@ -80,19 +74,8 @@ pub async fn unset(client: &Client, key: &str) -> Result<bool, ClusterSettingErr
 /// See [`ClusterSettingError`].
 pub async fn get(client: &Client, key: &str) -> Result<Option<String>, ClusterSettingError> {
     check_key(key).map_err(ClusterSettingError::Invalid)?;
-    let (foreign, mut tried) = (|| ClusterSettingError::Foreign(key.to_owned()), None);
-    for _ in 0..READS_MAX {
-        let (Some(head), _) = next_claim(client, key).await? else { return Ok(None) };
-        let Some(stored) = Target(head).record::<Head>().map_err(|_| foreign())?.value else { return Ok(None) };
-        if tried.replace(stored) == Some(stored) {
-            return Err(foreign());
-        }
-        let parts = listed(client, &stored.prefix(key), Consistency::Linearizable).await?;
-        if let Some(value) = stored.join(parts.into_iter().map(|part| Target(part.current.target))) {
-            return Ok(Some(value));
-        }
-    }
-    Err(ClusterSettingError::Overtaken(key.to_owned()))
+    let found = read(client, key).await?;
+    Ok(Some(found.text(key)?).filter(|_| found.claim.value.is_some()))
 }
 
 /// All values of the cluster by key, each as from [`get`].
@@ -110,12 +93,80 @@ pub async fn list(client: &Client) -> Result<BTreeMap<&'static str, Result<Strin
     Ok(values)
 }
 
-/// The key's current record, and the head that claims a new generation and keeps the value.
-async fn next_claim(client: &Client, key: &str) -> Result<(Option<Cid>, Head), GraphError> {
+/// A key at one moment.
+struct Found {
+    record: Option<Cid>,
+    /// The head that claims a new generation and keeps the value.
+    claim: Head,
+    /// The texts of the runs that were read; `None` if the head or a run is unreadable.
+    texts: Option<Vec<String>>,
+}
+
+impl Found {
+    fn text(&self, key: &str) -> Result<String, ClusterSettingError> {
+        Ok(self.texts.as_ref().ok_or_else(|| ClusterSettingError::Foreign(key.to_owned()))?.concat())
+    }
+}
+
+fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSettingError> {
+    if VALUE_BYTES_MAX < value.len() {
+        let most = VALUE_BYTES_MAX >> 20;
+        let problem = format!("a cluster holds at most {most} MiB for a setting: keep the rest in the members' files");
+        return Err(ClusterSettingError::Invalid(problem));
+    }
+    checked(key, value).map_err(ClusterSettingError::Invalid)
+}
+
+async fn read(client: &Client, key: &str) -> Result<Found, ClusterSettingError> {
+    let mut tried = None;
+    for _ in 0..READS_MAX {
+        let mut found = read_head(client, key).await?;
+        let Some(runs) = found.claim.value.clone() else { return Ok(found) };
+        let mut texts = Vec::new();
+        for run in &runs {
+            let parts = listed(client, &run.prefix(key), Consistency::Linearizable).await?;
+            texts.push(run.join(parts.into_iter().map(|part| Target(part.current.target))));
+        }
+        found.texts = texts.into_iter().collect();
+        // A missing part means damage only if the head names it again.
+        if found.texts.is_some() || tried.as_ref() == Some(&runs) {
+            return Ok(found);
+        }
+        tried = Some(runs);
+    }
+    Err(ClusterSettingError::Overtaken(key.to_owned()))
+}
+
+async fn read_head(client: &Client, key: &str) -> Result<Found, GraphError> {
     let found = client.reference(&format!("{SETTINGS}{key}"), Consistency::Linearizable).await?;
-    let Some(current) = found.map(|reference| reference.current) else { return Ok((None, Head::default())) };
-    let value = Target(current.target.clone()).record::<Head>().unwrap_or_default().value;
-    Ok((Some(current.target), Head { claimed: current.set.index.0, value }))
+    let Some(current) = found.map(|reference| reference.current) else {
+        return Ok(Found { record: None, claim: Head::default(), texts: Some(Vec::new()) });
+    };
+    let fits = |runs: &[Stored]| runs.len() <= RUNS_MAX && runs.iter().all(|run| run.bytes <= VALUE_BYTES_MAX);
+    let head =
+        Target(current.target.clone()).record::<Head>().ok().filter(|head| head.value.as_deref().is_none_or(fits));
+    let texts = head.is_some().then(Vec::new);
+    let claim = Head { claimed: current.set.index.0, value: head.and_then(|head| head.value) };
+    Ok(Found { record: Some(current.target), claim, texts })
+}
+
+/// Fails if the key has changed since it was `found`.
+async fn write(client: &Client, key: &str, found: Found, value: &str) -> Result<(), ClusterSettingError> {
+    let Found { record, claim, texts } = found;
+    if record.is_none() {
+        refuse_old_members(client).await?;
+    }
+    move_head(client, key, record, &claim).await?;
+    let (kept, rest) = reuse(&texts.unwrap_or_default(), value);
+    let run = Stored { generation: claim.claimed, bytes: rest.len() };
+    let (prefix, mut parts) = (run.prefix(key), Vec::new());
+    for (number, part) in rest.as_bytes().chunks(PART_BYTES).enumerate() {
+        let name = format!("{prefix}{number:08x}");
+        parts.push(ReferenceChange { name, expected: None, target: Some(cid_of(&part)) });
+    }
+    change_parts(client, parts).await?;
+    let runs = claim.value.iter().flatten().copied().take(kept).chain([run]).collect();
+    move_head(client, key, Some(cid_of(&claim)), &Head { claimed: claim.claimed, value: Some(runs) }).await
 }
 
 /// A node of this release checks the cluster version. An older one would store the value, and ignore it.
@@ -125,27 +176,30 @@ async fn refuse_old_members(client: &Client) -> Result<(), GraphError> {
     old.map_or(Ok(()), |status| Err(GraphError::TooOld { node: status.node }))
 }
 
-async fn move_head(client: &Client, key: &str, expected: Option<Cid>, head: Head) -> Result<(), ClusterSettingError> {
-    let change = ReferenceChange { name: format!("{SETTINGS}{key}"), expected, target: Some(cid_of(&head)) };
-    match client.change_reference(change).await {
-        Err(GraphError::ReferenceDiffers) => return Err(ClusterSettingError::Overtaken(key.to_owned())),
-        changed => changed?,
-    }
-    // The change has happened, and the next one removes what stays.
-    if let Err(error) = remove_old_parts(client, key, head).await {
+async fn move_head(client: &Client, key: &str, expected: Option<Cid>, head: &Head) -> Result<(), ClusterSettingError> {
+    let change = ReferenceChange { name: format!("{SETTINGS}{key}"), expected, target: Some(cid_of(head)) };
+    let moved = match client.change_reference(change).await {
+        Ok(()) => Ok(()),
+        Err(GraphError::ReferenceDiffers) => Err(ClusterSettingError::Overtaken(key.to_owned())),
+        Err(error) => return Err(error.into()),
+    };
+    // An overtaken writer thus removes its own parts. The next change removes what stays.
+    if let Err(error) = remove_old_parts(client, key).await {
         debug!(key, %error, "old_setting_not_removed");
     }
-    Ok(())
+    moved
 }
 
-async fn remove_old_parts(client: &Client, key: &str, head: Head) -> Result<(), GraphError> {
+async fn remove_old_parts(client: &Client, key: &str) -> Result<(), GraphError> {
+    let record = read_head(client, key).await?.record;
+    let Some(head) = record.and_then(|record| Target(record).record::<Head>().ok()) else { return Ok(()) };
     let end = Stored { generation: head.claimed, bytes: 0 }.prefix(key);
-    let named = head.value.map(|stored| stored.prefix(key));
+    let named: Vec<String> = head.value.iter().flatten().map(|run| run.prefix(key)).collect();
     let mut removals = Vec::new();
     for ListedReference { name, current } in
         listed(client, &format!("{PARTS}{key}/"), Consistency::Linearizable).await?
     {
-        if name < end && named.as_ref().is_none_or(|named| !name.starts_with(named)) {
+        if name < end && !named.iter().any(|named| name.starts_with(named)) {
             removals.push(ReferenceChange { name, expected: Some(current.target), target: None });
         }
     }
@@ -154,7 +208,16 @@ async fn remove_old_parts(client: &Client, key: &str, head: Head) -> Result<(), 
 
 async fn change_parts(client: &Client, changes: Vec<ReferenceChange>) -> Result<(), GraphError> {
     let changes = stream::iter(changes.into_iter().map(Ok));
-    changes.try_for_each_concurrent(REQUESTS_MAX, |change| client.change_reference(change)).await
+    changes.try_for_each_concurrent(REQUESTS_MAX, |change| change_part(client, change)).await
+}
+
+async fn change_part(client: &Client, change: ReferenceChange) -> Result<(), GraphError> {
+    let is_removal = change.target.is_none();
+    match client.change_reference(change).await {
+        // Another writer has removed the part.
+        Err(GraphError::ReferenceDiffers) if is_removal => Ok(()),
+        changed => changed,
+    }
 }
 
 /// The references with a prefix, up to a bound.

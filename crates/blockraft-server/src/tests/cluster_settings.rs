@@ -8,14 +8,17 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
 use blockraft_node::swarm::Sharing;
 use blockraft_node::{CollectionMode, Consistency};
+use futures::FutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{interval, timeout};
 
 use crate::cluster_settings::records::PARTS;
-use crate::cluster_settings::{ClusterSettingError, DENYLIST, KEYS, VALUE_BYTES_MAX, differences, get, set, unset};
+use crate::cluster_settings::{
+    ClusterSettingError, DENYLIST, KEYS, VALUE_BYTES_MAX, deny, differences, get, set, unset,
+};
 use crate::settings::shared::{Shared, checked};
-use crate::tests::stored_cluster::{PATIENCE, StoredCluster};
+use crate::tests::stored_cluster::{PATIENCE, StoredCluster, stop, until};
 use crate::{Server, ServerBuilder};
 
 fn lone(dir: &Path) -> ServerBuilder {
@@ -105,7 +108,11 @@ async fn both_denylists_hold_and_damage_lifts_no_denial() {
     let list = format!("# {}\n!{own}\n{common} gateway_status=451\n", "é".repeat(7_000));
     set(&client, DENYLIST, &list).await.unwrap();
     assert_eq!(statuses().await, [410, 451]);
-    assert_eq!(get(&client, DENYLIST).await.unwrap(), Some(list));
+    let (before, (_, added)) = (parts().await.value.references, block("added"));
+    deny(&client, &added).await.unwrap();
+    assert_eq!(parts().await.value.references.split_last().unwrap().1, before, "a rule costs one part");
+    assert_eq!(status(&server, &added).await, 410);
+    assert_eq!(get(&client, DENYLIST).await.unwrap(), Some(format!("{list}{added}")));
     assert_eq!(server.node().status().catalog.blocks, 2, "the list is no block");
     let excess = set(&client, DENYLIST, &"#".repeat(VALUE_BYTES_MAX + 1)).await;
     assert!(matches!(excess, Err(ClusterSettingError::Invalid(_))));
@@ -115,6 +122,7 @@ async fn both_denylists_hold_and_damage_lifts_no_denial() {
     client.change_reference(damage).await.unwrap();
     set(&client, "collect", "off").await.unwrap();
     assert!(matches!(get(&client, DENYLIST).await, Err(ClusterSettingError::Foreign(_))));
+    assert!(matches!(deny(&client, &added).await, Err(ClusterSettingError::Foreign(_))));
     assert_eq!(statuses().await, [410, 451]);
     until_status_says(&client, "node 1 can't use the cluster's http_denylist").await;
 
@@ -139,6 +147,14 @@ async fn a_value_overrides_the_own_one_until_it_is_unset_and_rivals_leave_a_whol
     let outcomes: [_; 2] = tokio::join!(set(&client, DENYLIST, &lists[0]), set(&client, DENYLIST, &lists[1])).into();
     let stored = get(&client, DENYLIST).await.unwrap().unwrap();
     assert!(lists.iter().zip(&outcomes).any(|(list, outcome)| *list == stored && outcome.is_ok()), "{outcomes:?}");
+    let parts = server.node().references(PARTS.into(), None, 1_000, Consistency::Linearizable).await.unwrap();
+    assert_eq!(parts.value.references.len(), 5, "only the parts of one list stay");
+
+    let rules = ["a", "b"].map(|text| block(text).1);
+    let outcomes: [_; 2] = tokio::join!(deny(&client, &rules[0]), deny(&client, &rules[1])).into();
+    let stored = get(&client, DENYLIST).await.unwrap().unwrap();
+    assert!(outcomes.iter().any(Result::is_ok), "{outcomes:?}");
+    assert_eq!(rules.map(|rule| stored.contains(&rule)), outcomes.map(|outcome| outcome.is_ok()));
 
     set(&client, "swarm_share", "all").await.unwrap();
     until_status_says(&client, "node 1 can't use the cluster's swarm_share").await;
@@ -153,4 +169,17 @@ async fn without_a_quorum_the_kept_settings_outweigh_an_older_catalog() {
     let server = cluster.builder(1, &[]).set("http_gateway", "127.0.0.1:0").start().await.unwrap();
     assert_eq!([status(&server, &denied).await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
     server.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_cluster_without_settings_waits_for_no_lost_leader() {
+    let cluster = StoredCluster::formed(2);
+    let mut servers = cluster.serve_all(&[1, 2], &[]).await;
+    let node = servers[0].node().clone();
+    node.count(Consistency::Linearizable).await.unwrap();
+    stop(servers.pop()).await;
+    until(|| node.current_leader().is_none()).await;
+    assert!(matches!(node.until_settings_hold().now_or_never(), Some(Ok(()))));
+    drop(node);
+    stop(servers).await;
 }

@@ -25,6 +25,9 @@ pub(crate) enum ClusterCommand {
         /// The value, written as in the setting's variable; for the denylist a file, or - for standard input
         #[arg(value_name = "VALUE")]
         value: String,
+        /// Add the rules to the end of the cluster's denylist, instead of replacing it
+        #[arg(long)]
+        append: bool,
     },
     /// Remove the cluster's value, so that each member goes by its own setting
     #[command(after_help = UNSET_HELP)]
@@ -56,7 +59,8 @@ pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result
     };
     let client = client.connect().await?;
     let done = match command {
-        ClusterCommand::Set { of, value } => set(&client, &of.key, value, output).await,
+        ClusterCommand::Set { of, value, append: true } => append(&client, &of.key, value, output).await,
+        ClusterCommand::Set { of, value, append: false } => set(&client, &of.key, value, output).await,
         ClusterCommand::Unset(of) => unset(&client, &of.key, output).await,
         ClusterCommand::Get(of) => get(&client, &of.key, output).await,
         ClusterCommand::Ls { .. } => list(&client, output).await,
@@ -74,6 +78,19 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
     }
     cluster_settings::set(client, key, &value).await.map_err(failure)?;
     output.line(format_args!("{key}  set"), || json!({ "key": key, "outcome": "set" }))?;
+    Ok(Exit::Done)
+}
+
+async fn append(client: &Client, key: &str, file: &str, output: &mut Output) -> Result<Exit, Failure> {
+    if key != DENYLIST {
+        return Err(Failure::usage("--append is only for http_denylist: give other values whole"));
+    }
+    let rules = read_list(file)?;
+    if rules.trim().is_empty() {
+        return Err(Failure::usage("there are no rules to append"));
+    }
+    cluster_settings::deny(client, &rules).await.map_err(failure)?;
+    output.line(format_args!("{key}  appended"), || json!({ "key": key, "outcome": "appended" }))?;
     Ok(Exit::Done)
 }
 
@@ -142,6 +159,7 @@ fn failure(error: ClusterSettingError) -> Failure {
 const SET_HELP: &str = "\
 Examples:
   blockraft config set http_denylist denied.txt
+  blockraft config set http_denylist more.txt --append
   blockraft config set http_sites www.example.org=www,docs.example.org=docs
   blockraft config set collect continuous
 

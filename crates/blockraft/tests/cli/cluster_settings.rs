@@ -67,6 +67,9 @@ fn values_are_set_listed_restored_and_unset() {
     assert_eq!(node.run_with(&["config", "set", "http_denylist", "-"], b"/ipfs/bafkqaaa").code, 0);
     assert_eq!(node.run_with(&["config", "set", "http_denylist", "-"], b"").code, 2);
     assert_eq!(node.run(&["config", "get", "http_denylist"]).text(), "/ipfs/bafkqaaa\n");
+    assert_eq!(node.run_with(&["config", "set", "http_denylist", "-", "--append"], b"# more").code, 0);
+    assert_eq!(node.run(&["config", "get", "http_denylist"]).text(), "/ipfs/bafkqaaa\n# more\n");
+    assert_eq!(node.run(&["config", "set", "collect", "off", "--append"]).code, 2);
     node.done(&["config", "set", "collect_after_seconds", "1h30m"]);
     node.done(&["config", "unset", "http_denylist"]);
     assert_eq!(node.run(&["config", "unset", "http_denylist"]).code, 3);
