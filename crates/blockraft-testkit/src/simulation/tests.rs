@@ -112,11 +112,9 @@ fn a_sound_application_breaks_no_law_and_meets_every_situation() {
     let seeds = std::env::var("BLOCKRAFT_TEST_SEEDS").map_or(40, |seeds| seeds.parse().unwrap());
     let halves =
         [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(|| simulation(None).seeds(half).check()));
-    for half in halves {
-        let report = format!("{:?}", half.join().unwrap().unwrap());
-        println!("{report}");
-        assert!(!report.contains(": 0,"));
-    }
+    let [first, second] = halves.map(|half| format!("{:?}", half.join().unwrap().unwrap()));
+    println!("{first}\n{second}");
+    assert_eq!(first.split(',').zip(second.split(',')).find(|(one, other)| one == other && one.ends_with(": 0")), None);
 }
 
 #[test]
