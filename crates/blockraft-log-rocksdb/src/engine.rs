@@ -25,6 +25,13 @@ pub(crate) fn open_untouched(path: &Path, open_files_max: usize) -> Result<DB, E
     DB::open_for_read_only(&options(RocksLogConfig::default(), open_files_max)?, path, false)
 }
 
+/// Puts large entries into blob files from now on. Any later opening reads those files.
+///
+/// A merge or a read holds an entry of each table in memory: with entries of 4 MiB, [`TABLES_MERGED`] times as much.
+pub(crate) fn separate_large_entries(db: &DB) -> Result<(), Error> {
+    db.set_options(&[("enable_blob_files", "true"), ("min_blob_size", "65536")])
+}
+
 /// The options of every write.
 pub(crate) fn synced() -> WriteOptions {
     let mut options = WriteOptions::default();

@@ -5,6 +5,7 @@ use std::path::Path;
 use blockraft_log::Cause;
 
 use crate::config::RocksLogConfig;
+use crate::engine;
 use crate::open::{FormatError, OpenError};
 use crate::store::RocksLog;
 
@@ -17,7 +18,11 @@ impl RocksLog {
     /// A wiped directory gives an empty log, with which an existing member must not vote. `RaftNode` of `blockraft-raft`
     /// refuses that; other callers have to check that the log has their group.
     pub fn opener() -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
-        open_or_format
+        |path| {
+            let log = open_or_format(path)?;
+            engine::separate_large_entries(&log.shared.db)?;
+            Ok(log)
+        }
     }
 }
 

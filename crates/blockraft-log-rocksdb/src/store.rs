@@ -32,7 +32,7 @@ pub struct RocksLog {
     totals: WriteTotals,
     synced: WriteOptions,
     eviction: TableEviction,
-    shared: Shared,
+    pub(crate) shared: Shared,
 }
 
 /// RocksDB couldn't flush or compact.

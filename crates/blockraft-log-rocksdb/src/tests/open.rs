@@ -149,6 +149,30 @@ fn the_opener_formats_once_and_finishes_a_format_that_was_cut_short() {
 }
 
 #[test]
+fn the_opener_keeps_large_entries_out_of_the_tables_checks_them_and_frees_their_room() {
+    let ((folder, mut scribe), open) = (scribe::written(), |path: &_| RocksLog::opener()(path));
+    let large_files = |path: &_| scribe::files(path).into_iter().filter(|(_, bytes)| 1 << 20 < bytes.len());
+    let mut log = open(folder.path()).unwrap();
+    log.persist(vec![scribe.entries(2, 2, 1 << 20)]).unwrap();
+    log.shared.db.flush().unwrap();
+    assert!(log.shared.db.live_files().unwrap().iter().all(|table| table.size < 1 << 16));
+    drop(log);
+    assert!(scribe.is_kept_by(&RocksLog::open(folder.path()).unwrap()));
+
+    let damaged = scribe::copy(folder.path());
+    let (path, mut bytes) = large_files(damaged.path()).next().unwrap();
+    bytes[1 << 19] ^= 1;
+    fs::write(path, bytes).unwrap();
+    assert!(open(damaged.path()).unwrap_err().to_string().contains("a new id"));
+
+    let mut log = open(folder.path()).unwrap();
+    log.compact(GROUP, scribe.last().position.index).unwrap();
+    log.shared.db.compact_range::<&[u8], &[u8]>(None, None);
+    drop(log);
+    assert_eq!(large_files(folder.path()).count(), 0);
+}
+
+#[test]
 fn the_opener_refuses_a_log_that_lost_its_end_or_its_version_record() {
     let (folder, mut scribe) = scribe::written();
     let older = scribe::copy(folder.path());
