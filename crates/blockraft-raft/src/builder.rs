@@ -23,6 +23,7 @@ use crate::member::{Member, WIRE_VERSION};
 use crate::member_list;
 use crate::node::RaftNode;
 use crate::opened::Opened;
+use crate::policy::LatePolicy;
 use crate::shared::{Phase, Shared, StopNotice};
 use crate::storage::directory::Directory;
 use crate::storage::identity::Identity;
@@ -64,8 +65,9 @@ impl<A: App> Builder<A> {
     /// Members on empty storages found a group once all of them are up and list the same ids. If a listed member has a
     /// group already, this member waits for [`RaftNode::add_member`]. Afterwards the list only gives addresses.
     ///
-    /// **Keep the list current.** A member that lists only itself, and has lost its data, founds a second group and
-    /// takes commands. Its former peers refuse it, but it learns so only once it lists them.
+    /// **Keep the list current.** A member that lists only itself can't tell a new directory from a wiped one. Its first
+    /// start waits five seconds for former peers. If none is in reach, it founds a second group, which takes commands
+    /// until a former peer objects.
     #[doc(alias = "peers")]
     pub fn members(mut self, list: impl AsRef<str>) -> Self {
         self.members.extend([list.as_ref(), ","]);
@@ -133,13 +135,15 @@ impl<A: App> Builder<A> {
         let opened = storage.open(app, new, in_use).await?;
         let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(chance.random()) };
         let known = Arc::new(KnownMembers::new(opened.membership()));
-        let transport = open_transport(Binding::new(own, address.clone(), Arc::<KnownMembers>::clone(&known))).await;
+        let policy = Arc::new(LatePolicy::new(Arc::clone(&known)));
+        let transport = open_transport(Binding::new(own, address.clone(), policy)).await;
         let transport = transport.map_err(failed("opening the transport"))?;
         let transport = Arc::new(Guarded::new(transport, Arc::<KnownMembers>::clone(&known), WIRE_VERSION));
 
         let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own)));
         let shared = Arc::new(Shared { phase, writes, shutdown: Notify::new(), request_timeout });
-        let (node, has_group) = (RaftNode::new(Arc::clone(&shared)), opened.identity.genesis.is_some());
+        let node = RaftNode::new(Arc::clone(&shared));
+        let needs_no_peer = opened.identity.genesis.is_some() || listed.len() == 1 && opened.files.blocks();
         let reason = ErrorKind::Failed.saying("this member's task has panicked, or its runtime has ended");
         let (mut notice, files) = (StopNotice { shared: Arc::clone(&shared), reason }, Arc::clone(&opened.files));
         spawn(Box::pin(async move {
@@ -148,7 +152,7 @@ impl<A: App> Builder<A> {
             let _dropped = directory_is_free.await;
             drop(notice);
         }));
-        if has_group {
+        if needs_no_peer {
             node.until_running().await?;
         }
         Ok(node)

@@ -8,7 +8,7 @@ use blockraft_peers::founding::{Found, Founding, Verdict};
 use blockraft_transport::{Incoming, Peer, PeerAddress, Transport};
 use blockraft_types::{Incarnation, Membership, NodeId};
 use tokio::time::{Instant, timeout_at};
-use tracing::warn;
+use tracing::{info, warn};
 
 use crate::error::{Error, ErrorKind};
 use crate::message::{Answer, Message};
@@ -23,12 +23,19 @@ type Round = BTreeMap<NodeId, (Incarnation, Answer)>;
 
 impl Formation<'_> {
     /// Waits until this member founds a group or is named by one. Returns the group's first configuration.
-    pub(crate) async fn genesis(&self) -> Result<Membership, Error> {
+    pub(crate) async fn genesis(&self, delay: Duration) -> Result<Membership, Error> {
+        if !delay.is_zero() {
+            info!(?delay, "waiting_for_former_peers_before_founding_a_group");
+        }
+        let earliest = Instant::now() + delay;
         let mut founding = Founding::new(self.own.node, self.own.incarnation, self.listed.keys().copied().collect());
-        let (mut number, mut reminder) = (self.own.boot.0, Instant::now() + FIRST_REMINDER);
+        let (mut number, mut reminder) = (self.own.boot.0, earliest + FIRST_REMINDER);
         loop {
             number = number.wrapping_add(1);
             let round = self.ask_all(number).await?;
+            if Instant::now() < earliest {
+                continue;
+            }
             let found = round.iter().filter_map(|(node, answer)| Some((*node, self.found(answer)?))).collect();
             let obstacles = match founding.decide(&found) {
                 Verdict::Found(voters) => {

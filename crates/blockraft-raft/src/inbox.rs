@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_peers::Work;
 use blockraft_peers::guarded::Guarded;
-use blockraft_transport::Peer;
+use blockraft_transport::{Incoming, Peer};
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::watch;
 
@@ -31,7 +31,12 @@ impl<A: App> Inbox<A> {
     /// Reads the control lane until the transport is closed.
     pub(crate) async fn run(mut self, transport: Arc<Guarded>) {
         while let Some(incoming) = transport.next().await {
-            match self.running.requests.take(incoming, |_, _, _| {}) {
+            let sender = if let Incoming::Message { from, .. } = &incoming { Some(from.node) } else { None };
+            let work = self.running.requests.take(incoming, |_, _, _| {});
+            if let (Some(sender), Some(_)) = (sender, &work) {
+                self.running.outbox.asked_by(sender);
+            }
+            match work {
                 Some(Work::Serve(serve)) => self.tasks.spawn(serve),
                 Some(Work::Forward(forwarded)) => {
                     let running = Arc::clone(&self.running);

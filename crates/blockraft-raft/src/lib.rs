@@ -69,6 +69,8 @@ mod member_list;
 mod message;
 mod node;
 mod opened;
+mod outbox;
+mod policy;
 mod proposer;
 mod running;
 mod shared;

@@ -30,6 +30,8 @@ use crate::formation::{Formation, closed};
 use crate::inbox::Inbox;
 use crate::machine::Machine;
 use crate::opened::{Joined, Opened};
+use crate::outbox::SparingOutbox;
+use crate::policy::REDIAL_TIME;
 use crate::proposer::{BATCHES_MAX, propose_batches};
 use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
@@ -92,13 +94,15 @@ impl<A: App> Member<A> {
 
     async fn find_group(&self) -> Result<Membership, Error> {
         let formation = Formation { own: self.own, listed: &self.listed, transport: self.transport.as_ref() };
+        // A lone member may have lost its directory after its group grew. Its former peers get the time to say so.
+        let delay = if self.listed.len() == 1 && self.files.blocks() { REDIAL_TIME } else { Duration::ZERO };
         tokio::select! {
             biased;
             () = self.shared.shutdown.notified() => Err(shut_down()),
             by = self.known.taken_for_another() => Err(self.taken_for_another(by)),
             by = self.known.refused_as(IdentityRefusal::Removed) => Err(of_disowned(Disowned::Removed { by })),
             by = self.known.refused_as(IdentityRefusal::Superseded) => Err(of_disowned(Disowned::Superseded { by })),
-            genesis = formation.genesis() => genesis,
+            genesis = formation.genesis(delay) => genesis,
         }
     }
 
@@ -115,6 +119,7 @@ impl<A: App> Member<A> {
             return Err(self.rolled_back(&found).await);
         }
         let transfers = Arc::<Transfers>::default();
+        let outbox = Arc::new(SparingOutbox::new(GuardedOutbox::new(Arc::clone(&guard))));
         let parts = DriverParts {
             node: self.own.node,
             group: GROUP,
@@ -123,7 +128,7 @@ impl<A: App> Member<A> {
             log_sizes: Vec::new(),
             seed: self.own.boot.0,
             log,
-            outbox: Arc::new(GuardedOutbox::new(Arc::clone(&guard))),
+            outbox: Arc::<SparingOutbox>::clone(&outbox),
             state_machine: Machine::new(
                 replica,
                 Arc::clone(state),
@@ -141,6 +146,7 @@ impl<A: App> Member<A> {
             driver,
             transport: self.transport(),
             state: Arc::clone(state),
+            outbox,
             transfers,
             read_indexes,
             newcomers: broadcast::Sender::new(NEWCOMERS_MAX),
@@ -260,7 +266,7 @@ impl<A: App> Member<A> {
         }
     }
 
-    /// A member that lists only itself founds a group, also after a loss of its data. Its old peers object once it dials.
+    /// A wiped member that lists only itself founds a group while its former peers are away. They object on their return.
     async fn founded_by_mistake(&self, running: &Running<A>) -> NodeId {
         let by = self.known.taken_for_another().await;
         if running.membership().members().count() == 1 { by } else { pending().await }

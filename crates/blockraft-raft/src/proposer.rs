@@ -16,15 +16,20 @@ use crate::writes::{Outgoing, Writes};
 
 /// Sends one batch at a time. The commands that arrive meanwhile form the next batch.
 pub(crate) async fn propose_batches<A: App>(running: Arc<Running<A>>, writes: Arc<Writes<A::Reply>>) {
-    let mut roles = running.roles.clone();
+    let (mut roles, mut has_many_callers) = (running.roles.clone(), false);
     roles.mark_changed();
     loop {
         writes.any_queued().await;
+        if has_many_callers {
+            // The first caller's wake-up runs this task ahead of the other callers, whose commands should share the batch.
+            tokio::task::yield_now().await;
+        }
         // A member that was away might get its own batch within a snapshot, and so without the replies.
         if roles.borrow_and_update().has_changed() || running.transfers.offer.borrow().is_some() {
             running.catch_up().await;
         }
-        let Some(Outgoing { sequence, body, settled }) = writes.begin() else { continue };
+        let Some(Outgoing { sequence, body, commands, settled }) = writes.begin() else { continue };
+        has_many_callers = 1 < commands;
         tokio::select! {
             biased;
             _ = settled => {}

@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::machine::Machine;
+use crate::outbox::SparingOutbox;
 use crate::state::State;
 use crate::transfer::gate::{Gate, Transfers};
 
@@ -22,6 +23,7 @@ pub(crate) struct Running<A: App> {
     pub(crate) roles: watch::Receiver<RoleStatus>,
     pub(crate) requests: Requests<Machine<A>, Gate>,
     pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) outbox: Arc<SparingOutbox>,
     pub(crate) state: Arc<State<A>>,
     pub(crate) transfers: Arc<Transfers>,
     pub(crate) read_indexes: mpsc::Sender<ReadIndexAsker>,

@@ -49,6 +49,7 @@ struct Command<R> {
 pub(crate) struct Outgoing {
     pub(crate) sequence: Sequence,
     pub(crate) body: Bytes,
+    pub(crate) commands: usize,
     /// Resolves when nobody waits for the batch any more.
     pub(crate) settled: oneshot::Receiver<()>,
 }
@@ -120,9 +121,10 @@ impl<R> Writes<R> {
         let id = BatchId { node: self.own.node, boot: self.own.boot, sequence };
         let body = batch::encode(id, commands.iter().map(|command| command.bytes.as_slice()));
         let (sender, settled) = oneshot::channel();
+        let outgoing = Outgoing { sequence, body, commands: commands.len(), settled };
         all.newest = sequence;
         all.open.insert(sequence, Open { commands, _settled: sender });
-        Some(Outgoing { sequence, body, settled })
+        Some(outgoing)
     }
 
     /// Returns the commands of a batch to the queue. No log may ever execute the batch.

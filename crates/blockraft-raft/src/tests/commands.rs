@@ -27,6 +27,20 @@ async fn concurrent_callers_at_all_members_get_their_own_replies() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn no_caller_waits_for_a_heartbeat_although_idle_followers_do() {
+    let group = Group::of(3).await;
+    let ([leader, writer, reader], began) = (group.roles(), tokio::time::Instant::now());
+    group.write(leader, 100).await;
+    group.write(writer, 100).await;
+    assert_eq!(group[reader].read(|list| list.numbers.len()).await.unwrap(), 201);
+    // A message takes a millisecond. The writes need 600 in a row, and a heartbeat comes every 50.
+    assert!(began.elapsed() < Duration::from_millis(625), "{:?}", began.elapsed());
+    group.write(leader, 100).await;
+    pass(60).await;
+    assert_eq!(group[reader].read_stale(|list| list.numbers.len()).await.unwrap(), 301);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_largest_commands_pass_a_full_queue_and_a_larger_one_is_refused() {
     let mut group = Group::of(3).await;
     let [_, follower, away] = group.roles();

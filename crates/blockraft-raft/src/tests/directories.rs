@@ -14,7 +14,7 @@ use crate::applied::Applied;
 use crate::error::{Error, ErrorKind};
 use crate::state::{Replica, State};
 use crate::storage::identity::GROUP;
-use crate::tests::group::{Group, assert_error, soon};
+use crate::tests::group::{Group, assert_error, pass, soon};
 use crate::tests::list::{Command, List};
 
 struct Disk {
@@ -60,6 +60,21 @@ async fn members_on_disk_send_a_snapshot_and_start_again_at_once() {
     group.check().await;
     group.shut_down(1).await;
     group.shut_down(2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wiped_founder_that_lists_only_itself_waits_for_its_former_peers() {
+    let mut group = Group::of(1).await;
+    group.add(1, 2).await;
+    group.add(1, 3).await;
+    group.isolate(1);
+    group.crash(1).await;
+    let (disk, network) = (Disk::new(), group.network.clone());
+    let redial = async {
+        pass(4_000).await;
+        network.reconnect(NodeId(1), NodeId(2));
+    };
+    assert_error(&tokio::join!(disk.start(&mut group, 1), redial).0.unwrap_err(), ErrorKind::DataLost, "other data");
 }
 
 #[tokio::test]

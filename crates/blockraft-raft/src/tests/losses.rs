@@ -39,7 +39,7 @@ async fn a_wiped_majority_founds_no_second_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wiped_founder_that_lists_only_itself_harms_no_peer_and_stops_once_it_lists_them() {
+async fn a_wiped_founder_that_lists_only_itself_harms_no_peer_and_stops_once_they_reach_it() {
     let mut group = Group::of(1).await;
     group.add(1, 2).await;
     group.add(1, 3).await;
@@ -49,11 +49,9 @@ async fn a_wiped_founder_that_lists_only_itself_harms_no_peer_and_stops_once_it_
     group.start(1).await.unwrap();
     group[1].read(|_| ()).await.unwrap();
     group.reconnect(1);
-    let _alone = group.nodes.remove(&1);
+    assert_error(&group.stopped(1).await, ErrorKind::DataLost, "other data");
     group.write(2, 1).await;
     group.check().await;
-    group.listed = vec![1, 2, 3];
-    assert_error(&group.start(1).await.unwrap_err(), ErrorKind::DataLost, "other data");
 }
 
 #[tokio::test(start_paused = true)]

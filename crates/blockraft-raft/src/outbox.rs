@@ -1,0 +1,60 @@
+//! An outbox that drops the commit notices for which nobody waits.
+//!
+//! A leader tells idle followers of each commit with a heartbeat that repeats the last round. Those notices and their
+//! replies are half of the messages of a lone writer, although the next entry or heartbeat has the same news. The block
+//! store delays notices instead, which would here delay the replies that a follower computes for its callers.
+
+use std::collections::BTreeMap;
+
+use blockraft_driver::{Dispatch, Outbox};
+use blockraft_peers::GuardedOutbox;
+use blockraft_types::message::ReadRound;
+use blockraft_types::{GroupId, Message, NodeId, Term};
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+#[derive(Debug)]
+pub(crate) struct SparingOutbox {
+    outbox: GuardedOutbox,
+    followers: Mutex<BTreeMap<NodeId, Follower>>,
+}
+
+#[derive(Debug, Default)]
+struct Follower {
+    round: Option<(Term, ReadRound)>,
+    /// The notices that may still pass: one for each round, and more after a request.
+    notices: u32,
+}
+
+impl SparingOutbox {
+    pub(crate) fn new(outbox: GuardedOutbox) -> Self {
+        Self { outbox, followers: Mutex::default() }
+    }
+
+    /// Records a request of `follower`, whose callers wait for a commit.
+    pub(crate) fn asked_by(&self, follower: NodeId) {
+        self.followers.lock().entry(follower).and_modify(|follower| follower.notices = NOTICES_PER_REQUEST);
+    }
+}
+
+impl Outbox for SparingOutbox {
+    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+        if let Message::Heartbeat(heartbeat) = &message {
+            let (mut followers, round) = (self.followers.lock(), (heartbeat.term, heartbeat.round));
+            let follower = followers.entry(to).or_default();
+            follower.notices = match follower.notices {
+                notices if follower.round.replace(round) != Some(round) => notices.max(1),
+                0 => return Dispatch::Dropped,
+                notices => notices - 1,
+            };
+        }
+        self.outbox.send(to, group, message, bodies)
+    }
+
+    fn body_bytes_max(&self) -> u32 {
+        self.outbox.body_bytes_max()
+    }
+}
+
+/// More than the batches of all members that can commit before the requested one.
+const NOTICES_PER_REQUEST: u32 = 64;
