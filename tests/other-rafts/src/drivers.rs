@@ -1,5 +1,6 @@
 //! The cost of whole implementations: three nodes in one process, with logs in memory and function calls as network.
 
+pub(crate) mod node;
 pub(crate) mod openraft;
 pub(crate) mod ours;
 mod plain_log;

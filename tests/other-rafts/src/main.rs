@@ -1,7 +1,7 @@
-//! Measures blockraft's Raft beside two others, in memory: the core beside `raft`, the driver beside `openraft`.
+//! Measures blockraft's Raft beside two others, in memory: the core beside `raft`, driver and `RaftNode` beside `openraft`.
 //!
 //! `cargo xtask bench --rafts` runs the program. The first argument is the number of rounds; in each round, both sides
-//! of a comparison run for a second. The second argument selects rows: `core`, `driver`, or a single row like `core/64`.
+//! of a comparison run for a second. The second argument selects rows: `core`, `driver`, `node`, or a row like `core/64`.
 
 mod cores;
 mod drivers;
@@ -26,16 +26,12 @@ fn main() -> Result<()> {
             |clients: &u64| only.as_ref().is_none_or(|only| only == part || *only == format!("{part}/{clients}"));
         CLIENTS.into_iter().filter(is_selected).collect::<Vec<_>>()
     };
-    let (cores, drivers) = (selected("core"), selected("driver"));
-    ensure!(!cores.is_empty() || !drivers.is_empty(), "the second argument selects no row");
-    for clients in cores {
-        let [ours, theirs] = alternate(rounds, core::<cores::ours::Ours>, core::<cores::raft::Theirs>, clients)?;
-        print_row("core, raft 0.7", clients, ours, theirs);
-    }
-    for clients in drivers {
-        let [ours, theirs] =
-            alternate(rounds, driver::<drivers::ours::Ours>, driver::<drivers::openraft::Theirs>, clients)?;
-        print_row("driver, openraft 0.10", clients, ours, theirs);
+    ensure!(PARTS.iter().any(|(part, ..)| !selected(part).is_empty()), "the second argument selects no row");
+    for (part, other, ours, theirs) in PARTS {
+        for clients in selected(part) {
+            let [ours, theirs] = alternate(rounds, ours, theirs, clients)?;
+            print_row(&format!("{part}, {other}"), clients, ours, theirs);
+        }
     }
     Ok(())
 }
@@ -72,7 +68,13 @@ fn print_row(what: &str, clients: u64, ours: f64, theirs: f64) {
     println!("{what:<22} {clients:>8} {ours:>12.0} {theirs:>12.0} {:>7.2}", ours / theirs);
 }
 
-const CLIENTS: [u64; 3] = [1, 64, 1_024];
+const PARTS: [(&str, &str, Side, Side); 3] = [
+    ("core", "raft 0.7", core::<cores::ours::Ours>, core::<cores::raft::Theirs>),
+    ("driver", "openraft 0.10", driver::<drivers::ours::Ours>, driver::<drivers::openraft::Theirs>),
+    ("node", "openraft 0.10", driver::<drivers::node::Nodes>, driver::<drivers::openraft::Theirs>),
+];
+
+const CLIENTS: [u64; 3] = [1, 64, 4_096];
 
 const ROUNDS: usize = 5;
 

@@ -9,9 +9,10 @@ use blockraft_driver::{
     OpenGate, Outbox, ReplicaOptions, StateMachine,
 };
 use blockraft_log::{Anchor, LogStore};
+use blockraft_transport::Peer;
 use blockraft_types::{
-    ChainDigest, ClusterId, Entry, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position,
-    Role,
+    BootNonce, ChainDigest, ClusterId, Entry, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId,
+    Position, Role,
 };
 use bytes::Bytes;
 use tokio::time::{sleep_until, timeout};
@@ -56,14 +57,14 @@ impl StateMachine for Counter {
 /// Hands messages over by a function call.
 #[derive(Debug)]
 struct Calls {
-    from: NodeId,
+    from: Peer,
     members: Arc<OnceLock<[Member; 3]>>,
 }
 
 impl Outbox for Calls {
     fn send(&self, to: NodeId, _: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
         let member = self.members.get().and_then(|members| members.iter().find(|member| member.node() == to));
-        member.map_or(Dispatch::Dropped, |member| member.receive(self.from, message, bodies))
+        member.map_or(Dispatch::Dropped, |member| member.receive_from(self.from, message, bodies))
     }
 }
 
@@ -101,6 +102,7 @@ fn member(id: u64, tally: Tally, members: &Arc<OnceLock<[Member; 3]>>) -> Result
     let mut log = PlainLog::default();
     log.create_group(group, birth)?;
     let log = LogThread::start_in_loop(Box::new(log))?;
+    let from = Peer { node, incarnation: Incarnation::from_bytes([id as u8; 16]), boot: BootNonce(id) };
     let parts = DriverParts {
         node,
         group,
@@ -109,7 +111,7 @@ fn member(id: u64, tally: Tally, members: &Arc<OnceLock<[Member; 3]>>) -> Result
         log_sizes: Vec::new(),
         seed: id,
         log,
-        outbox: Arc::new(Calls { from: node, members: Arc::clone(members) }),
+        outbox: Arc::new(Calls { from, members: Arc::clone(members) }),
         state_machine: Counter { tally, applied: birth },
         gate: OpenGate,
     };

@@ -3,6 +3,7 @@ use std::time::Duration;
 use anyhow::Result;
 use bytes::Bytes;
 
+use super::node::Nodes;
 use super::openraft::Theirs;
 use super::ours::Ours;
 use super::{Group, Tally, measure};
@@ -34,6 +35,12 @@ fn our_nodes_apply_everything_that_was_answered() {
     run::<Ours>(1).unwrap();
     run::<Ours>(64).unwrap();
     assert!(run::<Forgetful<Ours>>(64).is_err());
+}
+
+#[test]
+fn raft_nodes_apply_everything_that_was_answered() {
+    run::<Nodes>(64).unwrap();
+    assert!(run::<Forgetful<Nodes>>(64).is_err());
 }
 
 #[test]
