@@ -112,5 +112,5 @@ impl Read for Source<'_> {
 const MAGIC: [u8; 8] = *b"blkraft\x01";
 
 const CHECKSUM_BYTES: usize = 16;
-const WRITE_BYTES: usize = 4 << 20;
+const WRITE_BYTES: usize = 2 << 20;
 const READ_BYTES: u64 = 256 << 10;

@@ -111,7 +111,7 @@ impl<A: App> Export<A> {
     }
 }
 
-const CHUNK_BYTES_MAX: u64 = 4 << 20;
+const CHUNK_BYTES_MAX: u64 = 2 << 20;
 
 /// After this time without a request or progress, the snapshot is dropped.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
