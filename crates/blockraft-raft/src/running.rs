@@ -96,6 +96,8 @@ impl<A: App> Running<A> {
             None => {}
         }
         let mut newcomers = self.newcomers.subscribe();
+        // No configuration would bring back an address from the list of members.
+        let earlier = self.transport.peers().into_iter().find(|peer| peer.node == node).and_then(|peer| peer.address);
         self.transport.set_peer(node, Some(address.clone()));
         let inquiry = async {
             loop {
@@ -107,7 +109,7 @@ impl<A: App> Running<A> {
         let heard = timeout(self.request_timeout, inquiry).await.ok();
         // Another caller may have added the node meanwhile.
         heard.or_else(|| self.membership().incarnation(node)).ok_or_else(|| {
-            self.transport.set_peer(node, None);
+            self.transport.set_peer(node, earlier);
             ErrorKind::Unavailable.saying(format_args!(
                 "no member {node} waits at {address}: start it on an empty storage, with a list that also names this member"
             ))

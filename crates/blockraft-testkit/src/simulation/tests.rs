@@ -202,3 +202,9 @@ fn the_simulation_notices_each_mistake_of_a_raft_node() {
         assert!(laws.contains(&failure.breach.law));
     }
 }
+
+/// In this seed, a call of `add_member` times out before a later call succeeds.
+#[test]
+fn a_failed_addition_keeps_a_listed_address() {
+    simulation(None).seeds([918]).check().unwrap();
+}
