@@ -27,6 +27,7 @@ pub enum ErrorKind {
     /// The member was shut down.
     Stopped,
     /// The member's storage, transport or application failed. Mend the cause, and start the member again.
+    /// If its log is damaged, replace it by a member with a new id.
     Failed,
     /// The member's data is lost, damaged, older than its promises, or in use twice. Replace it by a member with a new id.
     DataLost,
