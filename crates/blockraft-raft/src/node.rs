@@ -63,7 +63,7 @@ impl<A: App> RaftNode<A> {
     /// Adds the member that waits at `address` on an empty storage. Its id must be higher than all ids so far.
     ///
     /// Returns when the member votes. The member first receives the state, and the call waits for as long as the member
-    /// stays connected. For a present voter, the call only records the address, even if that member is down or wiped.
+    /// stays connected. For a present voter, the call records the address and waits for a connection.
     ///
     /// # Errors
     /// After [`ErrorKind::Unavailable`] the change may have begun: repeat the call, or remove the member.

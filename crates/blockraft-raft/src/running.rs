@@ -71,9 +71,20 @@ impl<A: App> Running<A> {
                     ..
                 }) if is_connected() => was_behind = true,
                 Err(MembersError::NotYet { .. }) if was_behind && is_connected() => was_behind = false,
-                promoted => return promoted.map_err(change_error),
+                promoted => break promoted.map_err(change_error)?,
             }
         }
+        // A wiped voter is still in the configuration, so neither change has asked it.
+        let answer = async {
+            while node != self.driver.node() && !is_connected() {
+                sleep(RETRY_PAUSE).await;
+            }
+        };
+        timeout(self.request_timeout, answer).await.map_err(|_| {
+            ErrorKind::Unavailable.saying(format_args!(
+                "member {node} is recorded at {address}, but doesn't answer: start it, under a new id if it has lost its data"
+            ))
+        })
     }
 
     pub(crate) async fn remove_member(&self, node: NodeId) -> Result<(), Error> {

@@ -19,6 +19,7 @@ async fn a_wiped_member_does_not_vote_and_the_advice_replaces_it() {
     assert_error(&group.stopped(2).await, ErrorKind::DataLost, "under a new id");
     assert_eq!(group[3].read(|_| ()).await.unwrap_err().kind(), ErrorKind::Unavailable);
     group.start(1).await.unwrap();
+    assert_error(&group[3].add_member(NodeId(2), "host:2").await.unwrap_err(), ErrorKind::Unavailable, "new id");
     group.add(3, 4).await;
     group[3].remove_member(NodeId(2)).await.unwrap();
     group.check().await;
