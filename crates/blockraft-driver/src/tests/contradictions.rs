@@ -74,6 +74,7 @@ async fn contradict(member: &Handle, prev: Anchor, entries: &[Entry]) -> Contrad
     let bodies: Vec<Bytes> = entries.iter().map(|entry| entry.body.clone()).collect();
     let stopped = within(async {
         loop {
+            #[expect(deprecated, reason = "no member loses its data here")]
             member.receive(LEADER, Message::AppendEntries(append.clone()), bodies.clone());
             if let Ok(reason) = timeout(Duration::from_millis(20), member.stopped()).await {
                 return reason;

@@ -173,7 +173,7 @@ async fn without_a_quorum_the_kept_settings_outweigh_an_older_catalog() {
 
 #[tokio::test]
 async fn a_cluster_without_settings_waits_for_no_lost_leader() {
-    let cluster = StoredCluster::formed(2);
+    let cluster = StoredCluster::formed(3);
     let mut servers = cluster.serve_all(&[1, 2], &[]).await;
     let node = servers[0].node().clone();
     node.count(Consistency::Linearizable).await.unwrap();
