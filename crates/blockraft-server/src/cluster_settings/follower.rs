@@ -173,7 +173,7 @@ impl Follower {
         let before = core::mem::replace(&mut self.known.kept, Arc::clone(&kept));
         let keys: BTreeSet<&String> = before.values.keys().chain(kept.values.keys()).collect();
         for key in keys.into_iter().filter(|key| before.values.get(*key) != kept.values.get(*key)) {
-            info!(key, index = kept.changed, "cluster_setting_changed");
+            info!(key, index = kept.changed, is_set = kept.values.contains_key(key), "cluster_setting_changed");
         }
         let (new, path, denylist) = (Arc::clone(&kept), self.known.path.clone(), self.denylist.clone());
         let parsed = spawn_blocking(move || {
