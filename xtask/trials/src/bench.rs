@@ -111,7 +111,7 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 
-    /// Measure only the Raft core and its driver in memory, beside the crates `raft` and `openraft`
+    /// Measure only the Raft core, its driver and `RaftNode` in memory, beside the crates `raft` and `openraft`
     #[arg(long, exclusive = true)]
     rafts: bool,
 
