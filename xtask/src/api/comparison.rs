@@ -36,7 +36,13 @@ pub(crate) fn all(
                 items.retain(|item| item != id);
             }
         }
-        // Both roots get the same name, and only the moved items.
+        // The other items stay reachable in a new module: a trait whose methods take an unreachable type counts as sealed.
+        let mut rest = root(&mut after).clone();
+        (rest["id"], rest["name"]) = (REST.into(), "rest_of_the_crate".into());
+        rest["inner"]["module"]["is_crate"] = false.into();
+        after["index"][REST.to_string()] = rest;
+        definitions.push(REST);
+        // Both roots get the same name and the moved items.
         root(&mut after)["name"] = root(&mut before)["name"].clone();
         root(&mut after)["inner"]["module"]["items"] = definitions.into();
         root(&mut before)["inner"]["module"]["items"] = moves.into_iter().map(|moved| moved.id).collect();
@@ -99,11 +105,14 @@ fn root(json: &mut Value) -> &mut Value {
     &mut json["index"][id]
 }
 
+/// An id that rustdoc doesn't reach.
+const REST: u64 = u32::MAX as u64;
+
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
 
-    use super::all;
+    use super::{REST, all};
 
     fn module(id: u64, name: &str, items: &[u64]) -> Value {
         json!({"id": id, "name": name, "visibility": "public", "inner": {"module": {"items": items}}})
@@ -119,7 +128,8 @@ mod tests {
         let pairs = all("a", json!({"root": 0, "index": index}), &new, |_| Ok(home.clone())).unwrap();
         assert_eq!(pairs[0].about, "a, items now in blockraft-b");
         assert_eq!(pairs[0].old["index"]["0"], module(0, "a", &[1]));
-        assert_eq!(pairs[0].new["index"]["0"], module(0, "a", &[5]));
+        assert_eq!(pairs[0].new["index"]["0"], module(0, "a", &[5, REST]));
+        assert_eq!(pairs[0].new["index"][REST.to_string()]["inner"]["module"]["items"], json!([5, 6]));
         assert_eq!(pairs[1].old["index"]["0"], module(0, "a", &[2]));
     }
 }
