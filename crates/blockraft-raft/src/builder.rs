@@ -106,8 +106,8 @@ impl<A: App> Builder<A> {
 
     /// Loads the stored state, and starts the member as a task of the current runtime.
     ///
-    /// A member on an empty storage finds its group afterwards, and requests wait meanwhile. Watch
-    /// [`RaftNode::stopped`] for later failures.
+    /// A member on an empty storage finds its group afterwards, and requests wait meanwhile. A lone member on disk
+    /// founds its group before the return, which takes five seconds. Watch [`RaftNode::stopped`] for later failures.
     ///
     /// # Errors
     /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`], [`ErrorKind::DataLost`] or [`ErrorKind::Removed`].
