@@ -26,7 +26,7 @@ fn pages_for(path: &str) -> &'static [&'static str] {
     match path.split('/').nth(1) {
         Some("blockraft-raft" | "blockraft-testkit") => &[RAFT_MANUAL],
         Some("blockraft-driver") => &[MANUAL, RAFT_MANUAL],
-        _ => &[MANUAL],
+        _ => &[MANUAL, "docs/reference/bucket-events.md", "docs/reference/swarm-events.md"],
     }
 }
 
