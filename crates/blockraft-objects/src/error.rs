@@ -20,12 +20,23 @@ pub enum ErrorKind {
 pub struct ObjectError {
     kind: ErrorKind,
     message: String,
+    is_outage: bool,
 }
 
 impl ObjectError {
     /// An error whose `message` names the object and says what to do.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into() }
+        Self { kind, message: message.into(), is_outage: false }
+    }
+
+    /// An [`Unavailable`](ErrorKind::Unavailable) that may pass by itself, unlike a full disk or a mistyped address.
+    pub fn outage(message: impl Into<String>) -> Self {
+        Self { is_outage: true, ..Self::new(ErrorKind::Unavailable, message) }
+    }
+
+    /// Whether the error is an [`outage`](Self::outage), so that a long job should wait and repeat the request.
+    pub fn is_outage(&self) -> bool {
+        self.is_outage
     }
 
     /// The kind of the failure.

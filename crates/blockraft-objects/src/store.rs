@@ -37,6 +37,18 @@ pub trait ObjectStore: Debug + Send + Sync + 'static {
     /// Exactly the bytes of `range`, which isn't empty. The caller's range bounds the memory of a read.
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError>;
 
+    /// Like [`get`](Self::get), and calls `progress` whenever a part of the bytes has arrived.
+    ///
+    /// A store without a network needn't report. A store that wraps another should pass the call on.
+    async fn get_watched(
+        &self,
+        key: &str,
+        range: Range<u64>,
+        _progress: &(dyn Fn() + Send + Sync),
+    ) -> Result<Bytes, ObjectError> {
+        self.get(key, range).await
+    }
+
     /// All objects below `folder`, in any order. The folder has no slash at its end; the empty folder is the whole store.
     fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>>;
 
