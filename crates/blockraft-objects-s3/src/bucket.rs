@@ -7,38 +7,48 @@ use blockraft_objects::ObjectError;
 use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{BackoffConfig, RetryConfig, StaticCredentialProvider};
+use object_store::{BackoffConfig, RetryConfig};
 
-use crate::connection::Connection;
-use crate::failure::{Site, refused};
+use crate::connection::{Connection, RETRY_TIME_MAX, Route};
+use crate::failure::{Server, Site, refused};
+use crate::keys::Keys;
 use crate::objects::Objects;
-use crate::settings::Access;
+use crate::settings::{Access, Identity, S3Settings};
 
-pub(crate) fn open(name: &str, prefix: &Path, access: Access<'_>) -> Result<Objects, ObjectError> {
-    let url = url(name, prefix);
-    let endpoint = access.endpoint.as_str().trim_end_matches('/').to_owned();
-    let bucket = AmazonS3Builder::new()
-        .with_http_connector(Connection::new(&access)?)
-        .with_endpoint(&endpoint)
-        .with_credentials(Arc::new(StaticCredentialProvider::new(access.credential)))
-        .with_region(access.region)
+pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<Objects, ObjectError> {
+    let Access { endpoint, identity, options, region, ca_bundle } = settings.check()?;
+    let (url, endpoint) = (url(name, prefix), options.endpoint(endpoint, name)?);
+    let base = endpoint.as_str().trim_end_matches('/');
+    let server = Server::new(base.to_owned());
+    let credentials = match identity {
+        Identity::Role(role) => role.provider(ca_bundle, RETRY)?,
+        Identity::Keys(first) => {
+            let settings = settings.clone();
+            Arc::new(Keys::new(first, move || settings.renewed_keys()))
+        }
+    };
+    let builder = AmazonS3Builder::new()
+        .with_http_connector(Connection::new(&endpoint, Route::Proxied, ca_bundle, server.clone())?)
+        .with_endpoint(base)
+        .with_credentials(credentials)
+        .with_region(region)
         .with_bucket_name(name)
         .with_retry(RETRY)
         // Not every server has bulk deletes.
-        .with_disable_bulk_delete(true)
-        .build()
-        .map_err(|error| refused(format!("can't open {url}: {error}")))?;
-    Ok(Objects::new(PrefixStore::new(bucket, prefix.clone()), Site::Bucket { url, endpoint }))
+        .with_disable_bulk_delete(true);
+    let bucket = options.apply(builder).and_then(AmazonS3Builder::build);
+    let bucket = bucket.map_err(|error| refused(format!("can't open {url}: {error}")))?;
+    let objects = Objects::new(PrefixStore::new(bucket, prefix.clone()), Site::Bucket { url, server });
+    Ok(objects.in_class(options.storage_class))
 }
 
 pub(crate) fn url(name: &str, prefix: &Path) -> String {
     format!("s3://{name}/{prefix}").trim_end_matches('/').to_owned()
 }
 
-/// The count ends the attempts at a dead server. The time is long, so that a slow transfer is retried too, and below
-/// the 15 minutes for which a signature is valid.
+/// The count ends the attempts at a dead server.
 const RETRY: RetryConfig = RetryConfig {
     backoff: BackoffConfig { init_backoff: Duration::from_millis(500), max_backoff: Duration::from_secs(2), base: 3.0 },
     max_retries: 4,
-    retry_timeout: Duration::from_secs(10 * 60),
+    retry_timeout: RETRY_TIME_MAX,
 };

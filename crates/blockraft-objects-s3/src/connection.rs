@@ -1,6 +1,6 @@
-//! HTTP to an S3 server, with time limits that allow for slow links.
+//! HTTP to an S3 server, with time limits on silence alone.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
@@ -12,36 +12,56 @@ use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use reqwest::header::{AUTHORIZATION, CONTENT_RANGE};
 use reqwest::redirect::Policy;
-use reqwest::{Certificate, Client, ClientBuilder, Method};
+use reqwest::{Certificate, Client, ClientBuilder, StatusCode, Url};
+use tokio::time::{Instant, timeout};
 
-use crate::failure::{refused, root_cause};
-use crate::settings::Access;
+use crate::failure::{Server, element, refused, root_cause};
+use crate::upload;
 
 /// Two clients, since reqwest's limit on a pause in an answer also runs during an upload.
 #[derive(Clone, Debug)]
 pub(crate) struct Connection {
     downloads: Client,
     uploads: Client,
+    /// Requests to any other origin are refused.
+    endpoint: Url,
+    server: Server,
+}
+
+/// Whether the environment's proxy applies. It never does on loopback.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Route {
+    Proxied,
+    Direct,
 }
 
 impl Connection {
-    pub(crate) fn new(access: &Access<'_>) -> Result<Self, ObjectError> {
+    pub(crate) fn new(
+        endpoint: &Url,
+        route: Route,
+        ca_bundle: Option<&Path>,
+        server: Server,
+    ) -> Result<Self, ObjectError> {
         // An error means that the process has a provider already.
         let _ = rustls::crypto::ring::default_provider().install_default();
         // Plain HTTP must not depend on the system's certificates.
-        let roots = match access.endpoint.scheme() {
+        let roots = match endpoint.scheme() {
             "http" => Some(Vec::new()),
-            _ => access.ca_bundle.map(certificates).transpose()?,
+            _ => ca_bundle.map(certificates).transpose()?,
         };
-        let host = access.endpoint.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        let host = endpoint.host_str().unwrap_or_default().trim_matches(['[', ']']);
         let loopback = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
         let build = |builder: ClientBuilder| {
             let mut builder = builder.http1_only().redirect(Policy::none()).connect_timeout(CONNECT_TIME_MAX);
             if let Some(roots) = &roots {
                 builder = builder.tls_certs_only(roots.clone());
             }
-            if loopback {
+            if host.ends_with(".localhost") {
+                // RFC 6761 reserves these names for loopback, which not every resolver knows.
+                builder = builder.resolve(host, (Ipv4Addr::LOCALHOST, 0).into()).no_proxy();
+            } else if loopback || route == Route::Direct {
                 builder = builder.no_proxy();
             }
             builder.no_gzip().no_brotli().no_zstd().no_deflate().user_agent(AGENT).build().map_err(|error| {
@@ -49,16 +69,16 @@ impl Connection {
                 refused(format!("can't set up HTTPS ({cause}): install CA certificates, or name some in AWS_CA_BUNDLE"))
             })
         };
-        Ok(Self { downloads: build(Client::builder().read_timeout(PAUSE_MAX))?, uploads: build(Client::builder())? })
+        let (downloads, uploads) = (build(Client::builder().read_timeout(PAUSE_MAX))?, build(Client::builder())?);
+        Ok(Self { downloads, uploads, endpoint: endpoint.clone(), server })
     }
 
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        if request.method() != Method::PUT {
-            return self.downloads.call(request).await;
+    /// `None` after a silence.
+    async fn send(&self, request: HttpRequest, pause_max: Duration) -> Option<Result<HttpResponse, HttpError>> {
+        match request.body().content_length() {
+            0 => timeout(pause_max, self.downloads.call(request)).await.ok(),
+            _ => upload::send(&self.uploads, request, pause_max).await,
         }
-        // Reading the short answer here puts it under the upload's time limit.
-        let (head, body) = self.uploads.call(request).await?.into_parts();
-        Ok(HttpResponse::from_parts(head, body.bytes().await?.into()))
     }
 }
 
@@ -70,14 +90,45 @@ impl HttpConnector for Connection {
 
 #[async_trait]
 impl HttpService for Connection {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        // TCP's keep-alive and user timeout, which reqwest sets, notice a server that dies during a long upload.
-        let seconds = ANSWER_SECONDS_MAX + request.body().content_length() as u64 / UPLOAD_RATE_MIN;
-        tokio::time::timeout(Duration::from_secs(seconds), self.send(request)).await.unwrap_or_else(|_| {
-            // The library would repeat a `Timeout`, and multiply the wait.
-            Err(HttpError::new(HttpErrorKind::Unknown, io::Error::other(format!("silent for {seconds} s"))))
-        })
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        if !Url::parse(&request.uri().to_string()).is_ok_and(|url| url.origin() == self.endpoint.origin()) {
+            return Err(HttpError::new(HttpErrorKind::InvalidRequest, refused("no setting names that server")));
+        }
+        // The role of a container without a token.
+        if request.headers().get(AUTHORIZATION).is_some_and(|value| value.is_empty()) {
+            request.headers_mut().remove(AUTHORIZATION);
+        }
+        let (start, length, mut seconds) = (Instant::now(), request.body().content_length() as u64, 0);
+        // The second attempt allows for a proxy that takes the whole upload at once, and passes it on slowly.
+        // TCP's keep-alive and user timeout, which reqwest sets, notice a dead server sooner.
+        for buffered in [length.min(BUFFERED_BYTES), length] {
+            seconds = ANSWER_SECONDS_MAX + buffered / DRAIN_RATE_MIN;
+            if let Some(answer) = self.send(request.clone(), Duration::from_secs(seconds)).await {
+                return with_usual_status(answer.inspect(|_| self.server.note_answer())?).await;
+            }
+            if RETRY_TIME_MAX < start.elapsed() {
+                break;
+            }
+        }
+        // The library would repeat a `Timeout`, and multiply the wait.
+        Err(HttpError::new(HttpErrorKind::Unknown, io::Error::other(format!("silent for {seconds} s"))))
     }
+}
+
+/// The library goes by the status alone.
+async fn with_usual_status(response: HttpResponse) -> Result<HttpResponse, HttpError> {
+    let (mut head, mut body) = response.into_parts();
+    if head.status == StatusCode::OK && head.headers.contains_key(CONTENT_RANGE) {
+        // As from `rclone serve s3`. Range and length are still checked.
+        head.status = StatusCode::PARTIAL_CONTENT;
+    } else if head.status == StatusCode::BAD_REQUEST {
+        let text = body.bytes().await?;
+        if element(&String::from_utf8_lossy(&text), "Code") == Some("RequestTimeout") {
+            head.status = StatusCode::REQUEST_TIMEOUT;
+        }
+        body = text.into();
+    }
+    Ok(HttpResponse::from_parts(head, body))
 }
 
 fn certificates(file: &Path) -> Result<Vec<Certificate>, ObjectError> {
@@ -98,5 +149,11 @@ const ANSWER_SECONDS_MAX: u64 = 30;
 /// Between two pieces of an answer. Longer than the wait for the answer's head, which has to end first.
 const PAUSE_MAX: Duration = Duration::from_secs(ANSWER_SECONDS_MAX + 5);
 
-/// Bytes per second, for each upload.
-const UPLOAD_RATE_MIN: u64 = 16 * 1024;
+/// What the buffers on the way are taken to hold of an upload.
+const BUFFERED_BYTES: u64 = 1 << 20;
+
+/// Bytes per second at which those buffers are taken to drain.
+const DRAIN_RATE_MIN: u64 = 16 * 1024;
+
+/// Long, so that a slow transfer is retried too, and below the 15 minutes for which a signature is valid.
+pub(crate) const RETRY_TIME_MAX: Duration = Duration::from_secs(10 * 60);

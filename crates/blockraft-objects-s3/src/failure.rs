@@ -2,19 +2,21 @@
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{io, iter};
 
 use blockraft_objects::ErrorKind::{self, NotFound, Refused, Unavailable};
 use blockraft_objects::ObjectError;
 use object_store::RetryError;
-use object_store::client::HttpError;
+use object_store::client::{HttpError, HttpErrorKind};
 use object_store::path::Error as PathError;
 
 /// Where a store is, for messages.
 #[derive(Clone, Debug)]
 pub(crate) enum Site {
     Folder(PathBuf),
-    Bucket { url: String, endpoint: String },
+    Bucket { url: String, server: Server },
 }
 
 impl Site {
@@ -27,17 +29,71 @@ impl Site {
     }
 
     pub(crate) fn explain(&self, verb: &str, key: &str, error: &(dyn Error + 'static)) -> ObjectError {
-        let (kind, text) = match self {
-            Self::Folder(root) => of_disk(root, error),
-            Self::Bucket { endpoint, .. } => match of_server(endpoint, error) {
+        let say = |text: &str| format!("can't {verb} {}: {text}", self.name(key));
+        let (kind, text) = match (self, cause::<ObjectError>(error)) {
+            (_, Some(known)) if known.is_outage() => return ObjectError::outage(say(&known.to_string())),
+            (_, Some(known)) => (known.kind(), known.to_string()),
+            (Self::Folder(root), None) => of_disk(root, error),
+            (Self::Bucket { server: server @ Server { endpoint, .. }, .. }, None) => match of_server(endpoint, error) {
                 // The server took the bucket's name for a key, so it had found a bucket in the URL before.
                 (NotFound, _) if verb == "list" => {
                     (Refused, format!("the endpoint {endpoint} names a bucket; leave that out of AWS_ENDPOINT_URL"))
                 }
+                (Refused, text) if verb == "read" && text.starts_with(DENIED) => (
+                    Refused,
+                    format!("{text}; without s3:ListBucket on the whole bucket, a missing object is denied too"),
+                ),
+                (Unavailable, text) if server.is_out(error) => return ObjectError::outage(say(&text)),
                 other => other,
             },
         };
-        ObjectError::new(kind, format!("can't {verb} {}: {text}", self.name(key)))
+        ObjectError::new(kind, say(&text))
+    }
+}
+
+/// The server of a bucket or of a role.
+#[derive(Clone, Debug)]
+pub(crate) struct Server {
+    endpoint: String,
+    has_answered: Arc<AtomicBool>,
+}
+
+impl Server {
+    pub(crate) fn new(endpoint: String) -> Self {
+        Self { endpoint, has_answered: Arc::default() }
+    }
+
+    pub(crate) fn note_answer(&self) {
+        self.has_answered.store(true, Ordering::Relaxed);
+    }
+
+    /// Quotes only status and code of an answer, which may hold keys.
+    pub(crate) fn explain_role(&self, error: &(dyn Error + 'static)) -> ObjectError {
+        let cure = "check the role, its token, and the variables for AWS_CREDENTIAL_SOURCE";
+        let say = |why: &str| format!("no keys from {} ({why}); {cure}", self.endpoint);
+        let answer = cause::<RetryError>(error).and_then(|answer| Some((answer.status()?, answer.body())));
+        let why = match (answer, cause::<HttpError>(error).map(HttpError::kind)) {
+            (Some((status, body)), _) => {
+                body.and_then(|body| element(body, "Code")).map_or_else(|| format!("HTTP {status}"), str::to_owned)
+            }
+            (None, Some(HttpErrorKind::InvalidRequest)) => {
+                return refused(say("the token has a line end or an unusual character"));
+            }
+            (None, None | Some(HttpErrorKind::Decode)) if !root_cause(error).starts_with("Failed to read") => {
+                return refused(say("the answer has another form"));
+            }
+            (None, _) => root_cause(error),
+        };
+        let is_busy = matches!(why.as_str(), "Throttling" | "IDPCommunicationError");
+        if is_busy || self.is_out(error) { ObjectError::outage(say(&why)) } else { refused(say(&why)) }
+    }
+
+    /// An address that has never answered is more likely mistyped.
+    fn is_out(&self, error: &(dyn Error + 'static)) -> bool {
+        match cause::<RetryError>(error).and_then(RetryError::status) {
+            Some(status) => matches!(status.as_u16(), 408 | 409 | 429 | 500 | 502..=504 | 520..),
+            None => cause::<HttpError>(error).is_some() && self.has_answered.load(Ordering::Relaxed),
+        }
     }
 }
 
@@ -80,8 +136,16 @@ fn of_server(endpoint: &str, error: &(dyn Error + 'static)) -> (ErrorKind, Strin
         return of_answer(answer.status().map_or(301, |status| status.as_u16()), answer.body().unwrap_or_default());
     }
     let why = root_cause(error);
-    if cause::<HttpError>(error).is_none() {
+    if why.contains("non-partial") {
+        (Unavailable, format!("{endpoint} ignores the header Range; check the endpoint, and any proxy before it"))
+    } else if why.contains("ETag") {
+        (Unavailable, format!("{endpoint} sends no header ETag; check the endpoint, and any proxy before it"))
+    } else if cause::<HttpError>(error).is_none() {
         (Unavailable, format!("{endpoint} doesn't answer like an S3 server; check the endpoint and its port"))
+    } else if why.contains("CaUsedAsEndEntity") {
+        let cure =
+            "make it with `-addext basicConstraints=critical,CA:FALSE` and a subjectAltName, or have a CA sign one";
+        (Refused, format!("the certificate of {endpoint} is marked as a CA's, as by `openssl req -x509`; {cure}"))
     } else if why.contains("certificate") {
         (Refused, format!("{endpoint} isn't trusted ({why}); check the host name, or name its CA in AWS_CA_BUNDLE"))
     } else {
@@ -97,6 +161,9 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
         "AccessDenied" if body.contains("No such key") => "InvalidAccessKeyId",
         "AccessDenied" if body.contains("Invalid signature") => "SignatureDoesNotMatch",
         "AccessDenied" if body.contains("quota is reached") => "QuotaExceeded",
+        "InvalidRequest" if body.contains("Content-MD5") => "MissingContentMD5",
+        "InvalidArgument" | "InvalidRequest" if body.contains("x-amz-checksum") => "NotImplemented",
+        code if code.starts_with("KMS") && status < 500 => "KMS",
         code => code,
     };
     let (kind, text) = match (status, meant) {
@@ -115,11 +182,22 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
         }
         (_, "RequestTimeTooSkewed") => (Refused, "the clocks of this machine and the server differ; set them"),
         (_, "InvalidObjectState") => (Refused, "the object is archived; restore it from its storage class first"),
+        (_, "MissingContentMD5") => {
+            (Refused, "the bucket demands a checksum, as under Object Lock; set AWS_CHECKSUM_ALGORITHM=sha256")
+        }
+        (_, "SecondLevelDomainForbidden" | "PathStyleDomainForbidden") => {
+            (Refused, "the server wants the bucket in the host name; set AWS_S3_ADDRESSING_STYLE=virtual")
+        }
+        (_, "InvalidStorageClass") => (Refused, "the server has no such class; check AWS_STORAGE_CLASS"),
+        (_, "KMS") => (Refused, "the key for encryption can't be used; check AWS_SSE_KMS_KEY_ID and its permissions"),
+        (_, "NotImplemented") => {
+            (Refused, "the server lacks a feature; try without AWS_CHECKSUM_ALGORITHM and AWS_SERVER_SIDE_ENCRYPTION")
+        }
         (507, _) | (_, "QuotaExceeded" | "XMinioAdminBucketQuotaExceeded") => {
             (Unavailable, "the bucket is full; free space there, or raise its quota")
         }
         (300..=399, _) => (Refused, "the bucket is elsewhere; check the endpoint and AWS_REGION"),
-        (401 | 403, _) => (Refused, "access denied; check the bucket's name, the keys and their permissions"),
+        (401 | 403, _) => (Refused, DENIED),
         (413, _) | (_, "EntityTooLarge") => (Refused, "the upload is too large; raise the limit of server or proxy"),
         (408 | 409 | 429 | 500.., _) | (_, "RequestTimeout") => {
             (Unavailable, "the server is busy or failing; try again later")
@@ -130,7 +208,10 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
 }
 
 /// The content of an XML element, if that is one short word.
-fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+pub(crate) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (word, _) = xml.split_once(&format!("<{name}>"))?.1.split_once('<')?;
-    ((1..=64).contains(&word.len()) && word.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')).then_some(word)
+    ((1..=64).contains(&word.len()) && word.chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c)))
+        .then_some(word)
 }
+
+const DENIED: &str = "access denied; check the bucket's name, the keys and their permissions";

@@ -1,7 +1,7 @@
 //! S3 buckets and local folders behind blockraft's seam to an object store.
 //!
 //! Floor 2, and the only user of the crate `object_store`. A [`Target`] names a store and opens it. A bucket needs an
-//! endpoint and keys in [`S3Settings`]: no default leads to AWS or to a metadata service.
+//! endpoint, and keys or a role, in [`S3Settings`]: no default leads to AWS or to a metadata service.
 //!
 //! Requests need a Tokio runtime with I/O and timers. A put into a bucket hashes its bytes on the calling task.
 //!
@@ -17,9 +17,14 @@ mod bucket;
 mod connection;
 mod failure;
 mod folder;
+mod keys;
 mod objects;
+mod options;
+mod role;
 mod settings;
 mod target;
+mod upload;
+mod variables;
 mod walk;
 
 pub use settings::S3Settings;

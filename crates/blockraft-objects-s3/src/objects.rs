@@ -8,8 +8,9 @@ use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt, future};
+use object_store::client::HttpError;
 use object_store::path::Path;
-use object_store::{GetOptions, ObjectStoreExt, RetryError};
+use object_store::{Attribute, GetOptions, GetResult, GetResultPayload, ObjectStoreExt, PutOptions, RetryError};
 
 use crate::failure::{Site, cause, refused};
 
@@ -17,15 +18,25 @@ use crate::failure::{Site, cause, refused};
 pub(crate) struct Objects {
     inner: Box<dyn object_store::ObjectStore>,
     site: Site,
+    storage_class: Option<String>,
 }
 
 impl Objects {
     pub(crate) fn new(inner: impl object_store::ObjectStore, site: Site) -> Self {
-        Self { inner: Box::new(inner), site }
+        Self { inner: Box::new(inner), site, storage_class: None }
+    }
+
+    pub(crate) fn in_class(self, storage_class: Option<String>) -> Self {
+        Self { storage_class, ..self }
     }
 
     /// `None` if the object ends too early.
-    async fn read(&self, path: &Path, range: Range<u64>) -> object_store::Result<Option<Bytes>> {
+    async fn read(
+        &self,
+        path: &Path,
+        range: Range<u64>,
+        progress: &(dyn Fn(usize) + Send + Sync),
+    ) -> object_store::Result<Option<Bytes>> {
         // Servers read offsets as signed numbers.
         if range.is_empty() || i64::try_from(range.end).is_err() {
             return Ok(None);
@@ -34,13 +45,14 @@ impl Objects {
         let error = match self.inner.get_opts(path, options).await {
             Ok(found) if found.range != range => return Ok(None),
             Ok(found) => {
-                let bytes = found.bytes().await?;
+                let bytes = body(found, progress).await?;
                 return Ok((bytes.len() as u64 == range.end - range.start).then_some(bytes));
             }
             Err(error) => error,
         };
         let too_short = match cause::<RetryError>(&error) {
             Some(answer) => answer.status() == Some(reqwest::StatusCode::RANGE_NOT_SATISFIABLE),
+            None if cause::<HttpError>(&error).is_some() || cause::<ObjectError>(&error).is_some() => false,
             // The library's own error for a range has no public type.
             None => self.inner.head(path).await.is_ok_and(|object| object.size < range.end),
         };
@@ -57,12 +69,25 @@ impl fmt::Debug for Objects {
 #[async_trait]
 impl ObjectStore for Objects {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
-        let put = self.inner.put(&key_path(key)?, bytes.into()).await;
+        let mut options = PutOptions::default();
+        if let Some(class) = self.storage_class.clone().filter(|_| CLASS_BYTES_MIN <= bytes.len()) {
+            options.attributes.insert(Attribute::StorageClass, class.into());
+        }
+        let put = self.inner.put_opts(&key_path(key)?, bytes.into(), options).await;
         put.map(drop).map_err(|error| self.site.explain("write", key, &error))
     }
 
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
-        let read = self.read(&key_path(key)?, range.clone()).await;
+        self.get_watched(key, range, &|_| ()).await
+    }
+
+    async fn get_watched(
+        &self,
+        key: &str,
+        range: Range<u64>,
+        progress: &(dyn Fn(usize) + Send + Sync),
+    ) -> Result<Bytes, ObjectError> {
+        let read = self.read(&key_path(key)?, range.clone(), progress).await;
         read.map_err(|error| self.site.explain("read", key, &error))?.ok_or_else(|| {
             ObjectError::new(ErrorKind::OutOfRange, format!("{} has no bytes {range:?}", self.site.name(key)))
         })
@@ -91,6 +116,20 @@ impl ObjectStore for Objects {
     }
 }
 
+/// Stops at the first piece beyond the range.
+async fn body(found: GetResult, progress: &(dyn Fn(usize) + Send + Sync)) -> object_store::Result<Bytes> {
+    let GetResultPayload::Stream(mut pieces) = found.payload else { return found.bytes().await };
+    let length = (found.range.end - found.range.start) as usize;
+    let mut bytes = Vec::with_capacity(length);
+    while bytes.len() <= length
+        && let Some(piece) = pieces.try_next().await?
+    {
+        bytes.extend_from_slice(&piece);
+        progress(piece.len());
+    }
+    Ok(bytes.into())
+}
+
 pub(crate) fn folder_path(folder: &str) -> Result<Path, ObjectError> {
     if folder.is_empty() { Ok(Path::default()) } else { key_path(folder) }
 }
@@ -101,3 +140,6 @@ fn key_path(key: &str) -> Result<Path, ObjectError> {
         || refused(format!("{key:?} is no key: use names between single slashes, without `.`, `..` and `#`")),
     )
 }
+
+/// Cheap classes bill a least size and time, which suits neither locks nor manifests.
+const CLASS_BYTES_MIN: usize = 128 << 10;

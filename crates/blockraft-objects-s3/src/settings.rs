@@ -1,7 +1,9 @@
 //! The server and the keys for a bucket.
 
 use std::fmt;
+use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use blockraft_input::value;
 use blockraft_objects::ObjectError;
@@ -9,8 +11,11 @@ use object_store::aws::AwsCredential;
 use reqwest::Url;
 
 use crate::failure::refused;
+use crate::options::{self, Options};
+use crate::role::{self, Role};
+use crate::variables::{URL_FORM, Variables, header, plain_url};
 
-/// How to reach an S3 server. Endpoint and keys are required. `Debug` shows no key or token.
+/// How to reach an S3 server. An endpoint is required, and keys or a role. `Debug` shows no key or token.
 #[derive(Clone, Default)]
 #[must_use]
 pub struct S3Settings {
@@ -20,6 +25,8 @@ pub struct S3Settings {
     session_token: Option<String>,
     region: Option<String>,
     ca_bundle: Option<PathBuf>,
+    more: Variables,
+    renewal: Option<Arc<dyn Fn() -> Option<Self> + Send + Sync + RefUnwindSafe>>,
 }
 
 impl S3Settings {
@@ -29,11 +36,13 @@ impl S3Settings {
     }
 
     /// Reads `AWS_ENDPOINT_URL_S3` or else `AWS_ENDPOINT_URL`, `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`,
-    /// `AWS_SESSION_TOKEN`, `AWS_REGION` or else `AWS_DEFAULT_REGION`, and `AWS_CA_BUNDLE`.
+    /// `AWS_SESSION_TOKEN`, `AWS_REGION` or else `AWS_DEFAULT_REGION`, and `AWS_CA_BUNDLE`. Also reads the variables for
+    /// roles, virtual hosts, checksums, encryption and storage classes, which `docs/operate/providers.md` lists.
     ///
     /// White space and one pair of quotes around a value are dropped, and an empty value counts as unset.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let read = |name| trimmed(value::clean(&variable(name)?));
+        let more = role::VARIABLES.into_iter().chain(options::VARIABLES);
         Self {
             endpoint: read("AWS_ENDPOINT_URL_S3").or_else(|| read("AWS_ENDPOINT_URL")),
             key_id: read("AWS_ACCESS_KEY_ID"),
@@ -41,6 +50,8 @@ impl S3Settings {
             session_token: read("AWS_SESSION_TOKEN"),
             region: read("AWS_REGION").or_else(|| read("AWS_DEFAULT_REGION")),
             ca_bundle: read("AWS_CA_BUNDLE").map(PathBuf::from),
+            more: Variables(more.filter_map(|name| Some((name, read(name)?))).collect()),
+            renewal: None,
         }
     }
 
@@ -69,33 +80,60 @@ impl S3Settings {
         Self { ca_bundle: Some(file), ..self }
     }
 
+    /// Lets an open store take new keys from `read`, which runs before a request, at most once a second.
+    ///
+    /// The last keys stay while `read` gives no complete settings with keys for the same endpoint.
+    pub fn renewing_keys(self, read: impl Fn() -> Option<Self> + Send + Sync + RefUnwindSafe + 'static) -> Self {
+        Self { renewal: Some(Arc::new(read)), ..self }
+    }
+
+    pub(crate) fn renewed_keys(&self) -> Option<AwsCredential> {
+        let new = self.renewal.as_ref()?().filter(|new| new.endpoint == self.endpoint)?;
+        match new.check().ok()?.identity {
+            Identity::Keys(keys) => Some(keys),
+            Identity::Role(_) => None,
+        }
+    }
+
     pub(crate) fn check(&self) -> Result<Access<'_>, ObjectError> {
+        let role = Role::read(&self.more)?;
         let values = [
             ("AWS_ENDPOINT_URL", &self.endpoint),
             ("AWS_ACCESS_KEY_ID", &self.key_id),
             ("AWS_SECRET_ACCESS_KEY", &self.secret),
         ];
-        let [Some(endpoint), Some(key_id), Some(secret_key)] = values.map(|(_, value)| value.clone()) else {
-            let unset: Vec<_> = values.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| *name).collect();
-            return Err(refused(format!("a bucket needs the server's URL and keys: set {}", unset.join(", "))));
-        };
-        // These values become parts of headers.
-        for (name, value) in [values[1], ("AWS_SESSION_TOKEN", &self.session_token), ("AWS_REGION", &self.region)] {
-            if value.as_ref().is_some_and(|value| !value.bytes().all(|byte| byte.is_ascii_graphic())) {
-                return Err(refused(format!("{name} contains a space or an unusual character: copy the value again")));
+        let token = header("AWS_SESSION_TOKEN", self.session_token.as_deref())?.map(str::to_owned);
+        let (endpoint, identity) = match (values.map(|(_, value)| value.clone()), role) {
+            ([Some(endpoint), Some(key_id), Some(secret_key)], None) => {
+                header("AWS_ACCESS_KEY_ID", Some(&key_id))?;
+                (endpoint, Identity::Keys(AwsCredential { key_id, secret_key, token }))
             }
-        }
-        let endpoint = plain_url(&endpoint).ok_or_else(|| {
-            refused(
-                "write the S3 endpoint (AWS_ENDPOINT_URL) as https://host or http://host:port, without user, password \
-                 or query",
-            )
-        })?;
+            ([Some(endpoint), None, None], Some(role)) if token.is_none() => (endpoint, Identity::Role(role)),
+            ([None, ..], Some(_)) => return Err(refused("a bucket needs the server's URL: set AWS_ENDPOINT_URL")),
+            (_, Some(_)) => {
+                return Err(refused(
+                    "AWS_CREDENTIAL_SOURCE names a role: unset it, or unset AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY \
+                     and AWS_SESSION_TOKEN",
+                ));
+            }
+            (_, None) => {
+                let unset: Vec<_> = values.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| *name).collect();
+                let has_role =
+                    self.key_id.is_none() && role::VARIABLES.iter().any(|name| self.more.get(name).is_some());
+                let hint = if has_role { " (or AWS_CREDENTIAL_SOURCE, for a role instead of keys)" } else { "" };
+                return Err(refused(format!(
+                    "a bucket needs the server's URL and keys: set {}{hint}",
+                    unset.join(", ")
+                )));
+            }
+        };
+        let malformed = || refused(format!("write the S3 endpoint (AWS_ENDPOINT_URL) as {URL_FORM}"));
         Ok(Access {
-            endpoint,
-            credential: AwsCredential { key_id, secret_key, token: self.session_token.clone() },
-            region: self.region.as_deref().unwrap_or("us-east-1"),
+            endpoint: plain_url(&endpoint).ok_or_else(malformed)?,
+            identity,
+            region: header("AWS_REGION", self.region.as_deref())?.unwrap_or("us-east-1"),
             ca_bundle: self.ca_bundle.as_deref(),
+            options: Options::read(&self.more)?,
         })
     }
 }
@@ -113,14 +151,15 @@ impl fmt::Debug for S3Settings {
 /// Complete settings. A client needs this type, so the library never falls back to its default addresses.
 pub(crate) struct Access<'a> {
     pub(crate) endpoint: Url,
-    pub(crate) credential: AwsCredential,
+    pub(crate) identity: Identity<'a>,
+    pub(crate) options: Options<'a>,
     pub(crate) region: &'a str,
     pub(crate) ca_bundle: Option<&'a Path>,
 }
 
-fn plain_url(text: &str) -> Option<Url> {
-    let plain = |url: &Url| url.as_str().chars().all(|c| c.is_ascii_alphanumeric() || ":/.-_~%[]".contains(c));
-    Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https") && plain(url))
+pub(crate) enum Identity<'a> {
+    Keys(AwsCredential),
+    Role(Role<'a>),
 }
 
 fn trimmed(value: &str) -> Option<String> {

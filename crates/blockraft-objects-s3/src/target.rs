@@ -28,7 +28,7 @@ impl Target {
     pub fn open(&self, settings: &S3Settings) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         Ok(match &self.0 {
             Place::Folder(path) => Arc::new(Folder::open(path)?),
-            Place::Bucket { name, prefix } => Arc::new(bucket::open(name, prefix, settings.check()?)?),
+            Place::Bucket { name, prefix } => Arc::new(bucket::open(name, prefix, settings)?),
         })
     }
 

@@ -1,20 +1,21 @@
 //! Targets, settings, folders and messages. `cargo xtask s3` tests buckets against a real server.
 
+mod mock;
+mod requests;
+mod roles;
+
 use std::ffi::OsStr;
 use std::io::{BufRead, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
-use std::time::Duration;
 use std::{fs, io};
 
 use blockraft_objects::{ErrorKind, ObjectError, suite};
 use futures::StreamExt;
-use tokio::net::TcpListener;
-use tokio::time;
 
-use crate::failure::{Site, of_answer};
-use crate::settings::S3Settings;
+use crate::failure::{Server, Site, of_answer};
+use crate::settings::{Identity, S3Settings};
 use crate::target::Target;
 
 #[test]
@@ -63,6 +64,12 @@ fn incomplete_or_malformed_settings_give_no_access() {
         ("AWS_SECRET_ACCESS_KEY", ""),
         ("AWS_SESSION_TOKEN", "hush\nhush"),
         ("AWS_REGION", "eu west"),
+        ("AWS_CREDENTIAL_SOURCE", "hush"),
+        ("AWS_S3_ADDRESSING_STYLE", "hush"),
+        ("AWS_CHECKSUM_ALGORITHM", "md5"),
+        ("AWS_SERVER_SIDE_ENCRYPTION", "yes"),
+        ("AWS_SSE_KMS_KEY_ID", "hush"),
+        ("AWS_STORAGE_CLASS", "glacier"),
     ] {
         let settings = settings(&[(name, value)]);
         is_refused(settings.check(), name);
@@ -83,11 +90,21 @@ fn the_more_specific_setting_wins() {
 
 #[test]
 fn a_foreign_key_that_fails_a_listing_is_named() {
-    let site = Site::Bucket { url: "s3://b".into(), endpoint: "http://localhost".into() };
+    let site = Site::Bucket { url: "s3://b".into(), server: Server::new("http://localhost".into()) };
     for key in ["packs//a", "packs/Icon\r", "packs/../a"] {
         let error = object_store::Error::from(object_store::path::Path::parse(key).unwrap_err());
         let said = site.explain("list", "packs", &error).to_string();
         assert!(said.contains(&format!("{key:?}")) && said.contains("rename or delete"), "{said}");
+    }
+}
+
+#[test]
+fn a_self_signed_certificate_of_a_ca_names_its_cure() {
+    use object_store::client::{HttpError, HttpErrorKind};
+    let site = Site::Bucket { url: "s3://b".into(), server: Server::new("https://localhost".into()) };
+    for (why, advice) in [("CaUsedAsEndEntity", "CA:FALSE"), ("UnknownIssuer", "AWS_CA_BUNDLE")] {
+        let cause = io::Error::other(format!("invalid peer certificate: {why}"));
+        is_refused::<()>(Err(site.explain("list", "", &HttpError::new(HttpErrorKind::Connect, cause))), advice);
     }
 }
 
@@ -97,29 +114,6 @@ fn a_ca_bundle_needs_certificates() {
     for file in [empty.path().to_owned(), empty.path().join("missing")] {
         let settings = settings(&[("AWS_ENDPOINT_URL", "https://localhost")]).ca_bundle(file);
         is_refused("s3://b".parse::<Target>().unwrap().open(&settings), "AWS_CA_BUNDLE");
-    }
-}
-
-#[tokio::test]
-async fn a_silent_server_gets_half_a_minute_plus_the_time_for_a_slow_upload() {
-    for (upload, limit) in [(None, "silent for 30 s"), (Some(1 << 20), "silent for 94 s")] {
-        let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let settings = settings(&[]).endpoint(format!("http://{}", silent.local_addr().unwrap()));
-        let store = "s3://b".parse::<Target>().unwrap().open(&settings).unwrap();
-        let request = tokio::spawn(async move {
-            match upload {
-                Some(len) => store.put("x", vec![0; len].into()).await,
-                None => store.get("x", 0..1).await.map(drop),
-            }
-        });
-        let (socket, _) = time::timeout(Duration::from_secs(60), silent.accept()).await.unwrap().unwrap();
-        socket.peek(&mut [0]).await.unwrap();
-        // A second attempt would end with another message.
-        drop(silent);
-        time::pause();
-        let error = request.await.unwrap().unwrap_err();
-        assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains(limit), "{error}");
-        time::resume();
     }
 }
 
@@ -221,6 +215,10 @@ fn answers_of_servers_name_their_cure_and_no_secret() {
         (301, "", ErrorKind::Refused, "AWS_REGION"),
         (400, "AuthorizationHeaderMalformed", ErrorKind::Refused, "AWS_REGION to eu-1"),
         (400, "ExpiredToken", ErrorKind::Refused, "AWS_SESSION_TOKEN"),
+        (400, "InvalidRequest</Code><Message>Content-MD5", ErrorKind::Refused, "AWS_CHECKSUM_ALGORITHM=sha256"),
+        (501, "NotImplemented", ErrorKind::Refused, "without AWS_CHECKSUM_ALGORITHM"),
+        (403, "SecondLevelDomainForbidden", ErrorKind::Refused, "AWS_S3_ADDRESSING_STYLE"),
+        (400, "KMS.NotFoundException", ErrorKind::Refused, "AWS_SSE_KMS_KEY_ID"),
         (503, "SlowDown", ErrorKind::Unavailable, "later"),
     ] {
         let (found, text) = of_answer(status, &format!("<Code>{code}</Code><Token>hush</Token><Region>eu-1</Region>"));
@@ -230,7 +228,8 @@ fn answers_of_servers_name_their_cure_and_no_secret() {
 
 #[test]
 fn quotes_around_a_variable_are_dropped() {
-    assert_eq!(settings(&[("AWS_SECRET_ACCESS_KEY", "\"hush\"\r")]).check().unwrap().credential.secret_key, "hush");
+    let settings = settings(&[("AWS_SECRET_ACCESS_KEY", "\"hush\"\r")]);
+    assert!(matches!(settings.check().unwrap().identity, Identity::Keys(keys) if keys.secret_key == "hush"));
 }
 
 #[tokio::test]

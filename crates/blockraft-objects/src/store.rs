@@ -37,14 +37,14 @@ pub trait ObjectStore: Debug + Send + Sync + 'static {
     /// Exactly the bytes of `range`, which isn't empty. The caller's range bounds the memory of a read.
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError>;
 
-    /// Like [`get`](Self::get), and calls `progress` whenever a part of the bytes has arrived.
+    /// Like [`get`](Self::get), and calls `progress` with the length of each part that arrives.
     ///
     /// A store without a network needn't report. A store that wraps another should pass the call on.
     async fn get_watched(
         &self,
         key: &str,
         range: Range<u64>,
-        _progress: &(dyn Fn() + Send + Sync),
+        _progress: &(dyn Fn(usize) + Send + Sync),
     ) -> Result<Bytes, ObjectError> {
         self.get(key, range).await
     }

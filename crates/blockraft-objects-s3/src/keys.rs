@@ -1,0 +1,47 @@
+//! Access keys that are read again while a store is open.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use object_store::CredentialProvider;
+use object_store::aws::AwsCredential;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+pub(crate) struct Keys<R> {
+    last: Mutex<(Instant, Arc<AwsCredential>)>,
+    /// With `None`, the last keys stay.
+    read: R,
+}
+
+impl<R> Keys<R> {
+    pub(crate) fn new(first: AwsCredential, read: R) -> Self {
+        Self { last: Mutex::new((Instant::now(), Arc::new(first))), read }
+    }
+}
+
+#[async_trait]
+impl<R: Fn() -> Option<AwsCredential> + Send + Sync> CredentialProvider for Keys<R> {
+    type Credential = AwsCredential;
+
+    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
+        let (read_at, keys) = &mut *self.last.lock().await;
+        if READ_EVERY <= read_at.elapsed() {
+            *read_at = Instant::now();
+            if let Some(new) = (self.read)() {
+                *keys = Arc::new(new);
+            }
+        }
+        Ok(Arc::clone(keys))
+    }
+}
+
+impl<R> fmt::Debug for Keys<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Keys").finish_non_exhaustive()
+    }
+}
+
+const READ_EVERY: Duration = Duration::from_secs(1);

@@ -1,0 +1,104 @@
+//! Temporary keys from a service whose address the operator has named.
+//!
+//! With an incomplete configuration, the library asks AWS or a metadata address. So a role is complete or refused, and
+//! its connection reaches only the named service.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_objects::ObjectError;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential, AwsCredentialProvider};
+use object_store::{CredentialProvider, RetryConfig};
+use reqwest::Url;
+
+use crate::connection::{Connection, Route};
+use crate::failure::{Server, refused};
+use crate::variables::{URL_FORM, Variables, plain_url};
+
+pub(crate) struct Role<'a> {
+    service: Url,
+    route: Route,
+    /// The library's name for the address of the service.
+    service_key: Key,
+    config: Vec<(Key, &'a str)>,
+}
+
+impl<'a> Role<'a> {
+    /// `None` unless the operator has chosen a role. Platforms set the other variables unasked.
+    pub(crate) fn read(variables: &'a Variables) -> Result<Option<Self>, ObjectError> {
+        let source = variables.choice(SOURCE, &["keys", "web-identity", "container", "instance"])?.unwrap_or("keys");
+        let need = |name: &str| {
+            variables.get(name).ok_or_else(|| refused(format!("{SOURCE}={source} has no default for {name}: set it")))
+        };
+        let (name, service_key, route, config) = match source {
+            "web-identity" => {
+                let config = vec![
+                    (Key::RoleArn, need(ARN)?),
+                    (Key::WebIdentityTokenFile, need(IDENTITY_FILE)?),
+                    (Key::RoleSessionName, variables.get(SESSION).unwrap_or("blockraft")),
+                ];
+                (STS, Key::StsEndpoint, Route::Proxied, config)
+            }
+            "container" => {
+                // The library takes a full URI only together with a file, and ECS has none.
+                let file = (Key::ContainerAuthorizationTokenFile, variables.get(CONTAINER_FILE).unwrap_or("/dev/null"));
+                (CONTAINER, Key::ContainerCredentialsFullUri, Route::Direct, vec![file])
+            }
+            "instance" => (INSTANCE, Key::MetadataEndpoint, Route::Direct, Vec::new()),
+            _ => return Ok(None),
+        };
+        let service = plain_url(need(name)?).ok_or_else(|| refused(format!("write {name} as {URL_FORM}")))?;
+        Ok(Some(Self { service, route, service_key, config }))
+    }
+
+    pub(crate) fn provider(
+        self,
+        ca_bundle: Option<&Path>,
+        retry: RetryConfig,
+    ) -> Result<AwsCredentialProvider, ObjectError> {
+        // The path of a container's URI is a secret.
+        let server = Server::new(self.service.origin().ascii_serialization());
+        let base = self.service.as_str().trim_end_matches('/');
+        // The library's providers are private, so a client is built for the sake of its provider.
+        let builder = AmazonS3Builder::new()
+            .with_http_connector(Connection::new(&self.service, self.route, ca_bundle, server.clone())?)
+            .with_config(self.service_key, self.service.as_str())
+            .with_metadata_endpoint(base)
+            .with_endpoint(base)
+            .with_bucket_name("unused")
+            .with_retry(retry);
+        let client = self.config.into_iter().fold(builder, |builder, (key, value)| builder.with_config(key, value));
+        let client = client.build().map_err(|error| server.explain_role(&error))?;
+        Ok(Arc::new(RoleKeys { inner: Arc::clone(client.credentials()), server }))
+    }
+}
+
+/// The library's provider, whose failures would otherwise pass for answers of the bucket.
+#[derive(Debug)]
+struct RoleKeys {
+    inner: AwsCredentialProvider,
+    server: Server,
+}
+
+#[async_trait]
+impl CredentialProvider for RoleKeys {
+    type Credential = AwsCredential;
+
+    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
+        let explain =
+            |error| object_store::Error::Generic { store: "S3", source: self.server.explain_role(&error).into() };
+        self.inner.get_credential().await.map_err(explain)
+    }
+}
+
+pub(crate) const VARIABLES: [&str; 8] = [SOURCE, STS, ARN, IDENTITY_FILE, SESSION, CONTAINER, CONTAINER_FILE, INSTANCE];
+
+const SOURCE: &str = "AWS_CREDENTIAL_SOURCE";
+const STS: &str = "AWS_ENDPOINT_URL_STS";
+const ARN: &str = "AWS_ROLE_ARN";
+const IDENTITY_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
+const SESSION: &str = "AWS_ROLE_SESSION_NAME";
+const CONTAINER: &str = "AWS_CONTAINER_CREDENTIALS_FULL_URI";
+const CONTAINER_FILE: &str = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
+const INSTANCE: &str = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
