@@ -60,7 +60,7 @@ impl Repository {
     /// See [`BackupError`].
     pub async fn create_with(&self, source: &mut dyn Source, on_lack: OnLack) -> Result<Created, BackupError> {
         self.refuse_bucket().await?;
-        let lock = Lock::store(&*self.store, Purpose::Create).await?;
+        let lock = Lock::store(&self.direct, self.patience(), Purpose::Create).await?;
         lock.around(self.lock_lifetime, self.create_locked(source, on_lack, &lock)).await
     }
 
@@ -144,11 +144,13 @@ impl Repository {
 
     /// Stores the manifest. A prune that breaks the lock after the second check sees the manifest.
     async fn publish(&self, backup: &Backup, lock: &Lock<'_>) -> Result<(), BackupError> {
-        lock.check().await?;
-        self.store.put(&manifest::key(&backup.id), backup.encode()).await?;
-        let checked = lock.check().await;
+        let key = manifest::key(&backup.id);
+        let checked = match lock.guard(|| self.direct.put(&key, backup.encode())).await {
+            Ok(()) => lock.check().await,
+            failed => failed,
+        };
         if let Err(BackupError::LockLost) = checked {
-            self.store.delete(&manifest::key(&backup.id)).await?;
+            self.store.delete(&key).await?;
         }
         checked
     }

@@ -1,18 +1,20 @@
 //! Keeps pruning apart from other writers, without conditional writes.
 //!
 //! A run stores a lock and then lists all locks, so of two runs at least one sees the other. A run removes
-//! expired locks. No key is written twice, so the owner of a removed lock finds out at the next check.
+//! expired locks. No key is written again once it counts, so the owner of a removed lock finds out at the next check.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_objects::ObjectStore;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_packs::layout::{list, read};
 use bytes::Bytes;
 use tokio::sync::Mutex;
-use tokio::time::sleep;
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 use crate::clock::now;
 use crate::error::BackupError;
+use crate::patience::Patience;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -23,14 +25,24 @@ pub(crate) enum Purpose {
 
 /// A stored object `locks/PURPOSE-TIME-RANDOM`.
 pub(crate) struct Lock<'a> {
-    store: &'a dyn ObjectStore,
+    store: Arc<dyn ObjectStore>,
+    /// The store without patience.
+    direct: &'a dyn ObjectStore,
+    patience: &'a Patience,
+    begun: Instant,
     purpose: Purpose,
     key: Mutex<String>,
 }
 
 impl<'a> Lock<'a> {
-    pub(crate) async fn store(store: &'a dyn ObjectStore, purpose: Purpose) -> Result<Self, BackupError> {
-        Ok(Self { store, purpose, key: Mutex::new(put(store, purpose).await?) })
+    pub(crate) async fn store(
+        direct: &'a Arc<dyn ObjectStore>,
+        patience: &'a Patience,
+        purpose: Purpose,
+    ) -> Result<Self, BackupError> {
+        let (store, begun) = (patience.around(Arc::clone(direct)), Instant::now());
+        let key = Mutex::new(put(&*store, purpose).await?);
+        Ok(Self { store, direct: &**direct, patience, begun, purpose, key })
     }
 
     /// Runs `work` unless a conflicting lock exists, and unlocks. Locks count as dead from
@@ -52,38 +64,67 @@ impl<'a> Lock<'a> {
             }
         };
         let done = guarded.await;
-        let _expires_otherwise = self.store.delete(&self.key.lock().await).await;
+        // A run that an outage has ended doesn't wait a second time.
+        let store = if done.is_ok() { &*self.store } else { self.direct };
+        let _expires_otherwise = store.delete(&self.key.lock().await).await;
         done
     }
 
     /// Succeeds if no conflicting run has begun since the lock was stored.
     pub(crate) async fn check(&self) -> Result<(), BackupError> {
-        require(self.store, &self.key.lock().await).await
+        require(&*self.store, &self.key.lock().await).await
+    }
+
+    /// Checks the lock before each attempt at `request`, since a lock may expire during an outage.
+    pub(crate) async fn guard<F: Future<Output = Result<(), ObjectError>>>(
+        &self,
+        request: impl Fn() -> F,
+    ) -> Result<(), BackupError> {
+        let mut since = None;
+        loop {
+            self.check().await?;
+            let Err(error) = request().await else { return Ok(()) };
+            self.patience.wait(error, &mut since).await?;
+        }
     }
 
     async fn clear_others(&self, lifetime: Duration) -> Result<(), BackupError> {
         let own = self.key.lock().await;
-        let parse = |name: &str| {
-            let [purpose @ ("create" | "prune"), time, digits] = name.split('-').collect::<Vec<_>>()[..] else {
-                return None;
-            };
-            let (key, time) = (format!("{LOCKS}/{name}"), time.parse::<u64>().ok()?);
-            let is_lock = digits.len() == 16 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-            (is_lock && key != *own && (purpose == "prune" || self.purpose == Purpose::Prune)).then_some((key, time))
-        };
-        for (key, time) in list(self.store, LOCKS, parse).await?.into_keys() {
-            let seconds = now().saturating_sub(time);
-            if seconds < lifetime.as_secs() {
-                return Err(BackupError::Locked { key, seconds });
+        let names = list(&*self.store, LOCKS, Name::parse).await?.into_keys();
+        let (notes, locks): (Vec<_>, Vec<_>) = names.partition(|name| name.word == SEEN);
+        let conflicts = |lock: &Name| lock.key != *own && (lock.word == "prune" || self.purpose == Purpose::Prune);
+        for note in &notes {
+            if locks.iter().all(|lock| lock.digits != note.digits) {
+                let _harmless_otherwise = self.direct.delete(&note.key).await;
             }
-            self.store.delete(&key).await?;
+        }
+        for lock in locks {
+            if !conflicts(&lock) {
+                continue;
+            }
+            let (mut time, now) = (lock.time, now());
+            // A lock from a clock that is ahead ages from its first sight. A living run would soon use another key.
+            if now + RENEWED_EVERY.as_secs() < time && !lifetime.is_zero() {
+                match notes.iter().find(|note| note.digits == lock.digits && note.time <= now) {
+                    Some(note) => time = note.time,
+                    None => self.store.put(&format!("{LOCKS}/{SEEN}-{now}-{}", lock.digits), "\n".into()).await?,
+                }
+            }
+            let seconds = now.saturating_sub(time);
+            if seconds < lifetime.as_secs() {
+                return Err(BackupError::Locked { key: lock.key, seconds });
+            }
+            self.remove(&lock.key).await?;
         }
         Ok(())
     }
 
     async fn keep_fresh(&self) -> BackupError {
+        // A key whose put has waited for an outage is old at once.
+        let mut renewals = interval_at(self.begun + RENEWED_EVERY, RENEWED_EVERY);
+        renewals.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            sleep(RENEWED_EVERY).await;
+            renewals.tick().await;
             if let Err(error) = self.renew().await {
                 return error;
             }
@@ -92,9 +133,40 @@ impl<'a> Lock<'a> {
 
     async fn renew(&self) -> Result<(), BackupError> {
         let mut key = self.key.lock().await;
-        let old = std::mem::replace(&mut *key, put(self.store, self.purpose).await?);
-        require(self.store, &old).await?;
-        Ok(self.store.delete(&old).await?)
+        let old = std::mem::replace(&mut *key, put(&*self.store, self.purpose).await?);
+        require(&*self.store, &old).await?;
+        match self.remove(&old).await {
+            // A backup's old locks hinder no other backup, and the next prune removes them.
+            Err(error) if error.kind() == ErrorKind::Refused && self.purpose == Purpose::Create => Ok(()),
+            removed => Ok(removed?),
+        }
+    }
+
+    async fn remove(&self, key: &str) -> Result<(), ObjectError> {
+        self.store.delete(key).await.map_err(|error| match error.kind() {
+            kind @ ErrorKind::Refused => ObjectError::new(kind, format!("{error}; allow deletes below {LOCKS}/")),
+            _ => error,
+        })
+    }
+}
+
+/// The key of a lock, or of the note on when the lock with these digits was first seen.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Name {
+    key: String,
+    word: String,
+    time: u64,
+    digits: String,
+}
+
+impl Name {
+    fn parse(name: &str) -> Option<Self> {
+        let [word @ ("create" | "prune" | SEEN), time, digits] = name.split('-').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let (key, time) = (format!("{LOCKS}/{name}"), time.parse().ok()?);
+        let is_own = digits.len() == 16 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+        is_own.then(|| Self { key, word: word.to_owned(), time, digits: digits.to_owned() })
     }
 }
 
@@ -110,6 +182,8 @@ async fn require(store: &dyn ObjectStore, key: &str) -> Result<(), BackupError> 
 }
 
 const LOCKS: &str = "locks";
+
+const SEEN: &str = "seen";
 
 const RENEWED_EVERY: Duration = Duration::from_secs(60);
 

@@ -66,7 +66,7 @@ impl Repository {
         // A wrong store gets no lock.
         self.refuse_bucket().await?;
         retention.split(self.list().await?, now())?;
-        let lock = Lock::store(&*self.store, Purpose::Prune).await?;
+        let lock = Lock::store(&self.direct, self.patience(), Purpose::Prune).await?;
         lock.around(self.lock_lifetime, self.prune_locked(retention, &lock)).await
     }
 
@@ -146,8 +146,7 @@ impl Repository {
     }
 
     async fn delete(&self, lock: &Lock<'_>, key: &str) -> Result<(), BackupError> {
-        lock.check().await?;
-        Ok(self.store.delete(key).await?)
+        lock.guard(|| self.direct.delete(key)).await
     }
 }
 

@@ -13,11 +13,15 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::error::BackupError;
-use crate::{catalog_chunks, formation, lock};
+use crate::patience::Patience;
+use crate::{catalog_chunks, formation, lock, points};
 
 /// The backups in an object store. Calls need a tokio runtime with time enabled.
 pub struct Repository {
     pub(crate) store: Arc<dyn ObjectStore>,
+    /// The store without patience.
+    pub(crate) direct: Arc<dyn ObjectStore>,
+    patience: Patience,
     pub(crate) progress: Box<dyn Fn(u64, u64) + Send + Sync>,
     pub(crate) lock_lifetime: Duration,
 }
@@ -36,7 +40,8 @@ impl Repository {
     /// The repository in `store`, which may be empty.
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>) -> Self {
-        Self { store, progress: Box::new(|_, _| ()), lock_lifetime: lock::LIFETIME }
+        let (direct, patience) = (Arc::clone(&store), Patience::default());
+        Self { store, direct, patience, progress: Box::new(|_, _| ()), lock_lifetime: lock::LIFETIME }
     }
 
     /// Reports the bytes done and the bytes in all, while blocks are copied or read.
@@ -45,13 +50,25 @@ impl Repository {
         Self { progress: Box::new(report), ..self }
     }
 
+    /// Waits for the end of outages of the store, instead of failing.
+    #[must_use]
+    pub fn with_patience(self, patience: Patience) -> Self {
+        Self { store: patience.around(Arc::clone(&self.direct)), patience, ..self }
+    }
+
+    /// The patience of this repository, for other stores of the same job.
+    #[must_use]
+    pub const fn patience(&self) -> &Patience {
+        &self.patience
+    }
+
     /// Takes the locks of other runs for dead at once, and not ten minutes after their last renewal.
     #[must_use]
     pub fn breaking_locks(self) -> Self {
         Self { lock_lifetime: Duration::ZERO, ..self }
     }
 
-    /// Reads all manifests.
+    /// Reads all manifests, except for those of [restore points](Self::points).
     ///
     /// # Errors
     /// [`BackupError::Store`].
@@ -81,16 +98,62 @@ impl Repository {
         Ok(listing)
     }
 
-    /// The backup `id`, or the newest.
+    /// The ids of the restore points in the folder of a cluster, oldest first.
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn points(&self) -> Result<Vec<String>, BackupError> {
+        points::ids(&*self.store).await
+    }
+
+    /// The backups, and behind them the restore point `id` or the newest, unless that point is among the backups.
+    pub(crate) async fn list_with_point(&self, id: Option<&str>) -> Result<Listing, BackupError> {
+        let mut listing = self.list().await?;
+        let ids = || listing.backups.iter().map(|it| &it.id).chain(listing.unreadable.iter().map(|(id, _)| id));
+        let newest = ids().max().filter(|_| id.is_none()).cloned();
+        let point = points::find(&*self.store, id).await?;
+        match point.filter(|(id, _)| newest.as_ref() < Some(id) && ids().all(|other| other != id)) {
+            Some((_, Ok(backup))) => listing.backups.push(backup),
+            Some((id, Err(error))) => listing.unreadable.push((id, error)),
+            None => {}
+        }
+        Ok(listing)
+    }
+
+    /// The last backup or restore point up to `time`, in seconds since 1970.
+    ///
+    /// # Errors
+    /// There is none, or its manifest can't be read, or the backups up to that time are of several clusters.
+    pub async fn find_at(&self, time: u64) -> Result<Backup, BackupError> {
+        let Listing { mut backups, unreadable } = self.list().await?;
+        let mut ids = self.points().await?;
+        ids.extend(backups.iter().map(|it| it.id.clone()).chain(unreadable.into_iter().map(|(id, _)| id)));
+        backups.retain(|backup| backup.time <= time);
+        // The checkpoints of one folder follow each other.
+        if backups.windows(2).any(|pair| !pair[1].is_checkpoint && !formation::continues(&pair[0], &pair[1])) {
+            return Err(BackupError::Ambiguous);
+        }
+        let end = manifest::id(time.min(TIME_MAX), u32::MAX);
+        match ids.iter().filter(|id| **id <= end).max() {
+            Some(id) => self.find(Some(id)).await,
+            None => Err(ids.iter().min().map_or(BackupError::Empty, |id| BackupError::TooEarly { oldest: id.clone() })),
+        }
+    }
+
+    /// The backup or restore point `id`, or the newest.
     ///
     /// # Errors
     /// There is no such backup. Without an id: a manifest can't be read, or the newest backup can't be told.
     pub async fn find(&self, id: Option<&str>) -> Result<Backup, BackupError> {
-        let Listing { mut backups, unreadable } = self.list().await?;
+        let Listing { mut backups, unreadable } = self.list_with_point(id).await?;
         if let Some((_, error)) = unreadable.into_iter().find(|(other, _)| id.is_none_or(|id| id == other)) {
             return Err(error);
         }
         backups.retain(|backup| id.is_none_or(|id| id == backup.id));
+        // The checkpoints after a takeover have later times than those of the original, whatever the clocks say.
+        if let Some(newest) = backups.last().filter(|newest| newest.is_checkpoint).cloned() {
+            backups.retain(|backup| !backup.is_checkpoint || backup.cluster == newest.cluster);
+        }
         if backups.iter().zip(backups.iter().skip(1)).any(|(one, next)| !formation::continues(one, next)) {
             return Err(BackupError::Ambiguous);
         }
@@ -116,6 +179,9 @@ pub(crate) const ORDERS: [fn(&Backup, &Backup) -> Ordering; 2] = [
     |one, other| (one.time, one.position).cmp(&(other.time, other.position)),
     |one, other| (one.position, one.time).cmp(&(other.position, other.time)),
 ];
+
+/// The end of the year 9999, the last that an id can name.
+const TIME_MAX: u64 = 253_402_300_799;
 
 /// Manifests that are read at a time.
 const READS_MAX: usize = 16;

@@ -1,18 +1,16 @@
 //! Reads blocks back: all blocks of a backup, or single blocks by name.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
-use blockraft_blocks::{Block, Multihash, PutOutcome};
+use blockraft_blocks::Multihash;
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_packs::manifest::Backup;
 use futures::TryStreamExt;
 
-use crate::entries::{Entry, Order, Sorter};
+use crate::entries::{Order, Sorter};
 use crate::error::BackupError;
 use crate::inventory::{Access, Inventory};
-use crate::pack_reader::joins_span;
+use crate::named_blocks::NamedBlocks;
 use crate::repository::Repository;
 
 /// The blocks of a backup that have no good copy.
@@ -99,48 +97,6 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     pub async fn blocks(&self) -> Result<Arc<dyn BlockAccess>, BackupError> {
-        Ok(Inventory::load(&self.store, Access::Read).await?)
-    }
-}
-
-impl Inventory {
-    async fn get(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BackupError> {
-        let mut wanted = Vec::new();
-        for name in names {
-            wanted.extend(self.copies.find(name)?.first().copied());
-        }
-        wanted.sort_unstable_by_key(|entry| (entry.group, entry.offset));
-        let mut spans: Vec<Vec<Entry>> = Vec::new();
-        for entry in wanted {
-            match spans.last_mut() {
-                Some(span) if joins_span(span, &entry) => span.push(entry),
-                _ => spans.push(vec![entry]),
-            }
-        }
-        let mut found = BTreeMap::new();
-        for span in spans {
-            for (Entry { name, .. }, block) in self.mend(self.span(&span).await?).await? {
-                let block = block.ok_or(BackupError::Incomplete { blocks: 1, first: name })?;
-                // The caller may keep a block for long, which mustn't keep the whole span in memory.
-                found.insert(name, block.with_copy(block.bytes().to_vec().into()).unwrap_or(block));
-            }
-        }
-        Ok(names.iter().map(|name| found.get(name).cloned()).collect())
-    }
-}
-
-#[async_trait]
-impl BlockAccess for Inventory {
-    async fn put_blocks(&self, _: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
-        Err(AccessError::new("putting blocks into a backup", std::io::Error::from(std::io::ErrorKind::Unsupported)))
-    }
-
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        self.get(names).await.map_err(|error| AccessError::new("reading the backup", error))
-    }
-
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
-        let has = |name| self.copies.find(name).map(|copies| !copies.is_empty());
-        names.iter().map(has).collect::<Result<_, _>>().map_err(|error| AccessError::new("reading the backup", error))
+        Ok(Arc::new(NamedBlocks::new(Inventory::load(&self.store, Access::Read).await?)))
     }
 }

@@ -6,4 +6,5 @@ mod damage;
 mod format;
 mod interruptions;
 mod losses;
+mod requests;
 mod runs;

@@ -163,7 +163,7 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
         "AccessDenied" if body.contains("quota is reached") => "QuotaExceeded",
         "InvalidRequest" if body.contains("Content-MD5") => "MissingContentMD5",
         "InvalidArgument" | "InvalidRequest" if body.contains("x-amz-checksum") => "NotImplemented",
-        code if code.starts_with("KMS") && status < 500 => "KMS",
+        code if code.to_ascii_uppercase().starts_with("KMS") && status < 500 => "KMS",
         code => code,
     };
     let (kind, text) = match (status, meant) {
@@ -210,7 +210,7 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
 /// The content of an XML element, if that is one short word.
 pub(crate) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (word, _) = xml.split_once(&format!("<{name}>"))?.1.split_once('<')?;
-    ((1..=64).contains(&word.len()) && word.chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c)))
+    ((1..=64).contains(&word.len()) && word.chars().all(|c| c.is_ascii_alphanumeric() || "-.:".contains(c)))
         .then_some(word)
 }
 

@@ -219,6 +219,7 @@ fn answers_of_servers_name_their_cure_and_no_secret() {
         (501, "NotImplemented", ErrorKind::Refused, "without AWS_CHECKSUM_ALGORITHM"),
         (403, "SecondLevelDomainForbidden", ErrorKind::Refused, "AWS_S3_ADDRESSING_STYLE"),
         (400, "KMS.NotFoundException", ErrorKind::Refused, "AWS_SSE_KMS_KEY_ID"),
+        (404, "kms:KeyNotFound", ErrorKind::Refused, "AWS_SSE_KMS_KEY_ID"),
         (503, "SlowDown", ErrorKind::Unavailable, "later"),
     ] {
         let (found, text) = of_answer(status, &format!("<Code>{code}</Code><Token>hush</Token><Region>eu-1</Region>"));

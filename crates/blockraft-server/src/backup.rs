@@ -6,7 +6,11 @@ mod packer;
 mod restore;
 mod root;
 mod source;
+mod unfinished;
 
+pub use new_bucket::Takeover;
 pub use restore::{RestoreOptions, Restored, restore};
 pub use root::{RootRestore, RootRestoreError};
 pub use source::ClusterSource;
+
+pub use crate::bucket::key_file::s3_settings;

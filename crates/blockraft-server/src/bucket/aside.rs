@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::side_threads::SideThreads;
@@ -76,6 +77,26 @@ impl ObjectStore for AsideStore {
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
         let (store, key) = (Arc::clone(&self.store), key.to_owned());
         self.aside.run(async move { store.get(&key, range).await }).await
+    }
+
+    async fn get_watched(
+        &self,
+        key: &str,
+        range: Range<u64>,
+        progress: &(dyn Fn(usize) + Send + Sync),
+    ) -> Result<Bytes, ObjectError> {
+        let (store, key, (counter, mut count)) = (Arc::clone(&self.store), key.to_owned(), watch::channel(0));
+        let add = move |bytes: usize| counter.send_modify(|count| *count += bytes);
+        let read = self.aside.run(async move { store.get_watched(&key, range, &add).await });
+        // Ends when the read drops the counter.
+        let report = async {
+            let mut reported = 0;
+            while count.changed().await.is_ok() {
+                let arrived = *count.borrow_and_update();
+                progress(arrived - core::mem::replace(&mut reported, arrived));
+            }
+        };
+        futures::future::join(read, report).await.0
     }
 
     fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {

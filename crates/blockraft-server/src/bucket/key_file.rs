@@ -3,11 +3,37 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
+use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 
 use blockraft_input::text;
+use blockraft_objects::{ErrorKind, ObjectError};
+use blockraft_objects_s3::S3Settings;
 
 use crate::location;
+
+/// The settings in a file of the form of `bucket.env`, or else in the environment. An open store rereads the file's keys.
+///
+/// # Errors
+/// The file is missing or malformed.
+pub fn s3_settings(file: &Path) -> Result<S3Settings, ObjectError> {
+    let found = file.metadata().map_err(|error| format!("{}: {error}", file.display()));
+    let settings = found.and_then(|_| settings(file, |name| std::env::var(name).ok()));
+    settings.map_err(|message| ObjectError::new(ErrorKind::Refused, message))
+}
+
+pub(crate) fn settings(
+    path: &Path,
+    environment: impl Fn(&str) -> Option<String> + Send + Sync + RefUnwindSafe + 'static,
+) -> Result<S3Settings, String> {
+    let of = move |file: KeyFile| S3Settings::from_variables(|name| file.over(name, &environment));
+    let (first, path) = (of(KeyFile::read(path)?), path.to_owned());
+    Ok(first.renewing_keys(move || {
+        // A pipe can be read only once. A file that is empty for a moment mustn't bring in the environment's keys.
+        let file = path.is_file().then(|| KeyFile::read(&path))?.ok()?;
+        file.0.contains_key("AWS_ACCESS_KEY_ID").then(|| of(file))
+    }))
+}
 
 /// The variables of a file, which may be missing.
 #[derive(Default)]
@@ -33,8 +59,10 @@ impl KeyFile {
             Ok(text) => Self::parse(&text),
         };
         let mut file = read.map_err(|problem| format!("{}: {problem}", path.display()))?;
-        if let Some((bundle, folder)) = file.0.get_mut(CA_BUNDLE).zip(path.parent()) {
-            *bundle = folder.join(&bundle).to_string_lossy().into_owned();
+        for name in [CA_BUNDLE, IDENTITY_FILE, CONTAINER_FILE] {
+            if let Some((value, folder)) = file.0.get_mut(name).zip(path.parent()) {
+                *value = folder.join(&value).to_string_lossy().into_owned();
+            }
         }
         Ok(file)
     }
@@ -70,7 +98,7 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
         .find(|known| known.eq_ignore_ascii_case(name.trim()))
         .ok_or(
             "has an unknown name: use AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, \
-         AWS_SESSION_TOKEN or AWS_CA_BUNDLE",
+         AWS_SESSION_TOKEN, AWS_CA_BUNDLE, or another name from docs/operate/providers.md",
         )?;
     let quoted = |quote: char| Some(written.trim_start().strip_prefix(quote)?.split_once(quote));
     let value = match quoted('"').or_else(|| quoted('\'')) {
@@ -92,13 +120,25 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
 pub(crate) const KEY_FILE: &str = "bucket.env";
 
 const CA_BUNDLE: &str = "AWS_CA_BUNDLE";
+const IDENTITY_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
+const CONTAINER_FILE: &str = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
 
 /// The variables that `S3Settings::from_variables` reads.
-const GROUPS: [&[&str]; 4] = [
+const GROUPS: [&[&str]; 14] = [
     &["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"],
-    &["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"],
+    &["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_CREDENTIAL_SOURCE"],
     &["AWS_REGION", "AWS_DEFAULT_REGION"],
     &[CA_BUNDLE],
+    &["AWS_ENDPOINT_URL_STS"],
+    &["AWS_ROLE_ARN"],
+    &["AWS_ROLE_SESSION_NAME"],
+    &[IDENTITY_FILE],
+    &["AWS_CONTAINER_CREDENTIALS_FULL_URI", CONTAINER_FILE],
+    &["AWS_EC2_METADATA_SERVICE_ENDPOINT"],
+    &["AWS_S3_ADDRESSING_STYLE"],
+    &["AWS_CHECKSUM_ALGORITHM"],
+    &["AWS_SERVER_SIDE_ENCRYPTION", "AWS_SSE_KMS_KEY_ID"],
+    &["AWS_STORAGE_CLASS"],
 ];
 
 /// Variables that AWS's tools write beside the keys, and that ask nothing of a node. Other names may be typos.

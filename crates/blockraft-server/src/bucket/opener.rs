@@ -1,16 +1,17 @@
 //! Opens S3 buckets and folders, with the keys of a node.
 
+use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
 use async_trait::async_trait;
 use blockraft_node::BucketOpener;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
-use blockraft_objects_s3::{S3Settings, Target};
+use blockraft_objects_s3::Target;
 use tracing::warn;
 
 use crate::bucket::aside::{Aside, AsideStore};
-use crate::bucket::key_file::KeyFile;
+use crate::bucket::key_file::{self, KeyFile};
 
 /// The opener of a server, unless a program brings its own.
 #[derive(Clone, Debug)]
@@ -33,7 +34,7 @@ impl DefaultOpener {
     fn open_here(
         &self,
         address: &str,
-        environment: impl Fn(&str) -> Option<String>,
+        environment: impl Fn(&str) -> Option<String> + Send + Sync + RefUnwindSafe + 'static,
     ) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let refused = |message: String| ObjectError::new(ErrorKind::Refused, message);
         let target: Target = address.parse()?;
@@ -47,8 +48,7 @@ impl DefaultOpener {
         if let Some(advice) = warning {
             self.warned.call_once(|| warn!(advice, "bucket_key_file_ignored"));
         }
-        let file = KeyFile::read(&path).map_err(refused)?;
-        match target.open(&S3Settings::from_variables(|name| file.over(name, &environment))) {
+        match target.open(&key_file::settings(&path, environment).map_err(refused)?) {
             Err(error) if target.is_bucket() => Err(ObjectError::new(
                 error.kind(),
                 format!("{error}, with all keys in the environment or in {}", path.display()),

@@ -4,7 +4,7 @@ use std::fs;
 
 use blockraft_objects_s3::S3Settings;
 
-use super::{GROUPS, KEY_FILE, KeyFile};
+use super::{GROUPS, KEY_FILE, KeyFile, s3_settings};
 
 fn read(text: impl AsRef<[u8]>) -> Result<KeyFile, String> {
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -78,4 +78,20 @@ fn the_file_of_the_data_directory_comes_first_with_a_warning_and_is_the_base_of_
         let file = KeyFile::read(&path).unwrap();
         assert_eq!(file.over("AWS_CA_BUNDLE", |_| None).as_deref(), folder.join("s3.pem").to_str());
     }
+}
+
+#[test]
+fn a_role_in_the_file_hides_the_keys_of_the_environment_and_takes_its_token() {
+    let file = read("AWS_CREDENTIAL_SOURCE=web-identity").unwrap();
+    let is_set = |name| file.over(name, |_| Some("environment".to_owned())).is_some();
+    assert_eq!(["AWS_ACCESS_KEY_ID", "AWS_WEB_IDENTITY_TOKEN_FILE"].map(is_set), [false, true]);
+}
+
+#[test]
+fn a_file_that_a_command_names_must_exist() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join(KEY_FILE);
+    assert!(s3_settings(&file).unwrap_err().to_string().contains(KEY_FILE));
+    fs::write(&file, "AWS_REGION=eu-1").unwrap();
+    assert!(format!("{:?}", s3_settings(&file).unwrap()).contains("eu-1"));
 }

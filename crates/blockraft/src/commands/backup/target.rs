@@ -1,12 +1,18 @@
 //! Opens the target of a backup command, and explains its failures.
 
-use blockraft_backup::{BackupError, Repository};
+use std::path::PathBuf;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use blockraft_backup::{BackupError, Patience, Repository};
 use blockraft_client::GraphError;
 use blockraft_input::value;
 use blockraft_objects_s3::{S3Settings, Target};
+use blockraft_server::backup::s3_settings;
 use blockraft_wire::client::GiveUpReason;
 use clap::Args;
 
+use crate::commands::bucket::parse_target;
 use crate::exit::{Failure, of_graph};
 use crate::output::Output;
 use crate::progress::Progress;
@@ -17,6 +23,15 @@ pub(super) struct TargetArgument {
     /// Where the backups are: a folder, or s3://bucket/prefix. A cluster's bucket can be read too
     #[arg(value_parser = typed::target)]
     target: Target,
+    /// Take the target's AWS_ variables from this file, as in bucket.env. New keys in the file apply at once
+    #[arg(long, value_name = "FILE", value_parser = typed::path())]
+    keys: Option<PathBuf>,
+    /// How long to wait for the end of each outage of a bucket
+    #[arg(long, value_name = "TIME", default_value = "15m", value_parser = typed::seconds(0..=7 * 24 * 3_600))]
+    retry_for: u64,
+    /// Read once, since the file may be a pipe.
+    #[arg(skip)]
+    settings: OnceLock<Box<S3Settings>>,
 }
 
 #[derive(Debug, Args)]
@@ -29,8 +44,7 @@ pub(super) struct LockArgument {
 impl TargetArgument {
     /// The place to read from: the target, or the only folder of a cluster in a target without backups.
     pub(super) async fn for_reading(self, output: &Output) -> Result<Self, Failure> {
-        let store = self.target.open(&settings()).map_err(|error| self.failure(&error.into()))?;
-        let (repository, failure) = (Repository::new(store), |error| self.failure(&error));
+        let (repository, failure) = (self.repository(output, None)?, |error| self.failure(&error));
         let Some(name) = repository.find_cluster_folder().await.map_err(failure)? else {
             // The backups can be read without this hint.
             for (name, id) in repository.cluster_folders().await.unwrap_or_default() {
@@ -41,7 +55,18 @@ impl TargetArgument {
         };
         let folder = self.below(&name);
         output.remark(format_args!("Reading the checkpoints in {folder}."));
-        folder.parse().map(|target| Self { target }).map_err(|error| self.failure(&BackupError::Store(error)))
+        let target = folder.parse().map_err(|error| self.failure(&BackupError::Store(error)))?;
+        Ok(Self { target, ..self })
+    }
+
+    /// The address above a cluster's folder as the nodes need it, and the name of the folder.
+    pub(super) fn split(&self) -> Option<(String, String)> {
+        let mut address = self.target.to_string();
+        if !self.target.is_bucket() {
+            address = std::path::absolute(address).ok()?.to_str()?.to_owned();
+        }
+        let (above, name) = address.trim_end_matches('/').rsplit_once('/')?;
+        Some((parse_target(&format!("{above}/")).ok()?, name.to_owned()))
     }
 
     fn below(&self, name: &str) -> String {
@@ -50,15 +75,44 @@ impl TargetArgument {
 
     /// Opens the repository, with a bar that shows its progress.
     pub(super) fn open(&self, output: &Output) -> Result<(Repository, Progress), Failure> {
-        let store = self.target.open(&settings()).map_err(|error| self.failure(&error.into()))?;
         let progress = Progress::new(Some(0), output.format());
-        let bar = progress.clone();
-        Ok((Repository::new(store).on_progress(move |done, total| bar.reach_of(done, total)), progress))
+        let (repository, bar) = (self.repository(output, Some(progress.clone()))?, progress.clone());
+        Ok((repository.on_progress(move |done, total| bar.reach_of(done, total)), progress))
+    }
+
+    fn repository(&self, output: &Output, bar: Option<Progress>) -> Result<Repository, Failure> {
+        let store = self.target.open(self.settings()?).map_err(|error| self.failure(&error.into()))?;
+        let format = output.format();
+        let patience = Patience::new(Duration::from_secs(self.retry_for), move |error, left| {
+            let text = format!("{error}. Trying again for up to {:.0} s (--retry-for)", left.as_secs_f64());
+            let warn = || Output::new(format).warn(&text);
+            bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
+        });
+        Ok(Repository::new(store).with_patience(patience))
+    }
+
+    fn settings(&self) -> Result<&S3Settings, Failure> {
+        let settings = match (self.settings.get(), &self.keys) {
+            (Some(known), _) => return Ok(known),
+            (None, None) => S3Settings::from_variables(|name| std::env::var(name).ok()),
+            (None, Some(_)) if !self.target.is_bucket() => {
+                return Err(Failure::usage("the target is a folder, which needs no --keys"));
+            }
+            (None, Some(file)) => s3_settings(file).map_err(|error| self.failure(&error.into()))?,
+        };
+        Ok(self.settings.get_or_init(|| Box::new(settings)))
+    }
+
+    /// The id of the last backup or restore point up to `time`.
+    pub(super) async fn id_at(&self, time: u64, output: &Output) -> Result<String, Failure> {
+        let id = self.open(output)?.0.find_at(time).await.map_err(|error| self.failure(&error))?.id;
+        output.remark(format_args!("The last state up to that time is {id}."));
+        Ok(id)
     }
 
     /// Makes a missing folder.
     pub(super) fn create(&self) -> Result<(), Failure> {
-        self.target.create(&settings()).map(drop).map_err(|error| self.failure(&error.into()))
+        self.target.create(self.settings()?).map(drop).map_err(|error| self.failure(&error.into()))
     }
 
     pub(super) fn failure(&self, error: &BackupError) -> Failure {
@@ -88,7 +142,7 @@ impl TargetArgument {
                 ))
             }
             BackupError::Locked { .. } => {
-                failure.hint("wait for that run; if it was killed, wait ten minutes or add --break-locks. If the time stays at 0 s, its clock was ahead: delete that lock")
+                failure.hint("wait for that run; if it was killed, wait ten minutes or add --break-locks")
             }
             _ => failure,
         }
@@ -101,12 +155,14 @@ impl LockArgument {
     }
 }
 
+/// A date as seconds since 1970.
+pub(super) fn parse_time(text: &str) -> Result<u64, String> {
+    let (seconds, _) = blockraft_input::date::parse(text).map_err(|error| error.to_string())?;
+    Ok(seconds.try_into().unwrap_or(0))
+}
+
 /// Takes off what lists and clipboards put around an id.
 pub(super) fn parse_id(text: &str) -> Result<String, String> {
     let id = value::clean(text);
     if id.is_empty() { Err("`blockraft backup ls` lists the ids".to_owned()) } else { Ok(id.to_owned()) }
-}
-
-fn settings() -> S3Settings {
-    S3Settings::from_variables(|name| std::env::var(name).ok())
 }

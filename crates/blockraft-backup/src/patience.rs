@@ -1,0 +1,160 @@
+//! Repeats the requests of a long job until an outage of the store has passed.
+
+use std::collections::HashSet;
+use std::fmt;
+use std::hash::BuildHasher;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use blockraft_objects::{ObjectError, ObjectInfo, ObjectStore};
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, stream};
+use tokio::time::{Instant, sleep};
+
+/// How long each request waits for the end of an [outage](ObjectError::is_outage). By default not at all.
+#[derive(Clone)]
+pub struct Patience {
+    limit: Duration,
+    report: Arc<Report>,
+    reported_at: Arc<Mutex<Option<Instant>>>,
+}
+
+type Report = dyn Fn(&ObjectError, Duration) + Send + Sync;
+
+impl Patience {
+    /// Repeats a request for `limit` after its first failure. `report` gets a failure and the time that is left, at
+    /// most twice a minute.
+    pub fn new(limit: Duration, report: impl Fn(&ObjectError, Duration) + Send + Sync + 'static) -> Self {
+        Self { limit, report: Arc::new(report), reported_at: Arc::default() }
+    }
+
+    /// `store`, with requests that wait. A listing keeps a digest of 16 bytes for each object.
+    #[must_use]
+    pub fn around(&self, store: Arc<dyn ObjectStore>) -> Arc<dyn ObjectStore> {
+        if self.limit.is_zero() { store } else { Arc::new(Patient { store, patience: self.clone() }) }
+    }
+
+    /// Pauses before the next attempt, or gives `error` back. `since` keeps the time of the request's first failure.
+    pub(crate) async fn wait(&self, error: ObjectError, since: &mut Option<Instant>) -> Result<(), ObjectError> {
+        if !error.is_outage() || self.limit.is_zero() {
+            return Err(error);
+        }
+        let waited = since.get_or_insert_with(Instant::now).elapsed();
+        let left = self.limit.saturating_sub(waited);
+        if left.is_zero() {
+            return Err(ObjectError::new(error.kind(), format!("{error}; gave up after {} s", waited.as_secs())));
+        }
+        self.tell(&error, left);
+        sleep((waited / 4).clamp(PAUSE_MIN, PAUSE_MAX).min(left)).await;
+        Ok(())
+    }
+
+    fn tell(&self, error: &ObjectError, left: Duration) {
+        let mut reported_at = self.reported_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if reported_at.is_none_or(|at| REPORTED_EVERY <= at.elapsed()) {
+            *reported_at = Some(Instant::now());
+            (self.report)(error, left);
+        }
+    }
+
+    async fn repeat<T, F: Future<Output = Result<T, ObjectError>>>(&self, request: impl Fn() -> F) -> F::Output {
+        let mut since = None;
+        loop {
+            match request().await {
+                Ok(done) => return Ok(done),
+                Err(error) => self.wait(error, &mut since).await?,
+            }
+        }
+    }
+}
+
+impl Default for Patience {
+    fn default() -> Self {
+        Self::new(Duration::ZERO, |_, _| ())
+    }
+}
+
+impl fmt::Debug for Patience {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Patience").field("limit", &self.limit).finish_non_exhaustive()
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Patient {
+    store: Arc<dyn ObjectStore>,
+    patience: Patience,
+}
+
+#[async_trait]
+impl ObjectStore for Patient {
+    async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
+        self.patience.repeat(|| self.store.put(key, bytes.clone())).await
+    }
+
+    async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        self.get_watched(key, range, &|_| ()).await
+    }
+
+    async fn get_watched(
+        &self,
+        key: &str,
+        range: Range<u64>,
+        progress: &(dyn Fn(usize) + Send + Sync),
+    ) -> Result<Bytes, ObjectError> {
+        self.patience.repeat(|| self.store.get_watched(key, range.clone(), progress)).await
+    }
+
+    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let (of, rest, folder) = (self.clone(), self.store.list(folder), folder.to_owned());
+        stream::try_unfold(Listing { of, folder, rest, shown: HashSet::new() }, Listing::next).boxed()
+    }
+
+    async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+        self.patience.repeat(|| self.store.delete(key)).await
+    }
+
+    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
+        self.store.remove_unfinished(folder).await
+    }
+
+    async fn remove_unfinished_of(&self, folder: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
+        self.store.remove_unfinished_of(folder, is_own).await
+    }
+}
+
+/// A listing that begins again after an outage, and shows no object twice. The seam promises no order.
+struct Listing {
+    of: Patient,
+    folder: String,
+    rest: BoxStream<'static, Result<ObjectInfo, ObjectError>>,
+    shown: HashSet<[u64; 2]>,
+}
+
+impl Listing {
+    async fn next(mut self) -> Result<Option<(ObjectInfo, Self)>, ObjectError> {
+        let mut since = None;
+        loop {
+            match self.rest.try_next().await {
+                Ok(None) => return Ok(None),
+                Ok(Some(object)) => {
+                    let digest = [0_u8, 1].map(|half| self.shown.hasher().hash_one((half, &object.key)));
+                    if self.shown.insert(digest) {
+                        return Ok(Some((object, self)));
+                    }
+                }
+                Err(error) => {
+                    self.of.patience.wait(error, &mut since).await?;
+                    self.rest = self.of.store.list(&self.folder);
+                }
+            }
+        }
+    }
+}
+
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(15);
+const REPORTED_EVERY: Duration = Duration::from_secs(30);
