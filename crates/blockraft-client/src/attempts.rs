@@ -64,6 +64,15 @@ impl Attempts {
         self.deadline = self.deadline.max(until.min(self.first_deadline + delay_max));
     }
 
+    /// Whether the member has failed for another reason than load.
+    pub(crate) fn doubts(&self, node: NodeId) -> bool {
+        const OVERLOADED: Refusal = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
+        !matches!(
+            self.troubles.get(&node),
+            None | Some(Trouble::Busy | Trouble::Connecting | Trouble::Refused(OVERLOADED))
+        )
+    }
+
     /// The next member to ask, from `current` on: a healthy member if possible, otherwise an avoided one. `None` when
     /// all members have failed in the current round.
     pub(crate) fn next(&self, slots: &[Arc<Slot>], current: NodeId) -> Option<Arc<Slot>> {

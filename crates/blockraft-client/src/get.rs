@@ -125,6 +125,9 @@ impl Client {
             }
             if let Some(trouble) = trouble {
                 attempts.failed(answered.node, trouble);
+            } else {
+                // Blocks have come, so those that were left out get the whole time.
+                attempts = self.pool.attempts();
             }
         }
         outcomes.into_iter().flatten().collect()

@@ -306,7 +306,7 @@ impl Pool {
         self.attempt_among(slot, operation, kind, &mut Attempts::until(deadline)).await
     }
 
-    /// Sends a request to a member, as one of `attempts`. The progress of a put moves the deadline for all of them.
+    /// Sends a request to a member, as one of `attempts`. Progress at the node moves the deadline for all of them.
     async fn attempt_among<Q: Question>(
         &self,
         slot: &Slot,
@@ -345,7 +345,7 @@ impl Pool {
                 tracing::info!(node = %slot.member.node, "member_found_dead");
                 Err(RequestError::Unknown)
             }
-            () = until_stalled(&*link, operation.blocks(), attempts, overdue) => {
+            () = until_stalled(&*link, slot.member.node, operation, attempts, overdue) => {
                 return Err(AttemptError::Unknown(Trouble::NoAnswer));
             }
         };

@@ -1,26 +1,31 @@
-//! The progress of a put between the nodes, which moves the put's deadline.
+//! Progress behind a node, which moves a request's deadline: of a put to the peers, or of a read from the bucket.
 
 use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
 
-use blockraft_wire::client::{PutProgress, PutProgressRequest, UnverifiedBlock};
+use blockraft_types::NodeId;
+use blockraft_wire::client::{Inspection, InspectionAnswer, PutProgress, PutProgressRequest, UnverifiedBlock};
 use futures::future::maybe_done;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::attempts::Attempts;
 use crate::dial::Link;
+use crate::question::Question;
 
 /// Resolves when `overdue` has resolved and the deadline of `attempts` has passed. Meanwhile the deadline moves while
-/// `blocks` travel from the node to its peers.
+/// blocks travel from the node to its peers, or from the bucket to the node.
 ///
-/// The node's count includes the blocks of other puts on the same lines, so the length of `blocks` limits the delay.
+/// The node's count includes the blocks of other puts on the same lines, so the length of a put limits the delay.
 pub(crate) async fn until_stalled(
     link: &dyn Link,
-    blocks: &[UnverifiedBlock],
+    node: NodeId,
+    operation: &impl Question,
     attempts: &mut Attempts,
     overdue: impl Future<Output = ()>,
 ) {
+    // The traffic of other readers must not prolong a request that keeps failing.
+    let (blocks, reads) = (operation.blocks(), operation.reads_blocks() && !attempts.doubts(node));
     let bytes: u64 = blocks.iter().map(|block| block.bytes.len() as u64).sum();
     let delay_max = Duration::from_secs(bytes / BYTES_PER_SECOND_MIN).min(DELAY_MAX);
     let mut overdue = pin!(maybe_done(overdue));
@@ -35,6 +40,9 @@ pub(crate) async fn until_stalled(
             () = ended => return,
             () = until_step(link, blocks, deadline), if STEP_BYTES <= bytes => {
                 attempts.extend(Instant::now() + STEP_TIME_MAX, delay_max);
+            }
+            () = until_bucket_step(link, deadline), if reads => {
+                attempts.extend(Instant::now() + STEP_TIME_MAX, READ_DELAY_MAX);
             }
         }
     }
@@ -64,6 +72,29 @@ async fn until_step(link: &dyn Link, blocks: &[UnverifiedBlock], deadline: Insta
         }
     }
 }
+
+/// Resolves when the node has read [`STEP_BYTES`] from its bucket.
+async fn until_bucket_step(link: &dyn Link, deadline: Instant) {
+    sleep_until(deadline.checked_sub(STEP_TIME_MAX).unwrap_or(deadline)).await;
+    let mut first = None;
+    loop {
+        sleep(QUESTION_INTERVAL).await;
+        let Ok(frame) = Inspection::Bucket.encode() else { return pending().await };
+        let (head, tail) = frame.into_parts();
+        let Ok((head, tail)) = link.request(head, tail).await else { continue };
+        let read_bytes = match InspectionAnswer::decode_parts(head, tail) {
+            Ok(InspectionAnswer::Bucket(status)) if 0 < status.cold_blocks => Some(status.traffic.read_bytes),
+            _ => None,
+        };
+        let Some(read_bytes) = read_bytes else { return pending().await };
+        if STEP_BYTES <= read_bytes.saturating_sub(*first.get_or_insert(read_bytes)) {
+            return;
+        }
+    }
+}
+
+/// The longest delay of one request for a bucket, whose bytes may be those of other readers.
+const READ_DELAY_MAX: Duration = Duration::from_secs(3_600);
 
 /// The bytes that count as progress: far more than an idle connection sends. A shorter put gets no further time.
 const STEP_BYTES: u64 = 64 << 10;

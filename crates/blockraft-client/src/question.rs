@@ -23,6 +23,11 @@ pub(crate) trait Question: Sync {
         &[]
     }
 
+    /// Whether the node may need blocks from a bucket for the answer.
+    fn reads_blocks(&self) -> bool {
+        0 < self.answer_bytes()
+    }
+
     /// The number of writes, if the request is short, may be repeated, and has only deletes or blocks of at most
     /// `block_bytes_max`. Otherwise zero.
     fn small_writes(&self, _block_bytes_max: usize) -> usize {
@@ -107,6 +112,11 @@ impl Question for GraphOperation {
 
     fn answer_bytes(&self) -> u64 {
         0
+    }
+
+    /// Pins read the links in blocks.
+    fn reads_blocks(&self) -> bool {
+        true
     }
 
     fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<GraphAnswer>> {

@@ -1,19 +1,23 @@
-//! Each member deletes its oldest copies of packed blocks, once the copies take 5/8 of the local room, down to half.
+//! Each member deletes copies of packed blocks by their [`Rank`], once the copies take 5/8 of the room, down to half.
 //!
-//! A first walk through the store measures the bytes by age, and a second walk evicts. So the chore keeps no list of
+//! A first walk through the store measures the bytes by rank, and a second walk evicts. So the chore keeps no list of
 //! blocks, and also finds copies that a repair has brought back.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::Listed;
 use blockraft_catalog::cold::{Pack, Stamp};
+use blockraft_catalog::{RowError, Vertex};
 use blockraft_types::LogIndex;
 use futures::FutureExt;
 use futures::future::{Either, select};
 
 use crate::error::ColdError;
+use crate::heat::Rank;
+use crate::host::Rows;
 use crate::policy::room_for;
 use crate::work::{IDLE, Pause, Round};
 
@@ -25,12 +29,10 @@ pub(crate) struct Evictor {
     packed: u64,
 }
 
-/// The bytes of evictable copies, by the entry that needs them. Neighbouring entries share a sum once there are many.
+/// The bytes of evictable copies by rank, with the last entry that needs one of them. Neighbouring ranks share a sum once
+/// there are many.
 #[derive(Debug, Default)]
-struct Ages {
-    bytes: BTreeMap<u64, u64>,
-    shift: u32,
-}
+struct Ranks(BTreeMap<Rank, (u64, LogIndex)>);
 
 /// The bucket's answers about the packs of one eviction.
 #[derive(Debug, Default)]
@@ -53,13 +55,22 @@ impl Evictor {
             return Ok(1);
         }
         let counted = gauge.local_bytes();
-        let (bytes, ages) = measure(round).await?;
+        let (bytes, ranks) = measure(round, LogIndex(u64::MAX)).await?;
         gauge.measured(counted, bytes);
         let walk = round.host.now().saturating_sub(begun);
         if high < bytes
-            && let Some(through) = ages.covering(bytes - low)
+            && let Some((mut rank, through)) = ranks.covering(bytes - low)
         {
-            evict(round, compact(round, through).await?).await?;
+            let compacted = compact(round, through).await?;
+            if compacted < through && round.policy.eighths(6) < Some(gauge.local_bytes()) {
+                // The log needs some of the chosen copies, and puts wait for room: copies of a higher rank go instead.
+                rank = measure(round, compacted).await?.1.covering(bytes - low).map_or(rank, |(rank, _)| rank);
+            }
+            let evicted = gauge.evicted_bytes();
+            evict(round, rank, compacted).await?;
+            if evicted < gauge.evicted_bytes() {
+                gauge.heat.lock().note_eviction();
+            }
         }
         let is_stuck = high < bytes && bytes <= gauge.local_bytes();
         self.rest = Some((round.host.now(), if is_stuck { 4 * walk } else { walk }));
@@ -72,18 +83,18 @@ fn recount(round: &Round<'_>, rest: Duration) -> Duration {
     (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
 }
 
-/// The bytes of all copies, and the ages of the evictable ones.
-async fn measure(round: &Round<'_>) -> Result<(u64, Ages), ColdError> {
-    let (mut bytes, mut ages, mut after) = (0, Ages::default(), None);
+/// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs.
+async fn measure(round: &Round<'_>, through: LogIndex) -> Result<(u64, Ranks), ColdError> {
+    let (mut bytes, mut ranks, mut after) = (0, Ranks::default(), None);
     loop {
         let page = round.member.list_copies(after).await?;
-        for (copy, needed) in page.entries.iter().zip(evictable(round, &page.entries).await?) {
-            bytes += room_for(copy.length);
-            needed.into_iter().for_each(|needed| ages.add(needed, room_for(copy.length)));
+        bytes += page.entries.iter().map(|copy| room_for(copy.length)).sum::<u64>();
+        for (copy, needed, rank) in ranked(round, page.entries, through).await? {
+            ranks.add(rank, room_for(copy.length), needed);
         }
         after = page.next;
         if after.is_none() {
-            return Ok((bytes, ages));
+            return Ok((bytes, ranks));
         }
     }
 }
@@ -101,12 +112,14 @@ async fn compact(round: &Round<'_>, through: LogIndex) -> Result<LogIndex, ColdE
     Ok(compacted.min(through))
 }
 
-/// Evicts the copies that no entry after `through` needs.
-async fn evict(round: &Round<'_>, through: LogIndex) -> Result<(), ColdError> {
+/// Evicts the copies up to the rank `last` that no entry after `through` needs.
+async fn evict(round: &Round<'_>, last: Rank, through: LogIndex) -> Result<(), ColdError> {
     let (mut after, mut presence) = (None, Presence::default());
     loop {
         let page = round.member.list_copies(after).await?;
-        let mut copies = presence.dispensable(round, page.entries, through).await?;
+        let found = ranked(round, page.entries, through).await?.into_iter();
+        let chosen = found.filter_map(|(copy, _, rank)| (rank <= last).then_some(copy)).collect();
+        let mut copies = presence.dispensable(round, chosen).await?;
         while !copies.is_empty() {
             let ticket = round.member.begin_eviction(copies.iter().map(|copy| copy.multihash).collect()).await?;
             let found = copies.iter().copied().zip(evictable(round, &copies).await?);
@@ -130,23 +143,51 @@ async fn evict(round: &Round<'_>, through: LogIndex) -> Result<(), ColdError> {
     }
 }
 
+/// The evictable copies that no entry after `through` needs, each with the entry that needs it.
+async fn ranked(
+    round: &Round<'_>,
+    copies: Vec<Listed>,
+    through: LogIndex,
+) -> Result<Vec<(Listed, LogIndex, Rank)>, ColdError> {
+    let gauge = Arc::clone(&round.work.gauge);
+    let ranking = round.host.scan(move |rows| {
+        let mut ranked = Vec::new();
+        for (copy, needed) in copies.iter().zip(needs(rows, &copies)?) {
+            let Some(needed) = needed.filter(|needed| *needed <= through) else { continue };
+            let mut rank = gauge.heat.lock().rank(&copy.multihash, needed);
+            rank.has_links = has_links(rows, copy.multihash)?;
+            ranked.push((*copy, needed, rank));
+        }
+        Ok(ranked)
+    });
+    ranking.await
+}
+
+/// Whether a pin has found links in the block.
+fn has_links(rows: &Rows, multihash: Multihash) -> Result<bool, RowError> {
+    for codec in rows.bond(&multihash)?.value.into_iter().flat_map(|bond| bond.linked) {
+        if rows.links(&Vertex { multihash, codec })?.value.is_some_and(|links| !links.as_slice().is_empty()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 async fn evictable(round: &Round<'_>, copies: &[Listed]) -> Result<Vec<Option<LogIndex>>, ColdError> {
+    let copies = copies.to_vec();
+    round.host.scan(move |rows| needs(rows, &copies)).await
+}
+
+fn needs(rows: &Rows, copies: &[Listed]) -> Result<Vec<Option<LogIndex>>, RowError> {
     let names: Vec<Multihash> = copies.iter().map(|copy| copy.multihash).collect();
-    round.host.scan(move |rows| rows.evictable(&names)).await
+    rows.evictable(&names)
 }
 
 impl Presence {
-    /// The old copies, except those whose packs have vanished.
-    async fn dispensable(
-        &mut self,
-        round: &Round<'_>,
-        copies: Vec<Listed>,
-        through: LogIndex,
-    ) -> Result<Vec<Listed>, ColdError> {
-        let ages = evictable(round, &copies).await?;
+    /// The copies, except those whose packs have vanished.
+    async fn dispensable(&mut self, round: &Round<'_>, copies: Vec<Listed>) -> Result<Vec<Listed>, ColdError> {
         let located = round.host.scan(move |rows| {
-            let old = copies.into_iter().zip(ages).filter(|(_, needed)| needed.is_some_and(|needed| needed <= through));
-            old.map(|(copy, _)| Ok((copy, rows.located(&copy.multihash)?))).collect::<Result<Vec<_>, _>>()
+            copies.into_iter().map(|copy| Ok((copy, rows.located(&copy.multihash)?))).collect::<Result<Vec<_>, _>>()
         });
         let mut dispensable = Vec::new();
         for (copy, at) in located.await? {
@@ -169,7 +210,9 @@ impl Presence {
                     }
                     self.is_there.insert(pack.id, is_there);
                 }
-                Either::Left((Err(error @ ColdError::Unmarked { .. }), _)) => return Err(error),
+                Either::Left((Err(error @ (ColdError::Unmarked { .. } | ColdError::TakenOver { .. })), _)) => {
+                    return Err(error);
+                }
                 Either::Left((Err(_), _)) | Either::Right(_) => self.has_failed = true,
             }
         }
@@ -177,31 +220,39 @@ impl Presence {
     }
 }
 
-impl Ages {
-    fn add(&mut self, needed: LogIndex, bytes: u64) {
-        *self.bytes.entry(needed.0 >> self.shift).or_default() += bytes;
-        while AGES_MAX < self.bytes.len() {
-            self.shift += 1;
-            for (age, bytes) in core::mem::take(&mut self.bytes) {
-                *self.bytes.entry(age >> 1).or_default() += bytes;
-            }
+impl Ranks {
+    fn add(&mut self, rank: Rank, bytes: u64, needed: LogIndex) {
+        let sum = self.0.entry(rank).or_default();
+        *sum = (sum.0 + bytes, sum.1.max(needed));
+        if RANKS_MAX < self.0.len() {
+            let share = self.0.values().map(|(bytes, _)| bytes).sum::<u64>().div_ceil(RANKS_MAX as u64 / 2);
+            let (mut carried, mut left) = ((0, LogIndex::ZERO), self.0.len());
+            self.0.retain(|_, sum| {
+                (*sum, left) = ((sum.0 + carried.0, sum.1.max(carried.1)), left - 1);
+                let stays = share <= sum.0 || left == 0;
+                carried = if stays { (0, LogIndex::ZERO) } else { *sum };
+                stays
+            });
         }
     }
 
-    /// The first entry through which the copies have `wanted` bytes, or the last entry; `None` without copies.
-    fn covering(&self, wanted: u64) -> Option<LogIndex> {
-        let mut sum = 0;
-        let enough = self.bytes.iter().find(|(_, bytes)| {
-            sum += **bytes;
-            wanted <= sum
-        });
-        enough.or(self.bytes.last_key_value()).map(|(age, _)| LogIndex(((age + 1) << self.shift) - 1))
+    /// The first rank through which the copies have `wanted` bytes, or the last rank; and the last entry that needs one of
+    /// those copies. `None` without copies.
+    fn covering(&self, wanted: u64) -> Option<(Rank, LogIndex)> {
+        let (mut sum, mut through, mut last) = (0, LogIndex::ZERO, None);
+        for (rank, (bytes, needed)) in &self.0 {
+            (sum, through, last) = (sum + bytes, through.max(*needed), Some(*rank));
+            if wanted <= sum {
+                break;
+            }
+        }
+        Some((last?, through))
     }
 }
 
 const RECOUNT_BEATS: u32 = 600;
 
-const AGES_MAX: usize = 4_096;
+const RANKS_MAX: usize = 4_096;
 
 const ANSWERS_MAX: usize = 1 << 20;
 
@@ -213,15 +264,21 @@ const COMPACTION_BEATS: u32 = 30;
 
 #[cfg(test)]
 mod tests {
-    use super::{AGES_MAX, Ages, LogIndex};
+    use blockraft_blocks::HashCode;
+
+    use super::{LogIndex, Multihash, RANKS_MAX, Ranks};
+    use crate::heat::Heat;
 
     #[test]
-    fn ages_stay_bounded_and_cover_little_more_than_the_wanted_bytes() {
-        let mut ages = Ages::default();
-        assert_eq!(ages.covering(1), None);
-        (1..=100_000).rev().for_each(|index| ages.add(LogIndex(index), 10));
-        assert!(ages.bytes.len() <= AGES_MAX);
-        assert!((25_000..25_100).contains(&ages.covering(250_000).unwrap().0));
-        assert!((100_000..100_100).contains(&ages.covering(u64::MAX).unwrap().0));
+    fn ranks_stay_bounded_and_cover_little_more_than_the_wanted_bytes() {
+        let (mut ranks, heat, name) = (Ranks::default(), Heat::default(), Multihash::of(HashCode::Blake3, b""));
+        assert_eq!(ranks.covering(1), None);
+        // A store lists its copies by their hashes.
+        for index in (0..100_000).map(|number| LogIndex(number * 61_803 % 100_000 + 1)) {
+            ranks.add(heat.rank(&name, index), 10, index);
+        }
+        assert!(ranks.0.len() <= RANKS_MAX);
+        assert!((25_000..26_000).contains(&ranks.covering(250_000).unwrap().1.0));
+        assert_eq!(ranks.covering(u64::MAX).unwrap().1, LogIndex(100_000));
     }
 }

@@ -4,9 +4,13 @@ use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
+use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::cold::Stamp;
+use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 
+use crate::heat::Heat;
+use crate::offers::Offers;
 use crate::policy::{ColdPolicy, room_for};
 
 /// A member's local bytes and present failures.
@@ -18,11 +22,25 @@ pub struct Gauge {
     /// When a pack last made room, in milliseconds since 1970.
     moved_at: AtomicU64,
     has_failed: AtomicBool,
+    pub(crate) heat: Mutex<Heat>,
+    pub(crate) offers: Offers,
     suspects: Mutex<BTreeSet<Stamp>>,
     troubles: Mutex<BTreeMap<&'static str, String>>,
 }
 
 impl Gauge {
+    /// Notes that a client reads a block, while `applied` is the last applied entry. The block's copy then stays longer.
+    pub fn note_read(&self, name: &Multihash, applied: LogIndex) {
+        self.heat.lock().note_read(name, applied);
+    }
+
+    /// Offers a block from a pack for a local copy. Only a block with a [noted read](Self::note_read) is taken.
+    pub fn offer(&self, block: &Block) {
+        if self.heat.lock().is_recent(block.multihash()) {
+            self.offers.add(block);
+        }
+    }
+
     /// Counts a stored copy.
     pub fn stored(&self, length: u32) {
         self.local_bytes.fetch_add(room_for(length), Ordering::Relaxed);

@@ -8,8 +8,8 @@
 //! `blockraft-node` is the host of a real member, and the simulator runs the same code in virtual time.
 //!
 //! ```text
-//!   Chores::lead    on the leader:    queue  checkpoint  tidy (repack, removal)  sweep (rescue)  purge  scrub
-//!   Chores::serve   on every member:  report  eviction  fetch_back
+//!   Chores::lead    on the leader:    queue  checkpoint (point)  expiry  tidy (repack, removal)  sweep (rescue)  purge  scrub
+//!   Chores::serve   on every member:  report  eviction  returning  fetch_back
 //!   read            a block that has no local copy
 //!   Uploader        one pack: reserve, upload, read back, locate, seal
 //! ```
@@ -22,20 +22,30 @@
 
 mod checkpoint;
 mod chores;
+mod copy_check;
+mod draft;
 mod error;
 mod eviction;
+mod expiry;
 mod fetch_back;
 mod folder;
 mod gather;
 mod gauge;
+mod heat;
 mod host;
+mod inherit;
+mod offers;
+mod parents;
+mod point;
 mod policy;
 mod purge;
 mod queue;
 mod read;
 mod report;
+mod returning;
 mod scrub;
 mod sweep;
+mod takeover;
 mod tidy;
 mod upload;
 mod work;
@@ -44,7 +54,9 @@ pub use chores::Chores;
 pub use error::ColdError;
 pub use folder::{Folder, checkpoint_id, pack_key};
 pub use gauge::Gauge;
-pub use host::{CheckpointPart, Host, Member, Rows, checkpoint_parts};
+pub use host::{CheckpointPart, Host, Member, Rows, checkpoint_parts, increment_parts};
+pub use inherit::inherit;
 pub use policy::ColdPolicy;
 pub use read::{Attempt, PackSource, read};
+pub use takeover::Hearing;
 pub use upload::Uploader;

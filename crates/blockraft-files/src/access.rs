@@ -33,6 +33,11 @@ pub trait BlockAccess: Send + Sync {
     ///
     /// [`AccessError`] if the presence of any block is unknown.
     async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError>;
+
+    /// Announces blocks that the caller will get soon. A slow source may fetch and hold them until the result is dropped.
+    fn read_ahead(&self, _names: &[Multihash]) -> Option<Box<dyn Send>> {
+        None
+    }
 }
 
 /// Blocks that can't be reached or stored.
@@ -108,6 +113,10 @@ impl BlockAccess for HashOnly {
 
 #[async_trait]
 impl<A: BlockAccess + ?Sized> BlockAccess for &A {
+    fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
+        (**self).read_ahead(names)
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         (**self).put_blocks(blocks).await
     }
@@ -123,6 +132,10 @@ impl<A: BlockAccess + ?Sized> BlockAccess for &A {
 
 #[async_trait]
 impl<A: BlockAccess + ?Sized> BlockAccess for Arc<A> {
+    fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
+        (**self).read_ahead(names)
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         (**self).put_blocks(blocks).await
     }

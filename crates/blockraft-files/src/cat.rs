@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::task::Poll;
 
-use blockraft_blocks::{Block, Cid};
+use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_graph::file::{FileReader, ReadFileError};
 use blockraft_graph::step::Step;
 use bytes::Bytes;
@@ -30,14 +30,15 @@ pub enum CatError {
 /// Reads `range` of the file `root`, up to the end of the file at most. `0..u64::MAX` reads all.
 ///
 /// While the caller takes the bytes of one request, the next request is under way. Memory holds the blocks of both: 32 at
-/// most.
+/// most. Later blocks of the range are [announced](BlockAccess::read_ahead).
 pub fn cat<'a, A: BlockAccess + Clone + 'a>(
     access: A,
     root: Cid,
     range: Range<u64>,
 ) -> impl Stream<Item = Result<Bytes, CatError>> + Send + Unpin + 'a {
     let reader = FileReader::new(root, range).with_blocks_ahead(BLOCKS_AHEAD);
-    let reading = Reading { access, reader, ready: VecDeque::new(), fetching: None, is_over: false };
+    let (ready, announced) = (VecDeque::new(), Vec::new());
+    let reading = Reading { access, reader, ready, fetching: None, announced, is_over: false };
     Box::pin(stream::unfold(reading, |mut reading| async move { Some((reading.next().await?, reading)) }).fuse())
 }
 
@@ -47,6 +48,8 @@ struct Reading<'a, A> {
     /// Bytes at hand, perhaps with an error behind.
     ready: VecDeque<Result<Bytes, CatError>>,
     fetching: Option<BoxFuture<'a, Result<Vec<Block>, FetchError>>>,
+    /// Groups of announced blocks, each with its read-ahead.
+    announced: Vec<(Vec<Multihash>, Box<dyn Send>)>,
     is_over: bool,
 }
 
@@ -85,6 +88,10 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
                     return;
                 }
                 Ok(Step::Need(cids)) => {
+                    // Nothing competes with the first bytes.
+                    if !self.ready.is_empty() {
+                        self.announce(&cids);
+                    }
                     let access = self.access.clone();
                     self.fetching = Some(async move { fetch(&access, &cids).await }.boxed());
                     return;
@@ -95,6 +102,19 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
                     return;
                 }
             }
+        }
+    }
+
+    /// Announces the blocks behind the `needed` ones, and ends the read-ahead of blocks that have been read.
+    fn announce(&mut self, needed: &[Cid]) {
+        let mut upcoming: Vec<Multihash> =
+            self.reader.upcoming().take(BLOCKS_ANNOUNCED).filter_map(Cid::multihash).copied().collect();
+        let is_due =
+            |name: &Multihash| upcoming.contains(name) || needed.iter().any(|cid| cid.multihash() == Some(name));
+        self.announced.retain(|(names, _)| names.iter().any(is_due));
+        upcoming.retain(|name| !self.announced.iter().any(|(names, _)| names.contains(name)));
+        for names in upcoming.chunks(BLOCKS_AHEAD) {
+            self.announced.extend(self.access.read_ahead(names).map(|held| (names.to_vec(), held)));
         }
     }
 
@@ -110,3 +130,5 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
 
 /// The most blocks of a request.
 const BLOCKS_AHEAD: usize = 16;
+
+const BLOCKS_ANNOUNCED: usize = 4 * BLOCKS_AHEAD;

@@ -16,11 +16,16 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new().route("/health", get("alive\n")).route("/ready", get(ready))
 }
 
-/// Ready means: a leader answers, and the node has applied what was committed before the request.
+/// Ready means: a leader answers, and the node has applied what was committed before the request. A node that
+/// alone can't read the bucket isn't ready.
 async fn ready(State(served): State<Arc<Served>>) -> (StatusCode, String) {
     let unready = |reason: String| (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n"));
     if served.node.current_leader().is_none() {
         return unready("the node knows no leader".to_owned());
+    }
+    if served.node.lacks_bucket_alone() {
+        // Anybody may ask, so the cause stays out.
+        return unready("other members can read the bucket, and this one can't: see `blockraft bucket status`".into());
     }
     match timeout(PATIENCE, served.node.count(Consistency::Linearizable)).await {
         Ok(Ok(_)) => (StatusCode::OK, "ready\n".to_owned()),

@@ -16,6 +16,10 @@ pub struct NodeAccess {
 
 #[async_trait]
 impl BlockAccess for NodeAccess {
+    fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
+        self.node.read_ahead(names)
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         outcomes(self.node.put_many_once(blocks).await)
     }

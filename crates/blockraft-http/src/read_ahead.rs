@@ -63,6 +63,10 @@ async fn read_roots<A: BlockAccess + Clone>(
 
 #[async_trait]
 impl<A: BlockAccess> BlockAccess for EntryAccess<A> {
+    fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
+        self.access.read_ahead(names)
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         self.access.put_blocks(blocks).await
     }

@@ -5,4 +5,6 @@ pub(crate) mod bucket;
 pub(crate) mod cache;
 mod counted;
 pub(crate) mod host;
+mod last_point;
+mod serving;
 mod status;

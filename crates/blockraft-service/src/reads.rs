@@ -8,7 +8,7 @@ use crate::served::Served;
 
 /// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the answer comes in time.
 pub(crate) async fn first_blocks(served: &Served, batch: &ReadBatch, count: usize) -> Result<Vec<Found>, ReadError> {
-    // Reads from a bucket overlap. They begin in order, so that neighbours in a pack share requests.
+    // Reads from a bucket overlap, so that neighbours in a pack share requests.
     let has_bucket = 1 < count && served.node.bucket_status().phase != BucketPhase::None;
     let at_once = if has_bucket { READS_MAX } else { 1 };
     let (mut found, mut has_failed) = (Vec::with_capacity(count), false);

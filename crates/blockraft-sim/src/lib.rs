@@ -111,7 +111,7 @@
 //! ends.
 //!
 //! Buckets: rotten and lost packs are restored when trouble ends. A checkpoint's hold on the log stops only the
-//! compactions for evictions. Cold reads have no cache, and puts don't wait for local room. No operator adopts the
+//! compactions for evictions. Cold reads share no GETs, and puts don't wait for local room. No operator adopts the
 //! objects from before a forced recovery.
 //!
 //! Exploration: no named space replaces a whole group of three, because a full visit would take too long; changes are

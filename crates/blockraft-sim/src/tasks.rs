@@ -93,6 +93,10 @@ impl Tasks {
         let (host, gauge) = (Arc::clone(&self.host), Arc::clone(&self.gauge));
         self.spawn(async move {
             let read = blockraft_cold::read(&*host, &host.rows, &gauge, name).await;
+            if let Ok(Some(block)) = &read {
+                gauge.note_read(&name, host.rows.state().position.index);
+                gauge.offer(block);
+            }
             host.line.tell(Call::Read(request, read));
         });
     }

@@ -1,10 +1,10 @@
-//! Puts whose blocks travel slowly between the nodes.
+//! Puts whose blocks travel slowly between the nodes, and gets from a slow bucket.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_wire::client::{Answer, PutOutcome, Refusal, Request, Response};
+use blockraft_wire::client::{Answer, Consistency, Found, PutOutcome, Refusal, Request, Response};
 use tokio::time::Instant;
 
 use crate::tests::scripted::{Cluster, Delivery, Reply, at};
@@ -37,6 +37,25 @@ async fn a_put_goes_on_while_bytes_reach_the_peers_of_its_node() {
     for delivery in [STEADY, reconnecting] {
         let ended = put(Some(delivery), vec![created_after(100)]).await;
         assert!(ended.is_put, "{ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_get_goes_on_only_while_its_node_reads_from_the_bucket() {
+    let block = Block::hash(HashCode::Sha2_256, "cold");
+    let answer = Answer::Get { blocks: vec![Found::Present(block.bytes().clone())] };
+    let late = Reply::After(Duration::from_secs(200), Response::Answered { position: at(1), answer });
+    let failing = Reply::After(Duration::from_secs(9), Response::Refused(Refusal::OutcomeUnknown));
+    let stalling: Delivery = |second| Some(second.min(60) * 20_000);
+    for (delivery, reply, seconds) in
+        [(STEADY, late.clone(), 200..201), (stalling, late, 70..83), (STEADY, failing, 30..31)]
+    {
+        let mut nodes = Cluster::new([move |_: &Request| reply.clone()]);
+        nodes.delivery = Some(delivery);
+        let begun = Instant::now();
+        let got = nodes.client().get(*block.multihash(), Consistency::Confirmed).await;
+        assert!(seconds.contains(&begun.elapsed().as_secs()), "{:?}", begun.elapsed());
+        assert_eq!(got.is_ok(), seconds.start == 200);
     }
 }
 

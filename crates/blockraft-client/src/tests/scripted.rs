@@ -15,8 +15,9 @@ use blockraft_transport_quic::RequestError;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
 use blockraft_wire::client::swarm::{SwarmAnswer, SwarmOperation};
 use blockraft_wire::client::{
-    Answer, BucketAnswer, BucketOperation, Connection, Found, GiveUpReason, GroupStatus, MemberKind, MemberStatus,
-    NodeStatus, Operation, PutOutcome, PutProgress, PutProgressRequest, Refusal, Request, Response,
+    Answer, BucketAnswer, BucketOperation, BucketStatus, Connection, Found, GiveUpReason, GroupStatus, Inspection,
+    InspectionAnswer, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome, PutProgress, PutProgressRequest,
+    Refusal, Request, Response,
 };
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
@@ -63,7 +64,7 @@ pub(super) enum Reply {
 
 type Script = Box<dyn FnMut(&Request) -> Reply + Send>;
 
-/// The bytes that a node reports as delivered to its peers, by the seconds since the start.
+/// The bytes that a node reports as delivered to its peers and as read from its bucket, by the seconds since the start.
 pub(super) type Delivery = fn(u64) -> Option<u64>;
 
 /// The answer of a node to a request about the bucket, and the seconds that it takes.
@@ -220,6 +221,14 @@ impl Link for Scripted {
                 let delivered_bytes = delivery(self.cluster.begun.elapsed().as_secs());
                 return Ok(PutProgress { delivered_bytes }.encode().unwrap().into_parts());
             }
+        }
+        if let Some(delivery) = self.cluster.delivery
+            && matches!(Inspection::decode_parts(header.clone(), body.clone()), Ok(Inspection::Bucket))
+        {
+            let mut status = BucketStatus::default();
+            status.cold_blocks = 1;
+            status.traffic.read_bytes = delivery(self.cluster.begun.elapsed().as_secs()).unwrap_or(0);
+            return Ok(InspectionAnswer::Bucket(Box::new(status)).encode().unwrap().into_parts());
         }
         if let Some(script) = self.cluster.bucket
             && BucketOperation::decode_parts(header.clone(), body.clone()).is_ok()

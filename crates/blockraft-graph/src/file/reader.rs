@@ -149,6 +149,12 @@ impl FileReader {
         Ok(Step::Ready(None))
     }
 
+    /// The known blocks of the range behind those of the last request, in the order of their use.
+    pub fn upcoming(&self) -> impl Iterator<Item = &Cid> {
+        let later = self.stack.iter().rev().skip(self.blocks_ahead);
+        later.filter(|part| part.node.bytes().is_none()).map(|part| part.node.cid())
+    }
+
     fn missing(&self) -> Vec<Cid> {
         let next = self.stack.iter().rev().take(self.blocks_ahead);
         let mut cids: Vec<Cid> = Vec::new();

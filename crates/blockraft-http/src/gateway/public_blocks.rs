@@ -96,6 +96,10 @@ async fn length(access: &NodeAccess, name: Multihash) -> Result<Option<u64>, Acc
 
 #[async_trait]
 impl BlockAccess for PublicBlocks {
+    fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
+        self.blocks.read_ahead(names)
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         self.blocks.put_blocks(blocks).await
     }

@@ -2,12 +2,13 @@
 
 use blockraft_blocks::{Block, BlockStore, Cid, Codec, HashCode};
 use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::BucketOperation;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
 use crate::HttpConfig;
 use crate::tests::client::{Answer, Ending};
-use crate::tests::cold_site::{CAUSE, ColdSite, until};
+use crate::tests::cold_site::{CAUSE, ColdSite, policy, until};
 use crate::tests::pinning::{get, order};
 use crate::tests::site::{SMALL, read_car};
 
@@ -39,6 +40,38 @@ async fn the_gateway_serves_evicted_blocks() {
     assert_eq!(body(&site.get(&format!("/ipfs/{block}?format=raw"), &[]).await, 200), b"a block");
     assert_eq!(body(&site.get(&car, &[]).await, 200), body(&warm, 200));
     assert!(read_car(&warm.body).1.len() as u64 <= cold.node().bucket_status().traffic.cold_reads);
+}
+
+#[tokio::test]
+async fn a_range_fetches_each_of_its_blocks_once_and_no_other() {
+    let (cold, mut profile) = (ColdSite::new().await, SMALL);
+    (profile.chunk_bytes, profile.links_per_node) = (4_000, 174);
+    let bytes: Vec<u8> = (0..150).flat_map(|number| [number; 4_000]).collect();
+    let file = blockraft_files::add(&cold.site.access, bytes.as_slice(), profile, &|_| {}).await.unwrap().cid;
+    cold.evict_all().await;
+    cold.node().bucket(BucketOperation::Checkpoint).await.unwrap();
+    cold.await_status(|status| !status.has_changed && status.checkpoint_wanted <= status.checkpoint_done).await;
+
+    let before = cold.node().bucket_status().traffic.read_bytes;
+    let answer = cold.site.get(&format!("/ipfs/{file}"), &["Range: bytes=40000-279999"]).await;
+    assert!(body(&answer, 206) == &bytes[40_000..280_000]);
+    let fetched = cold.node().bucket_status().traffic.read_bytes - before;
+    assert!((240_000..300_000).contains(&fetched), "{fetched}");
+}
+
+#[tokio::test]
+async fn a_block_with_links_outlasts_newer_blocks() {
+    let cold = ColdSite::new().await;
+    let leaf = cold.site.add(b"leaf").await.into_entry("leaf");
+    let folder = cold.site.add_directory(SMALL, vec![leaf]).await.cid;
+    body(&cold.rpc(&format!("pin/add?arg={folder}")).await, 200);
+    let has_copy = async |cid: &Cid| cold.blocks.has(*cid.multihash().unwrap()).await.unwrap();
+    until(async || has_copy(&folder).await).await;
+    let newer = cold.site.add_block(Codec::RAW, vec![1; 100_000]).await;
+    cold.attach().await;
+    cold.node().set_cold_policy(policy(Some(150_000)));
+    cold.await_status(|status| 100_000 <= status.traffic.evicted_bytes).await;
+    assert_eq!((has_copy(&folder).await, has_copy(&newer).await), (true, false));
 }
 
 #[tokio::test]

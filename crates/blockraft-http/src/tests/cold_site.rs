@@ -92,7 +92,7 @@ pub(crate) async fn until(mut holds: impl AsyncFnMut() -> bool) {
     timeout(Duration::from_secs(60), waited).await.expect("the condition holds in time");
 }
 
-fn policy(local_bytes: Option<u64>) -> ColdPolicy {
+pub(crate) fn policy(local_bytes: Option<u64>) -> ColdPolicy {
     let mut policy = ColdPolicy::default();
     (policy.local_bytes, policy.beat, policy.pack_delay) = (local_bytes, BEAT, BEAT);
     policy

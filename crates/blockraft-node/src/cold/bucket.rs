@@ -36,8 +36,6 @@ pub(crate) struct Bucket {
     pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
     /// Places for the repairs that failed cold reads begin.
     pub(crate) repairs: Arc<Semaphore>,
-    /// The bytes read from the bucket when a read last timed out without any answer.
-    silent_at: Mutex<Option<u64>>,
     opened: Mutex<Option<Opened>>,
     /// Held while the folder is opened: concurrent callers share the result.
     opening: tokio::sync::Mutex<()>,
@@ -60,7 +58,6 @@ impl Bucket {
             gauge: Arc::default(),
             traffic: Arc::default(),
             repairs: Arc::new(Semaphore::new(REPAIRS_MAX)),
-            silent_at: Mutex::default(),
             opened: Mutex::default(),
             opening: tokio::sync::Mutex::default(),
         }
@@ -86,8 +83,8 @@ impl Bucket {
             return known;
         }
         let has_failed = Arc::<AtomicBool>::default();
-        let folder = match self.store(tier.address.as_str(), Arc::clone(&has_failed)).await {
-            Ok(store) => Folder::open(store, self.folder_name(tier.id)).await,
+        let folder = match self.unchecked(tier, Arc::clone(&has_failed)).await {
+            Ok(folder) => folder.check_marker().await.map(|()| folder),
             Err(error) => Err(error.into()),
         };
         *self.opened.lock() = Some(Opened { tier: tier.id, folder: folder.clone(), at: Instant::now(), has_failed });
@@ -95,28 +92,22 @@ impl Bucket {
     }
 
     /// Marks the folder of an attachment, whose `live` packs tell the right server from a wrong one.
-    pub(crate) async fn mark_folder(&self, address: &str, id: u64, live: &[Pack]) -> Result<Folder, ColdError> {
-        Folder::reopen(self.store(address, Arc::default()).await?, self.folder_name(id), live).await
+    pub(crate) async fn mark_folder(&self, tier: &Tier, live: &[Pack]) -> Result<Folder, ColdError> {
+        let folder = self.unchecked(tier, Arc::default()).await?;
+        folder.mend_marker(live).await.map(|()| folder)
     }
 
-    pub(crate) fn folder_name(&self, id: u64) -> String {
-        Folder::name(self.cluster, id)
+    pub(crate) fn folder_name(&self, tier: &Tier) -> String {
+        Folder::name_of(self.cluster, tier)
+    }
+
+    async fn unchecked(&self, tier: &Tier, has_failed: Arc<AtomicBool>) -> Result<Folder, ObjectError> {
+        Ok(Folder::new(self.store(tier.address.as_str(), has_failed).await?, self.folder_name(tier), tier.holder()))
     }
 
     /// Why the bucket couldn't be opened the last time.
     pub(crate) fn failure(&self) -> Option<ColdError> {
         self.opened.lock().as_ref()?.folder.clone().err()
-    }
-
-    /// The bytes read from the bucket so far, and whether the bucket has sent none since a [timeout](Self::note_timeout).
-    pub(crate) fn silence(&self) -> (u64, bool) {
-        let read_bytes = self.traffic.lock().read_bytes;
-        (read_bytes, *self.silent_at.lock() == Some(read_bytes))
-    }
-
-    /// Notes that a read timed out, which began at `read_bytes`.
-    pub(crate) fn note_timeout(&self, read_bytes: u64) {
-        *self.silent_at.lock() = Some(read_bytes);
     }
 
     /// See [`Gauge::is_tight`].

@@ -1,256 +1,291 @@
-//! Ranges of packs in memory. Reads of neighbouring blocks share requests, and a run of such reads is read ahead.
+//! The blocks that are on their way from packs, or have just arrived.
 //!
-//! A range is called a span. The first read in a region fetches its block alone. Each further span behind a neighbour
-//! is twice as long, and the first use of a long span fetches the next ones, also in the next pack.
+//! Only blocks that somebody has named are fetched. Neighbours that are named at about the same time share a request,
+//! and a request ends when nobody holds a [`Claim`] on its blocks.
 
 use core::fmt;
 use core::ops::Range;
+use core::pin::pin;
 use core::time::Duration;
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Weak};
 
 use blockraft_catalog::cold::{Pack, Stamp};
-use blockraft_cold::{ColdError, Folder, pack_key};
+use blockraft_cold::{ColdError, Folder};
 use bytes::Bytes;
 use futures::FutureExt;
-use futures::future::{BoxFuture, Shared};
+use futures::future::{Shared, join_all};
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
-use tokio::time::Instant;
-use tokio_util::task::AbortOnDropHandle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::{Instant, sleep, timeout_at};
 
 pub(crate) struct Cache {
-    spans: Mutex<Spans>,
+    state: Mutex<State>,
     /// The KiB that requests may have under way.
-    room: Arc<Semaphore>,
+    room: Semaphore,
+    /// The KiB that all read-ahead may hold.
+    ahead: Arc<Semaphore>,
 }
 
-/// Spans that don't overlap, by pack and offset. The stamp of a pack is never used again, also after a detachment.
+/// Keeps the request for a block going, and then its bytes in memory.
+pub(crate) type Claim = Arc<Arrival>;
+
+/// The bytes, and whether they came with the request of another block.
+type Arrival = Shared<oneshot::Receiver<Result<(Option<Bytes>, bool), ColdError>>>;
+
 #[derive(Default)]
-struct Spans {
-    all: BTreeMap<(Stamp, u64), Span>,
-    bytes: u64,
+struct State {
+    /// By pack and offset. The stamp of a pack is never used again, also after a detachment.
+    claims: BTreeMap<(Stamp, u64), Weak<Arrival>>,
+    /// The length of `claims` after the last removal of ended ones.
+    swept: usize,
+    /// Awaited blocks without a request yet.
+    gathered: Vec<Wanted>,
+    /// The last blocks that were read, with their cost in bytes. They bridge the time until the local copy.
+    recent: VecDeque<(Claim, u64)>,
+    recent_bytes: u64,
+    /// When bytes last arrived.
+    moved_at: Option<Instant>,
+    /// When a request was last found slow.
+    slow_at: Option<Instant>,
+    /// The bytes of all the node's reads from the bucket when it fell silent.
+    silent_at: Option<u64>,
+    /// A request to a silent bucket that outlives its reader. Its answer ends the silence.
+    probe: Option<Claim>,
 }
 
-struct Span {
-    end: u64,
-    /// The number of spans before this one in its run.
-    run: u32,
-    bytes: Fetch,
-    /// The last use, or the beginning of a span that was read ahead.
-    at: Instant,
-    is_used: bool,
-}
-
-type Fetch = Shared<BoxFuture<'static, Result<Option<Bytes>, ColdError>>>;
-
-/// The source of the spans.
-pub(crate) struct Packs<'a> {
-    pub(crate) folder: &'a Folder,
-    /// The pack that follows a pack.
-    pub(crate) next: &'a (dyn Fn(Stamp) -> Option<Pack> + Sync),
+struct Wanted {
+    folder: Folder,
+    pack: Pack,
+    range: Range<u64>,
+    answer: oneshot::Sender<Result<(Option<Bytes>, bool), ColdError>>,
 }
 
 impl Default for Cache {
     fn default() -> Self {
-        Self { spans: Mutex::default(), room: Arc::new(Semaphore::new(UNDER_WAY_KIB_MAX as usize)) }
+        let (room, ahead) = (Semaphore::new(UNDER_WAY_KIB_MAX as usize), Arc::new(Semaphore::new(AHEAD_KIB_MAX)));
+        Self { state: Mutex::default(), room, ahead }
     }
 }
 
 impl Cache {
-    /// The bytes of a range, or `None` if the pack is missing or too short; and whether no request began for them.
+    /// The bytes of a block, or `None` if the pack is missing or too short; and whether no request began for them.
     pub(crate) async fn read(
-        &self,
-        packs: &Packs<'_>,
+        self: &Arc<Self>,
+        folder: &Folder,
         pack: &Pack,
         range: Range<u64>,
     ) -> Result<(Option<Bytes>, bool), ColdError> {
-        // A copy, so that a block doesn't keep its span in memory.
-        let (mut bytes, mut is_hit) = (Vec::with_capacity((range.end - range.start) as usize), true);
-        let mut has_failed = false;
-        while range.start + (bytes.len() as u64) < range.end {
-            let at = range.start + bytes.len() as u64;
-            let (start, fetch, is_new) = self.span_at(packs, pack, at..range.end);
-            is_hit &= !is_new;
-            let span = fetch.await;
-            let part = span.as_ref().ok().and_then(|span| span.as_ref()?.get((at - start) as usize..));
-            let Some(part) = part.filter(|part| !part.is_empty()) else {
-                self.spans.lock().remove((pack.id, start));
-                // The failure of an earlier request may be over.
-                if is_new || core::mem::replace(&mut has_failed, true) {
-                    return span.map(|_| (None, false));
-                }
-                continue;
-            };
-            has_failed = false;
-            bytes.extend_from_slice(part.get(..(range.end - at) as usize).unwrap_or(part));
-        }
-        Ok((Some(bytes.into()), is_hit))
+        let cost = (range.end - range.start).max(RECENT_COST_MIN);
+        let (claim, is_known) = {
+            let mut state = self.state.lock();
+            let (claim, wanted) = state.claim(folder, pack, range);
+            let is_known = wanted.is_none();
+            if !is_known && state.gathered.is_empty() {
+                tokio::spawn(Arc::clone(self).gather());
+            }
+            state.gathered.extend(wanted);
+            if state.silent_at.is_some() && state.probe.as_ref().is_none_or(|probe| outcome(probe).is_some()) {
+                state.probe = Some(Arc::clone(&claim));
+            }
+            (claim, is_known)
+        };
+        let stopping = |_| ColdError::Local("the node is stopping".into());
+        let (bytes, is_shared) = Arrival::clone(&claim).await.map_err(stopping)??;
+        self.state.lock().remember(claim, cost);
+        Ok((bytes, is_known || is_shared))
     }
 
-    /// Drops the spans of a pack, and reads the range by itself.
+    /// Forgets a block, and reads it by itself.
     pub(crate) async fn read_anew(
         &self,
         folder: &Folder,
         pack: &Pack,
         range: Range<u64>,
     ) -> Result<Option<Bytes>, ColdError> {
-        {
-            let mut spans = self.spans.lock();
-            let keys: Vec<_> = spans.all.range((pack.id, 0)..(pack.id, u64::MAX)).map(|(key, _)| *key).collect();
-            keys.into_iter().for_each(|key| spans.remove(key));
-        }
-        self.fetch(folder, pack, range).await
+        self.state.lock().claims.remove(&(pack.id, range.start));
+        self.get(folder, pack, range).await
     }
 
-    /// The span with the first byte of `wanted`: its offset, its bytes, and whether it is new.
-    fn span_at(&self, packs: &Packs<'_>, pack: &Pack, wanted: Range<u64>) -> (u64, Fetch, bool) {
-        let mut spans = self.spans.lock();
-        let before = spans.before(pack.id, wanted.start).map(|(start, span)| (start, span.end, span.run));
-        let (start, is_new) = match before {
-            Some((start, end, _)) if wanted.start < end => (start, false),
-            _ => {
-                let gap_max = GAP_BYTES_MAX.min(GAP_BLOCKS_MAX * (wanted.end - wanted.start + HEAD_BYTES));
-                let neighbour = before.filter(|(_, end, _)| wanted.start - end <= gap_max);
-                // A span that continues a run includes the gap, where concurrent puts have left their blocks.
-                let (start, run) = neighbour.map_or((wanted.start, 0), |(_, end, run)| (end, run + 1));
-                let end = if run == 0 { wanted.end } else { (start + span_bytes(run)).min(pack.length.into()) };
-                self.begin(&mut spans, packs.folder, pack, start..end.max(wanted.end), run);
-                (start, true)
+    /// Fetches blocks that a reader will await soon, unless they would hold up blocks that are awaited now.
+    pub(crate) fn read_ahead(
+        self: &Arc<Self>,
+        folder: &Folder,
+        blocks: Vec<(Pack, Range<u64>)>,
+    ) -> Option<(Vec<Claim>, OwnedSemaphorePermit)> {
+        let mut state = self.state.lock();
+        let is_slow = state.slow_at.is_some_and(|at| at.elapsed() < SLOW_FOR);
+        if is_slow || (self.room.available_permits() as u64) < UNDER_WAY_KIB_MAX / 2 {
+            return None;
+        }
+        let kib: u64 = blocks.iter().map(|(_, range)| ((range.end - range.start) >> 10).max(1)).sum();
+        let room = Arc::clone(&self.ahead).try_acquire_many_owned(kib.try_into().ok()?).ok()?;
+        let (claims, wanted): (_, Vec<_>) =
+            blocks.into_iter().map(|(pack, range)| state.claim(folder, &pack, range)).unzip();
+        drop(state);
+        self.request(wanted.into_iter().flatten().collect());
+        Some((claims, room))
+    }
+
+    /// The result of `work`; `None` at `end`, unless blocks arrive. Then the wait ends `patience` after their last bytes.
+    ///
+    /// The bytes of all readers count, since a read may wait for its turn. The object store ends a single stalled request.
+    pub(crate) async fn while_moving<T>(
+        &self,
+        mut end: Instant,
+        patience: Duration,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let (mut work, begun) = (pin!(work), Instant::now());
+        loop {
+            if let Ok(done) = timeout_at(end, &mut work).await {
+                return Some(done);
+            }
+            end = self.state.lock().moved_at.filter(|at| begun < *at && end < *at + patience)? + patience;
+        }
+    }
+
+    /// Notes that a read timed out, after the node had read `read_bytes` from the bucket.
+    pub(crate) fn note_silence(&self, read_bytes: u64) {
+        self.state.lock().silent_at = Some(read_bytes);
+    }
+
+    /// Whether the bucket has sent nothing since a [timeout](Self::note_silence).
+    pub(crate) fn is_silent(&self, read_bytes: u64) -> bool {
+        let mut state = self.state.lock();
+        if state.silent_at != Some(read_bytes) {
+            (state.silent_at, state.probe) = (None, None);
+        }
+        state.silent_at.is_some()
+    }
+
+    /// Waits a moment for further blocks: those of one batch come one by one, each after a look at the disk.
+    async fn gather(self: Arc<Self>) {
+        for _ in 0..GATHER_PAUSES_MAX {
+            let count = self.state.lock().gathered.len();
+            sleep(GATHER_PAUSE).await;
+            if count == self.state.lock().gathered.len() {
+                break;
+            }
+        }
+        let wanted = core::mem::take(&mut self.state.lock().gathered);
+        self.request(wanted);
+    }
+
+    /// Begins a request for each run of neighbours. The gaps in a run add at most an eighth to its blocks and their heads.
+    fn request(self: &Arc<Self>, mut wanted: Vec<Wanted>) {
+        wanted.sort_by_key(|block| (block.pack.id, block.range.start));
+        let allowance = |block: &Wanted| (block.range.end - block.range.start) * 9 / 8 + HEAD_BYTES_MAX;
+        let mut wanted = wanted.into_iter().peekable();
+        while let Some(first) = wanted.next() {
+            let (pack, start, mut allowed) = (first.pack.id, first.range.start, allowance(&first));
+            let mut run = vec![first];
+            while let Some(next) = wanted.next_if(|next| {
+                next.pack.id == pack && next.range.end - start <= (allowed + allowance(next)).min(REQUEST_BYTES_MAX)
+            }) {
+                allowed += allowance(&next);
+                run.push(next);
+            }
+            tokio::spawn(Arc::clone(self).fetch(run));
+        }
+    }
+
+    async fn fetch(self: Arc<Self>, mut run: Vec<Wanted>) {
+        let Some((first, last)) = run.first().zip(run.last()) else { return };
+        let (folder, pack, start, end) = (first.folder.clone(), first.pack, first.range.start, last.range.end);
+        let read = tokio::select! {
+            biased;
+            _ = join_all(run.iter_mut().map(|block| block.answer.closed())) => return,
+            read = self.get(&folder, &pack, start..end) => read,
+        };
+        for Wanted { range, answer, .. } in run {
+            let part = (range.start - start) as usize..(range.end - start) as usize;
+            // A copy, so that a block doesn't keep its neighbours in memory.
+            let copy = |bytes: Bytes| bytes.get(part).map(Bytes::copy_from_slice);
+            drop(answer.send(read.clone().map(|bytes| (bytes.and_then(copy), start < range.start))));
+        }
+    }
+
+    async fn get(&self, folder: &Folder, pack: &Pack, range: Range<u64>) -> Result<Option<Bytes>, ColdError> {
+        let (begun, kib) =
+            (Instant::now(), ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, UNDER_WAY_KIB_MAX));
+        let _room = self.room.acquire_many(kib as u32).await;
+        let progress = |_: usize| {
+            let (mut state, now) = (self.state.lock(), Instant::now());
+            state.moved_at = Some(now);
+            if begun + BRISK_TIME_MAX < now {
+                state.slow_at = Some(now);
             }
         };
-        let span = spans.all.get_mut(&(pack.id, start)).expect("the span was just found or added");
-        let (fetch, end, run) = (span.bytes.clone(), span.end, span.run);
-        span.at = Instant::now();
-        let is_first_use = !core::mem::replace(&mut span.is_used, true);
-        if is_first_use && AHEAD_FROM_RUN <= run {
-            let next = (u64::from(pack.length) < end + AHEAD_SPANS * SPAN_BYTES_MAX).then_some(pack.id);
-            // The catalog is read without the lock.
-            drop(spans);
-            let next = next.and_then(packs.next);
-            self.read_ahead(packs.folder, [Some((*pack, end)), next.map(|next| (next, 0))], run);
-        }
-        (start, fetch, is_new)
-    }
-
-    /// Begins the next spans of a run, from the given offsets of the packs on.
-    fn read_ahead(&self, folder: &Folder, packs: [Option<(Pack, u64)>; 2], mut run: u32) {
-        let (mut spans, mut left) = (self.spans.lock(), AHEAD_SPANS);
-        for (pack, mut at) in packs.into_iter().flatten() {
-            while 0 < left && at < u64::from(pack.length) {
-                (left, run) = (left - 1, run.saturating_add(1));
-                if let Some((_, known)) = spans.before(pack.id, at).filter(|(_, span)| at < span.end) {
-                    at = known.end;
-                    continue;
-                }
-                if AHEAD_BYTES_MAX < spans.unused_bytes() + span_bytes(run) {
-                    return;
-                }
-                // A short rest of the pack joins the span.
-                let is_last = u64::from(pack.length) <= at + span_bytes(run) + GAP_BYTES_MAX;
-                let end = if is_last { pack.length.into() } else { at + span_bytes(run) };
-                at = self.begin(&mut spans, folder, &pack, at..end, run);
-            }
-        }
-    }
-
-    /// Adds a span that ends before the next known one at the latest. Returns its end.
-    fn begin(&self, spans: &mut Spans, folder: &Folder, pack: &Pack, range: Range<u64>, run: u32) -> u64 {
-        let next = spans.all.range((pack.id, range.start)..(pack.id, range.end)).next();
-        let end = next.map_or(range.end, |((_, start), _)| *start);
-        spans.make_room(end - range.start);
-        let bytes = self.fetch(folder, pack, range.start..end);
-        spans.bytes += end - range.start;
-        spans.all.insert((pack.id, range.start), Span { end, run, bytes, at: Instant::now(), is_used: false });
-        end
-    }
-
-    /// Begins a request, which ends early once nobody has its future.
-    fn fetch(&self, folder: &Folder, pack: &Pack, range: Range<u64>) -> Fetch {
-        let (folder, key, room) = (folder.clone(), pack_key(pack), Arc::clone(&self.room));
-        let request = AbortOnDropHandle::new(tokio::spawn(async move {
-            let kib = ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, UNDER_WAY_KIB_MAX);
-            let _room = room.acquire_many(kib as u32).await;
-            Ok(folder.read(&key, range).await?)
-        }));
-        request
-            .map(|read| read.unwrap_or_else(|_| Err(ColdError::Local("the node is stopping".into()))))
-            .boxed()
-            .shared()
+        // Some stores tell nothing before the end.
+        Ok(folder.read_pack(pack, range, &progress).await?.inspect(|bytes| progress(bytes.len())))
     }
 }
 
 impl fmt::Debug for Cache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cache").field("bytes", &self.spans.lock().bytes).finish_non_exhaustive()
+        f.debug_struct("Cache").finish_non_exhaustive()
     }
 }
 
-impl Spans {
-    /// The last span of the pack that begins at `offset` or before.
-    fn before(&self, pack: Stamp, offset: u64) -> Option<(u64, &Span)> {
-        self.all.range((pack, 0)..=(pack, offset)).next_back().map(|((_, start), span)| (*start, span))
+impl State {
+    /// A claim on a block, and what to fetch if the claim is new. A failure is never handed to a later reader.
+    fn claim(&mut self, folder: &Folder, pack: &Pack, range: Range<u64>) -> (Claim, Option<Wanted>) {
+        let key = (pack.id, range.start);
+        if let Some(claim) = self.claims.get(&key).and_then(Weak::upgrade).filter(|it| outcome(it) != Some(false)) {
+            return (claim, None);
+        }
+        if 2 * self.swept < self.claims.len() {
+            self.claims.retain(|_, claim| 0 < claim.strong_count());
+            self.swept = self.claims.len();
+        }
+        let (answer, arrival) = oneshot::channel();
+        let claim = Arc::new(arrival.shared());
+        self.claims.insert(key, Arc::downgrade(&claim));
+        (claim, Some(Wanted { folder: folder.clone(), pack: *pack, range, answer }))
     }
 
-    fn remove(&mut self, key: (Stamp, u64)) {
-        self.bytes -= self.all.remove(&key).map_or(0, |span| span.end - key.1);
-    }
-
-    /// The bytes that were read ahead a moment ago, and wait for their use.
-    fn unused_bytes(&self) -> u64 {
-        self.all.iter().filter(|(_, span)| span.is_awaited()).map(|((_, start), span)| span.end - start).sum()
-    }
-
-    /// Drops the least recently used spans.
-    fn make_room(&mut self, bytes: u64) {
-        while BYTES_MAX < self.bytes + bytes || SPANS_MAX <= self.all.len() {
-            let oldest = self.all.iter().min_by_key(|(_, span)| (span.is_awaited(), span.at));
-            let Some((&key, _)) = oldest else { return };
-            self.remove(key);
+    fn remember(&mut self, claim: Claim, cost: u64) {
+        self.recent.push_back((claim, cost));
+        self.recent_bytes += cost;
+        while RECENT_BYTES_MAX < self.recent_bytes
+            && let Some((_, cost)) = self.recent.pop_front()
+        {
+            self.recent_bytes -= cost;
         }
     }
 }
 
-impl Span {
-    fn is_awaited(&self) -> bool {
-        !self.is_used && self.at.elapsed() < AHEAD_TIME_MAX
-    }
+/// Whether the bytes have come; `None` while the request is under way.
+fn outcome(arrival: &Arrival) -> Option<bool> {
+    arrival.clone().now_or_never().map(|arrived| matches!(arrived, Ok(Ok((Some(_), _)))))
 }
 
-/// The length of a span that has `run` spans before it.
-fn span_bytes(run: u32) -> u64 {
-    ((128 << 10) << run.min(16)).min(SPAN_BYTES_MAX)
-}
+const RECENT_BYTES_MAX: u64 = 32 << 20;
 
-const BYTES_MAX: u64 = 80 << 20;
+const RECENT_COST_MIN: u64 = 4 << 10;
 
-const SPANS_MAX: usize = 512;
-
-const SPAN_BYTES_MAX: u64 = 8 << 20;
-
-/// A block continues a run if at most so many bytes, and so many blocks of its length, lie in between.
-const GAP_BYTES_MAX: u64 = 1 << 20;
-
-const GAP_BLOCKS_MAX: u64 = 16;
-
-/// About the bytes in front of each block in a pack.
-const HEAD_BYTES: u64 = 40;
-
-/// A run of so many spans is read ahead.
-const AHEAD_FROM_RUN: u32 = 3;
-
-const AHEAD_SPANS: u64 = 3;
-
-/// For all runs together.
-const AHEAD_BYTES_MAX: u64 = 48 << 20;
-
-/// Later, a span that was read ahead counts as a wrong guess.
-const AHEAD_TIME_MAX: Duration = Duration::from_secs(5);
+const AHEAD_KIB_MAX: usize = 48 << 10;
 
 const UNDER_WAY_KIB_MAX: u64 = 48 << 10;
 
 /// So at most 96 requests are under way.
 const REQUEST_KIB_MIN: u64 = 512;
+
+/// 8 MiB of blocks, with their heads.
+const REQUEST_BYTES_MAX: u64 = (8 << 20) + (64 << 10);
+
+/// The bytes in front of a block in a pack.
+const HEAD_BYTES_MAX: u64 = 80;
+
+const GATHER_PAUSE: Duration = Duration::from_millis(1);
+
+const GATHER_PAUSES_MAX: u32 = 4;
+
+/// A longer request shows that the link is the limit. Nothing is read ahead then, for [`SLOW_FOR`].
+const BRISK_TIME_MAX: Duration = Duration::from_secs(1);
+
+const SLOW_FOR: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! An object store that counts its requests.
 
 use core::ops::Range;
-use core::sync::atomic::{AtomicBool, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -39,9 +39,25 @@ impl ObjectStore for Counted {
     }
 
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        self.get_watched(key, range, &|_| ()).await
+    }
+
+    /// Counts the bytes as they arrive: waiting clients take them for progress.
+    async fn get_watched(
+        &self,
+        key: &str,
+        range: Range<u64>,
+        progress: &(dyn Fn(usize) + Send + Sync),
+    ) -> Result<Bytes, ObjectError> {
         self.traffic.lock().gets += 1;
-        let bytes = self.store.get(key, range).await.inspect_err(|error| self.note(error))?;
-        self.traffic.lock().read_bytes += bytes.len() as u64;
+        let counted = AtomicUsize::new(0);
+        let count = |bytes: usize| {
+            counted.fetch_add(bytes, Ordering::Relaxed);
+            self.traffic.lock().read_bytes += bytes as u64;
+            progress(bytes);
+        };
+        let bytes = self.store.get_watched(key, range, &count).await.inspect_err(|error| self.note(error))?;
+        self.traffic.lock().read_bytes += bytes.len().saturating_sub(counted.load(Ordering::Relaxed)) as u64;
         Ok(bytes)
     }
 

@@ -6,7 +6,6 @@ use blockraft_wire::client::{DumpAnswer, DumpOperation};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::oneshot;
-use tokio::time::timeout_at;
 
 use crate::dump::open::Call;
 use crate::node::Node;
@@ -57,13 +56,16 @@ impl Node {
         if let Some(block) = reader.vouched_copy(name, deadline).await {
             return Ok(Some(block.bytes().clone()));
         }
-        let is_gone = || async move { timeout_at(deadline, self.is_gone_from_pack(name)).await == Ok(true) };
+        let is_gone = || async move {
+            let asking = Box::pin(self.is_gone_from_pack(name));
+            reader.cache.while_moving(deadline, reader.limits.request_timeout, asking).await == Some(true)
+        };
         // The usual read waits for the peers, which takes too long for a whole pack.
         let is_suspect = reader.rows.located(&name).is_ok_and(|at| at.is_some_and(|at| at.pack.is_damaged));
         let copy = if is_suspect && is_gone().await {
-            reader.copy(name, deadline).await
+            reader.copy(name, reader.deadline()).await
         } else {
-            reader.copy_or_cold(name, deadline).await
+            reader.copy_or_cold(name, reader.deadline()).await
         };
         if matches!(copy, Err(ReadError::Bucket { .. })) && is_gone().await {
             return Ok(None);
@@ -81,5 +83,5 @@ impl Node {
     }
 }
 
-/// Concurrent reads of one request: each cold block may cost a request to the bucket.
-const COLD_READS_MAX: usize = 32;
+/// Concurrent reads of one request: neighbours in a pack share a GET only if they are read at once.
+const COLD_READS_MAX: usize = 512;

@@ -58,6 +58,7 @@ impl ReadBatch {
         let (Some(&multihash), Some(Some(row))) = (self.names.get(place), self.course.rows().get(place)) else {
             return Ok(None);
         };
+        self.reader.note_read(&multihash);
         loop {
             if let Some(block) = self.reader.copy_or_cold(multihash, deadline).await? {
                 return Ok(Some(block));
@@ -84,6 +85,7 @@ impl ReadBatch {
         if let (Some(&multihash), Some(Some(_))) = (self.names.get(place), self.course.rows().get(place))
             && let Some(block) = self.reader.vouched_copy(multihash, deadline).await
         {
+            self.reader.note_read(&multihash);
             return Ok(Some(block));
         }
         Ok(self.read_until(place, deadline).await?.map(VouchedBlock::from))

@@ -5,20 +5,28 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_blocks::{Block, Multihash};
+use blockraft_blocks::{Block, Lookup, Multihash};
 use blockraft_catalog::cold::Pack;
 use blockraft_cold::{Attempt, ColdError, PackSource};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::cold::cache::Packs;
 use crate::plane::group_gate::Inputs;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
 
 impl Reader {
+    /// Notes the read of a client, so that the block stays on the disk or returns there.
+    pub(super) fn note_read(&self, name: &Multihash) {
+        if self.bucket.policy.lock().local_bytes.is_some() {
+            self.bucket.gauge.note_read(name, self.rows.state().position.index);
+        }
+    }
+
     /// The good copy here, or the block from its pack. `None` if the block has neither.
+    ///
+    /// The call outlasts `deadline` while the bucket sends blocks.
     pub(crate) async fn copy_or_cold(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
         match self.copy(name, deadline).await? {
             Some(block) => Ok(Some(block)),
@@ -29,8 +37,8 @@ impl Reader {
 
     /// Replaces a bad copy with the block from its pack. Tells whether that worked.
     pub(crate) async fn repair_from_bucket(&self, name: Multihash, deadline: Instant) -> bool {
-        let Ok(Ok(Some(block))) = timeout_at(deadline, self.read_packed(name)).await else { return false };
-        self.keep(block, deadline).await.is_ok()
+        let Some(Ok(Some(block))) = self.read_packed(name, deadline).await else { return false };
+        self.keep(block, deadline.max(self.deadline())).await.is_ok()
     }
 
     /// Stores the copy of a visible block.
@@ -52,21 +60,26 @@ impl Reader {
 
     async fn without_copy(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
         // A waiting read holds room that reads of local blocks need, so a silent bucket gets little patience.
-        let ((read_bytes, is_silent), begun) = (self.bucket.silence(), Instant::now());
+        let read_bytes = self.bucket.traffic.lock().read_bytes;
+        let (is_silent, begun) = (self.cache.is_silent(read_bytes), Instant::now());
         let peers_time = if is_silent { SILENT_TIME_MAX } else { PEERS_TIME_MAX }.min(self.limits.request_timeout / 4);
         let end = deadline - peers_time;
         let end = if is_silent { end.min(begun + SILENT_TIME_MAX) } else { end };
-        let failure = match timeout_at(end, self.read_packed(name)).await {
-            Ok(Ok(Some(block))) => {
+        let failure = match self.read_packed(name, end).await {
+            Some(Ok(Some(block))) => {
                 self.bucket.traffic.lock().cold_reads += 1;
+                // A copy may have returned meanwhile, and a damaged one is left to the scrub.
+                if matches!(timeout_at(self.deadline(), self.blocks.get(name)).await, Ok(Ok(Lookup::Absent))) {
+                    self.bucket.gauge.offer(&block);
+                }
                 return Ok(Some(block));
             }
             // The end of a detachment may have brought the copy back.
-            Ok(Ok(None)) => return self.copy(name, deadline).await,
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => {
+            Some(Ok(None)) => return self.copy(name, deadline).await,
+            Some(Err(error)) => error.to_string(),
+            None => {
                 if self.limits.request_timeout / 2 <= begun.elapsed() {
-                    self.bucket.note_timeout(read_bytes);
+                    self.cache.note_silence(read_bytes);
                 }
                 self.bucket.failure().map_or_else(|| "no answer in time".to_owned(), |error| error.to_string())
             }
@@ -106,8 +119,10 @@ impl Reader {
         is_repaired
     }
 
-    async fn read_packed(&self, name: Multihash) -> Result<Option<Block>, ColdError> {
-        blockraft_cold::read(self, &self.rows, &self.bucket.gauge, name).await
+    /// The block from its pack; `None` if the bucket stands still at `end` or later.
+    async fn read_packed(&self, name: Multihash, end: Instant) -> Option<Result<Option<Block>, ColdError>> {
+        let read = Box::pin(blockraft_cold::read(self, &self.rows, &self.bucket.gauge, name));
+        self.cache.while_moving(end, self.limits.request_timeout, read).await
     }
 }
 
@@ -118,8 +133,7 @@ impl PackSource for Reader {
         if attempt == Attempt::Again {
             return self.cache.read_anew(folder, pack, range).await;
         }
-        let next = &|after| self.rows.packs(after, NEXT_PACKS_MAX).ok()?.into_iter().find(|pack| 0 < pack.live.blocks);
-        let (bytes, is_hit) = self.cache.read(&Packs { folder, next }, pack, range).await?;
+        let (bytes, is_hit) = self.cache.read(folder, pack, range).await?;
         self.bucket.traffic.lock().cache_hits += u64::from(is_hit);
         Ok(bytes)
     }
@@ -136,11 +150,8 @@ impl PackSource for Reader {
 /// The part of a read's time that is left for the peers.
 const PEERS_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The patience with a silent bucket, and with the peers meanwhile. The request goes on, and its answer ends the silence.
+/// The patience with a silent bucket, and with the peers meanwhile. One request goes on, and its answer ends the silence.
 const SILENT_TIME_MAX: Duration = Duration::from_millis(300);
 
 /// How long the data plane attempts a repair, by default.
 const REPAIR_TIME_MAX: Duration = Duration::from_secs(10);
-
-/// The packs among which the next one with blocks is looked for.
-const NEXT_PACKS_MAX: usize = 8;

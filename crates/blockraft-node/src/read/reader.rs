@@ -367,7 +367,7 @@ impl Reader {
 
     /// Follows the steps of the course until the answer.
     async fn follow(&self, mut course: ReadCourse) -> Result<AsOf<Option<Found>>, ReadError> {
-        let deadline = self.deadline();
+        let mut deadline = self.deadline();
         let multihash = course.multihash();
         let mut step = course.begin(self.sight()).map_err(storage)?;
         loop {
@@ -378,8 +378,12 @@ impl Reader {
                     course.came_up(self.sight()).map_err(storage)?
                 }
                 Step::Copy => {
+                    self.note_read(&multihash);
                     let copy = self.copy_or_cold(multihash, deadline).await?;
-                    if copy.is_none() && deadline <= Instant::now() {
+                    if copy.is_some() {
+                        // A slow bucket may have taken all the time.
+                        deadline = self.deadline();
+                    } else if deadline <= Instant::now() {
                         return Err(ReadError::NoCopy { multihash });
                     }
                     course.copied(copy, self.sight()).map_err(storage)?

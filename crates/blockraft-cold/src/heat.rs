@@ -1,0 +1,92 @@
+//! The recent reads of a member's clients, which decide the order of evictions.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::LogIndex;
+
+/// The last read of each block, in two generations of bounded size. Blocks with the same fingerprint share their reads.
+#[derive(Debug, Default)]
+pub(crate) struct Heat {
+    young: BTreeMap<u64, Read>,
+    old: BTreeMap<u64, Read>,
+    reads: u32,
+    evictions: u16,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Read {
+    applied: LogIndex,
+    number: u32,
+    evictions: u16,
+    is_repeated: bool,
+}
+
+/// Copies of a lower rank are evicted first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rank {
+    pub(crate) has_links: bool,
+    is_popular: bool,
+    /// The log's position at the last put or read, and the number of that read.
+    used: (LogIndex, u32),
+}
+
+impl Heat {
+    pub(crate) fn note_read(&mut self, name: &Multihash, applied: LogIndex) {
+        self.reads = self.reads.wrapping_add(1);
+        let read = Read { applied, number: self.reads, evictions: self.evictions, is_repeated: self.is_recent(name) };
+        if GENERATION_MAX <= self.young.len() {
+            self.old = core::mem::take(&mut self.young);
+        }
+        self.young.insert(fingerprint(name), read);
+    }
+
+    pub(crate) const fn note_eviction(&mut self) {
+        self.evictions = self.evictions.wrapping_add(1);
+    }
+
+    pub(crate) fn is_recent(&self, name: &Multihash) -> bool {
+        self.recent(name).is_some()
+    }
+
+    /// The rank of a block without links, whose last put is the entry `needed`.
+    pub(crate) fn rank(&self, name: &Multihash, needed: LogIndex) -> Rank {
+        let (read, put) = (self.recent(name), (needed, 0));
+        let used = read.map_or(put, |read| put.max((read.applied, read.number)));
+        Rank { has_links: false, is_popular: read.is_some_and(|read| read.is_repeated), used }
+    }
+
+    fn recent(&self, name: &Multihash) -> Option<&Read> {
+        let key = fingerprint(name);
+        let read = self.young.get(&key).or_else(|| self.old.get(&key));
+        read.filter(|read| self.evictions.wrapping_sub(read.evictions) < EVICTIONS_MAX)
+    }
+}
+
+fn fingerprint(name: &Multihash) -> u64 {
+    name.digest().first_chunk().copied().map_or(0, u64::from_le_bytes)
+}
+
+const GENERATION_MAX: usize = 1 << 19;
+
+/// A read counts for so many evictions, each of about an eighth of the room.
+const EVICTIONS_MAX: u16 = 64;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::HashCode;
+
+    use super::{EVICTIONS_MAX, Heat, LogIndex, Multihash, Rank};
+
+    #[test]
+    fn ranks_rise_with_the_last_use_repeated_reads_and_links_until_the_reads_fade() {
+        let [old, once, later, new, twice] = [0, 1, 2, 3, 4].map(|byte| Multihash::of(HashCode::Blake3, &[byte]));
+        let mut heat = Heat::default();
+        [twice, twice, once, later].iter().for_each(|name| heat.note_read(name, LogIndex(5)));
+        let ranks = [(old, 4), (once, 3), (later, 2), (new, 6), (twice, 1)];
+        let ranks = ranks.map(|(name, put)| heat.rank(&name, LogIndex(put)));
+        assert!(ranks.is_sorted_by(|a, b| a < b) && ranks[4] < Rank { has_links: true, ..ranks[0] });
+        (0..EVICTIONS_MAX).for_each(|_| heat.note_eviction());
+        assert!(heat.rank(&twice, LogIndex(1)) < ranks[0]);
+    }
+}

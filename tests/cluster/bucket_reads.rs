@@ -1,0 +1,53 @@
+//! Which copies stay on a node with a bucket, and which node should serve.
+
+use blockraft_blocks::BlockStore;
+use blockraft_node::Consistency;
+use blockraft_tests::bucket::{Fault, block, put_all, read_all, until, until_evicted};
+use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_types::NodeId;
+use futures::FutureExt;
+
+use crate::bucket::cold;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_blocks() {
+    let cluster = cold(Cluster::start(1).await, 70).await;
+    let (node, store) = (cluster.node(NodeId(1)), cluster.member(NodeId(1)).blocks.as_ref());
+    let has_copy = |number| store.has(*block(number).multihash()).now_or_never().unwrap().unwrap();
+    let has_settled = |status: &blockraft_node::BucketStatus| {
+        status.backlog_blocks == 0 && status.local_bytes <= status.local_bytes_max.map(|bytes| bytes / 8 * 5)
+    };
+    until(node, "the eviction has ended", has_settled).await;
+    read_all(node, [0, 1, 1, 2, 2]).await;
+    eventually("the copies return", PATIENCE, || (0..3).all(has_copy).then_some(())).await;
+    node.delete(*block(2).multihash()).await.unwrap();
+    // Blocks that wait for a pack would displace any copy.
+    for first in (70..134).step_by(8) {
+        put_all(node, first..first + 8).await;
+        until(node, "the blocks are packed", has_settled).await;
+    }
+    until_evicted(store, 0).await;
+    until_evicted(store, 70).await;
+    assert!(has_copy(1) && !has_copy(3));
+    assert_eq!(node.get(*block(2).multihash(), Consistency::default()).await.unwrap().value, None);
+    until_evicted(store, 2).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_with_a_wrong_key_steps_aside_only_while_its_peers_reach_the_bucket() {
+    let cluster = cold(Cluster::start(3).await, 8).await;
+    let id = cluster.follower().await;
+    let aside = || cluster.running().filter(|node| node.lacks_bucket_alone()).count();
+    assert_eq!(aside(), 0);
+    cluster.bucket.tune(cluster.running(), |policy| policy.beat /= 4);
+    cluster.bucket.set([id], Some(Fault::ExpiredKey));
+    eventually("the member steps aside", PATIENCE, || cluster.node(id).lacks_bucket_alone().then_some(())).await;
+    assert_eq!(aside(), 1);
+    cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
+    for node in cluster.running() {
+        until(node, "all report the outage", |it| it.members.iter().all(|member| member.trouble.is_some())).await;
+    }
+    assert_eq!(aside(), 0);
+    cluster.stop().await;
+}
