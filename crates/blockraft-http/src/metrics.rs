@@ -21,6 +21,7 @@ use blockraft_node::{Consistency, Node};
 use tokio::time::timeout;
 
 use crate::metrics::page::{Measured, page};
+use crate::metrics::usage::PinCount;
 use crate::served::Served;
 use crate::tls::Tls;
 
@@ -45,7 +46,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         is_insecure: served.config.insecure,
         overloads: served.overloads.load(Ordering::Relaxed),
         traffic: Arc::clone(&served.traffic),
-        pins: served.pin_census.latest(),
+        pins: timeout(DISK_PATIENCE, PinCount::of(node)).await.ok().flatten(),
     };
     let page = page(env!("CARGO_PKG_VERSION"), &node.status(), &measured);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)

@@ -1,6 +1,7 @@
 // Uses the web page of a node in a real browser: node page.js http://127.0.0.1:5001 CHROMIUM FOLDER
 //
 // FOLDER must not exist yet. Another member is killed after the first step, and the page has to say so.
+// PINS is the number of pins for the list, at least 120. OWNER_TOKEN is a token of the owner "ann" with a quota of 1 MiB.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -12,6 +13,7 @@ import { chromium } from 'playwright-core'
 
 const PATIENCE_MS = 30_000
 const MANY = 130
+const PINS = Number(process.env.PINS ?? 120)
 
 const [url, program, folder] = process.argv.slice(2)
 if (!folder) {
@@ -56,6 +58,24 @@ const saved = async (act) => {
   const [download] = await Promise.all([page.waitForEvent('download'), act()])
   assert.equal(await download.failure(), null)
   return { name: download.suggestedFilename(), path: await download.path() }
+}
+const rows = page.locator('#pins tbody tr')
+const search = async (text, count) => {
+  await page.getByLabel('Search pins by name').fill(text)
+  await page.waitForFunction(([text, count]) => {
+    const found = [...document.querySelectorAll('#pins tbody a')]
+    return found.length === count && found.every((link) => link.textContent.includes(text.toLowerCase()))
+  }, [text, count])
+}
+const post = async (path, body, headers) => {
+  const answer = await fetch(`${url}${path}`, { method: 'POST', body, headers })
+  const text = await answer.text()
+  assert.ok(answer.ok, text)
+}
+const add = (name, text, headers) => {
+  const form = new FormData()
+  form.append('file', new Blob([text]), 'file')
+  return post(`/api/v0/add?cid-version=1&pin-name=${name}`, form, headers)
 }
 const steps = {
   async 'the page shows all members' () {
@@ -105,13 +125,7 @@ const steps = {
 
   async 'the pin is listed, removed and set again' () {
     const cid = await page.locator('#uploaded-cid').textContent()
-    const pin = page.locator('#pins li').filter({ hasText: cid })
-    const more = page.getByRole('button', { name: /^Show \d+ more$/ })
-    for (;;) {
-      await pin.or(more).first().waitFor()
-      if (await pin.isVisible()) break
-      await more.click()
-    }
+    await rows.filter({ hasText: cid }).waitFor()
     const opened = page.locator('#browser')
     await opened.getByRole('button', { name: 'Unpin', exact: true }).click()
     await button('Remove the pin').click()
@@ -133,6 +147,65 @@ const steps = {
   async 'the page says that a member is away' () {
     await page.getByText(/Node \d doesn’t answer\./).waitFor()
     await page.getByText('2 of 3 members answer').waitFor()
+  },
+
+  async 'many pins are paged and searched' () {
+    let next = 0
+    await Promise.all(Array.from({ length: 16 }, async () => {
+      while (next < PINS) await add(`bulk-${next}.`, `bulk ${next++}`)
+    }))
+    await page.reload()
+    await rows.nth(49).waitFor()
+    const first = await rows.getByRole('link').allTextContents()
+    assert.equal(first.length, 50)
+    await button('Next pins').click()
+    await button(`Unpin ${first[0]}`).waitFor({ state: 'detached' })
+    assert.equal(new Set([...first, ...await rows.getByRole('link').allTextContents()]).size, 100)
+    await button('Previous pins').click()
+    await button(`Unpin ${first[0]}`).waitFor()
+    await search('ULK-7.', 1)
+    assert.match(await rows.innerText(), /6 B\s+\d+ (second|minute)s?\s+–\s+pinned/)
+  },
+
+  async 'Unpin takes the pin of its row alone' () {
+    for (const name of ['twin-a', 'twin-b']) await add(name, 'twins')
+    await search('twin-', 2)
+    await button('Unpin twin-a').click()
+    await button('Remove the pin').click()
+    await button('Unpin twin-a').waitFor({ state: 'detached' })
+    await button('Unpin twin-b').waitFor()
+  },
+
+  async 'a pin that keeps a reference has no Unpin' () {
+    await search('kept-site', 1)
+    await rows.getByText('Keeps a reference').waitFor()
+    assert.equal(await rows.getByRole('button').count(), 0)
+  },
+
+  async 'a stuck pin is listed with its reason' () {
+    const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
+    await post('/pins', JSON.stringify({ cid, name: 'twin-absent' }), { 'Content-Type': 'application/json' })
+    await search('twin-', 2)
+    await page.getByLabel('Only stuck pins').check()
+    await button('Unpin twin-b').waitFor({ state: 'detached' })
+    await rows.getByText(`blocks are missing, such as ${cid}`).waitFor()
+  },
+
+  async 'an owner sees its own pins and its usage' () {
+    const token = process.env.OWNER_TOKEN
+    // Behind a proxy, requests from this machine need a token too.
+    const proxy = { Via: '1.1 proxy' }
+    await add('of-ann', 'twins', { ...proxy, Authorization: `Bearer ${token}` })
+    await page.setExtraHTTPHeaders(proxy)
+    await page.goto(url)
+    await page.locator('#token').fill(token)
+    await button('Continue').click()
+    await page.getByText('1 pin · ann uses 5 B of 1.0 MiB').waitFor()
+    assert.deepEqual(await rows.getByRole('link').allTextContents(), ['of-ann'])
+    assert.equal(await page.locator('.notice:visible, .cluster:visible').count(), 0)
+    await button('Unpin of-ann').click()
+    await button('Remove the pin').click()
+    await page.getByText('0 pins · ann uses 0 B').waitFor()
   },
 
   async 'no script of a file ran, and nothing broke' () {

@@ -2,9 +2,27 @@
 
 use std::sync::atomic::Ordering;
 
+use blockraft_catalog::PinQuery;
+use blockraft_node::{Consistency, Node};
+
 use crate::metrics::text::{Kind, Page};
-use crate::pin_census::PinCount;
 use crate::traffic::{ROUTES, SECONDS, STATUSES, Traffic};
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PinCount {
+    complete: u64,
+    incomplete: u64,
+}
+
+impl PinCount {
+    pub(super) async fn of(node: &Node) -> Option<Self> {
+        let (pins, mut query) = (node.pin_set(), PinQuery::default());
+        query.is_complete = Some(true);
+        let complete = pins.count(&query, Consistency::Local).await.ok()??;
+        query.is_complete = Some(false);
+        Some(Self { complete, incomplete: pins.count(&query, Consistency::Local).await.ok()?? })
+    }
+}
 
 impl Page {
     pub(super) fn http_requests(&mut self, traffic: &Traffic) {
@@ -35,7 +53,7 @@ impl Page {
 
     pub(super) fn pins(&mut self, count: Option<PinCount>) {
         const PINS: &str = "blockraft_pins";
-        self.family(PINS, Kind::Gauge, "Pins in the cluster at the node's latest count; absent before the first.");
+        self.family(PINS, Kind::Gauge, "Pins in the cluster; absent until an upgraded cluster has indexed them.");
         if let Some(count) = count {
             self.sample(PINS, &[("state", &"complete")], count.complete);
             self.sample(PINS, &[("state", &"incomplete")], count.incomplete);

@@ -13,7 +13,8 @@ const DAYS_MIN = 90
 export const known = { gateway: null }
 
 export async function watch () {
-  for (;;) {
+  // An owner may see nothing of the whole cluster.
+  while (!document.body.classList.contains('owned')) {
     if (!document.hidden) {
       try {
         const answer = await send('/overview', { signal: AbortSignal.timeout(PATIENCE_MS) })

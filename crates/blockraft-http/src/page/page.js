@@ -4,11 +4,12 @@ import { watch } from './cluster.js'
 import { byId, failure } from './elements.js'
 import { openText, showAddress } from './files.js'
 import { showFolders, showReferences } from './names.js'
-import { showPins } from './pins.js'
+import { acceptSearches, showPins } from './pins.js'
 import { reason } from './server.js'
 import { acceptUploads } from './upload.js'
 
 acceptUploads()
+acceptSearches()
 byId('open').addEventListener('submit', (event) => {
   event.preventDefault()
   openText(byId('path').value)

@@ -1,51 +1,119 @@
 // The pins of the cluster: listed, set and removed.
 
-import { addressOf, button, byId, count, element, failure, renew, visible } from './elements.js'
-import { call, lines } from './server.js'
+import { addressOf, button, byId, count, element, failure, renew, size, visible } from './elements.js'
+import { call, send } from './server.js'
 
-const MORE = 500
+const ROWS = 50
+const TYPING_MS = 200
+const COLUMNS = ['Name', 'Owner', 'Size', 'Age', 'Expires', 'State']
+const UNITS = [[86_400, 'day'], [3600, 'hour'], [60, 'minute'], [1, 'second']]
 
-let shown = MORE
+/** The start of each page behind the first, up to the shown page. */
+let trail = []
+let loading = new AbortController()
 
-export async function showPins () {
-  const list = byId('pins')
-  try {
-    const { found, more } = await lines('pin/ls', { type: 'recursive', stream: true, names: true, 'cid-base': 'base32' }, shown)
-    if (!found.length) {
-      renew(list, element('p', { className: 'quiet' }, 'Nothing is pinned yet. What you upload here gets a pin.'))
-      return
-    }
-    renew(list,
-      element('ul', { className: 'pins' }, ...found.map(pin)),
-      more ? button(`Show ${MORE} more`, () => { shown += MORE; showPins() }) : element('p', { className: 'quiet small' }, count(found.length, 'pin')))
-  } catch (error) {
-    renew(list, failure(error, showPins))
+export function acceptSearches () {
+  let timer
+  for (const type of ['input', 'submit']) {
+    byId('pin-filter').addEventListener(type, (event) => {
+      event.preventDefault()
+      clearTimeout(timer)
+      timer = setTimeout(() => showPins(), TYPING_MS)
+    })
   }
 }
 
-const pin = ({ Cid: cid, Name: name }) => element('li', {},
-  element('div', {},
-    element('a', { href: addressOf([cid]), className: name ? '' : 'cid' }, visible(name || cid)),
-    name ? element('span', { className: 'cid quiet small block' }, cid) : null),
-  button('Unpin', () => unpin(cid), { ariaLabel: `Unpin ${visible(name || cid)}` }))
+/** Shows the page at the end of `starts`, or the newest pins. */
+export async function showPins (starts = []) {
+  loading.abort()
+  const { signal } = loading = new AbortController()
+  const list = byId('pins')
+  const filter = { search: byId('pin-search').value, stuck: byId('pin-stuck').checked }
+  list.ariaBusy = true
+  try {
+    const found = []
+    let after = starts.at(-1)
+    // The node looks at a bounded number of pins for each answer.
+    do {
+      const page = await (await send(`/page/pins?${new URLSearchParams(after ? { ...filter, after } : filter)}`, { signal })).json()
+      summarize(page)
+      found.push(...page.pins)
+      after = page.next
+    } while (after && found.length < ROWS)
+    trail = starts
+    const nothing = starts.length ? 'There are no further pins.' : filter.search || filter.stuck ? 'No pin matches.' : 'Nothing is pinned yet. What you upload here gets a pin.'
+    renew(list,
+      found.length ? table(found) : element('p', { className: 'quiet' }, nothing),
+      (after || starts.length) && element('div', { className: 'row pages' },
+        button('Previous pins', () => showPins(starts.slice(0, -1)), { disabled: !starts.length }),
+        button('Next pins', () => showPins([...starts, after]), { disabled: !after })))
+  } catch (error) {
+    if (signal.aborted) return
+    renew(list, failure(error, () => showPins(starts)))
+  }
+  list.ariaBusy = false
+}
 
-/** Asks before the pin goes. */
-async function unpin (cid) {
+function summarize ({ total, unfinished, owner }) {
+  document.body.classList.toggle('owned', Boolean(owner))
+  const text = [
+    total != null && count(total, 'pin'),
+    unfinished && `${unfinished.toLocaleString('en')} unfinished`,
+    owner && `${owner.name} uses ${size(owner.used)}${owner.quota == null ? '' : ` of ${size(owner.quota)}`}`
+  ].filter(Boolean).join(' · ')
+  if (byId('pin-summary').textContent !== text) byId('pin-summary').textContent = text
+}
+
+const table = (pins) => element('table', { className: 'pin-rows' },
+  element('thead', {}, element('tr', {}, ...COLUMNS.map((name) => element('th', { scope: 'col' }, name)), element('td'))),
+  element('tbody', {}, ...pins.map(row)))
+
+function row ({ id, cid, type, name, owner, bytes, created, expires, state, reason, reference }) {
+  const now = Date.now() / 1000
+  const title = visible(reference ?? (name || cid))
+  const note = (text, kind = 'quiet') => text ? element('span', { className: `${kind} small block` }, text) : null
+  const cell = (value, shown = String) => element('td', {}, value == null ? '–' : shown(value))
+  const remove = () => unpin([name && title, owner && `of ${owner}`, cid].filter(Boolean).join(' '), 'Only this pin goes.',
+    () => send(`/page/pins/${id}`, { method: 'DELETE' }))
+  return element('tr', {},
+    element('th', { scope: 'row' },
+      element('a', { href: addressOf([cid]), className: name ? '' : 'cid' }, title),
+      note(name && cid, 'cid quiet'), note(type === 'direct' && 'This block alone'), note(reason && visible(reason), 'bad')),
+    cell(owner),
+    cell(bytes, size),
+    cell(created, () => span(now - created)),
+    cell(expires, () => expires <= now ? 'due' : `in ${span(expires - now)}`),
+    element('td', {}, element('span', { className: `state ${{ pinned: 'good', stuck: 'bad' }[state] ?? 'quiet'}` }, state)),
+    element('td', {}, reference == null ? button('Unpin', remove, { ariaLabel: `Unpin ${title}` }) : note('Keeps a reference')))
+}
+
+function span (seconds) {
+  const [length, unit] = UNITS.find(([length]) => length <= seconds) ?? UNITS.at(-1)
+  return count(Math.max(0, Math.round(seconds / length)), unit)
+}
+
+/** Asks before `remove` runs. */
+async function unpin (what, extent, remove) {
   const dialog = byId('unpin-dialog')
-  byId('unpin-text').textContent = cid
+  byId('unpin-text').textContent = what
+  byId('unpin-extent').textContent = extent
   dialog.returnValue = ''
   dialog.showModal()
   await new Promise((resolve) => dialog.addEventListener('close', resolve, { once: true }))
   if (dialog.returnValue !== 'remove') return
   try {
-    await call('pin/rm', { arg: cid })
+    await remove()
   } catch (error) {
     byId('pins').prepend(failure(error))
     return
   }
-  await showPins()
+  await showPins(trail)
   document.dispatchEvent(new Event('pins-changed'))
 }
+
+const unpinAll = (cid) => unpin(cid,
+  document.body.classList.contains('owned') ? 'All your pins of this file or folder go.' : 'All pins of this file or folder go, under every name and of every owner.',
+  () => call('pin/rm', { arg: cid }))
 
 /** A button that pins, or says that a pin is there. */
 export function pinButton (cid) {
@@ -66,6 +134,6 @@ export function pinButton (cid) {
   return place
 }
 
-const pinned = (cid) => [mark('Pinned'), ' ', button('Unpin', () => unpin(cid))]
+const pinned = (cid) => [mark('Pinned'), ' ', button('Unpin', () => unpinAll(cid))]
 
 const mark = (text) => element('span', { className: 'state good' }, text)

@@ -47,7 +47,8 @@ export async function send (path, options = {}) {
 /** The words of a failed answer. */
 export function reason (status, text) {
   try {
-    const message = JSON.parse(text).Message ?? text
+    const told = JSON.parse(text)
+    const message = told.Message ?? told.error?.details ?? text
     if (/is no CID/.test(message)) return 'This is no CID. A CID begins with bafy, bafk or Qm, and the names in a folder can follow behind a slash.'
     const absent = message.match(/could not find (\S+)/)
     return absent ? `The cluster doesn’t have ${absent[1]}, and asks no other network. Somebody has to upload it first.` : message

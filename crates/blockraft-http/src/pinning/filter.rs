@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
+use blockraft_catalog::PinQuery;
 use blockraft_node::PinInfo;
 
 use crate::pinning::order::parse_cid;
@@ -15,21 +16,12 @@ use crate::pinning::when::When;
 pub(crate) struct Filter {
     /// The roots; `None` for all.
     pub(crate) roots: Option<Vec<Cid>>,
-    name: Option<String>,
-    matching: Matching,
+    /// Name and time.
+    pub(crate) query: PinQuery,
     /// Names of states.
-    pub(crate) statuses: Vec<String>,
-    before: Option<When>,
-    after: Option<When>,
+    statuses: Vec<String>,
     pub(crate) limit: usize,
-    meta: BTreeMap<String, String>,
-}
-
-/// How names are compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Matching {
-    is_partial: bool,
-    ignores_case: bool,
+    pub(crate) meta: BTreeMap<String, String>,
 }
 
 impl Filter {
@@ -37,11 +29,8 @@ impl Filter {
     pub(crate) fn parse(query: &str) -> Result<Self, Refusal> {
         let mut filter = Self {
             roots: None,
-            name: None,
-            matching: Matching { is_partial: false, ignores_case: false },
+            query: PinQuery::default(),
             statuses: Vec::new(),
-            before: None,
-            after: None,
             limit: LIMIT_DEFAULT,
             meta: BTreeMap::new(),
         };
@@ -62,8 +51,8 @@ impl Filter {
                         roots.push(parse_cid(text)?);
                     }
                 }
-                "name" => filter.name = Some(value.into_owned()),
-                "match" => filter.matching = Matching::parse(&value)?,
+                "name" => filter.query.name = Some(value.into_owned()),
+                "match" => (filter.query.is_partial, filter.query.ignores_case) = matching(&value)?,
                 "status" => {
                     for status in value.split(',') {
                         if !NAMES.contains(&status) {
@@ -73,8 +62,8 @@ impl Filter {
                         filter.statuses.push(status.to_owned());
                     }
                 }
-                "before" => filter.before = Some(moment(&value)?),
-                "after" => filter.after = Some(moment(&value)?),
+                "before" => filter.query.before = Some(moment(&value)?.0),
+                "after" => filter.query.after = Some(moment(&value)?.0),
                 "limit" => {
                     let limit = value.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
                     filter.limit = limit
@@ -97,34 +86,27 @@ impl Filter {
 
     /// Whether a pin passes all filters but those of root and status.
     pub(crate) fn takes(&self, pin: &PinInfo, created: When) -> bool {
-        self.name.as_ref().is_none_or(|name| self.matching.is_match(name, pin.ordered_name()))
-            && self.before.is_none_or(|before| created < before)
-            && self.after.is_none_or(|after| after < created)
+        self.query.takes_name(pin.ordered_name())
+            && self.query.takes_moment(created.0)
             && self.meta.iter().all(|(key, value)| pin.meta().any(|note| note == (key.as_str(), value.as_str())))
+    }
+
+    pub(crate) fn wants(&self, status: &str) -> bool {
+        self.statuses.iter().any(|wanted| wanted == status)
     }
 }
 
-impl Matching {
-    fn parse(text: &str) -> Result<Self, Refusal> {
-        let (is_partial, ignores_case) = match text {
-            "exact" => (false, false),
-            "iexact" => (false, true),
-            "partial" => (true, false),
-            "ipartial" => (true, true),
-            other => {
-                let refusal = format!("{other:?} is no way to match names: use exact, iexact, partial or ipartial");
-                return Err(Refusal::bad_request(refusal));
-            }
-        };
-        Ok(Self { is_partial, ignores_case })
-    }
-
-    fn is_match(self, wanted: &str, name: &str) -> bool {
-        let (wanted, name) = match self.ignores_case {
-            true => (wanted.to_lowercase(), name.to_lowercase()),
-            false => (wanted.to_owned(), name.to_owned()),
-        };
-        if self.is_partial { name.contains(&wanted) } else { name == wanted }
+/// Whether a part of a name matches, and whether the case is ignored.
+fn matching(text: &str) -> Result<(bool, bool), Refusal> {
+    match text {
+        "exact" => Ok((false, false)),
+        "iexact" => Ok((false, true)),
+        "partial" => Ok((true, false)),
+        "ipartial" => Ok((true, true)),
+        other => {
+            let refusal = format!("{other:?} is no way to match names: use exact, iexact, partial or ipartial");
+            Err(Refusal::bad_request(refusal))
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The newest pins that pass a filter.
 //!
-//! With the filter `cid`, a listing reads the pins of these roots alone. Any other listing reads all pins with names: the
-//! API wants the number of all matches, and the catalog has no index by name, time or metadata. Memory holds one page.
+//! With the filter `cid`, a listing reads the pins of these roots alone. The API wants the number of all
+//! matches. Where counters know that number, a listing reads only its page; otherwise all candidates. Memory holds one page.
 //!
 //! Clients ask for the next page by the time of the oldest pin, and some keep only whole milliseconds. So a page takes all
 //! pins of its oldest millisecond, also beyond the limit: the pins of one log entry, or simultaneous orders. A shorter page
@@ -10,7 +10,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_node::{Consistency, Node, PinInfo};
+use blockraft_catalog::PinPlace;
+use blockraft_node::{Consistency, Node, PinInfo, PinSet};
 use serde_json::{Value, json};
 
 use crate::pinning::entry::Entry;
@@ -38,30 +39,25 @@ struct Newest<'a> {
     kept: usize,
 }
 
-pub(crate) async fn list(node: &Node, filter: &Filter) -> Result<Listing, Refusal> {
+pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &Filter) -> Result<Listing, Refusal> {
     let mut newest = Newest { node, filter, count: 0, entries: BTreeMap::new(), kept: 0 };
     if let Some(roots) = &filter.roots {
         // An older pin answers to both spellings of its root.
         let mut met = BTreeSet::new();
         for root in roots {
-            for pin in node.pin_set().of(root).await? {
+            for pin in pins.of(root).await? {
                 if met.insert(pin.id) {
                     newest.look_at(pin).await?;
                 }
             }
         }
     } else {
-        let (mut after, mut consistency) = (None, Consistency::Linearizable);
-        loop {
-            let page = node.pin_set().list_by_id(after, PAGE, consistency).await?.value;
-            for pin in page.items {
-                newest.look_at(pin).await?;
-            }
-            after = page.next;
-            if after.is_none() {
-                break;
-            }
-            consistency = Consistency::default();
+        // In this order, so that a pin that is completed meanwhile isn't missed.
+        if UNFINISHED.iter().any(|status| filter.wants(status)) {
+            newest.search(pins, &UNFINISHED).await?;
+        }
+        if filter.wants(PINNED) {
+            newest.search(pins, &[PINNED]).await?;
         }
     }
     let Newest { count, entries, .. } = newest;
@@ -71,18 +67,51 @@ pub(crate) async fn list(node: &Node, filter: &Filter) -> Result<Listing, Refusa
 }
 
 impl Newest<'_> {
+    /// Takes in the complete pins, or the unfinished pins: those that may have one of these statuses.
+    async fn search(&mut self, pins: &PinSet, statuses: &[&str]) -> Result<(), Refusal> {
+        let (filter, earlier) = (self.filter, self.count);
+        let mut query = filter.query.clone();
+        (query.only_orders, query.is_complete) = (true, Some(statuses == [PINNED]));
+        let total = pins.count(&query, Consistency::Linearizable).await?;
+        let total = total.filter(|_| filter.meta.is_empty() && statuses.iter().all(|status| filter.wants(status)));
+        let reads_all =
+            !filter.meta.is_empty() && query.name.is_none() && pins.owner().is_none() && statuses == [PINNED];
+        let mut after = reads_all.then_some(PinPlace::UNSORTED);
+        let limit = if total.is_some() { filter.limit + SURPLUS } else { PAGE };
+        loop {
+            let page = pins.search(&query, after, limit, Consistency::Local).await?.value;
+            for pin in page.items {
+                if let Some(total) = total.filter(|_| self.ends_before(&pin)) {
+                    // Pins may have come since the count, and clients ask for no further page if the count says so.
+                    self.count = earlier.saturating_add(total).max(self.count + 1);
+                    return Ok(());
+                }
+                self.look_at(pin).await?;
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    fn ends_before(&self, pin: &PinInfo) -> bool {
+        let millisecond = pin.id.map(|id| When::of(id, pin.created).millisecond());
+        self.filter.limit <= self.kept && millisecond < self.entries.keys().next().copied()
+    }
+
     async fn look_at(&mut self, pin: PinInfo) -> Result<(), Refusal> {
         let Some(id) = pin.order_id() else { return Ok(()) };
-        let created = When::of(id, pin.ordered_at());
-        if !self.filter.takes(&pin, created) {
+        let created = When::of(id, pin.created);
+        let mut alike = self.entries.get(&created.millisecond()).into_iter().flatten();
+        if !self.filter.takes(&pin, created) || alike.any(|entry| entry.id == id) {
             return Ok(());
         }
-        let wants = |status: &str| self.filter.statuses.iter().any(|wanted| wanted == status);
-        if !pin.is_complete && !["queued", "pinning", "failed"].into_iter().any(wants) {
+        if !pin.is_complete && !UNFINISHED.iter().any(|status| self.filter.wants(status)) {
             return Ok(());
         }
         let entry = Entry::with_status(self.node, id, pin).await?;
-        if wants(entry.status.name()) {
+        if self.filter.wants(entry.status.name()) {
             self.count += 1;
             self.entries.entry(created.millisecond()).or_default().push(entry);
             self.kept += 1;
@@ -102,4 +131,10 @@ impl Listing {
     }
 }
 
+const PINNED: &str = "pinned";
+const UNFINISHED: [&str; 3] = ["queued", "pinning", "failed"];
+
 const PAGE: usize = 1_000;
+
+/// Pins that are read beyond the limit, to find the end of the oldest millisecond.
+const SURPLUS: usize = 16;

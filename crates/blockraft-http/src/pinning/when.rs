@@ -9,18 +9,11 @@ use time::format_description::well_known::Rfc3339;
 
 /// Nanoseconds since 1970. The clock gives the milliseconds, and the pin's id the rest, so that pins are seldom equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct When(u64);
+pub(crate) struct When(pub(super) u64);
 
 impl When {
-    /// The moment of a pin. Pins of other commands have no known time, and begin in 1970, with a millisecond per log entry.
     pub(crate) fn of(id: PinId, milliseconds: Option<u64>) -> Self {
-        let (entry, number) = (id.opened.0, u64::from(id.number) % 1_000);
-        Self(match milliseconds {
-            Some(milliseconds) => {
-                milliseconds.saturating_mul(1_000_000).saturating_add(entry % 1_000 * 1_000).saturating_add(number)
-            }
-            None => entry.saturating_mul(1_000_000).saturating_add(u64::from(id.number) % 1_000_000),
-        })
+        Self(id.moment(milliseconds))
     }
 
     /// Reads a time as RFC 3339 writes times.

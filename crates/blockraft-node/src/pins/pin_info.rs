@@ -1,7 +1,7 @@
 //! A pin as callers see it, whatever its kind.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, PinId, PinMode, PinPhase, PinRoot, Vertex};
+use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, Vertex};
 use blockraft_wire::client::graph::{PinExtent, PinProgress};
 
 use crate::pins::options::{ORDER_NOTE, extent_of};
@@ -28,6 +28,12 @@ pub struct PinInfo {
     pub id: Option<PinId>,
     /// How far the pin has come, if the pin has an id.
     pub progress: Option<PinProgress>,
+    /// The owner.
+    pub owner: Option<Owner>,
+    /// When the pin was ordered or set, in milliseconds since 1970. Pins from earlier releases may have no time.
+    pub created: Option<u64>,
+    /// When the pin expires, in milliseconds since 1970.
+    pub expires: Option<u64>,
 }
 
 impl PinInfo {
@@ -61,6 +67,9 @@ impl PinInfo {
             is_measured: pin.phase == PinPhase::Complete && !pin.needs_measuring(),
             id: Some(id),
             progress: Some(PinProgress { blocks: pin.blocks, bytes: pin.bytes, wanted: pin.wanted() }),
+            owner: pin.owner,
+            created: pin.notes.ordered_at().or(pin.created),
+            expires: pin.expires,
             name: pin.name,
             notes: pin.notes,
         })
@@ -78,6 +87,9 @@ impl PinInfo {
             is_measured: true,
             id: None,
             progress: None,
+            owner: None,
+            created: None,
+            expires: None,
         }
     }
 }

@@ -1,0 +1,52 @@
+//! Checks the index of pins against the pins, and each counter against the level below.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+
+use crate::audit::scan::{AuditError, Scan};
+use crate::lists::backlog::Backlog;
+use crate::lists::entry::Entry;
+use crate::lists::tag::Tag;
+use crate::lists::timeline::{LEVELS, Timeline};
+use crate::pins::pin_reader::pins_in;
+use crate::storage::moment::RowError;
+use crate::storage::record::DecodeRecordError;
+
+/// Hands each recorded number to `compare`, with the counted number and its subject.
+pub(super) fn check_index(scan: Scan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
+    let Scan { view, keys, goes_on } = scan;
+    let backlog = Backlog::load(view, keys)?;
+    let (mut after, mut due, mut found) = (None, 0, 0);
+    loop {
+        let page = pins_in(view, keys, after, LIST_LIMIT_MAX)?;
+        for entry in page.items.iter().filter(|pin| Backlog::is_indexed(backlog, pin.cursor())).filter_map(Entry::of) {
+            for (key, record) in entry.records(keys) {
+                due += 1;
+                found += u64::from(view.get(&key).map_err(|source| RowError::Table { source })? == Some(record));
+            }
+        }
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+        if !goes_on() {
+            return Err(AuditError::Cancelled);
+        }
+    }
+    compare(found, due, "the entries of pins in their index");
+    let records = |tag: Tag| scan.below(&tag.key(keys, &[]), &mut |_, _| Ok(()));
+    let by_time = records(Tag::ByTime)?;
+    compare(by_time + records(Tag::ByName)?, found, "all entries in the index of pins");
+
+    let mut sum = 0_u64;
+    scan.below(&Tag::Counters.key(keys, &[]), &mut |key, _| {
+        let (timeline, span) =
+            Timeline::of_counter(keys, key).ok_or(RowError::Pin { source: DecodeRecordError::Pin })?;
+        for (part, pins) in timeline.parts(view, span)? {
+            compare(pins, timeline.count(view, part, 0)?, "a counter of pins");
+            sum = sum.saturating_add(pins);
+        }
+        Ok(())
+    })?;
+    compare(sum, by_time * LEVELS.len() as u64, "all counters of pins");
+    Ok(())
+}

@@ -1,0 +1,95 @@
+//! The pins from before [`ClusterVersion::Upkeep`] that the index still lacks.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_table::table::{Table, View};
+use serde::{Deserialize, Serialize};
+
+use crate::commands::cluster_version::ClusterVersion;
+use crate::commands::request_command::RequestCommand;
+use crate::graph::dag::DagRun;
+use crate::lists::tag::Tag;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_reader::PinCursor;
+use crate::pins::pin_store::PinStore;
+use crate::pins::totals::version_in;
+use crate::reader::CatalogReader;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::{RowError, record_in};
+use crate::storage::record::encode;
+
+/// The record exists from the raise of the version until the index is complete.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Backlog {
+    /// The index has the pins up to here.
+    pub(crate) done: Option<PinCursor>,
+    /// The command that raised the version, if any. The index has all later gradual pins.
+    raise: Option<PinId>,
+}
+
+impl Backlog {
+    /// `None` if the index is complete.
+    pub(crate) fn load(view: &dyn View, keys: Keys) -> Result<Option<Self>, RowError> {
+        if version_in(view, keys)? < ClusterVersion::Upkeep {
+            return Ok(Some(Self::default()));
+        }
+        record_in(view, &Self::key(keys))
+    }
+
+    pub(crate) fn key(keys: Keys) -> Vec<u8> {
+        Tag::Backlog.key(keys, &[])
+    }
+
+    /// Whether the index has the pins at a place.
+    pub(crate) fn is_indexed(backlog: Option<Self>, place: PinCursor) -> bool {
+        backlog.is_none_or(|backlog| Some(place) <= backlog.done || backlog.is_new(place))
+    }
+
+    /// The place from which a pass over older pins goes on.
+    pub(crate) fn skip_new(self, place: PinCursor) -> PinCursor {
+        if self.is_new(place) { PinCursor::Immediate(None) } else { place }
+    }
+
+    fn is_new(self, place: PinCursor) -> bool {
+        matches!((place, self.raise), (PinCursor::Gradual(id), Some(raise)) if raise < id)
+    }
+
+    /// The command `raise` brings the index. A small catalog is indexed at once.
+    pub(crate) fn begin(store: &mut PinStore, dag: &DagRun<'_>, raise: PinId) -> Result<(), RowError> {
+        let pins = store.totals.map_or(0, |record| record.totals.pins);
+        if (SMALL as u64) < pins || dag.has_more_bonds_than(SMALL)? {
+            store.add(Kind::Ledger, Self::key(store.keys), encode(&Self { done: None, raise: Some(raise) }));
+        }
+        Ok(())
+    }
+
+    /// Applies [`RequestCommand::IndexPins`].
+    pub(crate) fn advance(store: &mut PinStore, view: &dyn View, through: Option<PinCursor>) -> Result<(), RowError> {
+        let key = Self::key(store.keys);
+        match store.record::<Self>(view, &key)? {
+            None => {}
+            Some(_) if through.is_none() => store.take(Kind::Ledger, key),
+            Some(backlog) => store.records.set(key, encode(&Self { done: backlog.done.max(through), ..backlog })),
+        }
+        Ok(())
+    }
+}
+
+impl<T: Table> CatalogReader<T> {
+    /// The command that adds the next page of older pins to the index. `None` if the index is complete, and before
+    /// [`ClusterVersion::Upkeep`].
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn next_index_step(&self) -> Result<Option<RequestCommand>, RowError> {
+        let backlog: Option<Backlog> = {
+            let view = self.view();
+            record_in(view.as_ref(), &Backlog::key(self.moment(view.as_ref())?.1))?
+        };
+        let Some(backlog) = backlog else { return Ok(None) };
+        let next = self.pins(backlog.done, LIST_LIMIT_MAX)?.value.next;
+        Ok(Some(RequestCommand::IndexPins { through: next.map(|next| backlog.skip_new(next)) }))
+    }
+}
+
+/// The most pins, and the most bonds, of a catalog without a backlog. The number belongs to the format.
+const SMALL: usize = 256;

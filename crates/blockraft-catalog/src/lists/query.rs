@@ -1,0 +1,104 @@
+//! The conditions of a search among pins, and a place in its result.
+
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::lists::entry::Entry;
+use crate::lists::timeline::Class;
+use crate::pins::pin_reader::PinCursor;
+use crate::storage::record::{decode, encode};
+
+/// Conditions that a pin has to meet together. The default takes all pins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PinQuery {
+    /// The name.
+    pub name: Option<String>,
+    /// Whether `name` may be any part of the name. Such a search reads all names.
+    pub is_partial: bool,
+    /// Whether names are compared in lower case.
+    pub ignores_case: bool,
+    /// Whether the pin has to be complete, or incomplete.
+    pub is_complete: Option<bool>,
+    /// Whether the pin has to be recursive, and ordered or named by a user.
+    pub only_orders: bool,
+    /// A later [moment](crate::PinId::moment) than the pin's.
+    pub before: Option<u64>,
+    /// An earlier [moment](crate::PinId::moment) than the pin's.
+    pub after: Option<u64>,
+}
+
+impl PinQuery {
+    /// Whether a name meets the conditions.
+    #[must_use]
+    pub fn takes_name(&self, name: &str) -> bool {
+        let is_match = |wanted: &str, name: &str| if self.is_partial { name.contains(wanted) } else { name == wanted };
+        self.name.as_ref().is_none_or(|wanted| match self.ignores_case {
+            true => is_match(&wanted.to_lowercase(), &name.to_lowercase()),
+            false => is_match(wanted, name),
+        })
+    }
+
+    /// Whether a moment meets the conditions.
+    #[must_use]
+    pub fn takes_moment(&self, moment: u64) -> bool {
+        self.before.is_none_or(|before| moment < before) && self.after.is_none_or(|after| after < moment)
+    }
+
+    pub(crate) fn takes(&self, entry: &Entry) -> bool {
+        self.classes().any(|class| class == entry.class)
+            && self.takes_moment(entry.moment)
+            && self.takes_name(&entry.name)
+    }
+
+    pub(crate) fn classes(&self) -> impl Iterator<Item = Class> {
+        let all = [true, false].map(|is_order| [true, false].map(|is_complete| Class { is_order, is_complete }));
+        let all = all.into_iter().flatten();
+        all.filter(|class| (class.is_order || !self.only_orders) && self.is_complete != Some(!class.is_complete))
+    }
+
+    /// The name, if the index by name has all matches under it.
+    pub(crate) fn indexed_name(&self) -> Option<&str> {
+        self.name
+            .as_deref()
+            .filter(|name| !name.is_empty() && !self.is_partial && (!self.ignores_case || name.is_ascii()))
+    }
+
+    /// The least and the greatest age, unless no moment meets the conditions.
+    pub(crate) fn ages(&self) -> Option<(u64, u64)> {
+        let newest = self.before.map_or(Some(u64::MAX), |before| before.checked_sub(1))?;
+        let oldest = self.after.map_or(Some(0), |after| after.checked_add(1))?;
+        (oldest <= newest).then_some((!newest, !oldest))
+    }
+}
+
+/// The place at which a search goes on. Any member can read its text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PinPlace(pub(crate) Place);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Place {
+    /// At this rank of the index.
+    Index(Vec<u8>),
+    /// In a pass over the records of all pins.
+    Scan(Option<PinCursor>),
+}
+
+impl PinPlace {
+    /// The start of a search without the index, in no order of time: the quicker way to read all pins of the cluster.
+    pub const UNSORTED: Self = Self(Place::Scan(None));
+
+    /// Reads the text of a place.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let byte = |digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok();
+        decode(&text.as_bytes().chunks(2).map(byte).collect::<Option<Vec<u8>>>()?).ok().map(Self)
+    }
+}
+
+impl fmt::Display for PinPlace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        encode(&self.0).iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+    }
+}

@@ -1,0 +1,122 @@
+//! Searches and counts pins.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_table::table::{Table, View};
+
+use crate::lists::backlog::Backlog;
+use crate::lists::entry::{Entry, named, pin_at};
+use crate::lists::query::{PinPlace, PinQuery, Place};
+use crate::lists::timeline::{Span, Timeline, age_of, ranks};
+use crate::owners::owner::Owner;
+use crate::pins::pin_reader::{ListedPin, PinCursor, PinPage, pins_in};
+use crate::reader::{AsOf, CatalogReader};
+use crate::storage::keys::Keys;
+use crate::storage::moment::RowError;
+use crate::storage::record::decode;
+
+impl<T: Table> CatalogReader<T> {
+    /// A page of at most `limit` (1 to [`LIST_LIMIT_MAX`]) pins of an owner, or of all pins, the newest first.
+    ///
+    /// A search that begins before the index is complete has the order of [`pins`](Self::pins), and never splits the
+    /// immediate pins of a block. Pins of the mutable folders, and pins that are being released, are left out.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn search_pins(
+        &self,
+        owner: Option<&Owner>,
+        query: &PinQuery,
+        after: Option<PinPlace>,
+        limit: usize,
+    ) -> Result<AsOf<PinPage<ListedPin, PinPlace>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let search = Search { view: view.as_ref(), keys, owner, query, limit: limit.clamp(1, LIST_LIMIT_MAX) };
+        let value = match after {
+            Some(PinPlace(Place::Scan(after))) => search.scan(after),
+            Some(PinPlace(Place::Index(from))) => search.look_up(from),
+            None if Backlog::load(search.view, keys)?.is_some() => search.scan(None),
+            None => search.look_up(Vec::new()),
+        }?;
+        Ok(AsOf { position, value })
+    }
+
+    /// The number of pins that a [search](Self::search_pins) finds, from counters. `None` for a query with a name, and
+    /// before the index is complete.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn count_pins(&self, owner: Option<&Owner>, query: &PinQuery) -> Result<AsOf<Option<u64>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        if query.name.is_some() || Backlog::load(view.as_ref(), keys)?.is_some() {
+            return Ok(AsOf { position, value: None });
+        }
+        let mut sum = 0_u64;
+        if let Some((first, last)) = query.ages() {
+            for timeline in query.classes().map(|class| Timeline::new(keys, owner, class)) {
+                let from = |age| timeline.count(view.as_ref(), Span::ROOT, age);
+                sum = sum.saturating_add(from(first)?.saturating_sub(last.checked_add(1).map_or(Ok(0), from)?));
+            }
+        }
+        Ok(AsOf { position, value: Some(sum) })
+    }
+}
+
+struct Search<'a> {
+    view: &'a dyn View,
+    keys: Keys,
+    owner: Option<&'a Owner>,
+    query: &'a PinQuery,
+    limit: usize,
+}
+
+impl Search<'_> {
+    fn look_up(&self, from: Vec<u8>) -> Result<PinPage<ListedPin, PinPlace>, RowError> {
+        let Self { view, keys, owner, query, limit } = *self;
+        let mut page = PinPage { items: Vec::new(), next: None };
+        let Some((first, last)) = query.ages().filter(|(_, last)| age_of(&from) <= *last) else { return Ok(page) };
+        let from = from.max(first.to_be_bytes().to_vec());
+        let (mut found, mut looks) = (Vec::new(), limit);
+        // One more rank tells whether a page follows.
+        if let Some(name) = query.indexed_name() {
+            found = ranks(view, &named(keys, owner, name), &from, last, looks + 1)?;
+        } else {
+            looks = if query.name.is_some() { LIST_LIMIT_MAX } else { limit };
+            for class in query.classes() {
+                found.extend(Timeline::new(keys, owner, class).page(view, Span::ROOT, &from, looks + 1)?);
+            }
+            found.sort();
+        }
+        for (seen, (rank, name)) in found.into_iter().take_while(|(rank, _)| age_of(rank) <= last).enumerate() {
+            if seen == looks || page.items.len() == limit {
+                page.next = Some(PinPlace(Place::Index(rank)));
+                break;
+            }
+            if query.takes_name(&decode::<String>(&name).map_err(|source| RowError::Pin { source })?) {
+                page.items.extend(pin_at(view, keys, &rank)?.filter(|pin| self.takes(pin)));
+            }
+        }
+        Ok(page)
+    }
+
+    fn scan(&self, after: Option<PinCursor>) -> Result<PinPage<ListedPin, PinPlace>, RowError> {
+        let PinPage { mut items, mut next } = pins_in(self.view, self.keys, after, LIST_LIMIT_MAX)?;
+        items.retain(|pin| self.takes(pin));
+        if let Some(surplus) = items.get(self.limit).map(ListedPin::cursor) {
+            let first = items.first().map(ListedPin::cursor);
+            items.retain(|pin| pin.cursor() < surplus || Some(pin.cursor()) == first);
+            next = items.last().map(ListedPin::cursor);
+        }
+        let PinQuery { only_orders, is_complete, .. } = *self.query;
+        let takes_immediate =
+            self.owner.is_none() && !only_orders && is_complete != Some(false) && self.query.takes_name("");
+        let next = next.filter(|next| takes_immediate || matches!(next, PinCursor::Gradual(_)));
+        Ok(PinPage { items, next: next.map(|next| PinPlace(Place::Scan(Some(next)))) })
+    }
+
+    fn takes(&self, pin: &ListedPin) -> bool {
+        let is_seen = |entry: &Entry| self.owner.is_none() || self.owner == entry.owner.as_ref();
+        Entry::of(pin).is_some_and(|entry| is_seen(&entry) && self.query.takes(&entry))
+    }
+}

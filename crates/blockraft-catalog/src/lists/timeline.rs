@@ -1,0 +1,160 @@
+//! Pins in the order of time, below a tree of counters.
+//!
+//! A scan pays for each removed key in its range until the table is compacted. So readers descend the tree with point
+//! reads, and scan only the leaves that have pins. Keys hold the inverted moment, the *age*, so that the newest pin is first.
+
+use blockraft_table::table::{Pair, View};
+
+use crate::lists::tag::Tag;
+use crate::owners::owner::Owner;
+use crate::storage::keys::Keys;
+use crate::storage::moment::{RowError, record_in, scan};
+use crate::storage::overlay::after_prefix;
+
+/// The pins of one class, of one owner or of the whole cluster.
+pub(crate) struct Timeline {
+    /// The start of the keys of all entries.
+    pub(crate) entries: Vec<u8>,
+    counters: Vec<u8>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Class {
+    /// Whether the Pinning Service API lists the pin.
+    pub(crate) is_order: bool,
+    pub(crate) is_complete: bool,
+}
+
+/// The record of a span: its parts with pins in ascending order, and the number of pins in each.
+pub(crate) type Counter = Vec<(u16, u64)>;
+
+/// A node of the tree: a range of ages.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Span {
+    /// The ages differ in so many low bits.
+    bits: u8,
+    first: u64,
+}
+
+impl Timeline {
+    pub(crate) fn new(keys: Keys, owner: Option<&Owner>, class: Class) -> Self {
+        let mut name = scope(owner);
+        name.push(2 * u8::from(class.is_order) + u8::from(class.is_complete));
+        Self::named(keys, &name)
+    }
+
+    fn named(keys: Keys, name: &[u8]) -> Self {
+        Self { entries: Tag::ByTime.key(keys, name), counters: Tag::Counters.key(keys, name) }
+    }
+
+    /// Reads the key of a counter behind its tag.
+    pub(crate) fn of_counter(keys: Keys, key: &[u8]) -> Option<(Self, Span)> {
+        let (name, &[bits, first @ ..]) = key.split_last_chunk::<9>()?;
+        let span = Span { bits, first: u64::from_be_bytes(first) };
+        LEVELS.contains(&bits).then(|| (Self::named(keys, name), span))
+    }
+
+    /// The key of each counter above a moment, and the part with the moment.
+    pub(crate) fn path(&self, moment: u64) -> [(Vec<u8>, u16); LEVELS.len()] {
+        let mut span = Span::ROOT;
+        LEVELS.map(|_| {
+            let number = u16::try_from((!moment - span.first) >> span.part(0).bits).unwrap_or(u16::MAX);
+            let key = self.counter(span);
+            span = span.part(number);
+            (key, number)
+        })
+    }
+
+    /// The number of pins in a span whose age is at least `age`.
+    pub(crate) fn count(&self, view: &dyn View, span: Span, age: u64) -> Result<u64, RowError> {
+        let mut sum = 0_u64;
+        if span.is_leaf() {
+            let mut from = age.to_be_bytes().to_vec();
+            loop {
+                let page = self.leaf(view, span, &from, COUNTED_PAGE)?;
+                sum += page.len() as u64;
+                let Some((last, _)) = page.get(COUNTED_PAGE - 1) else { return Ok(sum) };
+                from = [&last[..], &[0]].concat();
+            }
+        }
+        for (part, pins) in self.parts(view, span)?.filter(|(part, _)| age <= part.last()) {
+            sum = sum.saturating_add(if age <= part.first { pins } else { self.count(view, part, age)? });
+        }
+        Ok(sum)
+    }
+
+    /// The first `limit` ranks of a span that aren't before `from`, each with its record.
+    pub(crate) fn page(&self, view: &dyn View, span: Span, from: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
+        if span.is_leaf() {
+            return self.leaf(view, span, from, limit);
+        }
+        let (age, mut found) = (age_of(from), Vec::new());
+        for (part, pins) in self.parts(view, span)?.filter(|(part, _)| age <= part.last()) {
+            let wanted = (limit - found.len()).min(pins.try_into().unwrap_or(usize::MAX));
+            found.extend(self.page(view, part, from, wanted)?);
+            if found.len() == limit {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    pub(crate) fn parts(&self, view: &dyn View, span: Span) -> Result<impl Iterator<Item = (Span, u64)>, RowError> {
+        let counter: Counter = record_in(view, &self.counter(span))?.unwrap_or_default();
+        Ok(counter.into_iter().map(move |(number, pins)| (span.part(number), pins)))
+    }
+
+    fn leaf(&self, view: &dyn View, span: Span, from: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
+        ranks(view, &self.entries, from.max(&span.first.to_be_bytes()[..]), span.last(), limit)
+    }
+
+    fn counter(&self, span: Span) -> Vec<u8> {
+        [&self.counters[..], &[span.bits], &span.first.to_be_bytes()].concat()
+    }
+}
+
+impl Span {
+    pub(crate) const ROOT: Self = Self { bits: 64, first: 0 };
+
+    fn part(self, number: u16) -> Self {
+        let bits = LEVELS.into_iter().find(|bits| *bits < self.bits).unwrap_or(LEAF_BITS);
+        Self { bits, first: self.first | u64::from(number) << bits }
+    }
+
+    const fn last(self) -> u64 {
+        self.first | u64::MAX >> (64 - self.bits)
+    }
+
+    const fn is_leaf(self) -> bool {
+        self.bits == LEAF_BITS
+    }
+}
+
+/// The first records below `start` from the rank `from` to the age `last`, each under its rank.
+pub(crate) fn ranks(
+    view: &dyn View,
+    start: &[u8],
+    from: &[u8],
+    last: u64,
+    limit: usize,
+) -> Result<Vec<Pair>, RowError> {
+    let pairs = scan(view, &[start, from].concat(), &after_prefix([start, &last.to_be_bytes()].concat()), limit)?;
+    Ok(pairs.into_iter().map(|(key, record)| (key.get(start.len()..).unwrap_or_default().to_vec(), record)).collect())
+}
+
+pub(crate) fn age_of(rank: &[u8]) -> u64 {
+    rank.first_chunk().copied().map_or(0, u64::from_be_bytes)
+}
+
+/// The part of a key that names an owner, or the whole cluster. No name is empty, or has the byte 0xff.
+pub(crate) fn scope(owner: Option<&Owner>) -> Vec<u8> {
+    [owner.map_or("", Owner::as_str).as_bytes(), &[0xff]].concat()
+}
+
+/// The bits of the spans with a counter. They belong to the format.
+pub(crate) const LEVELS: [u8; 5] = [64, 52, 46, 40, 34];
+
+/// A leaf spans 268 ms.
+const LEAF_BITS: u8 = 28;
+
+const COUNTED_PAGE: usize = 1_024;

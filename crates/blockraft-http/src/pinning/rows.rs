@@ -1,0 +1,97 @@
+//! The pins on the web page: `/page/pins` and `/page/pins/{id}`.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::{Path, RawQuery, State};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use blockraft_catalog::PinQuery;
+use blockraft_node::{Consistency, PinExtent, PinRow, PinSearch, UnpinExtents, UnpinOptions};
+use serde_json::{Value, json};
+
+use crate::audit::Audited;
+use crate::caller::Caller;
+use crate::pinning::entry::parse_id;
+use crate::pinning::order::parse_cid;
+use crate::pinning::refusal::Refusal;
+use crate::rpc::json::json as answer;
+use crate::served::Served;
+
+/// A page of the caller's pins, with their number and the caller's usage. A page may be empty without being the last.
+pub(super) async fn list(
+    State(served): State<Arc<Served>>,
+    Extension(caller): Extension<Caller>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Refusal> {
+    let mut search = PinSearch::default();
+    for (key, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
+        match (&*key, &*value) {
+            ("search", text) => search.text = text.to_owned(),
+            ("stuck", "true" | "false") => search.is_stuck = value == "true",
+            ("after", place) => search.after = Some(place.to_owned()),
+            _ => return Err(Refusal::bad_request("the parameters are search=TEXT, stuck=true and after=NEXT")),
+        }
+    }
+    let pins = caller.pins(&served.node);
+    let page = pins.rows(&search, PAGE).await?;
+    let page = page.ok_or_else(|| Refusal::bad_request("`after` is the `next` of an earlier answer"))?.value;
+    let mut unfinished = PinQuery::default();
+    unfinished.is_complete = Some(false);
+    let total = pins.count(&PinQuery::default(), Consistency::Local).await?;
+    let unfinished = pins.count(&unfinished, Consistency::Local).await?;
+    let rows: Vec<Value> = page.pins.iter().map(to_json).collect();
+    let mut body = json!({ "pins": rows, "next": page.next, "total": total, "unfinished": unfinished });
+    if let Some(owner) = caller.owner() {
+        let record = served.node.owner(owner, Consistency::Local).await?.value.unwrap_or_default();
+        body["owner"] = json!({ "name": owner.as_str(), "used": record.usage.bytes(), "quota": record.quota });
+    }
+    Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
+}
+
+/// Removes the pin of one row.
+pub(super) async fn remove(
+    State(served): State<Arc<Served>>,
+    Path(id): Path<String>,
+    Extension(caller): Extension<Caller>,
+    Extension(Audited(record)): Extension<Audited>,
+) -> Result<StatusCode, Refusal> {
+    let pins = caller.pins(&served.node);
+    let absent = || Refusal::new(StatusCode::NOT_FOUND, "there is no such pin; reload the list");
+    for extent in [PinExtent::Direct, PinExtent::Recursive] {
+        if let Some(cid) = id.strip_prefix(word(extent)).and_then(|rest| rest.strip_prefix('-')) {
+            let options = UnpinOptions::new(UnpinExtents::Only(extent)).named("");
+            return pins
+                .remove(&parse_cid(cid)?, &options)
+                .await?
+                .value
+                .map(|_| StatusCode::ACCEPTED)
+                .ok_or_else(absent);
+        }
+    }
+    let id = parse_id(&id)?;
+    let pin = pins.get(id, Consistency::Linearizable).await?.ok_or_else(absent)?;
+    record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
+    if let Some(reference) = pin.name.kept_reference() {
+        let refusal = format!("the pin keeps a version of the reference {reference:?}; see `blockraft ref keep`");
+        return Err(Refusal::new(StatusCode::CONFLICT, refusal));
+    }
+    pins.cancel(id).await?;
+    Ok(StatusCode::ACCEPTED)
+}
+
+fn to_json(pin: &PinRow) -> Value {
+    // A pin without an id has neither name nor owner.
+    let id = pin.id.clone().unwrap_or_else(|| format!("{}-{}", word(pin.extent), pin.cid));
+    json!({
+        "id": id, "cid": pin.cid.to_string(), "type": word(pin.extent), "name": pin.name, "owner": pin.owner,
+        "bytes": pin.bytes, "created": pin.created, "expires": pin.expires, "state": pin.state(),
+        "reason": pin.obstacle, "reference": pin.reference,
+    })
+}
+
+fn word(extent: PinExtent) -> &'static str {
+    if extent == PinExtent::Direct { "direct" } else { "recursive" }
+}
+
+const PAGE: usize = 50;

@@ -1,0 +1,120 @@
+//! Searches and counts pins, for every front end.
+
+use core::time::Duration;
+
+use blockraft_catalog::{CatalogReader, PinId, PinPage, PinPlace, PinQuery, PinRoot};
+use blockraft_member::consistency::Consistency;
+use blockraft_wire::client::{PinRow, PinRows, PinSearch};
+use tokio::time::{Instant, timeout_at};
+
+use crate::answer::Answer;
+use crate::pins::orders::PinState;
+use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_set::PinSet;
+use crate::read::read_error::ReadError;
+
+impl PinSet {
+    /// A page of at most `limit` (1 to 1,000) pins, the newest first. A page may be short, or empty, before the end.
+    ///
+    /// While an upgraded cluster builds its index, the oldest pins come first.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn search(
+        &self,
+        query: &PinQuery,
+        after: Option<PinPlace>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<PinPage<PinInfo, PinPlace>>, ReadError> {
+        let (owner, query) = (self.owner().cloned(), query.clone());
+        let look = move |rows: &CatalogReader<_>| rows.search_pins(owner.as_ref(), &query, after, limit);
+        let Answer { value: page, position } = self.node.shared.reader.look_up(consistency, look).await?;
+        let mut items: Vec<PinInfo> = page.items.into_iter().filter_map(PinInfo::listed).collect();
+        self.restore_cids(&mut items).await?;
+        Ok(Answer { value: PinPage { items, next: page.next }, position })
+    }
+
+    /// The number of pins that a [search](Self::search) finds, without reading them. `None` for a query with a name, and
+    /// until an upgraded cluster has built its index.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn count(&self, query: &PinQuery, consistency: Consistency) -> Result<Option<u64>, ReadError> {
+        let (owner, query) = (self.owner().cloned(), query.clone());
+        let look = move |rows: &CatalogReader<_>| rows.count_pins(owner.as_ref(), &query);
+        Ok(self.node.shared.reader.look_up(consistency, look).await?.value)
+    }
+
+    /// A page of a search with the facts for people, as of now. `None` if `search.after` is no place.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn rows(&self, search: &PinSearch, limit: usize) -> Result<Option<Answer<PinRows>>, ReadError> {
+        let after = search.after.as_deref().map(PinPlace::parse);
+        if after == Some(None) {
+            return Ok(None);
+        }
+        let mut query = PinQuery::default();
+        query.name = Some(search.text.clone()).filter(|text| !text.is_empty());
+        (query.is_partial, query.ignores_case, query.is_complete) = (true, true, search.is_stuck.then_some(false));
+        let page = self.search(&query, after.flatten(), limit, Consistency::Linearizable).await?;
+        let (mut rows, deadline) = (PinRows::default(), Instant::now() + DEFECTS_TIME);
+        rows.next = page.value.next.map(|next| next.to_string());
+        for pin in page.value.items {
+            let mut row = row_of(&pin);
+            if let Some(id) = pin.id.filter(|_| !pin.is_complete) {
+                let obstacle = self.obstacle(id, deadline).await?;
+                row.obstacle = obstacle.map(|text| text.chars().take(OBSTACLE_CHARACTERS_MAX).collect());
+            }
+            if !search.is_stuck || row.obstacle.is_some() {
+                rows.pins.push(row);
+            }
+        }
+        Ok(Some(Answer { value: rows, position: page.position }))
+    }
+
+    /// Why a pin can't go on by itself, and what to do.
+    async fn obstacle(&self, id: PinId, deadline: Instant) -> Result<Option<String>, ReadError> {
+        // The fetch comes first: its record goes when the pin is complete.
+        let fetch = self.fetch_state(id, Consistency::Local).await?;
+        Ok(match (self.state(id).await?, fetch) {
+            (PinState::OverQuota, _) => {
+                Some("the owner's quota has no room; remove pins, or raise the quota".to_owned())
+            }
+            (PinState::Queued | PinState::Complete | PinState::Gone, _) => None,
+            (_, Some(fetch)) if fetch.node.is_some() => None,
+            (PinState::Lacks(_), Some(fetch)) => Some(format!(
+                "the fetch failed: {}; fetch again, or remove the pin",
+                fetch.details().unwrap_or_default()
+            )),
+            (PinState::Lacks(missing), None) => missing.first().map(|first| {
+                format!("blocks are missing, such as {}; upload them, or remove the pin", PinRoot::any(*first).cid())
+            }),
+            (PinState::Pinning, _) => timeout_at(deadline, self.defect(id))
+                .await
+                .ok()
+                .flatten()
+                .map(|defect| format!("{defect}; remove the pin")),
+        })
+    }
+}
+
+fn row_of(pin: &PinInfo) -> PinRow {
+    let mut row = PinRow::new(pin.cid.clone(), pin.extent);
+    row.id = pin.id.map(|id| id.to_string());
+    row.name = pin.ordered_name().to_owned();
+    row.owner = pin.owner.as_ref().map(ToString::to_string);
+    row.reference = pin.name.kept_reference().map(str::to_owned);
+    row.bytes = pin.progress.filter(|_| pin.is_measured || !pin.is_complete).map(|held| held.bytes);
+    row.created = pin.created.map(|milliseconds| milliseconds / 1_000);
+    row.expires = pin.expires.map(|milliseconds| milliseconds / 1_000);
+    row.is_complete = pin.is_complete;
+    row
+}
+
+/// How long a page may read blocks in search of malformed ones.
+const DEFECTS_TIME: Duration = Duration::from_secs(3);
+
+/// A page has to fit into the header of a frame.
+const OBSTACLE_CHARACTERS_MAX: usize = 600;
