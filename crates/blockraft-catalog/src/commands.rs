@@ -1,5 +1,6 @@
 //! The commands of the log, and their encoding in batches.
 
+pub(crate) mod author;
 pub mod batch;
 #[doc(hidden)]
 pub mod batch_version;

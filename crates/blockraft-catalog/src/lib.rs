@@ -94,7 +94,10 @@ mod callers;
 mod commands;
 mod copies;
 mod graph;
+mod lifetimes;
+mod lists;
 mod outcomes;
+mod owners;
 mod pins;
 mod references;
 mod request_run;
@@ -121,12 +124,13 @@ pub use callers::imports::{ImportLimits, Imports};
 pub use callers::session::Session;
 pub use callers::sessions::{SessionLimits, Sessions};
 pub use catalog::{Catalog, OpenError};
+pub use commands::author::Author;
 pub use commands::batch::{BatchBuilder, BatchLimits};
 pub use commands::cluster_version::ClusterVersion;
 pub use commands::command::{Command, Request};
 pub use commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
 pub use commands::names::Names;
-pub use commands::request_command::{NewPin, PinModes, PinNames, PinSelection, RequestCommand};
+pub use commands::request_command::{Authored, NewPin, PinModes, PinNames, PinSelection, RequestCommand};
 pub use copies::pin_records::{PinRecord, PinRecordPage};
 pub use copies::snapshot::{
     Export, ExportPage, ExportRow, InstallError, Manifest, SnapshotImportError, SnapshotImporter,
@@ -136,6 +140,10 @@ pub use graph::cover::Cover;
 pub use graph::links::{Links, LinksError};
 pub use graph::reach::{Lack, Missing};
 pub use graph::vertex::Vertex;
+pub use lifetimes::clocks::Clocks;
+pub use lifetimes::command::LifetimeCommand;
+pub use lifetimes::retention::{Retention, VERSION_PINS, VERSIONS_MAX};
+pub use lists::query::{PinPlace, PinQuery};
 pub use outcomes::answers::{
     CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, ForeignOutcome, KeepImportOutcome,
     LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, TurnRefusal, UnpinOutcome,
@@ -145,6 +153,9 @@ pub use outcomes::applied::PayloadChange as Effect;
 pub use outcomes::applied::{Applied, ApplyError, PayloadChange};
 pub use outcomes::graph_outcome::{AnyOutcome, AppliedAny, GraphOutcome};
 pub use outcomes::outcome::{Outcome, Settled};
+pub use owners::change::{OwnerChange, OwnerUpdate, Uploads};
+pub use owners::owner::{InvalidOwner, Owner};
+pub use owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage};
 pub use pins::gradual::StepLimits;
 pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use pins::label::Label;

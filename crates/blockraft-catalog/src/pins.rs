@@ -9,6 +9,7 @@ pub mod pin;
 pub mod pin_changes;
 pub mod pin_id;
 pub mod pin_reader;
+mod pin_write;
 pub mod root_reader;
 mod succession;
 

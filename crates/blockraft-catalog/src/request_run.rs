@@ -8,13 +8,14 @@ use crate::callers::sessions::SessionsRun;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::request_command::RequestCommand;
 use crate::graph::vertex::Vertex;
+use crate::lists::backlog::Backlog;
 use crate::outcomes::graph_outcome::GraphOutcome;
 use crate::outcomes::outcome::{Outcome, Settled};
 use crate::pins::gradual_pin::Holding;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
-use crate::pins::pin_rules::PinRules;
+use crate::pins::pin_rules::{PinRules, Whose};
 use crate::storage::moment::RowError;
 
 /// One request command at its place in the log.
@@ -36,6 +37,14 @@ impl RequestRun<'_, '_> {
     ) -> Result<GraphOutcome, RowError> {
         self.pins.gradual.begin(self.pins.dag)?;
         self.pins.gradual.raise_version(ClusterVersion::Requests);
+        let (author, command) = command.split_author();
+        self.pins.gradual.author = author;
+        let outcome = self.take_turn(sessions, command);
+        self.pins.gradual.author = None;
+        outcome
+    }
+
+    fn take_turn(&mut self, sessions: &mut SessionsRun<'_>, command: RequestCommand) -> Result<GraphOutcome, RowError> {
         let Some(turn) = self.turn else { return self.obey(command) };
         match sessions.meet(&turn, self.position.index) {
             Known::Nothing => {
@@ -49,11 +58,23 @@ impl RequestRun<'_, '_> {
     }
 
     fn obey(&mut self, command: RequestCommand) -> Result<GraphOutcome, RowError> {
+        if self.concerns_owners(&command) && !self.pins.gradual.knows_upkeep() {
+            return Ok(GraphOutcome::NotAllowed);
+        }
+        if let Some(refusal) = self.pins.refusal(&command)? {
+            return Ok(refusal);
+        }
         let (pins, position) = (&mut self.pins, self.position);
         let new_id = PinId { opened: position.index, number: self.number };
         match command {
             RequestCommand::Enable => Ok(GraphOutcome::Enabled),
+            RequestCommand::IndexPins { through } => {
+                Backlog::advance(&mut pins.gradual.store, pins.dag.view(), through).map(|()| GraphOutcome::Done)
+            }
             RequestCommand::RaiseVersion(version) => {
+                if ClusterVersion::Upkeep <= version && !pins.gradual.knows_upkeep() {
+                    Backlog::begin(&mut pins.gradual.store, pins.dag, new_id)?;
+                }
                 pins.gradual.raise_version(version);
                 pins.dag.raised = pins.dag.raised.max(version);
                 Ok(GraphOutcome::Enabled)
@@ -70,7 +91,15 @@ impl RequestRun<'_, '_> {
             RequestCommand::ConvertPin(pin) => pins.gradual.convert(pins.dag, &pin),
             RequestCommand::SetPinSize { pin, size } => pins.gradual.set_size(pins.dag, &pin, size),
             RequestCommand::AbandonPin { pin, notes } => pins.abandon(&pin, &notes),
-            RequestCommand::RemovePins(selection) => pins.remove(&selection),
+            RequestCommand::RemovePins(selection) => pins.remove(&selection, Whose::Visible),
+            RequestCommand::RemoveOwnPins(selection) => pins.remove(&selection, Whose::Own),
+            RequestCommand::Lifetime(command) => pins.obey_lifetime(position, command),
+            RequestCommand::SetExpiry(request) => pins.set_expiry(&request),
+            RequestCommand::ReleasePin(pin) => pins.gradual.release(pins.dag, &pin),
+            RequestCommand::Owner(owner, change) => pins.change_owner(position.index, &owner, change),
+            RequestCommand::Refund { names, through } => pins.gradual.refund(pins.dag, &names, through),
+            // `settle` has taken the author off, and no command has two.
+            RequestCommand::Authored(_) => Ok(GraphOutcome::NotAllowed),
             RequestCommand::ReplacePin { old, new } => pins.replace(&old, &new),
             RequestCommand::FinishReplacement { old, new } => pins.gradual.finish_replacement(pins.dag, old, new),
             RequestCommand::ChangeReference(change) => pins.gradual.move_reference(pins.dag, position, change),
@@ -79,7 +108,7 @@ impl RequestRun<'_, '_> {
                     return Ok(GraphOutcome::ImportExpired);
                 }
                 if let Some(root) = change.target.as_ref().and_then(|target| Vertex::of(&target.0))
-                    && !pins.is_pinned_recursively(PinRoot::any(root))?
+                    && !pins.is_pinned_for(&change.name, PinRoot::any(root))?
                 {
                     return Ok(GraphOutcome::PinIncomplete);
                 }
@@ -90,6 +119,12 @@ impl RequestRun<'_, '_> {
                 Ok(outcome)
             }
         }
+    }
+
+    const fn concerns_owners(&self, command: &RequestCommand) -> bool {
+        self.pins.gradual.author.is_some()
+            || matches!(command, RequestCommand::Lifetime(_) | RequestCommand::SetExpiry(_))
+            || matches!(command, RequestCommand::Owner(..) | RequestCommand::Refund { .. })
     }
 
     /// The outcome of a repetition. The pin of a repeated request may be gone, and isn't opened again.
@@ -111,7 +146,8 @@ impl RequestRun<'_, '_> {
                 }
             }
             (_, outcome) => {
-                let known = CODES.iter().find(|(_, code)| *code == outcome);
+                let of_owners = OWNER_CODES.iter().filter(|_| self.concerns_owners(command));
+                let known = of_owners.chain(&CODES).find(|(_, code)| *code == outcome);
                 known.map_or(GraphOutcome::Refused { outcome }, |(known, _)| *known)
             }
         })
@@ -123,14 +159,19 @@ fn code_of(outcome: GraphOutcome) -> Outcome {
         GraphOutcome::ImportOpened { .. } => Outcome::ImportOpened,
         GraphOutcome::PinOpened { .. } | GraphOutcome::PinExists { .. } => Outcome::Pinned,
         GraphOutcome::AlreadyPinned { .. } => Outcome::AlreadyPinned,
-        outcome => CODES.iter().find(|(known, _)| *known == outcome).map_or(Outcome::Nothing, |(_, code)| *code),
+        outcome => CODES
+            .iter()
+            .chain(&OWNER_CODES)
+            .find(|(known, _)| *known == outcome)
+            .map_or(Outcome::Nothing, |(_, code)| *code),
     }
 }
 
 /// The codes under which a session stores outcomes without an id. The pairs belong to the format.
 ///
 /// The released type [`Outcome`] can't get further variants, so some codes have a second meaning here.
-const CODES: [(GraphOutcome, Outcome); 16] = [
+const CODES: [(GraphOutcome, Outcome); 17] = [
+    (GraphOutcome::PinKept, Outcome::ImportOpened),
     (GraphOutcome::Enabled, Outcome::Nothing),
     (GraphOutcome::ImportsFull, Outcome::ImportsFull),
     (GraphOutcome::ImportExpired, Outcome::ImportExpired),
@@ -147,4 +188,12 @@ const CODES: [(GraphOutcome, Outcome); 16] = [
     (GraphOutcome::PinsRemoved { widest: None }, Outcome::NotPinned),
     (GraphOutcome::PinsRemoved { widest: Some(PinMode::Direct) }, Outcome::Collected),
     (GraphOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }, Outcome::Unpinned),
+];
+
+/// As [`CODES`], and before them, for commands with an author or about an owner.
+const OWNER_CODES: [(GraphOutcome, Outcome); 4] = [
+    (GraphOutcome::Done, Outcome::Nothing),
+    (GraphOutcome::OwnerAbsent, Outcome::Deleted),
+    (GraphOutcome::OverQuota, Outcome::AlreadyPresent),
+    (GraphOutcome::NotAllowed, Outcome::SessionOpened),
 ];

@@ -59,7 +59,7 @@ pub(crate) struct Ran {
     pub(crate) batch: WriteBatch,
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
     /// Applies an entry. The body is decoded here unless the caller passes `decoded`.
     pub(crate) fn apply(&mut self, entry: &Entry, decoded: Option<Vec<AnyRequest>>) -> Result<AppliedAny, ApplyError> {
         let position = entry.head.position;
@@ -83,6 +83,7 @@ impl Run<'_> {
         if matches!(entry.head.kind, EntryKind::Membership(_)) {
             self.cold.begin(Stamp::of(position.index, 0));
             self.cold.members_changed();
+            self.pins().forget_clocks().map_err(|source| ApplyError::Row { position, source })?;
             // A leader's first entry is blank. Only a forced recovery begins a term with a configuration.
             if applied.term < position.term {
                 self.cold.begin_epoch(entry.head.chain);
@@ -117,11 +118,18 @@ impl Run<'_> {
                     self.settle_graph(position, number, (turn, command), &mut effects).map(AnyOutcome::Graph)
                 }
             };
+            let new_id = PinId { opened: position.index, number };
+            let outcome = outcome.and_then(|outcome| self.pins().keep_versions(position, new_id).map(|()| outcome));
+            let outcome = outcome.and_then(|outcome| self.gradual.discharge(&mut self.dag).map(|()| outcome));
             outcomes.push(outcome.map_err(|source| ApplyError::Row { position, source })?);
         }
         self.state.position = position;
         self.state.chain = entry.head.chain;
         Ok(AppliedAny { position, outcomes, effects })
+    }
+
+    const fn pins(&mut self) -> PinRules<'_, 'a> {
+        PinRules { dag: &mut self.dag, gradual: &mut self.gradual }
     }
 
     /// Carries a command out, unless its session has already done so or refuses (Raft thesis, section 6.3).

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_catalog::{GradualPin, GraphCommand, GraphOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand};
 use tracing::info;
 
-use crate::host::{Filled, Host, KeeperError, read};
+use crate::host::{Filled, Host, KeeperError, Rows, read};
 use crate::progress::{Progress, is_stuck};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,7 +109,10 @@ async fn fill(host: &dyn Host, id: PinId, pin: GradualPin, memory: &mut Memory) 
     if !core::mem::take(&mut memory.is_under_way) && memory.progress.standstill(host.now()) < IDLE_TIME {
         return Ok(Next::After(LOOK));
     }
-    if pin.waits_for_blocks() && read(host, move |rows| is_stuck(rows, id, LACKING_MAX)).await? {
+    let stopped = pin.is_over_quota().then(|| pin.clone());
+    let must_wait =
+        move |rows: &Rows| stopped.map_or_else(|| is_stuck(rows, id, LACKING_MAX), |pin| rows.lacks_room(&pin));
+    if pin.waits_for_blocks() && read(host, must_wait).await? {
         return Ok(Next::Stuck(LOOK));
     }
     Ok(match host.fill(id).await? {

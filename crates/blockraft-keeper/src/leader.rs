@@ -11,8 +11,10 @@ use parking_lot::Mutex;
 use tracing::{debug, warn};
 
 use crate::agenda::Agenda;
+use crate::backfill::backfill;
 use crate::chores::{Chore, Next};
 use crate::host::{Host, KeeperError, read};
+use crate::refunds::refund_lost_uploads;
 use crate::scan::{Pins, Scan};
 
 /// The chores of a leader. Never ends: drop the future when the member no longer leads.
@@ -21,9 +23,9 @@ use crate::scan::{Pins, Scan};
 pub async fn lead(host: Arc<dyn Host>) {
     let lanes = Chore::ALL.map(|chore| Lane { chore, agenda: Mutex::default() });
     join3(
-        follow(&*host, &lanes),
+        join(follow(&*host, &lanes), backfill(&*host)),
         join_all(lanes.iter().map(|lane| join(lane.run(&host), lane.refill(&*host)))),
-        tidy_fetches(&*host, &lanes),
+        join(tidy_fetches(&*host, &lanes), refund_lost_uploads(&*host)),
     )
     .await;
 }

@@ -1,4 +1,4 @@
-//! Recomputes holds and totals from pins and links.
+//! Recomputes holds, usage and totals from pins, links and charges.
 //!
 //! Each record is checked against its neighbours: a pin refers to its root, a held parent to its links, and a bond counts
 //! the holds on its block. Sums show the records that no neighbour accounts for. Since graphs have no cycles, that needs
@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Codec, Multihash};
 
+use crate::audit::index_check::check_index;
+use crate::audit::lifetime_check::check_lifetimes;
 use crate::audit::scan::{AuditError, Scan};
 use crate::cold::pack::{Amount, Pack};
 use crate::cold::stamp::Stamp;
@@ -17,6 +19,9 @@ use crate::copies::snapshot::Export;
 use crate::graph::bond::Bond;
 use crate::graph::reach::{Reach, Sight};
 use crate::graph::vertex::Vertex;
+use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, Charges};
+use crate::owners::owner::Owner;
+use crate::owners::record::{OWNERS, OwnerRecord, OwnerUsage};
 use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase};
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::{Totals, TotalsRecord};
@@ -70,6 +75,7 @@ struct PinSums {
     private_holds: u64,
     /// The vertices that wait to be given back.
     releasing: u64,
+    usage: BTreeMap<Owner, OwnerUsage>,
 }
 
 impl Counter<'_> {
@@ -81,6 +87,11 @@ impl Counter<'_> {
         while let Some(last) = self.bonds(after, window, has_private_holds)? {
             after = Some(last);
         }
+        self.owners(sums.usage)?;
+        let index = check_index(self.scan, &mut |found, due, what| self.compare(found, due, format_args!("{what}")));
+        self.note_damage(index)?;
+        let ends = check_lifetimes(self.scan, &mut |found, due, what| self.compare(found, due, format_args!("{what}")));
+        self.note_damage(ends)?;
         self.totals(state)?;
         self.packs()
     }
@@ -91,6 +102,9 @@ impl Counter<'_> {
             let id = keys.pin_id(&[&keys.first(Kind::Pins), key].concat()).map_err(damaged)?;
             let pin = GradualPin::decode(record).map_err(damaged)?;
             let root = pin.root.multihash;
+            if let Some((owner, part)) = OwnerUsage::of_pin(&pin) {
+                sums.usage.entry(owner.clone()).or_default().add(part);
+            }
             for part in [Part::Ahead, Part::Lacking, Part::Visited].into_iter().filter(|_| !pin.frontier.is_empty()) {
                 let listed = this.scan.below(&keys.frontier_of(&id, part), &mut |_, _| Ok(()))?;
                 this.compare(pin.frontier.count(part), listed, format_args!("the frontier of a pin of {root}"));
@@ -232,6 +246,35 @@ impl Counter<'_> {
             Ok(())
         })?;
         Ok(holds)
+    }
+
+    /// Adds the charges to the usage by pins, and compares the sums with the owners' records, whose tag comes later.
+    fn owners(&mut self, mut usage: BTreeMap<Owner, OwnerUsage>) -> Result<(), AuditError> {
+        let (mut recorded, mut counted) = (0_u64, 0);
+        self.each(Kind::Ledger, |this, key, record| {
+            match key {
+                [CHARGES, key @ ..] => {
+                    let (name, charges) = Charges::decode(key, record).map_err(damaged)?;
+                    counted += 1;
+                    for (owner, length) in charges.payers {
+                        usage.entry(owner).or_default().add(OwnerUsage::of_upload(length));
+                    }
+                    let is_held = this.shares.bond(&name)?.is_held();
+                    this.demand(!is_held, format_args!("block {name} is pinned, but counts as an upload"));
+                }
+                [CHARGED_BLOCKS] => recorded = decode(record).map_err(damaged)?,
+                [OWNERS, key @ ..] => {
+                    let (owner, record) = OwnerRecord::decode(key, record).map_err(damaged)?;
+                    let sum = usage.remove(&owner).unwrap_or_default();
+                    this.compare(record.usage, sum, format_args!("the usage of {owner}"));
+                }
+                _ => {}
+            }
+            Ok(())
+        })?;
+        self.compare(recorded, counted, format_args!("the blocks with charges"));
+        usage.keys().for_each(|owner| self.fault(format_args!("{owner} has pins or uploads, but is no owner")));
+        Ok(())
     }
 
     fn totals(&mut self, CatalogState { blocks, bytes, .. }: CatalogState) -> Result<(), AuditError> {

@@ -434,6 +434,9 @@ impl WireCommand {
 
     /// Whether applying the command may touch many blocks.
     const fn walks(&self) -> bool {
+        if let Self::Graph(GraphCommand::Request(RequestCommand::Authored(command))) = self {
+            return command.is_removal();
+        }
         matches!(
             self,
             Self::Pin { mode: PinMode::Recursive, .. }
@@ -443,6 +446,8 @@ impl WireCommand {
                         | GraphCommand::Request(RequestCommand::CommitFolders(_))
                         | GraphCommand::CollectOlder { .. }
                         | GraphCommand::Renew { .. }
+                        | GraphCommand::Request(RequestCommand::RemoveOwnPins(_) | RequestCommand::Refund { .. })
+                        | GraphCommand::Request(RequestCommand::Owner(..))
                         | GraphCommand::Cold(ColdCommand {
                             change: ColdChange::Enqueue(..) | ColdChange::Locate(..),
                             ..

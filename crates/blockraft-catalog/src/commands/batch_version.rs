@@ -11,11 +11,14 @@ use blockraft_blocks::cid::CidVersion;
 
 use crate::callers::import_holder::ImportHolder;
 use crate::cold::command::ColdChange;
+use crate::cold::history::HistoryChange;
 use crate::cold::tier::Backfill;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::command::Command;
 use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
 use crate::commands::request_command::{NewPin, PinModes, PinNames, PinSelection, RequestCommand};
+use crate::lifetimes::command::LifetimeCommand::{Expire, ForgetClocks, Keep, ReportClock, Serve, StopServing};
+use crate::owners::change::OwnerChange;
 use crate::pins::pin::PinMode::{Direct, Recursive};
 use crate::pins::pin_root::PinRoot;
 
@@ -106,6 +109,16 @@ impl BatchVersion {
             | RequestCommand::SetPinSize { .. } => Self::Requests,
             RequestCommand::CommitFolders(_)
             | RequestCommand::FinishReplacement { .. }
+            | RequestCommand::IndexPins { .. }
+            | RequestCommand::Authored(_)
+            | RequestCommand::SetExpiry(_)
+            | RequestCommand::Lifetime(
+                ReportClock { .. } | ForgetClocks | Expire { .. } | Keep { .. } | Serve { .. } | StopServing { .. },
+            )
+            | RequestCommand::ReleasePin(_)
+            | RequestCommand::RemoveOwnPins(_)
+            | RequestCommand::Owner(_, OwnerChange::Set(_) | OwnerChange::Remove | OwnerChange::Charge(_))
+            | RequestCommand::Refund { .. }
             | RequestCommand::RaiseVersion(
                 ClusterVersion::Initial | ClusterVersion::Requests | ClusterVersion::Upkeep,
             ) => Self::Upkeep,
@@ -155,6 +168,18 @@ impl BatchVersion {
             | ColdChange::EndPurge(_)
             | ColdChange::Surveyed(_)
             | ColdChange::Adopt => Self::Bucket,
+            ColdChange::TakeOver { .. }
+            | ColdChange::Inherit { .. }
+            | ColdChange::BeginMove { .. }
+            | ColdChange::EndMove(_) => Self::Upkeep,
+            ColdChange::History(
+                HistoryChange::Keep
+                | HistoryChange::Want
+                | HistoryChange::Begin(..)
+                | HistoryChange::Share(..)
+                | HistoryChange::Publish(_)
+                | HistoryChange::Expire(_),
+            ) => Self::Upkeep,
         }
     }
 }

@@ -8,6 +8,8 @@ use crate::commands::command::{Command, Request};
 use crate::commands::names::Names;
 use crate::commands::request_command::RequestCommand;
 use crate::graph::vertex::Vertex;
+use crate::lifetimes::command::LifetimeCommand;
+use crate::owners::change::OwnerChange;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
@@ -113,7 +115,11 @@ impl GraphCommand {
             Self::Request(RequestCommand::Enable | RequestCommand::AbandonPin { .. }) => true,
             Self::Request(RequestCommand::ConvertPin(_) | RequestCommand::SetPinSize { .. }) => true,
             Self::Request(RequestCommand::FinishReplacement { .. }) => true,
+            Self::Request(RequestCommand::IndexPins { .. }) => true,
             Self::Request(RequestCommand::RaiseVersion(_)) | Self::Cold(_) => true,
+            Self::Request(RequestCommand::Owner(_, OwnerChange::Charge(_)) | RequestCommand::Refund { .. }) => true,
+            Self::Request(RequestCommand::ReleasePin(_)) => true,
+            Self::Request(RequestCommand::Authored(command)) => command.is_idempotent(),
             Self::MoveReference(_) | Self::Publish { .. } | Self::Request(_) => false,
         }
     }
@@ -133,6 +139,12 @@ impl AnyCommand {
 impl From<Command> for AnyCommand {
     fn from(command: Command) -> Self {
         Self::Basic(command)
+    }
+}
+
+impl From<LifetimeCommand> for GraphCommand {
+    fn from(command: LifetimeCommand) -> Self {
+        Self::Request(RequestCommand::Lifetime(command))
     }
 }
 

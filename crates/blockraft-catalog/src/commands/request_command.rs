@@ -1,15 +1,21 @@
 //! Commands that carry a client's whole request, so that the catalog applies its rules and records its outcome.
 
-use blockraft_types::ImportId;
+use blockraft_types::{ImportId, LogIndex};
 use serde::{Deserialize, Serialize};
 
 use crate::callers::import_holder::ImportHolder;
+use crate::commands::author::Author;
 use crate::commands::cluster_version::ClusterVersion;
+use crate::commands::names::Names;
+use crate::lifetimes::command::LifetimeCommand;
+use crate::owners::change::OwnerChange;
+use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::PinSize;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
+use crate::pins::pin_reader::PinCursor;
 use crate::pins::pin_root::PinRoot;
 use crate::references::folders::FoldersCommit;
 use crate::references::reference::ReferenceChange;
@@ -39,7 +45,8 @@ pub enum RequestCommand {
         /// The notes of the failed request.
         notes: Notes,
     },
-    /// Remove immediate pins, and begin the release of gradual pins.
+    /// Remove immediate pins, and begin the release of gradual pins. A command without an owner and a successor that
+    /// selects [all names](PinNames::All) takes the pins of all owners too.
     RemovePins(PinSelection),
     /// Release a pin if another pin is complete.
     ReplacePin {
@@ -89,6 +96,98 @@ pub enum RequestCommand {
         /// The successor.
         new: PinId,
     },
+    /// A command with its author: see [`by`](Self::by).
+    Authored(Box<Authored>),
+    /// Like [`GraphCommand::ReleasePin`](crate::GraphCommand::ReleasePin), but can have an author.
+    ReleasePin(PinId),
+    /// Like [`RemovePins`](Self::RemovePins), but without an owner the command takes only pins without an owner.
+    RemoveOwnPins(PinSelection),
+    /// Create, change, charge or remove an owner.
+    Owner(Owner, OwnerChange),
+    /// Drop the [charges](OwnerChange::Charge) for absent blocks. The outcome is `Done`. Needs no turn.
+    Refund {
+        /// The blocks.
+        names: Names,
+        /// A block that was charged after this entry keeps its charges.
+        through: LogIndex,
+    },
+    /// Add older pins to the index: see [`next_index_step`](crate::CatalogReader::next_index_step). The outcome is `Done`.
+    /// Needs no turn.
+    IndexPins {
+        /// The last place to index; `None` for the rest.
+        through: Option<PinCursor>,
+    },
+    /// Let pins expire, or change what a reference keeps.
+    Lifetime(LifetimeCommand),
+    /// Give the author's pins with this root, mode and name the author's expiry. The outcome is `Done`, `PinAbsent`,
+    /// `PinKept`, or `PinIncomplete` for an immediate pin without a complete gradual twin.
+    SetExpiry(NewPin),
+}
+
+/// A command about pins or references, with its author.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Authored {
+    author: Author,
+    command: Carried,
+}
+
+/// Lists the commands that can have an author. They have a type of their own, so that decoding can't recurse.
+macro_rules! carried {
+    ($($name:ident $shape:tt $fields:tt,)*) => {
+        #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+        enum Carried {
+            $($name $shape,)*
+        }
+
+        impl RequestCommand {
+            /// The command as `author` gives it. An owner's command finds only that owner's pins, and needs its rights.
+            ///
+            /// Commands that neither add nor remove a pin of a user, nor change a reference, stay as they are.
+            #[must_use]
+            pub fn by(self, author: Author) -> Self {
+                let command = match self {
+                    $(Self::$name $fields => Carried::$name $fields,)*
+                    other => return other,
+                };
+                Self::Authored(Box::new(Authored { author, command }))
+            }
+
+            /// The reverse of [`by`](Self::by).
+            #[must_use]
+            pub fn split_author(self) -> (Option<Author>, Self) {
+                let Self::Authored(authored) = self else { return (None, self) };
+                match authored.command {
+                    $(Carried::$name $fields => (Some(authored.author), Self::$name $fields),)*
+                }
+            }
+        }
+    };
+}
+
+// The order belongs to the format of a batch: new commands come last.
+carried! {
+    AddPin(NewPin) (request),
+    PinLeaf(NewPin) (request),
+    AbandonPin { pin: PinId, notes: Notes } { pin, notes },
+    RemovePins(PinSelection) (selection),
+    RemoveOwnPins(PinSelection) (selection),
+    ReleasePin(PinId) (pin),
+    ReplacePin { old: PinId, new: PinId } { old, new },
+    FinishReplacement { old: PinId, new: PinId } { old, new },
+    ChangeReference(ReferenceChange) (change),
+    Publish { import: ImportId, change: ReferenceChange } { import, change },
+    Lifetime(LifetimeCommand) (command),
+    SetExpiry(NewPin) (request),
+}
+
+impl Authored {
+    pub(crate) const fn is_idempotent(&self) -> bool {
+        matches!(self.command, Carried::AbandonPin { .. } | Carried::ReleasePin(_) | Carried::FinishReplacement { .. })
+    }
+
+    pub(crate) const fn is_removal(&self) -> bool {
+        matches!(self.command, Carried::RemovePins(_) | Carried::RemoveOwnPins(_))
+    }
 }
 
 /// A requested pin.

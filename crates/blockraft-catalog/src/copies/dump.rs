@@ -1,7 +1,7 @@
 //! A catalog as a sequence of pages, for backups.
 //!
-//! A dump has the state, then the rows, then the records of pins and references. Unlike a snapshot, a dump lacks what
-//! belongs to one cluster: members, sessions, open imports and the bucket.
+//! A dump has the state, then the rows, then the records of pins, references and owners. Unlike a snapshot, a dump
+//! lacks what belongs to one cluster: members, sessions, open imports and the bucket.
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
@@ -15,6 +15,8 @@ use crate::copies::pin_records::PinRecord;
 use crate::copies::snapshot::{Export, ExportRow, Manifest, SnapshotImportError, SnapshotImporter};
 use crate::graph::bond::CarriedBond;
 use crate::graph::vertex::Vertex;
+use crate::lifetimes::records::CLOCKS;
+use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
@@ -28,13 +30,15 @@ use crate::storage::row::{CatalogState, Row};
 
 /// A page of a dump.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DumpPage(Content);
+pub struct DumpPage(pub(crate) Content);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Content {
+pub(crate) enum Content {
     State(CatalogState),
     Rows(Vec<ExportRow>),
     Records(Vec<PinRecord>),
+    /// The names of changed records, each with its value unless it was removed. Only increments have such pages.
+    Changes(Vec<(Bytes, Option<Bytes>)>),
 }
 
 /// The stored form of [`Content`].
@@ -43,6 +47,7 @@ enum Stored<'a> {
     State(CatalogState),
     Rows(#[serde(borrow)] Vec<(Multihash, Row, &'a [u8])>),
     Records(#[serde(borrow)] Vec<(&'a [u8], &'a [u8])>),
+    Changes(#[serde(borrow)] Vec<(&'a [u8], Option<&'a [u8]>)>),
 }
 
 /// A pin in a dump.
@@ -57,6 +62,12 @@ pub struct DumpedPin {
     pub name: Label,
     /// The metadata.
     pub notes: Notes,
+    /// The owner.
+    pub owner: Option<Owner>,
+    /// As [`GradualPin::created`].
+    pub created: Option<u64>,
+    /// As [`GradualPin::expires`].
+    pub expires: Option<u64>,
 }
 
 /// The next page to read.
@@ -99,6 +110,7 @@ impl DumpPage {
     pub fn encode(&self) -> Bytes {
         let stored = match &self.0 {
             Content::State(state) => Stored::State(*state),
+            Content::Changes(all) => Stored::Changes(all.iter().map(|(name, new)| (&**name, new.as_deref())).collect()),
             Content::Rows(rows) => Stored::Rows(rows.iter().map(|row| (row.multihash, row.row, &*row.bond)).collect()),
             Content::Records(all) => {
                 Stored::Records(all.iter().map(|record| (&*record.name, &*record.value)).collect())
@@ -116,6 +128,10 @@ impl DumpPage {
         let record = |(name, value)| PinRecord { name: bytes.slice_ref(name), value: bytes.slice_ref(value) };
         Ok(Self(match decode(bytes)? {
             Stored::State(state) => Content::State(state),
+            Stored::Changes(all) => {
+                let part = |part| bytes.slice_ref(part);
+                Content::Changes(all.into_iter().map(|(name, new)| (part(name), new.map(part))).collect())
+            }
             Stored::Rows(rows) => Content::Rows(rows.into_iter().map(row).collect()),
             Stored::Records(records) => Content::Records(records.into_iter().map(record).collect()),
         }))
@@ -145,12 +161,16 @@ impl DumpPage {
                 mode,
                 name: Label::default(),
                 notes: Notes::default(),
+                owner: None,
+                created: None,
+                expires: None,
             }));
         }
         for (_, value) in self.records(Kind::Pins) {
             let pin = GradualPin::decode(value)?;
             if pin.phase == PinPhase::Complete && !pin.is_of_folders() {
-                pins.push(DumpedPin { root: pin.spelled_root(), mode: pin.mode, name: pin.name, notes: pin.notes });
+                let (root, GradualPin { mode, name, notes, owner, created, expires, .. }) = (pin.spelled_root(), pin);
+                pins.push(DumpedPin { root, mode, name, notes, owner, created, expires });
             }
         }
         Ok(pins)
@@ -196,6 +216,7 @@ impl<T: Table> DumpImporter<T> {
                 self.state.replace(*state).map_or(Ok(()), |_| Err(SnapshotImportError::OutOfOrder))
             }
             Content::Rows(rows) => self.importer.put(rows, false),
+            Content::Changes(_) => Err(SnapshotImportError::OutOfOrder),
             Content::Records(records) => {
                 if !core::mem::replace(&mut self.has_all_rows, true) {
                     self.importer.put(&[], true)?;
@@ -215,8 +236,9 @@ impl<T: Table> DumpImporter<T> {
     pub fn seal(self, chain: ChainDigest, left_out: &[&str]) -> Result<CatalogState, SnapshotImportError> {
         let state = CatalogState { chain, ..self.state.ok_or(SnapshotImportError::OutOfOrder)? };
         self.importer.seal(&Manifest { state, membership: None })?;
-        self.importer.remove_references(AUDIT_REFERENCES)?;
-        left_out.iter().try_for_each(|prefix| self.importer.remove_references(prefix))?;
+        self.importer.remove_below(Kind::References, AUDIT_REFERENCES.as_bytes())?;
+        self.importer.remove_below(Kind::Ledger, &[CLOCKS])?;
+        left_out.iter().try_for_each(|prefix| self.importer.remove_below(Kind::References, prefix.as_bytes()))?;
         Ok(state)
     }
 }

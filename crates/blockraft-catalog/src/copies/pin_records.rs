@@ -1,10 +1,12 @@
-//! The records of gradual pins, references, the bucket and its packs, as a snapshot carries them.
+//! The records of gradual pins, references, the ledger, the bucket and its packs, as a snapshot carries them.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use bytes::Bytes;
 
 use crate::cold::pack::Pack;
 use crate::cold::tier::Tier;
+use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, Charges};
+use crate::owners::record::{OWNERS, OwnerRecord};
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::pins::totals::{Totals, TotalsRecord};
@@ -98,6 +100,13 @@ impl ReceivedRecords {
                 Kind::Roots => drop(decode::<PinId>(value)?),
                 Kind::Shares => drop(decode::<Share>(value)?),
                 Kind::Frontiers | Kind::Holds | Kind::Referrers => decode::<()>(value)?,
+                Kind::Ledger => match rest {
+                    [OWNERS, key @ ..] => drop(OwnerRecord::decode(key, value)?),
+                    [CHARGES, key @ ..] => drop(Charges::decode(key, value)?),
+                    [CHARGED_BLOCKS] => drop(decode::<u64>(value)?),
+                    [b'0'..=b'9' | b'A'..=b'Z', ..] => {}
+                    _ => return Err(DecodeRecordError::Pin),
+                },
                 Kind::Tier if rest.is_empty() => self.tier = Some(decode(value)?),
                 Kind::Packs if key == keys.pack(decode::<Pack>(value)?.id) => self.packs += 1,
                 _ => return Err(DecodeRecordError::Pin),
@@ -128,14 +137,14 @@ impl ReceivedRecords {
 }
 
 /// The kind of the record named `name`, as an index of [`KINDS`], and the key.
-fn place(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
+pub(crate) fn place(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
     let (letter, key) = name.split_first().ok_or(DecodeRecordError::Pin)?;
     let kind = KINDS.iter().position(|kind| kind.name() == *letter).ok_or(DecodeRecordError::Pin)?;
     Ok((kind, key))
 }
 
 /// The kinds in the order of a snapshot: the totals first.
-const KINDS: [Kind; 10] = [
+const KINDS: [Kind; 11] = [
     Kind::Totals,
     Kind::Pins,
     Kind::Roots,
@@ -144,6 +153,7 @@ const KINDS: [Kind; 10] = [
     Kind::References,
     Kind::Shares,
     Kind::Referrers,
+    Kind::Ledger,
     Kind::Tier,
     Kind::Packs,
 ];

@@ -27,6 +27,7 @@ use crate::graph::vertex::Vertex;
 use crate::pins::totals::TotalsRecord;
 use crate::storage::keys::{Keys, Kind};
 use crate::storage::moment::{RowError, bonds_in, cold_record_in, links_in, moment_of, rows_in};
+use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use crate::storage::row::{CatalogState, Graphs, Row, StateRecord};
 use crate::storage::shared::Shared;
@@ -173,7 +174,7 @@ impl<'a> Export<'a> {
         Ok(record.map_or(0, |record| record.totals.sum().saturating_add(1)).saturating_add(of_bucket))
     }
 
-    fn carried(&self, multihash: Multihash, bond: Bond) -> Result<Bytes, RowError> {
+    pub(crate) fn carried(&self, multihash: Multihash, bond: Bond) -> Result<Bytes, RowError> {
         let links = |&codec| {
             let links = links_in(self.view.as_ref(), self.keys, &Vertex { multihash, codec })?;
             links.ok_or(RowError::Bond { multihash, source: DecodeRecordError::Bond })
@@ -431,11 +432,11 @@ impl<T: Table> SnapshotImporter<T> {
         Ok(found)
     }
 
-    /// Removes the references whose names begin with `prefix` from a sealed snapshot.
-    pub(crate) fn remove_references(&self, prefix: &str) -> Result<(), SnapshotImportError> {
+    /// Removes the counted records whose keys begin with `prefix` from a sealed snapshot.
+    pub(crate) fn remove_below(&self, kind: Kind, prefix: &[u8]) -> Result<(), SnapshotImportError> {
         let keys = self.keys();
-        // No name has the byte 0xff, since names are UTF-8.
-        let (first, end) = (keys.reference(prefix), [keys.reference(prefix), vec![0xff]].concat());
+        let first = [&keys.first(kind), prefix].concat();
+        let end = after_prefix(first.clone());
         let unread = |source| SnapshotImportError::Read { source };
         loop {
             let view = self.shared.table().view();
@@ -445,8 +446,8 @@ impl<T: Table> SnapshotImporter<T> {
             };
             drop(view);
             let mut record = TotalsRecord::decode(&totals).map_err(|source| SnapshotImportError::Pins { source })?;
-            let left = record.totals.references.checked_sub(found.len() as u64);
-            record.totals.references = left.ok_or(SnapshotImportError::PinTotals)?;
+            let total = record.totals.of(kind).ok_or(SnapshotImportError::PinTotals)?;
+            *total = total.checked_sub(found.len() as u64).ok_or(SnapshotImportError::PinTotals)?;
             let removals = found.into_iter().map(|(key, _)| Change::Remove { key });
             self.write(removals.chain([Change::Set { key: keys.totals(), value: record.encode() }]).collect())?;
         }

@@ -17,7 +17,7 @@ use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::version_in;
 use crate::storage::keys::Keys;
-use crate::storage::moment::{RowError, bond_in, links_in, row_in, rows_of};
+use crate::storage::moment::{RowError, bond_in, bonds_in, links_in, row_in, rows_of};
 use crate::storage::row::Row;
 use blockraft_table::table::{Change, View};
 
@@ -36,6 +36,10 @@ pub(crate) struct DagRun<'a> {
     /// age.
     renewal: Option<Position>,
     pub(crate) underflows: Underflows,
+    /// The roots of the immediate pins that were set or removed.
+    pub(crate) repinned: Vec<Multihash>,
+    /// The blocks that are no uploads after the current command: they got a hold, or have no row.
+    pub(crate) discharged: Vec<Multihash>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +69,8 @@ impl<'a> DagRun<'a> {
             links: BTreeMap::new(),
             renewal: None,
             underflows: Underflows::default(),
+            repinned: Vec::new(),
+            discharged: Vec::new(),
         }
     }
 
@@ -119,6 +125,7 @@ impl<'a> DagRun<'a> {
             return Ok(Removal::Held);
         }
         self.set_row(multihash, None);
+        self.discharged.push(multihash);
         for &codec in &bond.linked {
             self.links.insert(Vertex { multihash, codec }, None);
         }
@@ -170,6 +177,7 @@ impl<'a> DagRun<'a> {
         let mut bond = self.bond(&root.multihash)?;
         bond.pins.insert((root.codec, mode));
         self.set_bond(root.multihash, bond);
+        self.repinned.push(root.multihash);
         Ok(Outcome::Pinned)
     }
 
@@ -186,12 +194,19 @@ impl<'a> DagRun<'a> {
             self.count_down(&mut bond);
             self.let_go(multihash, bond)?;
         }
+        self.repinned.push(root.multihash);
         Ok(Outcome::Unpinned)
     }
 
     /// Whether a root has an immediate pin.
     pub(crate) fn has_pin(&self, root: Vertex, mode: PinMode) -> Result<bool, RowError> {
         Ok(self.bond(&root.multihash)?.pins.contains(&(root.codec, mode)))
+    }
+
+    pub(crate) fn has_more_bonds_than(&self, most: usize) -> Result<bool, RowError> {
+        let stored = bonds_in(self.view(), self.keys, None, None, most + 1 + self.bonds.len())?;
+        let unchanged = stored.iter().filter(|(name, _)| !self.bonds.contains_key(name)).count();
+        Ok(most < unchanged + self.bonds.values().flatten().count())
     }
 
     /// Whether any pin covers a block.
@@ -242,7 +257,7 @@ impl<'a> DagRun<'a> {
 
     /// The changes to write to the table, with room for `further` changes.
     pub(crate) fn finish(self, further: usize) -> Vec<Change> {
-        let Self { view: _, keys, limits: _, raised: _, rows, bonds, links, renewal: _, underflows: _ } = self;
+        let Self { keys, rows, bonds, links, .. } = self;
         let changed = |key, value| match value {
             Some(value) => Change::Set { key, value },
             None => Change::Remove { key },
@@ -288,7 +303,7 @@ impl<'a> DagRun<'a> {
     }
 
     /// The bond of a block; an empty bond if none is recorded.
-    fn bond(&self, multihash: &Multihash) -> Result<Bond, RowError> {
+    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<Bond, RowError> {
         let bond = match self.bonds.get(multihash) {
             Some(bond) => bond.clone(),
             None => bond_in(self.view.as_ref(), self.keys, multihash)?,
@@ -316,6 +331,9 @@ impl<'a> DagRun<'a> {
     }
 
     fn set_bond(&mut self, multihash: Multihash, bond: Bond) {
+        if bond.holders == 1 {
+            self.discharged.push(multihash);
+        }
         self.bonds.insert(multihash, Some(bond).filter(|bond| !bond.is_empty()));
     }
 

@@ -106,6 +106,16 @@ pub enum GraphOutcome {
     },
     /// No change: the state of the bucket doesn't allow the command.
     ColdRefused,
+    /// The command is carried out, and has no further result.
+    Done,
+    /// No change: the owner does not exist.
+    OwnerAbsent,
+    /// The owner has no room for the upload, for another pin, or for the next block of a pin.
+    OverQuota,
+    /// No change: the owner lacks the right, or the [change of the owner](crate::OwnerChange) is refused.
+    NotAllowed,
+    /// No change: a reference keeps the selected pins as its [versions](crate::Retention).
+    PinKept,
 }
 
 /// The outcome of any command.

@@ -4,16 +4,18 @@
 //! the frontier, or reachable through a vertex on the frontier. While a pin is released, every held vertex is reachable
 //! from the frontier through held vertices: the links of a held block can't vanish.
 //!
-//! The steps here record a *private hold* for each pin and vertex. They serve direct pins, and the commands of release
-//! 0.1.0. Other pins have [shared holds](crate::sharing).
+//! The steps here record a *private hold* for each pin and vertex. They serve direct pins, pins under a quota, and the
+//! commands of release 0.1.0. Other pins have [shared holds](crate::sharing).
 
 use blockraft_types::{LogIndex, Position};
 
+use crate::commands::author::Author;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::graph::dag::DagRun;
 use crate::graph::reach::Sight;
 use crate::graph::vertex::Vertex;
 use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase, PinSize};
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
@@ -40,11 +42,18 @@ pub(crate) struct GradualRun {
     pub(crate) store: PinStore,
     /// The pins that were opened, filled or released, once per change.
     pub(super) changed: Vec<PinId>,
+    /// The author of the current command.
+    pub(crate) author: Option<Author>,
+    /// The reference whose versions are brought up to date after the current command, with the command's author.
+    pub(crate) reviewed: Option<(Label, Option<Author>)>,
+    /// The number of blocks with charges, once it was read.
+    pub(crate) charged_blocks: Option<u64>,
 }
 
 impl GradualRun {
     pub(crate) fn on(keys: Keys, limits: StepLimits) -> Self {
-        Self { keys, limits, store: PinStore::on(keys), changed: Vec::new() }
+        let store = PinStore::on(keys);
+        Self { keys, limits, store, changed: Vec::new(), author: None, reviewed: None, charged_blocks: None }
     }
 
     /// Prepares for a command, whatever comes of the command: an older release can't read the entry.
@@ -82,29 +91,45 @@ impl GradualRun {
         record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
     }
 
-    /// Replaces the record of an existing pin.
-    pub(crate) fn set_pin(&mut self, id: &PinId, pin: &GradualPin) {
-        self.store.records.set(self.keys.pin(id), pin.encode());
+    /// The expiry that the current command asks for.
+    pub(crate) fn asked_expiry(&self) -> Option<u64> {
+        self.author.as_ref()?.expires
     }
 
-    /// The pins with this mode and name whose root matches, the pin without a recorded spelling first.
+    pub(crate) fn review(&mut self, reference: Label) {
+        self.reviewed = Some((reference, self.author.clone()));
+    }
+
+    /// The owner who gives the current command.
+    pub(crate) fn owner(&self) -> Option<&Owner> {
+        self.author.as_ref()?.owner.as_ref()
+    }
+
+    /// As [`pin`](Self::pin), but an owner finds only its own pins.
+    pub(crate) fn visible_pin(&self, dag: &DagRun<'_>, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+        Ok(self.pin(dag, id)?.filter(|pin| self.owner().is_none() || self.owner() == pin.owner.as_ref()))
+    }
+
+    /// The pins with this owner, mode and name whose root matches, the pin without a recorded spelling first.
     pub(crate) fn named(
         &self,
         dag: &DagRun<'_>,
+        owner: Option<&Owner>,
         root: PinRoot,
         mode: PinMode,
         name: &Label,
     ) -> Result<Vec<(PinId, GradualPin)>, RowError> {
         let mut pins = Vec::new();
         for root in root.spellings() {
-            if let Some(id) = self.store.record(dag.view(), &self.keys.root(root, mode, name))? {
+            if let Some(id) = self.store.record(dag.view(), &self.keys.root(owner, root, mode, name))? {
                 pins.extend(self.pin(dag, &id)?.map(|pin| (id, pin)));
             }
         }
         Ok(pins)
     }
 
-    /// The first `limit` pins with this mode whose root matches, and that pass a test. No pin of the mutable folders does.
+    /// The current owner's first `limit` pins with this mode whose root matches, and that pass a test. No pin of the mutable
+    /// folders does.
     pub(crate) fn search(
         &self,
         dag: &DagRun<'_>,
@@ -113,7 +138,19 @@ impl GradualRun {
         limit: usize,
         passes: impl Fn(&GradualPin) -> bool,
     ) -> Result<Vec<PinId>, RowError> {
-        let mut first = self.keys.root(PinRoot::any(root.vertex), mode, &Label::default());
+        let prefix = self.keys.root(self.owner(), PinRoot::any(root.vertex), mode, &Label::default());
+        self.search_below(dag, prefix, root, limit, passes)
+    }
+
+    /// As [`search`](Self::search), among the keys by root that begin with `first`.
+    pub(crate) fn search_below(
+        &self,
+        dag: &DagRun<'_>,
+        mut first: Vec<u8>,
+        root: PinRoot,
+        limit: usize,
+        passes: impl Fn(&GradualPin) -> bool,
+    ) -> Result<Vec<PinId>, RowError> {
         let (end, mut found) = (after_prefix(first.clone()), Vec::new());
         loop {
             let pairs = self.store.records.scan(dag.view(), KeyRange { first: &first, end: &end }, SEARCH_PAGE);
@@ -155,10 +192,14 @@ impl GradualRun {
         id: PinId,
         mut pin: GradualPin,
     ) -> Result<GraphOutcome, RowError> {
-        let by_root = self.keys.root(pin.spelled_root(), pin.mode, &pin.name);
+        let by_root = self.keys.root_of(&pin);
         if let Some(found) = self.store.record(dag.view(), &by_root)? {
             self.note_request(dag, found, id, &pin.notes)?;
             return Ok(GraphOutcome::PinExists { pin: found });
+        }
+        // Only private holds give exact counts at each step.
+        if self.limiting_owner(dag.view(), &pin)?.is_some() {
+            pin.holding = Holding::Private;
         }
         self.store.add(Kind::Roots, by_root, encode(&id));
         let root = pin.root;
@@ -166,17 +207,19 @@ impl GradualRun {
         if pin.holding != Holding::Private {
             Step::new(&mut self.store, dag, id, &mut pin, self.limits).refer_to_root()?;
         }
-        self.store.add(Kind::Pins, self.keys.pin(&id), pin.encode());
+        self.write_pin(dag.view(), id, None, Some(&pin))?;
         self.changed.push(id);
         Ok(GraphOutcome::PinOpened { pin: id })
     }
 
     /// Begins to give back the blocks of a pin.
     pub(crate) fn release(&mut self, dag: &DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
-        let key = self.keys.pin(id);
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
         if pin.phase == PinPhase::Releasing {
             return Ok(GraphOutcome::PinReleasing);
+        }
+        if self.store.is_version(dag.view(), id, &pin)? {
+            return Ok(GraphOutcome::PinAbsent);
         }
         if pin.is_of_folders() && self.has_requests() {
             let folders = self.store.record::<Reference>(dag.view(), &self.keys.reference(FOLDERS_REFERENCE))?;
@@ -185,14 +228,15 @@ impl GradualRun {
             }
         }
         self.changed.push(*id);
-        pin.phase = PinPhase::Releasing;
-        self.store.take(Kind::Roots, self.keys.root(pin.spelled_root(), pin.mode, &pin.name));
+        let before = pin.clone();
+        (pin.phase, pin.stopped_at) = (PinPhase::Releasing, None);
+        self.store.take(Kind::Roots, self.keys.root_of(&pin));
         let root = pin.root;
         // Otherwise the root is on the frontier already, or the next step begins with the root's share.
         if pin.holding == Holding::Private && self.store.holds(dag.view(), id, &root)? {
             self.store.want(id, &mut pin.frontier, Part::Ahead, &root);
         }
-        self.store.records.set(key, pin.encode());
+        self.write_pin(dag.view(), *id, Some(&before), Some(&pin))?;
         Ok(GraphOutcome::PinReleasing)
     }
 
@@ -223,13 +267,14 @@ impl GradualRun {
         if is_of_folders && let Some(pin) = self.folders_pin(dag, expected.as_ref())? {
             self.release(dag, &pin)?;
         }
+        self.review(name);
         Ok(GraphOutcome::ReferenceMoved)
     }
 
     /// The complete pin that keeps `root` for the [mutable folders](crate::folders).
     pub(crate) fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&Target>) -> Result<Option<PinId>, RowError> {
         let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
-        let pins = self.named(dag, root, PinMode::Recursive, &Label::folders_pin())?;
+        let pins = self.named(dag, None, root, PinMode::Recursive, &Label::folders_pin())?;
         let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.spelled_root() == root;
         Ok(pins.into_iter().find(|(_, pin)| keeps(pin)).map(|(id, _)| id))
     }
@@ -263,7 +308,6 @@ impl GradualRun {
 
     /// Does the next step of a pin.
     pub(crate) fn advance(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
-        let key = self.keys.pin(id);
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
         if pin.phase == PinPhase::Complete {
             return Ok(GraphOutcome::PinComplete);
@@ -271,8 +315,13 @@ impl GradualRun {
         if pin.phase == PinPhase::Filling {
             self.changed.push(*id);
         }
+        let (before, owner) = (pin.clone(), self.limiting_owner(dag.view(), &pin)?);
+        pin.stopped_at = None;
         if pin.holding == Holding::Private {
-            self.private_step(dag, id, &mut pin)?;
+            self.private_step(dag, id, &mut pin, owner.and_then(|owner| owner.room()))?;
+        } else if owner.is_some_and(|owner| owner.exceeds_quota()) {
+            // The pin is older than the quota, and its steps can't tell their price.
+            pin.stopped_at = Some(pin.root.multihash.into());
         } else {
             Step::new(&mut self.store, dag, *id, &mut pin, self.limits).take()?;
         }
@@ -280,11 +329,15 @@ impl GradualRun {
         let is_done = wanted == 0 && pin.frontier.count(Part::Visited) == 0;
         let outcome = match pin.phase {
             PinPhase::Releasing if is_done => {
-                self.store.take(Kind::Pins, key);
+                self.write_pin(dag.view(), *id, Some(&before), None)?;
                 return Ok(GraphOutcome::PinReleased);
             }
+            PinPhase::Filling if pin.is_over_quota() => GraphOutcome::OverQuota,
             PinPhase::Filling if is_done => {
                 pin.phase = PinPhase::Complete;
+                if let Some(Ok(reference)) = pin.name.kept_reference().map(Label::new) {
+                    self.review(reference);
+                }
                 GraphOutcome::PinComplete
             }
             PinPhase::Filling if 0 < wanted && pin.frontier.ahead == 0 && pin.frontier.is_round_over() => {
@@ -292,7 +345,7 @@ impl GradualRun {
             }
             PinPhase::Filling | PinPhase::Complete | PinPhase::Releasing => GraphOutcome::PinGoesOn { wanted },
         };
-        self.store.records.set(key, pin.encode());
+        self.write_pin(dag.view(), *id, Some(&before), Some(&pin))?;
         Ok(outcome)
     }
 
@@ -306,7 +359,7 @@ impl GradualRun {
                 Step::new(&mut self.store, dag, *id, &mut pin, self.limits).refer_to_root()?;
             }
             Step::new(&mut self.store, dag, *id, &mut pin, self.limits).take()?;
-            self.set_pin(id, &pin);
+            self.set_pin(dag, id, &pin)?;
         }
         Ok(if pin.needs_converting() { GraphOutcome::PinGoesOn { wanted: 0 } } else { completeness(&pin) })
     }
@@ -317,16 +370,30 @@ impl GradualRun {
         if pin.needs_measuring() {
             (pin.vertices, pin.blocks, pin.bytes, pin.holding) =
                 (size.vertices, size.blocks, size.bytes, Holding::Shared);
-            self.set_pin(id, &pin);
+            self.set_pin(dag, id, &pin)?;
         }
         Ok(completeness(&pin))
     }
 
-    fn private_step(&mut self, dag: &mut DagRun<'_>, id: &PinId, pin: &mut GradualPin) -> Result<(), RowError> {
+    /// Stops before a block whose price exceeds what is left of `room`.
+    fn private_step(
+        &mut self,
+        dag: &mut DagRun<'_>,
+        id: &PinId,
+        pin: &mut GradualPin,
+        mut room: Option<u64>,
+    ) -> Result<(), RowError> {
         let (part, mut links) = (pin.frontier.begin_step(), 0);
         for vertex in self.store.next(dag.view(), id, &pin.frontier, part, self.limits.vertices_max)? {
             if self.limits.links_max <= links {
                 break;
+            }
+            if let Some(left) = room {
+                room = left.checked_sub(self.price(dag, id, pin, &vertex)?);
+                if room.is_none() {
+                    pin.stopped_at = Some(vertex.multihash.into());
+                    break;
+                }
             }
             pin.frontier.pass(part, vertex);
             links += match pin.phase {

@@ -1,10 +1,12 @@
 //! The record of a gradual pin.
 
+use blockraft_blocks::Multihash;
 use blockraft_blocks::cid::CidVersion;
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
 use crate::graph::vertex::Vertex;
+use crate::owners::owner::Owner;
 use crate::pins::claims::Claims;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
@@ -39,6 +41,18 @@ pub struct GradualPin {
     pub bytes: u64,
     /// The vertices on the frontier.
     pub frontier: Frontier,
+    /// The owner.
+    #[serde(skip)]
+    pub owner: Option<Owner>,
+    /// The time of the first request, in milliseconds since 1970, if the request had an [author](crate::Author).
+    #[serde(skip)]
+    pub created: Option<u64>,
+    /// The time from which on the pin may be released, in milliseconds since 1970.
+    #[serde(skip)]
+    pub expires: Option<u64>,
+    /// The block for which the owner had no room in the last step.
+    #[serde(skip)]
+    pub(crate) stopped_at: Option<Box<Multihash>>,
     #[serde(skip)]
     pub(crate) terms: Terms,
     #[serde(skip)]
@@ -148,6 +162,10 @@ impl GradualPin {
             blocks: 0,
             bytes: 0,
             frontier,
+            owner: None,
+            created: None,
+            expires: None,
+            stopped_at: None,
             terms,
             holding: Holding::Private,
             claims: Claims::default(),
@@ -163,6 +181,11 @@ impl GradualPin {
     /// Encodes in the oldest version that can represent the record.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let Frontier { visited, after_visited, .. } = self.frontier;
+        if self.owner.is_some() || self.created.is_some() || self.expires.is_some() {
+            let author = (&self.owner, self.created, self.expires, &self.stopped_at);
+            let shared = (self, self.terms, self.holding, visited, after_visited);
+            return encode_as(AUTHOR_VERSION, &((shared, self.claims), author));
+        }
         if self.claims != Claims::default() {
             return encode_as(CLAIMS_VERSION, &((self, self.terms, self.holding, visited, after_visited), self.claims));
         }
@@ -173,14 +196,15 @@ impl GradualPin {
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
-        if let Some(version @ (SHARED_VERSION | CLAIMS_VERSION)) = record.first().copied() {
-            let (shared, claims) = match version {
-                SHARED_VERSION => (decode_as(version, record)?, Claims::default()),
+        if let Some(version @ SHARED_VERSION..=AUTHOR_VERSION) = record.first().copied() {
+            let ((shared, claims), (owner, created, expires, stopped_at)) = match version {
+                SHARED_VERSION => ((decode_as(version, record)?, Claims::default()), Default::default()),
+                CLAIMS_VERSION => (decode_as(version, record)?, Default::default()),
                 _ => decode_as(version, record)?,
             };
             let (pin, terms, holding, visited, after_visited): (Self, _, _, _, _) = shared;
             let frontier = Frontier { visited, after_visited, ..pin.frontier };
-            return Ok(Self { terms, holding, claims, frontier, ..pin });
+            return Ok(Self { frontier, owner, created, expires, stopped_at, terms, holding, claims, ..pin });
         }
         if record.first() != Some(&TERMS_VERSION) {
             return decode(record);
@@ -205,7 +229,13 @@ impl GradualPin {
     #[must_use]
     pub fn waits_for_blocks(&self) -> bool {
         // `OpenPin` records no terms, and its pins wait.
-        self.terms.waits || (self.terms.version.is_none() && self.holding == Holding::Private)
+        self.terms.waits || (self.terms.version.is_none() && self.holding == Holding::Private && self.created.is_none())
+    }
+
+    /// Whether the last step stopped at the owner's quota. There may be [room](crate::CatalogReader::lacks_room) by now.
+    #[must_use]
+    pub const fn is_over_quota(&self) -> bool {
+        self.stopped_at.is_some()
     }
 
     /// Whether the pin belongs to the [mutable folders](FOLDERS_PIN). Nobody asks for the size of such a pin.
@@ -296,3 +326,5 @@ const TERMS_VERSION: u8 = 2;
 const SHARED_VERSION: u8 = 3;
 /// The record of a pin with [`Claims`].
 const CLAIMS_VERSION: u8 = 4;
+/// The record of a pin with an owner, a time or an expiry.
+const AUTHOR_VERSION: u8 = 5;

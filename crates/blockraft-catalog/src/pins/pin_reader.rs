@@ -3,10 +3,12 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::LogIndex;
+use serde::{Deserialize, Serialize};
 
 use crate::commands::cluster_version::ClusterVersion;
 use crate::graph::reach::{Lack, Missing, Sight};
 use crate::graph::vertex::Vertex;
+use crate::owners::owner::Owner;
 use crate::pins::gradual::StepLimits;
 use crate::pins::gradual_pin::{GradualPin, Part, PinPhase};
 use crate::pins::label::Label;
@@ -42,8 +44,17 @@ pub enum ListedPin {
     },
 }
 
+impl ListedPin {
+    pub(crate) const fn cursor(&self) -> PinCursor {
+        match self {
+            Self::Gradual { id, .. } => PinCursor::Gradual(*id),
+            Self::Immediate { root, .. } => PinCursor::Immediate(Some(root.multihash)),
+        }
+    }
+}
+
 /// A place in the listing of all pins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PinCursor {
     /// After this gradual pin.
     Gradual(PinId),
@@ -114,7 +125,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: pin_in(view.as_ref(), keys, id)? })
     }
 
-    /// A gradual pin with this root, mode and name in any spelling, unless it is being released.
+    /// A gradual pin without an owner with this root, mode and name in any spelling, unless it is being released.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -123,7 +134,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: value.first().map(|(id, _)| *id) })
     }
 
-    /// The gradual pins with this root, mode and name: one per spelling, and one without a recorded spelling, at most.
+    /// The gradual pins without an owner with this root, mode and name: one per spelling, and one without a recorded
+    /// spelling, at most.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -133,11 +145,25 @@ impl<T: Table> CatalogReader<T> {
         mode: PinMode,
         name: &Label,
     ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+        self.find_pins_of(None, root, mode, name)
+    }
+
+    /// As [`find_pins`](Self::find_pins), among the pins of `owner`.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn find_pins_of(
+        &self,
+        owner: Option<&Owner>,
+        root: &Vertex,
+        mode: PinMode,
+        name: &Label,
+    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let mut pins = Vec::new();
         for root in PinRoot::any(*root).spellings() {
-            if let Some(id) = record_in(view.as_ref(), &keys.root(root, mode, name))? {
+            if let Some(id) = record_in(view.as_ref(), &keys.root(owner, root, mode, name))? {
                 pins.extend(pin_in(view.as_ref(), keys, &id)?.map(|pin| (id, pin)));
             }
         }
@@ -158,23 +184,7 @@ impl<T: Table> CatalogReader<T> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let after = match after {
-            None => None,
-            Some(PinCursor::Gradual(id)) => Some(id),
-            Some(PinCursor::Immediate(after)) => {
-                return Ok(AsOf { position, value: immediate_in(view.as_ref(), keys, after, limit)? });
-            }
-        };
-        let first = after.map_or_else(|| keys.first(Kind::Pins), |after| behind(keys.pin(&after)));
-        let pairs = scan(view.as_ref(), &first, &keys.end(Kind::Pins), limit)?;
-        let is_last = pairs.len() < limit;
-        let gradual = |(key, record): Pair| Ok((keys.pin_id(&key)?, GradualPin::decode(&record)?));
-        let pins = pairs.into_iter().map(gradual).collect::<Result<Vec<(PinId, GradualPin)>, DecodeRecordError>>();
-        let pins = pins.map_err(|source| RowError::Pin { source })?;
-        let last = pins.last().map(|(id, _)| PinCursor::Gradual(*id)).filter(|_| !is_last);
-        let next = Some(last.unwrap_or(PinCursor::Immediate(None)));
-        let items = pins.into_iter().map(|(id, pin)| ListedPin::Gradual { id, pin: Box::new(pin) }).collect();
-        Ok(AsOf { position, value: PinPage { items, next } })
+        Ok(AsOf { position, value: pins_in(view.as_ref(), keys, after, limit)? })
     }
 
     /// Lists the gradual pins whose root is a block, from the first pin after `after`, without pins that are being
@@ -190,12 +200,34 @@ impl<T: Table> CatalogReader<T> {
         after: Option<&GradualPin>,
         limit: usize,
     ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+        self.pins_below(|keys| keys.roots_of(root), after, limit)
+    }
+
+    /// As [`pins_of_root`](Self::pins_of_root), for one owner and one codec. The pins of others cost nothing.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn owned_pins(
+        &self,
+        owner: &Owner,
+        root: &Vertex,
+        after: Option<&GradualPin>,
+        limit: usize,
+    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+        self.pins_below(|keys| keys.roots_by(root, owner), after, limit)
+    }
+
+    fn pins_below(
+        &self,
+        prefix: impl FnOnce(Keys) -> Vec<u8>,
+        after: Option<&GradualPin>,
+        limit: usize,
+    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let all = keys.roots_of(root);
-        let first =
-            after.map_or_else(|| all.clone(), |after| behind(keys.root(after.spelled_root(), after.mode, &after.name)));
+        let all = prefix(keys);
+        let first = after.map_or_else(|| all.clone(), |after| behind(keys.root_of(after)));
         let pairs = scan(view.as_ref(), &first.max(all.clone()), &after_prefix(all), limit)?;
         let pin = |(_, id): Pair| {
             let id = decode(&id).map_err(|source| RowError::Pin { source })?;
@@ -282,6 +314,30 @@ impl<T: Table> CatalogReader<T> {
         let vertices = vertices.collect::<Result<Vec<_>, _>>().map_err(|source| RowError::Pin { source })?;
         Ok(AsOf { position, value: missing_of(view.as_ref(), keys, mode, &vertices)? })
     }
+}
+
+/// A page of [`CatalogReader::pins`].
+pub(crate) fn pins_in(
+    view: &dyn View,
+    keys: Keys,
+    after: Option<PinCursor>,
+    limit: usize,
+) -> Result<PinPage<ListedPin, PinCursor>, RowError> {
+    let after = match after {
+        None => None,
+        Some(PinCursor::Gradual(id)) => Some(id),
+        Some(PinCursor::Immediate(after)) => return immediate_in(view, keys, after, limit),
+    };
+    let first = after.map_or_else(|| keys.first(Kind::Pins), |after| behind(keys.pin(&after)));
+    let pairs = scan(view, &first, &keys.end(Kind::Pins), limit)?;
+    let is_last = pairs.len() < limit;
+    let gradual = |(key, record): Pair| Ok((keys.pin_id(&key)?, GradualPin::decode(&record)?));
+    let pins = pairs.into_iter().map(gradual).collect::<Result<Vec<(PinId, GradualPin)>, DecodeRecordError>>();
+    let pins = pins.map_err(|source| RowError::Pin { source })?;
+    let last = pins.last().map(|(id, _)| PinCursor::Gradual(*id)).filter(|_| !is_last);
+    let next = Some(last.unwrap_or(PinCursor::Immediate(None)));
+    let items = pins.into_iter().map(|(id, pin)| ListedPin::Gradual { id, pin: Box::new(pin) }).collect();
+    Ok(PinPage { items, next })
 }
 
 /// A page of the pins that hold a block. If the page has all pins, the number is their part of the bond's holders.

@@ -2,7 +2,7 @@
 
 use blockraft_types::Position;
 
-use crate::commands::request_command::{NewPin, PinNames, PinSelection};
+use crate::commands::request_command::{NewPin, PinModes, PinNames, PinSelection};
 use crate::graph::dag::DagRun;
 use crate::graph::links::Links;
 use crate::outcomes::graph_outcome::GraphOutcome;
@@ -35,13 +35,13 @@ impl PinRules<'_, '_> {
         if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(request.scope())? {
             return Ok(GraphOutcome::PinnedRecursively);
         }
-        let alike = self.gradual.named(self.dag, request.scope(), mode, &name)?;
+        let alike = self.gradual.named(self.dag, self.gradual.owner(), request.scope(), mode, &name)?;
         if !waits && !alike.is_empty() && !alike.iter().any(|(_, pin)| pin.notes.includes(&notes)) {
             return Ok(GraphOutcome::OtherNotes);
         }
         let is_plain = name == Label::default() && notes == Notes::default();
         let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
-            || (is_plain && self.dag.has_pin(root.vertex, mode)?);
+            || (is_plain && self.has_immediate(root, mode)?);
         let joined = self.joined(request)?;
         let (id, mut pin) = joined.unwrap_or_else(|| (new_id, GradualPin::new(root, mode, name, notes, position)));
         pin.terms.waits |= waits;
@@ -50,9 +50,12 @@ impl PinRules<'_, '_> {
         }
         let outcome = if id == new_id {
             pin.holding = if mode == PinMode::Recursive { holding } else { Holding::Private };
+            if let Some(author) = &self.gradual.author {
+                (pin.owner, pin.created, pin.expires) = (author.owner.clone(), Some(author.time), author.expires);
+            }
             self.gradual.open(self.dag, id, pin)?
         } else {
-            self.gradual.set_pin(&id, &pin);
+            self.gradual.set_pin(self.dag, &id, &pin)?;
             self.gradual.note_request(self.dag, id, new_id, &request.notes)?;
             GraphOutcome::PinExists { pin: id }
         };
@@ -72,8 +75,11 @@ impl PinRules<'_, '_> {
         match self.add(position, new_id, request, Holding::Shared)? {
             GraphOutcome::PinOpened { pin } | GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
                 // Links that were recorded earlier stay, and may need further steps.
-                let is_complete = self.advance(&pin)? == GraphOutcome::PinComplete;
-                Ok(if is_complete { GraphOutcome::PinComplete } else { GraphOutcome::PinIncomplete })
+                match self.advance(&pin)? {
+                    GraphOutcome::PinComplete => Ok(GraphOutcome::PinComplete),
+                    GraphOutcome::OverQuota => self.abandon(&pin, &request.notes).map(|_| GraphOutcome::OverQuota),
+                    _ => Ok(GraphOutcome::PinIncomplete),
+                }
             }
             refusal => Ok(refusal),
         }
@@ -85,7 +91,7 @@ impl PinRules<'_, '_> {
         // requested pin.
         let serves =
             |pin: &GradualPin| pin.spelled_root() == request.root || (request.waits && pin.terms.version.is_none());
-        let alike = self.gradual.named(self.dag, request.root, request.mode, &request.name)?;
+        let alike = self.gradual.named(self.dag, self.gradual.owner(), request.root, request.mode, &request.name)?;
         Ok(alike.into_iter().find(|(_, pin)| serves(pin)))
     }
 
@@ -96,10 +102,16 @@ impl PinRules<'_, '_> {
             && let Some(mut pin) = self.gradual.pin(self.dag, id)?
             && let Some(root) = pin.terms.replaces_direct.take()
         {
-            self.gradual.set_pin(id, &pin);
+            self.gradual.set_pin(self.dag, id, &pin)?;
             // Direct pins with names belong to others, and have to outlast this pin.
-            for direct in self.selected(root, PinMode::Direct, &PinNames::Only(Label::default()))? {
-                self.remove_one(root, PinMode::Direct, direct)?;
+            let outlives = |other: Option<u64>| pin.lasts_until(other);
+            let nameless =
+                self.gradual.named(self.dag, pin.owner.as_ref(), root, PinMode::Direct, &Label::default())?;
+            for (direct, _) in nameless.into_iter().filter(|(_, direct)| outlives(direct.expires)) {
+                self.remove_one(root, PinMode::Direct, Selected::Gradual(direct))?;
+            }
+            if pin.owner.is_none() && outlives(None) {
+                self.remove_one(root, PinMode::Direct, Selected::Immediate)?;
             }
         }
         Ok(outcome)
@@ -113,7 +125,7 @@ impl PinRules<'_, '_> {
             PinPhase::Filling if pin.terms.waits || pin.notes != *notes => {
                 // The failed request must not take the direct pin later.
                 pin.terms.replaces_direct = None;
-                self.gradual.set_pin(id, &pin);
+                self.gradual.set_pin(self.dag, id, &pin)?;
                 Ok(GraphOutcome::PinIncomplete)
             }
             PinPhase::Filling | PinPhase::Releasing => self.gradual.release(self.dag, id),
@@ -131,16 +143,35 @@ impl PinRules<'_, '_> {
         if is_complete && old != new { self.gradual.release(self.dag, old) } else { Ok(GraphOutcome::PinIncomplete) }
     }
 
-    pub(crate) fn remove(&mut self, selection: &PinSelection) -> Result<GraphOutcome, RowError> {
+    pub(crate) fn remove(&mut self, selection: &PinSelection, whose: Whose) -> Result<GraphOutcome, RowError> {
         let PinSelection { root, modes, names, successor } = selection;
+        let until = self.gradual.asked_expiry();
         if let Some(successor) = successor
-            && !self.keeps_graph(*successor, |root, name| selection.may_take_recursive(root, name))?
+            && !self.keeps_graph(*successor, until, |root, name| selection.may_take_recursive(root, name))?
         {
             return Ok(GraphOutcome::PinIncomplete);
         }
+        let takes_owned =
+            whose == Whose::Visible && self.gradual.owner().is_none() && *names == PinNames::All && successor.is_none();
         let mut pins = Vec::new();
         for mode in [PinMode::Direct, PinMode::Recursive] {
             pins.extend(self.selected(*root, mode, names)?.into_iter().map(|pin| (mode, pin)));
+            if takes_owned {
+                let prefix = self.gradual.store.keys.owned_roots(&root.vertex);
+                let owned = self.gradual.search_below(self.dag, prefix, *root, usize::MAX, |pin| pin.mode == mode)?;
+                pins.extend(owned.into_iter().map(|id| (mode, Selected::Gradual(id))));
+            }
+        }
+        let mut is_kept = false;
+        for (mode, pin) in core::mem::take(&mut pins) {
+            if let Selected::Gradual(id) = pin
+                && let Some(record) = self.gradual.pin(self.dag, &id)?
+                && self.gradual.store.is_version(self.dag.view(), &id, &record)?
+            {
+                is_kept = *modes != PinModes::Only(PinMode::Direct);
+            } else {
+                pins.push((mode, pin));
+            }
         }
         let Some(modes) = modes.resolve(pins.last().map(|(mode, _)| *mode)) else {
             return Ok(GraphOutcome::PinnedRecursively);
@@ -150,32 +181,55 @@ impl PinRules<'_, '_> {
             self.remove_one(*root, mode, pin)?;
             widest = Some(mode);
         }
-        Ok(GraphOutcome::PinsRemoved { widest })
+        Ok(if is_kept && widest.is_none() { GraphOutcome::PinKept } else { GraphOutcome::PinsRemoved { widest } })
     }
 
-    /// Whether a root has a complete recursive pin.
+    /// Whether the current owner has a complete recursive pin of a root, which lasts as long as the command asks for.
     pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> Result<bool, RowError> {
-        self.keeps_graph(root, |_, _| false)
+        self.keeps_graph(root, self.gradual.asked_expiry(), |_, _| false)
+    }
+
+    /// Likewise for the new target of a reference. Any expiry does if the reference keeps its targets itself.
+    pub(crate) fn is_pinned_for(&self, reference: &Label, root: PinRoot) -> Result<bool, RowError> {
+        let is_kept = self.gradual.store.retention(self.dag.view(), reference.as_str())?.is_some();
+        self.keeps_graph(root, if is_kept { Some(0) } else { self.gradual.asked_expiry() }, |_, _| false)
     }
 
     /// Whether a root has a complete recursive pin, apart from the pins that are about to go.
-    fn keeps_graph(&self, root: PinRoot, goes: impl Fn(PinRoot, &Label) -> bool) -> Result<bool, RowError> {
-        if self.dag.has_pin(root.vertex, PinMode::Recursive)? && !goes(PinRoot::any(root.vertex), &Label::default()) {
+    fn keeps_graph(
+        &self,
+        root: PinRoot,
+        until: Option<u64>,
+        goes: impl Fn(PinRoot, &Label) -> bool,
+    ) -> Result<bool, RowError> {
+        if self.has_immediate(root, PinMode::Recursive)? && !goes(PinRoot::any(root.vertex), &Label::default()) {
             return Ok(true);
         }
-        let stays = |pin: &GradualPin| pin.phase == PinPhase::Complete && !goes(pin.spelled_root(), &pin.name);
+        let stays = |pin: &GradualPin| {
+            pin.phase == PinPhase::Complete && pin.lasts_until(until) && !goes(pin.spelled_root(), &pin.name)
+        };
         Ok(!self.gradual.search(self.dag, root, PinMode::Recursive, 1, stays)?.is_empty())
     }
 
     fn selected(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Result<Vec<Selected>, RowError> {
         let gradual = match names {
-            PinNames::Only(name) => self.gradual.named(self.dag, root, mode, name)?.iter().map(|(id, _)| *id).collect(),
+            PinNames::Only(name) => self
+                .gradual
+                .named(self.dag, self.gradual.owner(), root, mode, name)?
+                .iter()
+                .map(|(id, _)| *id)
+                .collect(),
             PinNames::All | PinNames::Named => {
                 self.gradual.search(self.dag, root, mode, usize::MAX, |pin| names.contains(&pin.name))?
             }
         };
-        let has_immediate = names.contains(&Label::default()) && self.dag.has_pin(root.vertex, mode)?;
+        let has_immediate = names.contains(&Label::default()) && self.has_immediate(root, mode)?;
         Ok(gradual.into_iter().map(Selected::Gradual).chain(has_immediate.then_some(Selected::Immediate)).collect())
+    }
+
+    /// Immediate pins have no owner.
+    fn has_immediate(&self, root: PinRoot, mode: PinMode) -> Result<bool, RowError> {
+        Ok(self.gradual.owner().is_none() && self.dag.has_pin(root.vertex, mode)?)
     }
 
     fn remove_one(&mut self, root: PinRoot, mode: PinMode, pin: Selected) -> Result<(), RowError> {
@@ -187,6 +241,13 @@ impl PinRules<'_, '_> {
         }
         Ok(())
     }
+}
+
+/// The pins that a removal of all names takes. The two differ only for an author without an owner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Whose {
+    Own,
+    Visible,
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -54,6 +54,28 @@ impl PinStore {
         self.records.remove(key);
     }
 
+    /// Adds, replaces or removes a record.
+    pub(crate) fn write(&mut self, kind: Kind, key: Vec<u8>, exists: bool, record: Option<Vec<u8>>) {
+        match (exists, record) {
+            (false, None) => {}
+            (false, Some(record)) => self.add(kind, key, record),
+            (true, Some(record)) => self.records.set(key, record),
+            (true, None) => self.take(kind, key),
+        }
+    }
+
+    /// As [`write`](Self::write), for a record of the ledger that may exist.
+    pub(crate) fn set_ledger(
+        &mut self,
+        view: &dyn View,
+        key: Vec<u8>,
+        record: Option<Vec<u8>>,
+    ) -> Result<(), RowError> {
+        let exists = self.has(view, &key)?;
+        self.write(Kind::Ledger, key, exists, record);
+        Ok(())
+    }
+
     /// Puts a vertex on the frontier that isn't there yet.
     pub(crate) fn want(&mut self, id: &PinId, frontier: &mut Frontier, part: Part, vertex: &Vertex) {
         *frontier.count_mut(part) += 1;

@@ -15,7 +15,8 @@ use crate::storage::moment::RowError;
 impl<T: Table> CatalogReader<T> {
     /// The pins that go when `new` replaces `old`: `old`, the pin that `old` was to replace, and so on.
     ///
-    /// The list ends before `new`, and before a pin that was requested again after its replacement.
+    /// The list ends before `new`, before a pin that was requested again after its replacement, and where an owner's
+    /// pin names a foreign pin.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -25,7 +26,7 @@ impl<T: Table> CatalogReader<T> {
 }
 
 impl GradualRun {
-    /// Records that the request at `place`, with these notes, has found the pin `id`.
+    /// Records that the request at `place`, with these notes, has found the pin `id`. The longer life counts.
     pub(crate) fn note_request(
         &mut self,
         dag: &DagRun<'_>,
@@ -38,16 +39,20 @@ impl GradualRun {
         }
         if let Some(old) = notes.replaced_pin()
             && notes.first_claimant(old).is_none()
-            && let Some(mut pin) = self.pin(dag, &old)?
+            && let Some(mut pin) = self.visible_pin(dag, &old)?
             && !has_claim(id, self.pin(dag, &id)?.as_ref(), old, pin.claims)
         {
             pin.claims.renewed = Some(id);
-            self.set_pin(&old, &pin);
+            self.set_pin(dag, &old, &pin)?;
             self.changed.push(id);
         }
-        if let Some(mut pin) = self.pin(dag, &id)?.filter(is_replaceable) {
-            pin.claims = Claims { cancelled: Some(place), renewed: None };
-            self.set_pin(&id, &pin);
+        if let Some(mut pin) = self.pin(dag, &id)? {
+            if is_replaceable(&pin) {
+                pin.claims = Claims { cancelled: Some(place), renewed: None };
+            }
+            let requested = self.asked_expiry();
+            pin.expires = pin.expires.zip(requested).map(|(own, requested)| own.max(requested));
+            self.set_pin(dag, &id, &pin)?;
         }
         Ok(())
     }
@@ -78,7 +83,10 @@ fn chain(
     while let Some(id) = next.filter(|id| *id != new && chain.len() < CHAIN_MAX) {
         let successor = chain.last().copied().unwrap_or(new);
         let goes = |pin: &GradualPin| is_replaceable(pin) && has_claim(successor, record.as_ref(), id, pin.claims);
-        let Some(pin) = read(&id)?.filter(goes) else { break };
+        let owner = record.as_ref().and_then(|successor| successor.owner.as_ref());
+        let Some(pin) = read(&id)?.filter(|pin| goes(pin) && (owner.is_none() || owner == pin.owner.as_ref())) else {
+            break;
+        };
         chain.push(id);
         next = pin.notes.replaced_pin().filter(|earlier| *earlier < id);
         record = Some(pin);

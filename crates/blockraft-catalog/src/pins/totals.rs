@@ -22,6 +22,8 @@ pub(crate) struct Totals {
     shares: u64,
     #[serde(skip)]
     referrers: u64,
+    #[serde(skip)]
+    ledger: u64,
 }
 
 /// The record of the totals.
@@ -39,9 +41,10 @@ impl TotalsRecord {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let Totals { shares, referrers, .. } = self.totals;
+        let Totals { shares, referrers, ledger, .. } = self.totals;
         match self.collects_since {
             // The record's version is the cluster's, so an earlier release refuses the table and all its copies.
+            since if 0 < ledger => encode_as(self.version as u8, &(self.totals, since, shares, referrers, ledger)),
             since if ClusterVersion::Upkeep <= self.version => {
                 encode_as(self.version as u8, &(self.totals, since, shares, referrers))
             }
@@ -58,8 +61,11 @@ impl TotalsRecord {
                 SHARES_VERSION => (SHARES_VERSION, ClusterVersion::Requests),
                 _ => (ClusterVersion::Upkeep as u8, ClusterVersion::Upkeep),
             };
-            let (totals, collects_since, shares, referrers) = decode_as(format, record)?;
-            return Ok(Self { totals: Totals { shares, referrers, ..totals }, collects_since, version });
+            let ((totals, collects_since, shares, referrers), ledger) = match decode_as(format, record) {
+                Err(DecodeRecordError::Trailing { .. }) if format != SHARES_VERSION => decode_as(format, record)?,
+                without_ledger => (without_ledger?, 0),
+            };
+            return Ok(Self { totals: Totals { shares, referrers, ledger, ..totals }, collects_since, version });
         }
         if record.first() == Some(&REQUESTS_VERSION) {
             let (totals, collects_since) = decode_as(REQUESTS_VERSION, record)?;
@@ -91,8 +97,8 @@ pub(crate) fn version_in(view: &dyn View, keys: Keys) -> Result<ClusterVersion, 
 impl Totals {
     /// The number of records of all kinds.
     pub(crate) fn sum(&self) -> u64 {
-        let Self { pins, roots, frontiers, holds, references, shares, referrers } = *self;
-        [pins, roots, frontiers, holds, references, shares, referrers].into_iter().fold(0, u64::saturating_add)
+        let Self { pins, roots, frontiers, holds, references, shares, referrers, ledger } = *self;
+        [pins, roots, frontiers, holds, references, shares, referrers, ledger].into_iter().fold(0, u64::saturating_add)
     }
 
     /// The number for one kind; `None` for a kind that isn't counted.
@@ -105,6 +111,7 @@ impl Totals {
             Kind::References => Some(&mut self.references),
             Kind::Shares => Some(&mut self.shares),
             Kind::Referrers => Some(&mut self.referrers),
+            Kind::Ledger => Some(&mut self.ledger),
             Kind::Rows | Kind::Bonds | Kind::Links | Kind::Sessions | Kind::Imports | Kind::Totals => None,
             Kind::Tier | Kind::Packs | Kind::Places | Kind::Contents => None,
         }

@@ -8,6 +8,7 @@
 //! | `m` | the configuration, unless it is the initial one | |
 //! | `n` | the manifest of the slot not in force, if the slot holds a complete snapshot | |
 //! | `i` | the position of the installed snapshot, until an entry is applied | |
+//! | `#` | the member's journal of changed records | the last entry of a batch |
 //! | `r`, `R` | rows | the multihash |
 //! | `b`, `B` | bonds | the multihash |
 //! | `l`, `L` | links | the multihash, and the codec as u64 BE |
@@ -15,12 +16,13 @@
 //! | `u`, `U` | open imports | their names |
 //! | `t`, `T` | the number of records of each kind below | |
 //! | `p`, `P` | gradual pins | their ids |
-//! | `o`, `O` | ids of gradual pins by root | the root, the mode, the name, and 0xff with the version of the CID, if recorded |
+//! | `o`, `O` | ids of gradual pins by root | the root, the owner between 2 and 0 if any, the mode, the name, and 0xff with the version of the CID, if recorded |
 //! | `w`, `W` | frontiers of gradual pins | the id, the part, and the vertex |
 //! | `f`, `F` | references | their names |
 //! | `h`, `H` | private holds of gradual pins | the multihash, the id, and the codec |
 //! | `v`, `V` | shares | the multihash and the codec |
 //! | `e`, `E` | referrers without room in their share | the multihash, the codec, and the encoded referrer |
+//! | `x`, `X` | the ledger: owners, charges, indexes and lifetimes | a tag, and a key that depends on the tag |
 //! | `a`, `A` | the bucket | |
 //! | `d`, `D` | packs | their ids |
 //! | `k`, `K` | places of blocks | the multihash |
@@ -35,7 +37,8 @@ use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
 
 use crate::cold::stamp::Stamp;
 use crate::graph::vertex::Vertex;
-use crate::pins::gradual_pin::Part;
+use crate::owners::owner::Owner;
+use crate::pins::gradual_pin::{GradualPin, Part};
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
@@ -70,6 +73,7 @@ pub(crate) enum Kind {
     Packs,
     Places,
     Contents,
+    Ledger,
 }
 
 impl Keys {
@@ -99,6 +103,10 @@ impl Keys {
 
     pub(crate) fn installed(self) -> Vec<u8> {
         self.under(INSTALLED)
+    }
+
+    pub(crate) fn journal(self, index: LogIndex) -> Vec<u8> {
+        [&self.under(JOURNAL)[..], &index.0.to_be_bytes()].concat()
     }
 
     /// The first possible key of a kind.
@@ -195,9 +203,25 @@ impl Keys {
         self.of_block(Kind::Roots, multihash)
     }
 
-    pub(crate) fn root(self, PinRoot { vertex: root, version }: PinRoot, mode: PinMode, name: &Label) -> Vec<u8> {
-        let mut key = self.roots_of(&root.multihash);
-        key.extend_from_slice(&root.codec.0.to_be_bytes());
+    /// The start of all keys by `root` of pins with any owner.
+    pub(crate) fn owned_roots(self, root: &Vertex) -> Vec<u8> {
+        let mut key = self.of_vertex(Kind::Roots, root);
+        key.push(2);
+        key
+    }
+
+    /// The start of all keys by `root` of one owner's pins.
+    pub(crate) fn roots_by(self, root: &Vertex, owner: &Owner) -> Vec<u8> {
+        [&self.owned_roots(root), owner.as_str().as_bytes(), &[0]].concat()
+    }
+
+    pub(crate) fn root_of(self, pin: &GradualPin) -> Vec<u8> {
+        self.root(pin.owner.as_ref(), pin.spelled_root(), pin.mode, &pin.name)
+    }
+
+    pub(crate) fn root(self, owner: Option<&Owner>, root: PinRoot, mode: PinMode, name: &Label) -> Vec<u8> {
+        let PinRoot { vertex, version } = root;
+        let mut key = owner.map_or_else(|| self.of_vertex(Kind::Roots, &vertex), |owner| self.roots_by(&vertex, owner));
         key.push(match mode {
             PinMode::Direct => 0,
             PinMode::Recursive => 1,
@@ -281,6 +305,13 @@ impl Keys {
         name.ok_or(DecodeRecordError::Pin)
     }
 
+    /// The start of all keys of the ledger with a tag. Owners have small letters, lifetimes capitals, and indexes digits.
+    pub(crate) fn ledger(self, tag: u8) -> Vec<u8> {
+        let mut key = self.first(Kind::Ledger);
+        key.push(tag);
+        key
+    }
+
     pub(crate) fn pack(self, id: Stamp) -> Vec<u8> {
         [&self.first(Kind::Packs)[..], &id.0.to_be_bytes()].concat()
     }
@@ -322,7 +353,7 @@ impl Keys {
 
 impl Kind {
     /// All kinds, rows first.
-    pub(crate) const ALL: [Self; 17] = [
+    pub(crate) const ALL: [Self; 18] = [
         Self::Rows,
         Self::Bonds,
         Self::Links,
@@ -340,6 +371,7 @@ impl Kind {
         Self::Packs,
         Self::Places,
         Self::Contents,
+        Self::Ledger,
     ];
 
     /// The letter of the kind in snapshots, whatever the slot.
@@ -366,6 +398,7 @@ impl Kind {
             Self::Packs => b'd',
             Self::Places => b'k',
             Self::Contents => b'q',
+            Self::Ledger => b'x',
         };
         match slot {
             Slot::First => letter,
@@ -377,6 +410,7 @@ impl Kind {
 const STATE: u8 = b's';
 const MEMBERSHIP: u8 = b'm';
 const NEXT: u8 = b'n';
+const JOURNAL: u8 = b'#';
 const INSTALLED: u8 = b'i';
 
 /// Group, letter, the longest multihash and a codec.

@@ -1,0 +1,25 @@
+//! Who gives a command, and when.
+
+use serde::{Deserialize, Serialize};
+
+use crate::owners::owner::Owner;
+
+/// The author of a [command](crate::RequestCommand::by). Times are milliseconds since 1970.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Author {
+    /// The owner whose pins the command concerns.
+    pub owner: Option<Owner>,
+    /// The time of a new pin.
+    pub time: u64,
+    /// The expiry of a new pin. An existing pin keeps the longer life.
+    pub expires: Option<u64>,
+}
+
+impl Author {
+    /// An author whose pins don't expire.
+    #[must_use]
+    pub const fn new(owner: Option<Owner>, time: u64) -> Self {
+        Self { owner, time, expires: None }
+    }
+}

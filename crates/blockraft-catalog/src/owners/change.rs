@@ -1,0 +1,63 @@
+//! The commands for the record of an owner.
+
+use blockraft_blocks::Multihash;
+use serde::{Deserialize, Serialize};
+
+use crate::commands::names::{NAMES_MAX, TooManyNames};
+use crate::pins::label::Label;
+
+/// A change of an owner. The outcome is `Done`, `OwnerAbsent`, or the refusal that the variant names.
+///
+/// The order of the variants belongs to the format of a batch: new variants come last.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum OwnerChange {
+    /// Create or change the owner. `NotAllowed` for more than [`GRANTS_MAX`](crate::GRANTS_MAX) references, for a
+    /// reference below `blockraft/`, and for the end of sharing while the owner has shared pins.
+    Set(OwnerUpdate),
+    /// Remove the owner. `NotAllowed` while the owner has pins or uploads.
+    Remove,
+    /// Count blocks as uploads, before their put. `OverQuota` unless all fit. Pinned blocks, and those that the owner
+    /// has paid for, are free. Needs no turn.
+    Charge(Uploads),
+}
+
+/// The parts of an [`OwnerRecord`](crate::OwnerRecord) to change. The default changes none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OwnerUpdate {
+    /// The new quota, or `Some(None)` for no limit. A quota below the usage removes no pin.
+    pub quota: Option<Option<u64>>,
+    /// Whether the owner may share pins.
+    pub may_share: Option<bool>,
+    /// Further references that the owner may change.
+    pub grant: Vec<Label>,
+    /// References that the owner may no longer change.
+    pub revoke: Vec<Label>,
+}
+
+/// At most [`NAMES_MAX`] blocks with their lengths.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(try_from = "Vec<(Multihash, u32)>")]
+pub struct Uploads(Vec<(Multihash, u32)>);
+
+impl Uploads {
+    /// The blocks, in lists of at most [`NAMES_MAX`].
+    pub fn lists(blocks: &[(Multihash, u32)]) -> impl Iterator<Item = Self> {
+        blocks.chunks(NAMES_MAX).map(|blocks| Self(blocks.to_vec()))
+    }
+
+    /// All blocks.
+    #[must_use]
+    pub fn as_slice(&self) -> &[(Multihash, u32)] {
+        &self.0
+    }
+}
+
+impl TryFrom<Vec<(Multihash, u32)>> for Uploads {
+    type Error = TooManyNames;
+
+    fn try_from(blocks: Vec<(Multihash, u32)>) -> Result<Self, TooManyNames> {
+        if NAMES_MAX < blocks.len() { Err(TooManyNames) } else { Ok(Self(blocks)) }
+    }
+}

@@ -1,0 +1,114 @@
+//! The record of an owner.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::audit::underflows::Underflows;
+use crate::owners::owner::Owner;
+use crate::pins::gradual_pin::{GradualPin, PinPhase};
+use crate::pins::label::Label;
+use crate::storage::keys::Keys;
+use crate::storage::record::{DecodeRecordError, decode};
+
+/// The rights and the usage of an owner.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OwnerRecord {
+    /// The limit for [`OwnerUsage::bytes`].
+    pub quota: Option<u64>,
+    /// The references that the owner may change: at most [`GRANTS_MAX`].
+    pub references: BTreeSet<Label>,
+    /// Whether the names of the owner's pins may begin with `public/`.
+    pub may_share: bool,
+    /// The usage.
+    pub usage: OwnerUsage,
+}
+
+/// What an owner stores. Pins that are being released don't count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OwnerUsage {
+    /// The number of pins, complete or not.
+    pub pins: u64,
+    /// The number of pins whose names begin with `public/`.
+    pub shared_pins: u64,
+    /// The sum of the pins' sizes. A block below two pins counts twice.
+    pub pinned_bytes: u64,
+    /// The number of uploaded or fetched blocks that no pin has held since.
+    pub uploaded_blocks: u64,
+    /// The total length of these blocks.
+    pub uploaded_bytes: u64,
+}
+
+impl OwnerRecord {
+    /// The bytes that the owner may add; `None` without a quota.
+    #[must_use]
+    pub fn room(&self) -> Option<u64> {
+        self.quota.map(|quota| quota.saturating_sub(self.usage.bytes()))
+    }
+
+    /// The most pins of the owner; `None` without a quota. A pin without bytes takes space too.
+    #[must_use]
+    pub fn pins_max(&self) -> Option<u64> {
+        self.quota.map(|quota| FREE_PINS + quota / QUOTA_PER_PIN)
+    }
+
+    pub(crate) fn exceeds_quota(&self) -> bool {
+        self.quota.is_some_and(|quota| quota < self.usage.bytes())
+    }
+
+    pub(crate) fn key(keys: Keys, owner: &Owner) -> Vec<u8> {
+        [&keys.ledger(OWNERS), owner.as_str().as_bytes()].concat()
+    }
+
+    /// Reads a record with its key behind the tag.
+    pub(crate) fn decode(key: &[u8], record: &[u8]) -> Result<(Owner, Self), DecodeRecordError> {
+        Ok((Owner::new(String::from_utf8_lossy(key)).map_err(|_| DecodeRecordError::Pin)?, decode(record)?))
+    }
+}
+
+impl OwnerUsage {
+    /// The bytes that count against the quota.
+    #[must_use]
+    pub const fn bytes(&self) -> u64 {
+        self.pinned_bytes.saturating_add(self.uploaded_bytes)
+    }
+
+    /// The owner that pays for a pin, and the pin's part of the usage.
+    pub(crate) fn of_pin(pin: &GradualPin) -> Option<(&Owner, Self)> {
+        let owner = pin.owner.as_ref().filter(|_| pin.phase != PinPhase::Releasing)?;
+        let shared_pins = u64::from(pin.name.as_str().starts_with(SHARED_PREFIX));
+        Some((owner, Self { pins: 1, shared_pins, pinned_bytes: pin.bytes, ..Self::default() }))
+    }
+
+    pub(crate) fn of_upload(length: u32) -> Self {
+        Self { uploaded_blocks: 1, uploaded_bytes: length.into(), ..Self::default() }
+    }
+
+    pub(crate) fn add(&mut self, mut part: Self) {
+        self.counts().into_iter().zip(part.counts()).for_each(|(count, part)| *count = count.saturating_add(*part));
+    }
+
+    pub(crate) fn take(&mut self, mut part: Self, underflows: &mut Underflows) {
+        self.counts().into_iter().zip(part.counts()).for_each(|(count, part)| underflows.take(count, *part));
+    }
+
+    const fn counts(&mut self) -> [&mut u64; 5] {
+        let Self { pins, shared_pins, pinned_bytes, uploaded_blocks, uploaded_bytes } = self;
+        [pins, shared_pins, pinned_bytes, uploaded_blocks, uploaded_bytes]
+    }
+}
+
+/// The most references that one owner may change.
+pub const GRANTS_MAX: usize = 64;
+
+/// The tag of these records in the ledger.
+pub(crate) const OWNERS: u8 = b'o';
+
+/// The start of the names of pins that peers may fetch.
+pub(crate) const SHARED_PREFIX: &str = "public/";
+
+/// Both numbers belong to the format.
+const FREE_PINS: u64 = 1_000;
+const QUOTA_PER_PIN: u64 = 1_024;

@@ -1,0 +1,93 @@
+//! What an owner may do, and how its rights change.
+
+use blockraft_types::LogIndex;
+
+use crate::commands::request_command::RequestCommand;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::owners::change::{OwnerChange, OwnerUpdate};
+use crate::owners::owner::Owner;
+use crate::owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage, SHARED_PREFIX};
+use crate::pins::pin_root::PinRoot;
+use crate::pins::pin_rules::PinRules;
+use crate::references::folders::FOLDERS_PIN;
+use crate::storage::moment::RowError;
+use crate::storage::record::encode;
+
+impl PinRules<'_, '_> {
+    /// Why the current author may not give this command. The rules of pins see to it that a root leads to no foreign pin.
+    pub(crate) fn refusal(&self, command: &RequestCommand) -> Result<Option<GraphOutcome>, RowError> {
+        let Some(owner) = self.gradual.owner() else { return Ok(None) };
+        let Some(record) = self.gradual.owner_record(self.dag.view(), owner)? else {
+            return Ok(Some(GraphOutcome::OwnerAbsent));
+        };
+        let unless_own = |id, outcome| Ok(self.gradual.visible_pin(self.dag, id)?.is_none().then_some(outcome));
+        Ok(match command {
+            RequestCommand::AddPin(request) | RequestCommand::PinLeaf(request) => {
+                let name = request.name.as_str();
+                if name == FOLDERS_PIN || (name.starts_with(SHARED_PREFIX) && !record.may_share) {
+                    return Ok(Some(GraphOutcome::NotAllowed));
+                }
+                let is_full = record.pins_max().is_some_and(|pins_max| pins_max <= record.usage.pins);
+                (is_full && self.joined(request)?.is_none()).then_some(GraphOutcome::OverQuota)
+            }
+            RequestCommand::AbandonPin { pin, .. } | RequestCommand::ReleasePin(pin) => {
+                return unless_own(pin, GraphOutcome::PinAbsent);
+            }
+            RequestCommand::ReplacePin { old, new } | RequestCommand::FinishReplacement { old, new } => {
+                unless_own(new, GraphOutcome::PinIncomplete)?.or(unless_own(old, GraphOutcome::PinAbsent)?)
+            }
+            RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }
+                if !record.references.contains(&change.name) =>
+            {
+                Some(GraphOutcome::NotAllowed)
+            }
+            // A site must not serve what its owner doesn't pay for.
+            RequestCommand::ChangeReference(change) => {
+                let Some(target) = &change.target else { return Ok(None) };
+                let root = PinRoot::any(PinRoot::for_cid(&target.0).vertex);
+                (!self.is_pinned_recursively(root)?).then_some(GraphOutcome::PinIncomplete)
+            }
+            _ => None,
+        })
+    }
+
+    /// Carries out a command of the entry at `index`.
+    pub(crate) fn change_owner(
+        &mut self,
+        index: LogIndex,
+        owner: &Owner,
+        change: OwnerChange,
+    ) -> Result<GraphOutcome, RowError> {
+        let after = match (change, self.gradual.owner_record(self.dag.view(), owner)?) {
+            (OwnerChange::Charge(uploads), _) => return self.gradual.charge(self.dag, index, owner, &uploads),
+            (OwnerChange::Set(update), before) => match updated(before.unwrap_or_default(), update) {
+                Some(record) => Some(encode(&record)),
+                None => return Ok(GraphOutcome::NotAllowed),
+            },
+            (OwnerChange::Remove, None) => return Ok(GraphOutcome::OwnerAbsent),
+            (OwnerChange::Remove, Some(record)) if record.usage == OwnerUsage::default() => None,
+            (OwnerChange::Remove, Some(_)) => return Ok(GraphOutcome::NotAllowed),
+        };
+        let store = &mut self.gradual.store;
+        store.set_ledger(self.dag.view(), OwnerRecord::key(store.keys, owner), after)?;
+        Ok(GraphOutcome::Done)
+    }
+}
+
+/// `None` if the update is refused.
+fn updated(
+    mut record: OwnerRecord,
+    OwnerUpdate { quota, may_share, grant, revoke }: OwnerUpdate,
+) -> Option<OwnerRecord> {
+    record.quota = quota.unwrap_or(record.quota);
+    record.may_share = may_share.unwrap_or(record.may_share);
+    record.references.retain(|name| !revoke.contains(name));
+    record.references.extend(grant);
+    let is_allowed = record.references.len() <= GRANTS_MAX
+        && !record.references.iter().any(|name| name.as_str().starts_with(RESERVED_PREFIX))
+        && (record.may_share || record.usage.shared_pins == 0);
+    is_allowed.then_some(record)
+}
+
+/// The start of the references that hold the cluster's own records, such as tokens.
+const RESERVED_PREFIX: &str = "blockraft/";

@@ -1,0 +1,34 @@
+//! The one place that writes the record of a pin, so that usage follows each change.
+
+use blockraft_table::table::View;
+
+use crate::graph::dag::DagRun;
+use crate::pins::gradual::GradualRun;
+use crate::pins::gradual_pin::GradualPin;
+use crate::pins::pin_id::PinId;
+use crate::storage::keys::Kind;
+use crate::storage::moment::RowError;
+
+impl GradualRun {
+    /// Replaces the record of an existing pin.
+    pub(crate) fn set_pin(&mut self, dag: &DagRun<'_>, id: &PinId, pin: &GradualPin) -> Result<(), RowError> {
+        let before = self.pin(dag, id)?;
+        self.write_pin(dag.view(), *id, before.as_ref(), Some(pin))
+    }
+
+    /// Adds, replaces or removes the record of a pin. `before` is the record in force.
+    pub(crate) fn write_pin(
+        &mut self,
+        view: &dyn View,
+        id: PinId,
+        before: Option<&GradualPin>,
+        after: Option<&GradualPin>,
+    ) -> Result<(), RowError> {
+        self.store.write(Kind::Pins, self.store.keys.pin(&id), before.is_some(), after.map(GradualPin::encode));
+        if !self.knows_upkeep() {
+            return Ok(());
+        }
+        self.store.index_expiry(id, before, after);
+        self.count_usage(view, before, after)
+    }
+}

@@ -1,0 +1,410 @@
+//! The rules for owners: isolation, rights, quotas and charges.
+
+use blockraft_table::{Change, MemoryTable, Table, WriteBatch};
+use blockraft_types::{LogIndex, Sequence, SessionId, Turn};
+
+use super::golden::hex;
+use super::gradual::{basic, graph, leaf, link, node, pin_id, settle};
+use super::history::{Log, delete, name, open, pin_records, put};
+use super::snapshot::sound_digest;
+use crate::GraphOutcome::{
+    Done, NotAllowed, OverQuota, OwnerAbsent, PinAbsent, PinComplete, PinIncomplete, PinReleasing,
+};
+use crate::RequestCommand::{
+    AbandonPin, AddPin, ChangeReference, FinishReplacement, PinLeaf, Publish, RaiseVersion, Refund, ReleasePin,
+    RemoveOwnPins, RemovePins, ReplacePin,
+};
+use crate::owners::charges::{CHARGED_BLOCKS, Charges, PAYERS_MAX};
+use crate::storage::record::encode;
+use crate::{
+    AnyRequest, Author, Catalog, ClusterVersion, Command, GRANTS_MAX, GradualPin, GraphCommand, GraphOutcome,
+    ImportHolder, Label, Names, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinId,
+    PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, RequestCommand, Target, Uploads,
+    Vertex,
+};
+
+/// The owners `a` and `b`, and the root 1 with its leaves 2 and 3, which have 306 bytes in all.
+pub(super) struct Scene {
+    table: MemoryTable,
+    pub(super) catalog: Catalog<MemoryTable>,
+    pub(super) log: Log,
+}
+
+impl Scene {
+    pub(super) fn new() -> Self {
+        let (table, mut log) = (MemoryTable::new(), Log::new());
+        let mut catalog = open(&table);
+        let first = [Command::OpenSession, put(1), put(2), put(3), link(node(1), [leaf(2), leaf(3)])];
+        catalog.apply(&log.commands(first)).unwrap();
+        let mut scene = Self { table, catalog, log };
+        assert_eq!(scene.ask(quota("a", None)), NotAllowed, "older members may run");
+        scene.ask(RaiseVersion(ClusterVersion::Upkeep));
+        assert_eq!(["a", "b"].map(|who| scene.ask(quota(who, None))), [Done; 2]);
+        scene
+    }
+
+    /// Applies a command twice in one turn. The repetition must tell the first outcome, and a recount must pass.
+    pub(super) fn ask(&mut self, command: RequestCommand) -> GraphOutcome {
+        let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
+        let turn = Some(Turn { session, sequence, first_unanswered: sequence });
+        let request = AnyRequest { turn, command: command.into() };
+        let first = match graph(&mut self.catalog, &mut self.log, request.clone()) {
+            GraphOutcome::PinOpened { pin } => GraphOutcome::PinExists { pin },
+            other => other,
+        };
+        assert_eq!(graph(&mut self.catalog, &mut self.log, request), first);
+        sound_digest(&self.catalog);
+        first
+    }
+
+    pub(super) fn by(&mut self, who: &str, command: RequestCommand) -> GraphOutcome {
+        self.ask(command.by(author(who)))
+    }
+
+    /// Adds a pin, and takes all possible steps.
+    fn add(&mut self, who: &str, request: NewPin) -> PinId {
+        let (GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin }) = self.by(who, AddPin(request))
+        else {
+            panic!("refused");
+        };
+        self.settle(pin);
+        pin
+    }
+
+    pub(super) fn settle(&mut self, pin: PinId) -> GraphOutcome {
+        settle(&mut self.catalog, &mut self.log, pin).unwrap()
+    }
+
+    pub(super) fn basic(&mut self, command: Command) {
+        basic(&mut self.catalog, &mut self.log, command);
+    }
+
+    fn pin(&self, id: PinId) -> GradualPin {
+        self.catalog.reader().gradual_pin(&id).unwrap().value.unwrap()
+    }
+
+    fn stays(&self, id: PinId) -> bool {
+        self.catalog.reader().gradual_pin(&id).unwrap().value.is_some_and(|pin| pin.phase != PinPhase::Releasing)
+    }
+
+    pub(super) fn record(&self, who: &str) -> OwnerRecord {
+        self.catalog.reader().owner(&owner(who)).unwrap().value.unwrap()
+    }
+
+    /// The pinned and the uploaded bytes.
+    fn usage(&self, who: &str) -> (u64, u64) {
+        let usage = self.record(who).usage;
+        (usage.pinned_bytes, usage.uploaded_bytes)
+    }
+
+    fn lacks_room(&self, id: PinId) -> bool {
+        self.catalog.reader().lacks_room(&self.pin(id)).unwrap()
+    }
+}
+
+fn owner(who: &str) -> Owner {
+    Owner::new(who).unwrap()
+}
+
+/// The empty name stands for no owner.
+fn author(who: &str) -> Author {
+    Author::new(Owner::new(who).ok(), 9)
+}
+
+fn label(text: &str) -> Label {
+    Label::new(text).unwrap()
+}
+
+fn set(who: &str, update: OwnerUpdate) -> RequestCommand {
+    RequestCommand::Owner(owner(who), OwnerChange::Set(update))
+}
+
+pub(super) fn quota(who: &str, quota: Option<u64>) -> RequestCommand {
+    set(who, OwnerUpdate { quota: Some(quota), ..OwnerUpdate::default() })
+}
+
+pub(super) fn charge(who: &str, blocks: &[u64]) -> RequestCommand {
+    let blocks = Vec::from_iter(blocks.iter().map(|&block| (name(block), 100 + block as u32)));
+    RequestCommand::Owner(owner(who), OwnerChange::Charge(Uploads::try_from(blocks).unwrap()))
+}
+
+pub(super) fn request(root: Vertex, name: &str) -> NewPin {
+    NewPin::new(PinRoot::any(root), PinMode::Recursive, label(name), Notes::default())
+}
+
+pub(super) fn successor(root: Vertex, old: PinId) -> NewPin {
+    let notes = Notes::new([(label(ORDER_NOTE), label(&format!("0 cid {old}")))].into()).unwrap();
+    NewPin { notes, waits: true, ..request(root, "next") }
+}
+
+pub(super) fn all_of(root: Vertex) -> PinSelection {
+    PinSelection::new(PinRoot::any(root), PinModes::Both, PinNames::All)
+}
+
+#[test]
+fn each_owner_has_its_own_pin_of_a_root_and_only_a_removal_of_all_names_takes_foreign_pins() {
+    let by_name = PinSelection { names: PinNames::Only(label("x")), ..all_of(node(1)) };
+    for (who, removal, left) in [
+        ("a", RemovePins(all_of(node(1))), [true, false, true]),
+        ("a", RemovePins(by_name.clone()), [true, false, true]),
+        ("", RemovePins(by_name), [false, true, true]),
+        ("", RemoveOwnPins(all_of(node(1))), [false, true, true]),
+        ("", RemovePins(all_of(node(1))), [false; 3]),
+    ] {
+        let mut scene = Scene::new();
+        scene.ask(quota("ab", None));
+        let pins = ["", "a", "ab"].map(|who| scene.add(who, request(node(1), "x")));
+        assert_eq!(scene.add("a", request(node(1), "x")), pins[1]);
+        let own = scene.catalog.reader().owned_pins(&owner("a"), &node(1), None, 9).unwrap().value;
+        assert_eq!(own, [(pins[1], scene.pin(pins[1]))]);
+        scene.by(who, removal);
+        assert_eq!(pins.map(|pin| scene.stays(pin)), left);
+    }
+}
+
+#[test]
+fn a_foreign_id_is_absent() {
+    let commands: [fn(PinId, PinId) -> RequestCommand; 5] = [
+        |old, _| ReleasePin(old).by(author("a")),
+        |pin, _| AbandonPin { pin, notes: Notes::default() }.by(author("a")),
+        |old, new| ReplacePin { old, new }.by(author("a")),
+        |old, new| FinishReplacement { old, new }.by(author("a")),
+        // The keeper follows the note.
+        |old, new| FinishReplacement { old, new },
+    ];
+    for command in commands {
+        for (who, outcome) in [("a", PinReleasing), ("b", PinAbsent), ("", PinAbsent)] {
+            let mut scene = Scene::new();
+            let old = scene.add(who, request(leaf(9), "x"));
+            let new = scene.add("a", successor(node(1), old));
+            assert_eq!((scene.ask(command(old, new)), scene.stays(old)), (outcome, who != "a"));
+        }
+    }
+}
+
+#[test]
+fn no_request_relies_on_a_foreign_pin_or_replaces_it() {
+    let mut scene = Scene::new();
+    let exclusive = |mode| NewPin { mode, is_exclusive: true, ..request(node(1), "") };
+    scene.basic(Command::Pin { root: node(1), mode: PinMode::Recursive });
+    scene.basic(Command::Pin { root: node(1), mode: PinMode::Direct });
+    let direct = ["a", "b"].map(|who| scene.add(who, exclusive(PinMode::Direct)));
+    scene.add("b", exclusive(PinMode::Recursive));
+    assert_eq!(direct.map(|pin| scene.stays(pin)), [true, false]);
+    let update = RemovePins(PinSelection { successor: Some(PinRoot::any(node(1))), ..all_of(leaf(2)) });
+    assert_eq!(scene.by("a", update.clone()), PinIncomplete);
+    assert_eq!(scene.by("b", update), GraphOutcome::PinsRemoved { widest: None });
+    scene.by("b", RemovePins(all_of(node(1))));
+    assert_eq!(scene.catalog.reader().bond(&name(1)).unwrap().value.unwrap().pins.len(), 2);
+}
+
+#[test]
+fn a_request_never_shortens_the_life_of_a_pin() {
+    let mut scene = Scene::new();
+    let direct = scene.add("a", NewPin { mode: PinMode::Direct, ..request(node(1), "") });
+    let id = pin_id(scene.log.position.index.0 + 1, 0);
+    let steps = [(Some(50), Some(50)), (Some(40), Some(50)), (Some(60), Some(60)), (None, None), (Some(70), None)];
+    for (time, (expires, kept)) in (1..).zip(steps) {
+        let command = AddPin(NewPin { is_exclusive: time == 1, ..request(node(1), "") });
+        scene.ask(command.by(Author { time, expires, ..author("a") }));
+        scene.settle(id);
+        assert_eq!((scene.pin(id).created, scene.pin(id).expires, scene.stays(direct)), (Some(1), kept, true));
+    }
+}
+
+#[test]
+fn an_owner_moves_a_granted_reference_to_its_own_pin() {
+    let mut scene = Scene::new();
+    let grant = |grant| set("a", OwnerUpdate { grant, ..OwnerUpdate::default() });
+    let target = Some(Target(PinRoot::any(node(1)).cid()));
+    let change = ReferenceChange { name: label("site"), expected: None, target: target.clone() };
+    let GraphOutcome::ImportOpened { import } = scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
+        panic!("no import");
+    };
+    let moves = |scene: &mut Scene| {
+        [ChangeReference(change.clone()), Publish { import, change: change.clone() }].map(|each| scene.by("a", each))
+    };
+    scene.add("b", request(node(1), ""));
+    assert_eq!(moves(&mut scene), [NotAllowed; 2]);
+    assert_eq!(scene.ask(grant(vec![label("site")])), Done);
+    assert_eq!(scene.ask(grant(vec![label("blockraft/token/x")])), NotAllowed);
+    assert_eq!(scene.ask(grant((0..GRANTS_MAX).map(|number| label(&number.to_string())).collect())), NotAllowed);
+    assert_eq!(moves(&mut scene), [PinIncomplete; 2]);
+    scene.add("a", request(node(1), ""));
+    assert_eq!(moves(&mut scene), [GraphOutcome::ReferenceMoved, GraphOutcome::ReferenceDiffers]);
+    scene.ask(set("a", OwnerUpdate { revoke: vec![label("site")], ..OwnerUpdate::default() }));
+    assert_eq!(
+        scene.by("a", ChangeReference(ReferenceChange { expected: target, target: None, ..change })),
+        NotAllowed
+    );
+}
+
+#[test]
+fn sharing_needs_the_right_which_stays_while_it_is_used() {
+    let mut scene = Scene::new();
+    let share = |may_share| set("a", OwnerUpdate { may_share: Some(may_share), ..OwnerUpdate::default() });
+    for name in ["public/x", crate::FOLDERS_PIN] {
+        assert_eq!([AddPin, PinLeaf].map(|add| scene.by("a", add(request(leaf(2), name)))), [NotAllowed; 2]);
+    }
+    scene.ask(share(true));
+    let pin = scene.add("a", request(leaf(2), "public/x"));
+    assert_eq!(scene.ask(share(false)), NotAllowed);
+    scene.by("a", ReleasePin(pin));
+    assert_eq!(scene.ask(share(false)), Done);
+}
+
+#[test]
+fn owners_are_listed_and_go_only_without_usage() {
+    assert!(["", "a b", "a\0", "ä", &"a".repeat(65)].iter().all(|name| Owner::new(*name).is_err()));
+    let mut scene = Scene::new();
+    let pin = scene.add("a", request(leaf(2), ""));
+    scene.ask(charge("b", &[3]));
+    let first = scene.catalog.reader().owners(None, 1).unwrap().value;
+    let rest = scene.catalog.reader().owners(first.next.as_ref(), 2).unwrap().value;
+    assert_eq!([first.items, rest.items].concat(), ["a", "b"].map(|who| (owner(who), scene.record(who))));
+    assert_eq!(rest.next, None);
+    let remove =
+        |scene: &mut Scene| ["a", "b"].map(|who| scene.ask(RequestCommand::Owner(owner(who), OwnerChange::Remove)));
+    assert_eq!(remove(&mut scene), [NotAllowed; 2]);
+    scene.ask(ReleasePin(pin));
+    scene.basic(delete(3));
+    assert_eq!([remove(&mut scene), remove(&mut scene)], [[Done; 2], [OwnerAbsent; 2]]);
+    assert_eq!(scene.settle(pin), GraphOutcome::PinReleased);
+    assert_eq!([scene.by("a", AddPin(request(leaf(2), ""))), scene.ask(charge("a", &[2]))], [OwnerAbsent; 2]);
+}
+
+#[test]
+fn a_pin_stops_at_the_quota_and_goes_on_when_there_is_room() {
+    let mut scene = Scene::new();
+    scene.add("b", request(node(1), "a subgraph to skip"));
+    scene.ask(quota("a", Some(407)));
+    let small = scene.add("a", request(leaf(2), ""));
+    let pin = scene.add("a", request(node(1), ""));
+    assert_eq!((scene.settle(pin), scene.usage("a"), scene.lacks_room(pin)), (OverQuota, (305, 0), true));
+    assert!(!scene.pin(pin).waits_for_blocks());
+    assert_eq!((scene.by("a", PinLeaf(request(leaf(3), ""))), scene.record("a").usage.pins), (OverQuota, 2));
+    scene.ask(quota("a", Some(408)));
+    assert!(scene.pin(pin).is_over_quota() && !scene.lacks_room(pin));
+    assert_eq!((scene.settle(pin), scene.pin(pin).is_over_quota()), (PinComplete, false));
+    scene.by("a", ReleasePin(small));
+    assert_eq!((scene.ask(RequestCommand::ConvertPin(pin)), scene.usage("a")), (PinComplete, (306, 0)));
+}
+
+#[test]
+fn a_pin_from_before_the_quota_stops_once_the_quota_is_exceeded() {
+    let mut scene = Scene::new();
+    scene.basic(delete(3));
+    let pin = scene.add("a", request(node(1), ""));
+    scene.basic(put(3));
+    scene.ask(quota("a", Some(200)));
+    assert_eq!((scene.settle(pin), scene.lacks_room(pin)), (OverQuota, true));
+    scene.ask(quota("a", None));
+    assert_eq!((scene.lacks_room(pin), scene.settle(pin)), (false, PinComplete));
+}
+
+#[test]
+fn a_quota_bounds_the_pins_without_bytes() {
+    let mut scene = Scene::new();
+    scene.ask(quota("a", Some(2_048)));
+    let order = |block| AddPin(request(leaf(block), "")).by(author("a"));
+    scene.catalog.apply(&scene.log.any((10..1_020).map(order).map(GraphCommand::Request))).unwrap();
+    assert_eq!((scene.record("a").usage.pins, scene.ask(order(9))), (1_002, OverQuota));
+    assert!(matches!(scene.ask(order(10)), GraphOutcome::PinExists { .. }));
+}
+
+#[test]
+fn an_upload_counts_once_until_it_is_pinned_or_removed() {
+    let mut scene = Scene::new();
+    scene.ask(quota("a", Some(306)));
+    assert_eq!((scene.ask(charge("a", &[1, 2, 4])), scene.usage("a")), (OverQuota, (0, 0)));
+    for (who, blocks) in [("a", [1, 2, 2]), ("a", [1, 2, 3]), ("b", [3, 4, 5])] {
+        assert_eq!(scene.ask(charge(who, &blocks)), Done);
+    }
+    assert_eq!([scene.usage("a"), scene.usage("b")], [(0, 306), (0, 312)]);
+    scene.add("a", request(node(1), ""));
+    assert_eq!(scene.ask(charge("a", &[1])), Done);
+    assert_eq!([scene.usage("a"), scene.usage("b")], [(306, 0), (0, 209)]);
+    for command in [put(4), put(5), delete(4), Command::Pin { root: leaf(5), mode: PinMode::Direct }] {
+        scene.basic(command);
+    }
+    assert_eq!(scene.usage("b"), (0, 0));
+    for number in 0..=PAYERS_MAX {
+        let who = number.to_string();
+        assert_eq!([quota(&who, None), charge(&who, &[6])].map(|command| scene.ask(command)), [Done; 2]);
+        assert_eq!(scene.record(&who).usage.uploaded_blocks, u64::from(number < PAYERS_MAX));
+    }
+}
+
+#[test]
+fn refunds_and_collections_spare_the_charges_of_coming_puts() {
+    let mut scene = Scene::new();
+    let names = Names::new([2, 3, 4, 5].map(name).into()).unwrap();
+    let collect = |before| GraphCommand::CollectOlder { names: names.clone(), before };
+    graph(&mut scene.catalog, &mut scene.log, collect(LogIndex(0)));
+    scene.ask(charge("a", &[2, 3, 4, 5]));
+    let through = scene.log.position.index;
+    scene.ask(charge("a", &[3, 5]));
+    assert_eq!(scene.catalog.reader().refundable(None, through).unwrap().value.items, [name(4)]);
+    assert_eq!((scene.ask(Refund { names: names.clone(), through }), scene.usage("a")), (Done, (0, 310)));
+    graph(&mut scene.catalog, &mut scene.log, collect(through));
+    assert_eq!(scene.usage("a"), (0, 208));
+}
+
+#[test]
+fn a_recount_finds_wrong_usage() {
+    for fault in ["the usage of a", "the usage of b", "but is no owner", "the blocks with charges", "as an upload"] {
+        let mut scene = Scene::new();
+        scene.add("a", request(node(1), ""));
+        scene.ask(charge("b", &[4]));
+        let (reader, sound) = (scene.catalog.reader(), sound_digest(&scene.catalog));
+        let keys = reader.export().unwrap().keys;
+        let key = OwnerRecord::key(keys, &owner("a"));
+        let unpaid = encode(&Charges { announced: LogIndex(1), payers: [].into() });
+        let change = match fault {
+            "the usage of a" => Change::Set { key, value: encode(&OwnerRecord::default()) },
+            "the usage of b" => Change::Set { key: Charges::key(keys, &name(4)), value: unpaid },
+            "but is no owner" => Change::Remove { key },
+            "the blocks with charges" => Change::Remove { key: keys.ledger(CHARGED_BLOCKS) },
+            _ => Change::Set { key: Charges::key(keys, &name(1)), value: unpaid },
+        };
+        scene.table.write(WriteBatch { changes: vec![change] }).unwrap();
+        let export = reader.export().unwrap();
+        assert!(export.recount(&|| true).unwrap().examples[0].contains(fault), "{fault}");
+        assert_ne!(export.digest(&|| true).unwrap(), sound);
+    }
+}
+
+#[test]
+fn commands_and_records_of_owners_are_read_and_written_as_ever() {
+    let mut scene = Scene::new();
+    let (grant, revoke, old, new) = (vec![label("g")], vec![label("r")], pin_id(1, 2), pin_id(3, 4));
+    let change = ReferenceChange { name: label("g"), expected: None, target: None };
+    let commands = [
+        set("a", OwnerUpdate { quota: Some(Some(300)), may_share: Some(true), grant, revoke }),
+        charge("a", &[4]),
+        RequestCommand::Owner(owner("b"), OwnerChange::Remove),
+        Refund { names: Names::default(), through: LogIndex(5) },
+        AddPin(request(node(1), "public/x")),
+        PinLeaf(request(leaf(5), "")),
+        AbandonPin { pin: old, notes: Notes::default() },
+        RemovePins(all_of(leaf(2))),
+        RemoveOwnPins(all_of(leaf(2))),
+        ReleasePin(old),
+        ReplacePin { old, new },
+        FinishReplacement { old, new },
+        ChangeReference(change.clone()),
+        Publish { import: ImportHolder::Client.import(LogIndex(1), 0, None), change },
+    ];
+    let commands = commands.map(|command| command.by(Author { expires: Some(10), ..author("a") }));
+    let plain = [ReleasePin(old), RemoveOwnPins(all_of(leaf(2)))];
+    let entry = scene.log.any(commands.into_iter().chain(plain).map(GraphCommand::Request));
+    scene.catalog.apply(&entry).unwrap();
+    assert_eq!(scene.settle(pin_id(entry.head.position.index.0, 4)), OverQuota);
+    let mut lines = vec![hex(&entry.body), hex(&encode(&[Done, OwnerAbsent, OverQuota, NotAllowed]))];
+    for record in pin_records(&scene.catalog) {
+        if let [b'p' | b'o', ..] | [b'x', b'a'..=b'z', ..] = *record.name {
+            lines.push(format!("{} {}", hex(&record.name), hex(&record.value)));
+        }
+    }
+    assert_eq!(lines.join("\n"), include_str!("golden/owners.v7.hex").trim_end());
+}

@@ -1,0 +1,121 @@
+//! Random commands of several owners, with snapshots in between and a restore at the end.
+
+use std::collections::BTreeMap;
+
+use blockraft_table::MemoryTable;
+use proptest::prelude::{ProptestConfig, any, prop, proptest};
+
+use super::gradual::{graph, leaf, link, node, pin_id};
+use super::history::{delete, name, open, put};
+use super::owners::{Scene, all_of, charge, quota, request, successor};
+use super::snapshot::{sound_digest, take_over};
+use crate::RequestCommand::{
+    AbandonPin, AddPin, ConvertPin, FinishReplacement, PinLeaf, Refund, ReleasePin, RemovePins, ReplacePin,
+};
+use crate::dump::{DumpImporter, DumpPage};
+use crate::{
+    GradualPin, GraphCommand, GraphOutcome, ListedPin, Names, NewPin, Notes, Owner, PinId, PinMode, PinPhase,
+    StepLimits,
+};
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn owners_stay_apart_and_within_their_quotas(choices in prop::collection::vec(any::<[u8; 4]>(), 20..80)) {
+        let mut scene = Scene::new();
+        scene.ask(quota("a", Some(QUOTA)));
+        scene.ask(quota("ab", Some(QUOTA)));
+        for choice in choices {
+            act(&mut scene, choice);
+            for who in ["a", "ab"] {
+                check_usage(&scene, who);
+            }
+        }
+        restore(scene);
+    }
+}
+
+fn act(scene: &mut Scene, [kind, who, x, y]: [u8; 4]) {
+    scene.catalog.limit_steps(StepLimits { vertices_max: 2, links_max: 2 });
+    let (mut who, mut before) = (["a", "ab", "b"][usize::from(who) % 3], pins(scene));
+    let id = |choice| before.keys().cycle().nth(usize::from(choice)).copied().unwrap_or(pin_id(1, 1));
+    let (old, pin, block) = (id(x), id(y), u64::from(x % 5) + 1);
+    let root = if block == 1 { node(1) } else { leaf(block) };
+    let mode = if y % 3 == 0 { PinMode::Direct } else { PinMode::Recursive };
+    let owner = before.get(&pin).and_then(|pin| pin.owner.clone());
+    let command = match kind % 20 {
+        0..3 => AddPin(NewPin { mode, is_exclusive: true, ..request(node(1), ["", "x"][usize::from(x % 2)]) }),
+        3 | 4 => AddPin(successor(root, pin)),
+        5 => PinLeaf(request(leaf(block), "x")),
+        6 => RemovePins(all_of(root)),
+        7 => ReleasePin(pin),
+        8 => AbandonPin { pin, notes: Notes::default() },
+        9 => ReplacePin { old, new: pin },
+        10 | 11 => charge(who, &[block]),
+        12 => Refund { names: Names::new(vec![name(block)]).unwrap(), through: scene.log.position.index },
+        13 => return scene.basic(delete(block)),
+        14 => return [put(block), link(node(1), [leaf(2), leaf(3)])].into_iter().for_each(|each| scene.basic(each)),
+        15 => {
+            let mut copy = open(&MemoryTable::new());
+            take_over(&mut copy, &scene.catalog);
+            scene.catalog = copy;
+            return;
+        }
+        // The keeper's commands have no author, and must stay with the owner of the pin.
+        _ => {
+            who = owner.as_ref().map_or(who, Owner::as_str);
+            let step = graph(&mut scene.catalog, &mut scene.log, GraphCommand::AdvancePin { pin });
+            if step == GraphOutcome::OverQuota {
+                assert!(scene.catalog.reader().lacks_room(&pins(scene)[&pin]).unwrap());
+            }
+            scene.ask(FinishReplacement { old, new: pin });
+            ConvertPin(pin)
+        }
+    };
+    scene.by(who, command);
+    let mut after = pins(scene);
+    for pins in [&mut before, &mut after] {
+        pins.retain(|_, pin| !is_of(pin, who));
+    }
+    assert_eq!(before, after);
+}
+
+fn check_usage(scene: &Scene, who: &str) {
+    let size = |pin: &GradualPin| match pin.phase {
+        PinPhase::Releasing => 0,
+        PinPhase::Filling => pin.bytes,
+        PinPhase::Complete if pin.root == node(1) && pin.mode == PinMode::Recursive => 306,
+        PinPhase::Complete => 100 + (1..=5).find(|&block| name(block) == pin.root.multihash).unwrap(),
+    };
+    let usage = scene.record(who).usage;
+    assert_eq!(usage.pinned_bytes, pins(scene).values().filter(|pin| is_of(pin, who)).map(size).sum::<u64>());
+    assert!(usage.bytes() <= QUOTA);
+}
+
+fn restore(mut scene: Scene) {
+    let content = |scene: &Scene| (pins(scene), scene.catalog.reader().owners(None, 9).unwrap().value);
+    let (before, reader) = (content(&scene), scene.catalog.reader());
+    scene.catalog = open(&MemoryTable::new());
+    let mut importer = DumpImporter::new(scene.catalog.importer());
+    for page in reader.export().unwrap().dump() {
+        let page = DumpPage::decode(&page.unwrap().encode()).unwrap();
+        assert!(page.pins().unwrap().iter().all(|pin| pin.owner.is_some() && pin.created.is_some()));
+        importer.put(&page).unwrap();
+    }
+    let state = importer.seal(scene.log.chain, &[]).unwrap();
+    scene.catalog.install(state.position, state.chain).unwrap();
+    sound_digest(&scene.catalog);
+    assert_eq!(content(&scene), before);
+}
+
+fn pins(scene: &Scene) -> BTreeMap<PinId, GradualPin> {
+    let gradual = |listed| if let ListedPin::Gradual { id, pin } = listed { Some((id, *pin)) } else { None };
+    scene.catalog.reader().pins(None, 1_000).unwrap().value.items.into_iter().filter_map(gradual).collect()
+}
+
+fn is_of(pin: &GradualPin, who: &str) -> bool {
+    pin.owner.as_ref().is_some_and(|owner| owner.as_str() == who)
+}
+
+const QUOTA: u64 = 320;

@@ -1,0 +1,140 @@
+//! The chores that concern quotas, on a catalog in memory.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Codec, HashCode, Multihash};
+use blockraft_catalog::{
+    AnyCommand, AnyOutcome, AnyRequest, Author, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command,
+    GraphCommand, GraphOutcome, Label, Links, MemoryTable, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
+    PinId, PinMode, PinRoot, RequestCommand, Table, Uploads, Vertex,
+};
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Position, Term};
+use futures::FutureExt;
+use parking_lot::Mutex;
+
+use crate::chores::{Chore, Memory};
+use crate::host::{Filled, Host, KeeperError, Replica, Rows};
+use crate::refunds::sweep;
+
+/// A member with the block 1. Each block has as many bytes as its number says.
+struct Member {
+    catalog: Mutex<Catalog<Arc<dyn Table>>>,
+    rows: Rows,
+    now: Mutex<Duration>,
+}
+
+impl Member {
+    fn with_quota(quota: u64) -> Arc<Self> {
+        let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
+        let catalog = Catalog::open(table, GroupId(0), ChainDigest::from_bytes([7; 16])).unwrap();
+        let member = Self { rows: catalog.reader(), catalog: Mutex::new(catalog), now: Mutex::default() };
+        member.apply(RequestCommand::RaiseVersion(ClusterVersion::Upkeep));
+        member.apply(Command::Put { multihash: name(1), length: 1, inline: None });
+        member.set_quota(quota);
+        Arc::new(member)
+    }
+
+    fn apply(&self, command: impl Into<AnyCommand>) -> Option<GraphOutcome> {
+        let (mut catalog, mut batch) = (self.catalog.lock(), BatchBuilder::new(BatchLimits::default()));
+        batch.push_any(AnyRequest { turn: None, command: command.into() }).unwrap();
+        let (state, body) = (catalog.state(), batch.finish());
+        let position = Position { term: Term(1), index: state.position.index.next() };
+        let head =
+            EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+        let applied = catalog.apply_any(&[Entry { head, body }], |_| None).unwrap();
+        if let AnyOutcome::Graph(outcome) = applied[0].outcomes[0] { Some(outcome) } else { None }
+    }
+
+    fn set_quota(&self, quota: u64) {
+        let mut update = OwnerUpdate::default();
+        update.quota = Some(Some(quota));
+        self.apply(RequestCommand::Owner(owner(), OwnerChange::Set(update)));
+    }
+
+    fn charge(&self, block: u8) {
+        let uploads = Uploads::try_from(vec![(name(block), block.into())]).unwrap();
+        self.apply(RequestCommand::Owner(owner(), OwnerChange::Charge(uploads)));
+    }
+
+    fn usage(&self) -> OwnerUsage {
+        self.rows.owner(&owner()).unwrap().value.unwrap().usage
+    }
+}
+
+#[async_trait]
+impl Replica for Member {
+    fn rows(&self) -> &Rows {
+        &self.rows
+    }
+
+    fn now(&self) -> Duration {
+        *self.now.lock()
+    }
+
+    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+        work();
+    }
+
+    async fn read_links(&self, _: Vertex) -> Result<Links, KeeperError> {
+        Ok(Links::default())
+    }
+}
+
+#[async_trait]
+impl Host for Member {
+    /// An upload begins meanwhile.
+    async fn sleep(&self, _: Duration) {
+        self.charge(4);
+    }
+
+    async fn commit(&self, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
+        Ok(self.apply(command).unwrap())
+    }
+
+    async fn fill(&self, pin: PinId) -> Result<Filled, KeeperError> {
+        let is_complete = self.apply(GraphCommand::AdvancePin { pin }) == Some(GraphOutcome::PinComplete);
+        Ok(if is_complete { Filled::Complete } else { Filled::Lacks })
+    }
+}
+
+fn owner() -> Owner {
+    Owner::new("a").unwrap()
+}
+
+fn name(block: u8) -> Multihash {
+    Multihash::of(HashCode::Sha2_256, &[block])
+}
+
+#[test]
+fn a_sweep_refunds_only_old_charges_of_absent_blocks() {
+    let member = Member::with_quota(9);
+    member.charge(1);
+    member.charge(2);
+    sweep(&*member).now_or_never().unwrap().unwrap();
+    assert_eq!(member.usage().uploaded_bytes, 1 + 4);
+}
+
+#[test]
+fn an_order_waits_for_room_without_entries_and_another_pin_is_abandoned() {
+    for waits in [true, false] {
+        let member = Member::with_quota(0);
+        let root = PinRoot::any(Vertex { multihash: name(1), codec: Codec::RAW });
+        let mut request = NewPin::new(root, PinMode::Recursive, Label::default(), Notes::default());
+        request.waits = waits;
+        let added = member.apply(RequestCommand::AddPin(request).by(Author::new(Some(owner()), 0)));
+        let Some(GraphOutcome::PinOpened { pin }) = added else { panic!("{added:?}") };
+        let (host, mut memory) = (Arc::clone(&member) as Arc<dyn Host>, Memory::default());
+        let mut turn = || {
+            *member.now.lock() += Duration::from_secs(60);
+            Chore::Fill.turn(&host, pin, &mut memory).now_or_never().unwrap().unwrap();
+            member.catalog.lock().state().position
+        };
+        let [_, stopped, later] = [turn(), turn(), turn()];
+        assert_eq!(stopped, later);
+        member.set_quota(1);
+        turn();
+        assert_eq!([member.usage().pins, member.usage().pinned_bytes], [u64::from(waits); 2]);
+    }
+}

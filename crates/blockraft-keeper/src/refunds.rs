@@ -1,0 +1,40 @@
+//! Refunds the charges for uploads that never came.
+
+use core::time::Duration;
+
+use blockraft_catalog::{GraphCommand, Names, RequestCommand};
+use tracing::debug;
+
+use crate::host::{Host, KeeperError, read};
+
+/// Never ends.
+pub(crate) async fn refund_lost_uploads(host: &dyn Host) {
+    loop {
+        if let Err(error) = sweep(host).await {
+            debug!(%error, "uploads_not_refunded");
+        }
+    }
+}
+
+/// Waits, and then refunds the earlier charges whose blocks are still absent.
+pub(crate) async fn sweep(host: &dyn Host) -> Result<(), KeeperError> {
+    let begun = read(host, |rows| rows.cluster_version()).await;
+    host.sleep(PUT_TIME_MAX).await;
+    let (through, mut after) = (begun?.position.index, None);
+    loop {
+        let page = read(host, move |rows| rows.refundable(after, through)).await?.value;
+        for names in Names::lists(&page.items) {
+            host.commit(GraphCommand::Request(RequestCommand::Refund { names, through })).await?;
+        }
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+        host.sleep(PAGE_PAUSE).await;
+    }
+}
+
+/// The time between a charge and its put after which the put counts as lost.
+const PUT_TIME_MAX: Duration = Duration::from_secs(300);
+
+const PAGE_PAUSE: Duration = Duration::from_millis(100);
