@@ -5,7 +5,7 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_wire::client::graph::PinId;
 use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, SwarmAnswer, SwarmOperation};
-use blockraft_wire::client::{PinOptions, PinOutcome};
+use blockraft_wire::client::{PinOptions, PinOutcome, PinTerms};
 use tokio::time::sleep;
 
 use crate::pin_set::PinSet;
@@ -111,8 +111,12 @@ impl PinSet {
         options: &PinOptions,
         origins: &[String],
     ) -> Result<PinId, SwarmError> {
-        let order =
-            SwarmOperation::OrderFetch { root: root.clone(), options: options.clone(), origins: origins.into() };
+        let (root, options, origins) = (root.clone(), options.clone(), origins.into());
+        let order = if self.terms == PinTerms::default() {
+            SwarmOperation::OrderFetch { root, options, origins }
+        } else {
+            SwarmOperation::OrderFetchWith { root, options, origins, terms: self.terms.clone() }
+        };
         match self.client.ask_any(&order).await? {
             Answered { answer: SwarmAnswer::Ordered(pin), .. } => Ok(pin),
             Answered { node, .. } => Err(unexpected(node)),

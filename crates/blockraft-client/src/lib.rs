@@ -106,9 +106,12 @@ mod inspection;
 mod key_list;
 mod key_set;
 mod leader_route;
+mod lifetimes;
 pub mod list;
 pub mod members;
 pub mod named_pins;
+mod owners;
+mod pin_search;
 mod pin_set;
 pub mod pins;
 mod pool;
@@ -136,11 +139,13 @@ pub use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, IpnsKey, Privat
 pub use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use blockraft_wire::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_wire::client::{
-    ChangeMembersOutcome, Consistency, Cursor, Histogram, ListedBlock, ListedReference, NodeStatus, OpenImport,
-    PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes, UnpinExtents, UnpinNames,
-    UnpinOptions,
+    ChangeMembersOutcome, Consistency, Cursor, Histogram, KeptVersions, ListedBlock, ListedReference, NodeStatus,
+    OpenImport, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes, UnpinExtents,
+    UnpinNames, UnpinOptions,
 };
+pub use blockraft_wire::client::{ListedOwner, OwnRemoval, OwnerUpdate};
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
+pub use blockraft_wire::client::{PinRow, PinRows, PinSearch};
 pub use bucket::BucketError;
 pub use can_stop::{CanStop, StopVerdict};
 pub use client::{Client, ConnectError};

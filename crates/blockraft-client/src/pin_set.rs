@@ -5,7 +5,7 @@ use blockraft_blocks::Cid;
 use blockraft_files::{Keeper, check_inline_root};
 use blockraft_wire::client::graph::{NOTES_MAX, PinExtent, Vertex};
 use blockraft_wire::client::{
-    GraphAnswer, GraphChange, GraphOperation, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions,
+    GraphAnswer, GraphChange, GraphOperation, PinOptions, PinOutcome, PinTerms, UnpinExtents, UnpinNames, UnpinOptions,
 };
 
 use crate::client::Client;
@@ -34,6 +34,7 @@ use crate::scoped_import::ScopedImport;
 #[derive(Clone, Debug)]
 pub struct PinSet {
     pub(crate) client: Client,
+    pub(crate) terms: PinTerms,
 }
 
 /// A listing of all pins: first the complete pins without a name, then the others by age.
@@ -47,11 +48,25 @@ impl Client {
     /// The pins of the cluster.
     #[must_use]
     pub fn pin_set(&self) -> PinSet {
-        PinSet { client: self.clone() }
+        PinSet { client: self.clone(), terms: PinTerms::default() }
     }
 }
 
 impl PinSet {
+    /// Sets and removes pins of this owner, within its rights and its quota. Listings still have all pins.
+    #[must_use]
+    pub fn of_owner(mut self, owner: &str) -> Self {
+        self.terms.owner = Some(owner.to_owned());
+        self
+    }
+
+    /// Lets new pins expire at this time, in milliseconds since 1970. An existing pin keeps a longer life.
+    #[must_use]
+    pub const fn expiring(mut self, expires: Option<u64>) -> Self {
+        self.terms.expires = expires;
+        self
+    }
+
     /// Pins `root`, and waits until the pin is complete. All blocks have to be present.
     ///
     /// A pin that somebody removes during the call is set again. Until all members run release 0.2.0, an identity CID
@@ -66,15 +81,21 @@ impl PinSet {
             return Err(GraphError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
         }
         options.meta.iter().try_for_each(|note| check(&note.key).and(check(&note.value)))?;
-        let vertex = vertex(root);
+        self.terms.owner.as_deref().map_or(Ok(()), check)?;
+        let (vertex, is_plain) = (vertex(root), self.terms == PinTerms::default());
         let mut begun_at = None;
         loop {
             let change = GraphChange::AddPin(root.clone(), options.clone());
             let answered = match vertex.and_then(|vertex| earlier_request(vertex, options.clone())) {
+                _ if !is_plain => {
+                    self.client.change(GraphChange::AddPinWith(root.clone(), options.clone(), self.terms.clone())).await
+                }
                 Some(earlier) => self.client.change_or(change, earlier).await,
                 None => self.client.change(change).await,
             };
-            if vertex.is_none() && matches!(answered, Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }))
+            if is_plain
+                && vertex.is_none()
+                && matches!(answered, Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }))
             {
                 if options.extent == PinExtent::Recursive {
                     check_inline_root(root).map_err(|error| GraphError::Impossible { reason: error.to_string() })?;
@@ -102,10 +123,20 @@ impl PinSet {
 
     /// Removes pins of `root`, also incomplete ones. Tells the widest extent among the pins; `None` if there was none.
     ///
+    /// A set without an owner also removes the pins of owners, unless the options have a name or a successor.
+    /// [`remove_own`](Self::remove_own) spares them.
+    ///
     /// # Errors
     ///
     /// [`GraphError`].
     pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<Option<PinExtent>, GraphError> {
+        match self.terms.owner {
+            Some(_) => Ok(Box::pin(self.remove_own(root, options)).await?.widest),
+            None => self.remove_any(root, options).await,
+        }
+    }
+
+    pub(crate) async fn remove_any(&self, root: &Cid, options: &UnpinOptions) -> Result<Option<PinExtent>, GraphError> {
         if let UnpinNames::Only(name) = &options.names {
             check(name)?;
         }

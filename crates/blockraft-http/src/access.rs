@@ -12,11 +12,12 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use blockraft_node::Consistency;
-use blockraft_node::token::parse;
+use blockraft_node::token::{is_owned, parse};
 
 use crate::admission::is_local;
 use crate::audit;
 use crate::caller::{Caller, Reach, is_forwarded};
+use crate::owner_access::allows_route;
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
 use crate::token::Token;
@@ -45,8 +46,15 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
                     parts.headers.remove(header::AUTHORIZATION);
                     let is_holder = matches!(caller, Caller::Holder(..));
                     let record = audit::admit(&mut parts, &caller);
+                    let is_barred =
+                        audience == Audience::Holders && caller.owner().is_some() && !allows_route(parts.uri.path());
                     parts.extensions.insert(caller);
-                    let mut response = next.run(Request::from_parts(parts, body)).await;
+                    let mut response = if is_barred {
+                        refuse(&parts.headers, body, (StatusCode::FORBIDDEN, "this needs a token without an owner\n"))
+                            .await
+                    } else {
+                        next.run(Request::from_parts(parts, body)).await
+                    };
                     audit::end(&record, response.status());
                     if is_holder {
                         keep_private(response.headers_mut());
@@ -74,6 +82,10 @@ async fn caller(
     request: &Parts,
 ) -> Result<Caller, (StatusCode, &'static str)> {
     let headers = &request.headers;
+    // Also on this machine: an owner that clears its list mustn't remove the pins of all.
+    if audience == Audience::Holders && bearer(headers).is_some_and(is_owned) {
+        return holder(served, request).await;
+    }
     // A public site often stands behind a proxy, whose requests can look like those of this machine.
     let is_partly_open = audience == Audience::Readers && served.config.public_shared;
     if reach == Reach::Loopback && !is_partly_open && !served.config.tokens_on_loopback && !is_forwarded(headers) {
@@ -116,12 +128,7 @@ fn has_known_host(served: &Served, headers: &HeaderMap) -> bool {
 async fn holder(served: &Served, request: &Parts) -> Result<Caller, (StatusCode, &'static str)> {
     let headers = &request.headers;
     let unknown = (StatusCode::UNAUTHORIZED, "the token is unknown, or has ended\n");
-    // Browsers send `Basic` along with requests of any page, and never add `Bearer` on their own.
-    let text = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()).and_then(|value| {
-        let (scheme, text) = value.split_once(' ')?;
-        scheme.eq_ignore_ascii_case("bearer").then(|| text.trim())
-    });
-    let Some((name, secret)) = text.and_then(parse) else { return Err(unknown) };
+    let Some((name, secret)) = bearer(headers).and_then(parse) else { return Err(unknown) };
     // A removed token changes nothing, also on a node that is behind. Reads, as those of metrics, need no leader.
     let is_read = matches!(request.method, Method::GET | Method::HEAD);
     let consistency = if is_read { Consistency::Local } else { Consistency::default() };
@@ -133,6 +140,12 @@ async fn holder(served: &Served, request: &Parts) -> Result<Caller, (StatusCode,
         Some(Ok(token)) if token.is_proven_by(secret) && !token.has_ended(now) => Ok(Caller::Holder(name, token)),
         Some(_) | None => Err(unknown),
     }
+}
+
+/// Browsers send `Basic` along with requests of any page, and never add `Bearer` on their own.
+fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, text) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| text.trim())
 }
 
 async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'static str)) -> Response {

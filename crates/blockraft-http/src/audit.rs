@@ -40,8 +40,11 @@ pub(crate) fn begin(log: Log, request: &Extensions, action: impl FnOnce() -> Str
 }
 
 pub(crate) fn name(record: &RequestRecord, caller: &Caller) {
-    if let Caller::Holder(name, _) = caller {
-        record.by(|| format!("token:{name}"));
+    if let Caller::Holder(name, token) = caller {
+        record.by(|| match token.owner() {
+            Some(owner) => format!("token:{name} owner:{owner}"),
+            None => format!("token:{name}"),
+        });
     } else if matches!(caller, Caller::Local) {
         record.by(|| "local".to_owned());
     }

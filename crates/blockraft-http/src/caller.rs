@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::http::HeaderMap;
 use axum::http::header::{ORIGIN, REFERER, USER_AGENT};
 use axum::http::uri::Authority;
-use blockraft_node::{Account, Node};
+use blockraft_node::{Account, Node, Owner, PinSet};
 
 use crate::token::{Scope, Token, TokenName};
 
@@ -33,7 +33,20 @@ pub(crate) enum Reach {
 }
 
 impl Caller {
-    /// The account that pays for stored blocks; `None` without a quota.
+    /// The owner for which the caller acts.
+    pub(crate) const fn owner(&self) -> Option<&Owner> {
+        match self {
+            Self::Holder(_, token) => token.owner(),
+            Self::Local | Self::Reader | Self::Anybody => None,
+        }
+    }
+
+    /// The pins that the caller may see and change.
+    pub(crate) fn pins(&self, node: &Node) -> PinSet {
+        self.owner().cloned().into_iter().fold(node.pin_set(), PinSet::of_owner)
+    }
+
+    /// The account that pays for stored blocks; `None` without an owner and a quota.
     pub(crate) fn account(&self, node: &Node) -> Option<Arc<Account>> {
         match self {
             Self::Holder(name, token) => Account::of(node, name, token),
@@ -44,7 +57,7 @@ impl Caller {
     pub(crate) fn may(&self, scope: Scope) -> bool {
         match self {
             Self::Local | Self::Anybody => true,
-            Self::Holder(_, token) => scope <= token.scope,
+            Self::Holder(_, token) => scope <= token.scope && (scope < Scope::Admin || token.owner().is_none()),
             Self::Reader => scope == Scope::Read,
         }
     }

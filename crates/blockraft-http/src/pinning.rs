@@ -15,10 +15,10 @@ use axum::extract::{Path, Request, State};
 use axum::http::{Method, StatusCode};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{delete, get};
 use axum::{Extension, Router};
 use blockraft_catalog::PinId;
-use blockraft_node::{ChargeError, Node};
+use blockraft_node::{ChargeError, Node, PinSet};
 use tokio::time::timeout;
 
 use crate::audit::Audited;
@@ -35,6 +35,7 @@ mod listing;
 mod offer;
 mod order;
 mod refusal;
+mod rows;
 mod status;
 mod when;
 
@@ -51,6 +52,8 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new()
         .route("/pins", get(list).post(add))
         .route("/pins/{requestid}", get(tell).post(replace).delete(remove))
+        .route("/page/pins", get(rows::list))
+        .route("/page/pins/{id}", delete(rows::remove))
         .layer(from_fn(guard))
 }
 
@@ -71,9 +74,13 @@ async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Nex
     Ok(next.run(Request::from_parts(parts, body)).await)
 }
 
-async fn list(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
+async fn list(
+    State(served): State<Arc<Served>>,
+    Extension(caller): Extension<Caller>,
+    request: Request,
+) -> Result<Response, Refusal> {
     let filter = Filter::parse(request.uri().query().unwrap_or_default())?;
-    let listing = listing::list(&served.node, &filter).await?;
+    let listing = listing::list(&served.node, &caller.pins(&served.node), &filter).await?;
     for entry in listing.entries.iter().filter(|entry| entry.status.goes_on()) {
         // The node that began the work may be gone.
         let _goes_on = served.filling.begin(&served.node, entry.id);
@@ -86,13 +93,18 @@ async fn add(
     Extension(caller): Extension<Caller>,
     request: Request,
 ) -> Result<Response, Refusal> {
-    let Posted { order, cid, ignored } = read(request.into_body(), &served.node, &caller).await?;
-    let id = served.node.pin_set().place(order).await.map_err(|error| refusal_of(error, &cid))?;
-    answer(&served, id, StatusCode::ACCEPTED, ignored).await
+    let Posted { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
+    let pins = caller.pins(&served.node).expiring(expires);
+    let id = pins.place(order).await.map_err(|error| refusal_of(error, &cid))?;
+    answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
 }
 
-async fn tell(State(served): State<Arc<Served>>, Path(id): Path<String>) -> Result<Response, Refusal> {
-    answer(&served, parse_id(&id)?, StatusCode::OK, None).await
+async fn tell(
+    State(served): State<Arc<Served>>,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<String>,
+) -> Result<Response, Refusal> {
+    answer(&served, &caller.pins(&served.node), parse_id(&id)?, StatusCode::OK, None).await
 }
 
 async fn replace(
@@ -102,21 +114,24 @@ async fn replace(
     Extension(Audited(record)): Extension<Audited>,
     request: Request,
 ) -> Result<Response, Refusal> {
-    let Posted { order, cid, ignored } = read(request.into_body(), &served.node, &caller).await?;
-    let Entry { id: old, pin, .. } = Entry::read(&served.node, parse_id(&id)?).await?;
+    let Posted { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
+    let pins = caller.pins(&served.node).expiring(expires);
+    let Entry { id: old, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned(), cid.to_string()]);
-    let id = served.node.pin_set().place_instead(old, order).await.map_err(|error| refusal_of(error, &cid))?;
-    answer(&served, id, StatusCode::ACCEPTED, ignored).await
+    let id = pins.place_instead(old, order).await.map_err(|error| refusal_of(error, &cid))?;
+    answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
 }
 
 async fn remove(
     State(served): State<Arc<Served>>,
     Path(id): Path<String>,
     Extension(Audited(record)): Extension<Audited>,
+    Extension(caller): Extension<Caller>,
 ) -> Result<Response, Refusal> {
-    let Entry { id, pin, .. } = Entry::read(&served.node, parse_id(&id)?).await?;
+    let pins = caller.pins(&served.node);
+    let Entry { id, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
-    served.node.pin_set().cancel(id).await?;
+    pins.cancel(id).await?;
     Ok(StatusCode::ACCEPTED.into_response())
 }
 
@@ -127,7 +142,9 @@ async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusa
     let order = Posted::parse(&bytes, node, caller)?;
     if let Some(account) = caller.account(node) {
         account.pay_for_roots(std::slice::from_ref(&order.cid)).await.map_err(|error| match error {
-            ChargeError::UsedUp { .. } => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
+            ChargeError::UsedUp { .. } | ChargeError::OverQuota => {
+                Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string())
+            }
             error => error.into(),
         })?;
     }
@@ -135,22 +152,28 @@ async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusa
 }
 
 /// Tells the state of a pin, after some work if there is some.
-async fn answer(served: &Served, id: PinId, code: StatusCode, ignored: Option<String>) -> Result<Response, Refusal> {
-    let mut entry = Entry::read(&served.node, id).await?;
+async fn answer(
+    served: &Served,
+    pins: &PinSet,
+    id: PinId,
+    code: StatusCode,
+    ignored: Option<String>,
+) -> Result<Response, Refusal> {
+    let mut entry = Entry::read(&served.node, pins, id).await?;
     // Another task may have completed the pin a moment ago, and still be measuring the size.
     if (entry.status.goes_on() || (entry.pin.is_complete && !entry.pin.is_measured))
         && let Some(work) = served.filling.begin(&served.node, id)
     {
         // The work goes on behind the answer.
         let ended = timeout(PATIENCE, work).await;
-        entry = Entry::read(&served.node, id).await?;
+        entry = Entry::read(&served.node, pins, id).await?;
         if let Ok(Ok(Err(error))) = ended
             && error.is_unfit()
         {
             entry.status = Status::unfit(&error);
         }
     }
-    served.node.pin_set().settle(&entry.pin).await;
+    pins.settle(&entry.pin).await;
     let mut told = entry.to_json(&Offer::of(&served.node));
     if let Some(obstacle) = served.filling.obstacle(id).filter(|_| entry.status.goes_on()) {
         told["info"]["status_details"] = format!("the pin goes on once the bucket works: {obstacle}").into();

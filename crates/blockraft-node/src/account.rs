@@ -1,14 +1,17 @@
-//! The quota of a token: bytes are charged before they are stored.
+//! The quota of an owner or a token: bytes are charged before they are stored.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use blockraft_blocks::stand_in::StandIn;
-use blockraft_blocks::{Block, Cid};
-use blockraft_catalog::{ForeignRecord, Outcome, ReferenceChange};
+use blockraft_blocks::{Block, Cid, Multihash};
+use blockraft_catalog::{
+    ForeignRecord, GraphOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
+};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
+use blockraft_types::LogIndex;
 use thiserror::Error;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
@@ -18,10 +21,27 @@ use crate::node::Node;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
 use crate::token::{Token, TokenName};
+use crate::write::once::foreign_outcome;
 
 /// The account of a call. Bytes that were charged and not used are given back when the account is dropped.
 #[derive(Debug)]
-pub struct Account {
+pub struct Account(Payer);
+
+#[derive(Debug)]
+enum Payer {
+    Owner(OwnerAccount),
+    Token(Box<TokenAccount>),
+}
+
+/// The catalog charges each block, until a pin holds the block or the block goes.
+#[derive(Debug)]
+struct OwnerAccount {
+    node: Node,
+    owner: Owner,
+}
+
+#[derive(Debug)]
+struct TokenAccount {
     ledger: Ledger,
     quota: u64,
     balance: Mutex<Balance>,
@@ -75,14 +95,32 @@ pub enum ChargeError {
     /// The node is stopping.
     #[error("the node is stopping")]
     Stopping,
+    /// The quota of the owner has no room for the blocks.
+    #[error(
+        "the owner's quota has no room for the blocks: remove pins, or have the quota raised; `ipfs repo stat` shows the usage"
+    )]
+    OverQuota,
+    /// The owner doesn't exist.
+    #[error("the owner doesn't exist: make it with `blockraft owner set`")]
+    OwnerAbsent,
 }
 
 impl Account {
-    /// The account of a token with a quota.
+    /// The account of a token with an owner or a quota.
     #[must_use]
     pub fn of(node: &Node, name: &TokenName, token: &Token) -> Option<Arc<Self>> {
+        if let Some(owner) = token.owner() {
+            return Some(Self::of_owner(node, owner.clone()));
+        }
         let ledger = Ledger { node: node.clone(), name: name.clone(), token: token.clone() };
-        token.quota.map(|quota| Arc::new(Self { ledger, quota, balance: Mutex::default() }))
+        let account = TokenAccount { ledger, quota: token.quota?, balance: Mutex::default() };
+        Some(Arc::new(Self(Payer::Token(Box::new(account)))))
+    }
+
+    /// The account of an owner.
+    #[must_use]
+    pub fn of_owner(node: &Node, owner: Owner) -> Arc<Self> {
+        Arc::new(Self(Payer::Owner(OwnerAccount { node: node.clone(), owner })))
     }
 
     /// Puts blocks like [`Node::put_many_once`], and charges the new ones. Dropping the future doesn't stop the puts.
@@ -113,6 +151,63 @@ impl Account {
     }
 
     async fn put_paid(self: Arc<Self>, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+        match &self.0 {
+            Payer::Owner(account) => account.put(blocks).await,
+            Payer::Token(account) => account.put(blocks).await,
+        }
+    }
+
+    /// Returns the bytes that were charged ahead, so that other calls can use them.
+    pub(crate) async fn give_back_unused(&self) {
+        let Payer::Token(account) = &self.0 else { return };
+        let left = core::mem::take(&mut account.balance.lock().await.left);
+        if 0 < left {
+            account.ledger.subtract(left).await;
+        }
+    }
+}
+
+impl OwnerAccount {
+    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+        let sized = |block: &Block| (*block.multihash(), block.bytes().len().try_into().unwrap_or(u32::MAX));
+        let sizes: Vec<(Multihash, u32)> = blocks.iter().map(sized).collect();
+        let mut through = None;
+        let written = match self.charge(&sizes, &mut through).await {
+            Ok(()) => Ok(self.node.put_many_once(blocks).await),
+            Err(error) => Err(error),
+        };
+        let results = written.as_deref().unwrap_or_default();
+        let has_failed = |place: usize| !matches!(results.get(place), Some(Ok(_) | Err(WriteError::Unknown { .. })));
+        let failed: Vec<Multihash> =
+            sizes.iter().enumerate().filter(|(place, _)| has_failed(*place)).map(|(_, (name, _))| *name).collect();
+        if let Some(through) = through {
+            for names in Vec::from_iter(Names::lists(&failed)) {
+                // The leader sweeps what is left.
+                if self.node.request(None, RequestCommand::Refund { names, through }).await.is_err() {
+                    break;
+                }
+            }
+        }
+        written
+    }
+
+    /// Sets `through` to the entry of the last charge, also if a later one fails.
+    async fn charge(&self, sizes: &[(Multihash, u32)], through: &mut Option<LogIndex>) -> Result<(), ChargeError> {
+        for uploads in Vec::from_iter(Uploads::lists(sizes)) {
+            let charge = RequestCommand::Owner(self.owner.clone(), OwnerChange::Charge(uploads));
+            match self.node.request(None, charge).await? {
+                (GraphOutcome::Done, position) => *through = Some(position.index),
+                (GraphOutcome::OverQuota, _) => return Err(ChargeError::OverQuota),
+                (GraphOutcome::OwnerAbsent, _) => return Err(ChargeError::OwnerAbsent),
+                _ => return Err(foreign_outcome().into()),
+            }
+        }
+        Ok(())
+    }
+}
+
+impl TokenAccount {
+    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
         let (names, lengths): (Vec<_>, Vec<_>) =
             blocks.iter().map(|block| (*block.multihash(), block.bytes().len() as u64)).unzip();
         let present = self.ledger.node.has_many(&names, Consistency::default()).await?.value;
@@ -138,14 +233,6 @@ impl Account {
         Ok(written)
     }
 
-    /// Returns the bytes that were charged ahead, so that other calls can use them.
-    pub(crate) async fn give_back_unused(&self) {
-        let left = core::mem::take(&mut self.balance.lock().await.left);
-        if 0 < left {
-            self.ledger.subtract(left).await;
-        }
-    }
-
     /// Takes bytes from the quota. Each charge is a write of the cluster, so a long upload charges ahead.
     async fn charge(&self, bytes: u64) -> Result<(), ChargeError> {
         let mut balance = self.balance.lock().await;
@@ -160,7 +247,7 @@ impl Account {
     }
 }
 
-impl Drop for Account {
+impl Drop for TokenAccount {
     fn drop(&mut self) {
         let (ledger, left) = (self.ledger.clone(), self.balance.get_mut().left);
         if let Ok(runtime) = Handle::try_current()

@@ -7,7 +7,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::{ForeignRecord, Label, Target};
+use blockraft_catalog::{ForeignRecord, Label, Owner, Target};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 use thiserror::Error;
@@ -53,6 +53,9 @@ pub struct Token {
     pub quota: Option<u64>,
     /// The end of the token in seconds since 1970, if any.
     pub end: Option<u64>,
+    /// Follows the record of earlier releases, which therefore refuse the token.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    owner: Option<Owner>,
 }
 
 /// The number of bytes stored with a token.
@@ -111,9 +114,30 @@ impl Token {
         quota: Option<u64>,
         end: Option<u64>,
     ) -> (Self, String) {
-        let secret: String = secret.iter().map(|byte| format!("{byte:02x}")).collect();
+        let secret = digits(secret);
         let text = format!("{TEXT_PREFIX}{name}_{secret}");
-        (Self { hash: hash(&secret), scope, quota, end }, text)
+        (Self { hash: hash(&secret), scope, quota, end, owner: None }, text)
+    }
+
+    /// Makes a token that acts for an owner; otherwise as [`issue`](Self::issue). [`Scope::Admin`] grants no more than
+    /// [`Scope::Pin`] then.
+    #[must_use]
+    pub fn issue_for(
+        owner: Owner,
+        name: &TokenName,
+        secret: [u8; 32],
+        scope: Scope,
+        end: Option<u64>,
+    ) -> (Self, String) {
+        let secret = format!("{OWNED}{}", digits(secret));
+        let text = format!("{TEXT_PREFIX}{name}_{secret}");
+        (Self { hash: hash(&secret), scope, quota: None, end, owner: Some(owner) }, text)
+    }
+
+    /// The owner for which the token acts.
+    #[must_use]
+    pub const fn owner(&self) -> Option<&Owner> {
+        self.owner.as_ref()
     }
 
     /// Whether `secret` belongs to this token, compared in constant time.
@@ -140,7 +164,9 @@ impl Token {
     ///
     /// [`ForeignRecord`] for a record of another kind or release.
     pub fn from_target(target: &Target) -> Result<Self, ForeignRecord> {
-        target.record()
+        target
+            .record()
+            .or_else(|_| target.record::<(Self, Option<Owner>)>().map(|(token, owner)| Self { owner, ..token }))
     }
 
     /// `bytes` stored with this token.
@@ -165,8 +191,13 @@ impl Token {
 /// Without the hash, which traces have no use for.
 impl fmt::Debug for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { hash: _, scope, quota, end } = self;
-        f.debug_struct("Token").field("scope", scope).field("quota", quota).field("end", end).finish_non_exhaustive()
+        let Self { hash: _, scope, quota, end, owner } = self;
+        f.debug_struct("Token")
+            .field("scope", scope)
+            .field("quota", quota)
+            .field("end", end)
+            .field("owner", owner)
+            .finish_non_exhaustive()
     }
 }
 
@@ -183,6 +214,16 @@ impl Usage {
 pub fn parse(text: &str) -> Option<(TokenName, &str)> {
     let (name, secret) = text.strip_prefix(TEXT_PREFIX)?.split_once('_')?;
     Some((name.parse().ok()?, secret))
+}
+
+/// Whether the text has the form of an owner's token. The form outlasts the removal of the token.
+#[must_use]
+pub fn is_owned(text: &str) -> bool {
+    parse(text).is_some_and(|(_, secret)| secret.starts_with(OWNED))
+}
+
+fn digits(secret: [u8; 32]) -> String {
+    secret.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn hash(secret: &str) -> [u8; 32] {
@@ -219,5 +260,8 @@ pub const USAGES: &str = "blockraft/usage/";
 
 /// The prefix of a token's text. Scanners for secrets can find tokens in published files by the prefix.
 pub(crate) const TEXT_PREFIX: &str = "blockraft_";
+
+/// The prefix of the secret of an owner's token.
+const OWNED: &str = "owned_";
 
 const NAME_BYTES_MAX: usize = 64;

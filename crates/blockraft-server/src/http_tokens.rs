@@ -1,7 +1,7 @@
 //! Makes, lists and removes the tokens for HTTP. Changes need the client `admin`.
 
-use blockraft_catalog::Target;
-use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
+use blockraft_catalog::{Owner, Target};
+use blockraft_client::{Client, Consistency, GraphError, ListedReference, OwnerUpdate, ReferenceChange};
 use blockraft_node::token::{Scope, TOKENS, Token, TokenName};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
@@ -45,6 +45,9 @@ pub enum HttpTokenError {
     /// A request failed.
     #[error(transparent)]
     Cluster(#[from] GraphError),
+    /// Owners can't administer the cluster.
+    #[error("the token of an owner can't have the scope admin: use read, write or pin")]
+    OwnedAdmin,
 }
 
 impl Grant {
@@ -60,7 +63,33 @@ impl Grant {
 /// # Errors
 /// See [`HttpTokenError`]. After an unknown outcome, remove the token and make it again.
 pub async fn add(client: &Client, name: &TokenName, grant: Grant) -> Result<String, HttpTokenError> {
-    let (token, text) = Token::issue(name, random(), grant.scope, grant.quota, grant.end);
+    store(client, name, Token::issue(name, random(), grant.scope, grant.quota, grant.end)).await
+}
+
+/// Makes a token that acts for an owner, after [making or changing](Client::set_owner) the owner. A quota in `grant`
+/// becomes the quota of the owner.
+///
+/// # Errors
+/// As [`add`].
+pub async fn add_for(
+    client: &Client,
+    name: &TokenName,
+    grant: Grant,
+    owner: Owner,
+    mut update: OwnerUpdate,
+) -> Result<String, HttpTokenError> {
+    if grant.scope == Scope::Admin {
+        return Err(HttpTokenError::OwnedAdmin);
+    }
+    if client.reference(name.token_label().as_str(), Consistency::Linearizable).await?.is_some() {
+        return Err(HttpTokenError::Exists(name.clone()));
+    }
+    update.quota = grant.quota.map(Some).or(update.quota);
+    client.set_owner(owner.as_str(), update).await?;
+    store(client, name, Token::issue_for(owner, name, random(), grant.scope, grant.end)).await
+}
+
+async fn store(client: &Client, name: &TokenName, (token, text): (Token, String)) -> Result<String, HttpTokenError> {
     let change = ReferenceChange { name: name.token_label().into(), expected: None, target: Some(token.to_target().0) };
     match client.change_reference(change).await {
         Ok(()) => Ok(text),

@@ -9,7 +9,7 @@ use blockraft_wire::client::graph::{CollectPurpose, Vertex};
 use blockraft_wire::client::swarm::SwarmOperation;
 use blockraft_wire::client::{
     AnyRequest, AuditScope, BucketOperation, DumpOperation, GraphChange, GraphOperation, Inspection, Operation,
-    ReferenceChange, UnpinNames, UnverifiedBlock,
+    OwnerUpdate, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
 };
 
 /// A request as the logs describe it. Making one allocates nothing.
@@ -31,7 +31,12 @@ pub(crate) enum Object<'a> {
     Uploads(&'a [UnverifiedBlock]),
     Vertex(&'a Vertex, Option<&'a str>),
     Pin(&'a Cid, Option<&'a str>),
+    /// Pins of the owner that comes last.
+    OwnedPin(&'a Cid, Option<&'a str>, &'a str),
+    Rights(&'a str, &'a OwnerUpdate),
     Name(&'a str),
+    Expiry(&'a Cid, &'a str, &'a PinTerms),
+    Versions(&'a str, u8),
     Names([&'a str; 2]),
     Reference(&'a ReferenceChange),
     Members(&'a MembershipChange),
@@ -93,6 +98,9 @@ fn graph(operation: &GraphOperation) -> Action<'_> {
         }
         GraphOperation::Reference { name, .. } => about("ref/get", Object::Name(name)),
         GraphOperation::References { prefix, .. } => about("ref/ls", Object::Name(prefix)),
+        GraphOperation::Owners { .. } => plain("owner/ls"),
+        GraphOperation::SearchPins(..) => plain("pin/ls"),
+        GraphOperation::KeptVersions(name) => about("ref/get", Object::Name(name)),
         GraphOperation::Imports => plain("import/ls"),
         GraphOperation::OpenImport => plain("import/open"),
         GraphOperation::KeepImport { .. } => plain("import/keep"),
@@ -104,12 +112,22 @@ fn graph(operation: &GraphOperation) -> Action<'_> {
 
 fn in_session(change: &GraphChange) -> Action<'_> {
     match change {
-        GraphChange::RemovePins(root, options) => {
+        GraphChange::SetOwner(owner, update) => audited("owner/set", Object::Rights(owner, update)),
+        GraphChange::RemoveOwner(owner) => audited("owner/rm", Object::Name(owner)),
+        GraphChange::RemovePinsOf(root, options, Some(owner)) => {
+            let name = if let UnpinNames::Only(name) = &options.names { Some(name.as_str()) } else { None };
+            audited("pin/rm", Object::OwnedPin(root, name, owner))
+        }
+        GraphChange::RemovePins(root, options) | GraphChange::RemovePinsOf(root, options, _) => {
             let name = if let UnpinNames::Only(name) = &options.names { Some(name.as_str()) } else { None };
             audited("pin/rm", Object::Pin(root, name))
         }
         GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => reference(change),
-        GraphChange::AddPin(root, options) => about("pin/add", Object::Pin(root, Some(&options.name))),
+        GraphChange::AddPin(root, options) | GraphChange::AddPinWith(root, options, _) => {
+            about("pin/add", Object::Pin(root, Some(&options.name)))
+        }
+        GraphChange::SetExpiry(root, pin, terms) => audited("pin/set-expiry", Object::Expiry(root, &pin.name, terms)),
+        GraphChange::KeepVersions(name, versions) => audited("ref/keep", Object::Versions(name, *versions)),
         GraphChange::OpenImport => plain("import/open"),
         GraphChange::EndImport(_) => plain("import/end"),
         _ => UNKNOWN,
@@ -148,6 +166,7 @@ const fn bucket(operation: &BucketOperation) -> Action<'_> {
         BucketOperation::Checkpoint => audited("bucket/checkpoint", Object::None),
         BucketOperation::Purge => audited("bucket/purge", Object::None),
         BucketOperation::Adopt => audited("bucket/adopt", Object::None),
+        BucketOperation::Move(_) => audited("bucket/move", Object::None),
         BucketOperation::Status => plain("bucket/status"),
         _ => UNKNOWN,
     }
@@ -162,7 +181,9 @@ fn swarm(operation: &SwarmOperation) -> Action<'_> {
         SwarmOperation::RemoveKey(name) => audited("key/rm", Object::Name(name)),
         SwarmOperation::Publish { key, reference, .. } => audited("name/publish", Object::Names([key, reference])),
         SwarmOperation::Unpublish(key) => audited("name/unpublish", Object::Name(key)),
-        SwarmOperation::OrderFetch { root, options, .. } => about("pin/add", Object::Pin(root, Some(&options.name))),
+        SwarmOperation::OrderFetch { root, options, .. } | SwarmOperation::OrderFetchWith { root, options, .. } => {
+            about("pin/add", Object::Pin(root, Some(&options.name)))
+        }
         SwarmOperation::Fetch(_) | SwarmOperation::FetchOf(..) => plain("pin/status"),
         SwarmOperation::Keys(_) => plain("key/ls"),
         SwarmOperation::Resolve { name, .. } => about("name/resolve", Object::Name(name)),

@@ -105,6 +105,11 @@ impl Records {
             GraphAnswer::Collected { blocks, .. } => collected(blocks),
             GraphAnswer::Swept(sweep) => collected(sweep.blocks),
             GraphAnswer::Unpinned { existed: false } | GraphAnswer::PinsRemoved { widest: None } => "absent",
+            GraphAnswer::OwnPinsRemoved(removal) => removal.widest.map_or("absent", |_| DONE),
+            GraphAnswer::OwnerAbsent => "absent",
+            GraphAnswer::OwnerChanged | GraphAnswer::Owners(_) | GraphAnswer::PinRows(_) => DONE,
+            GraphAnswer::ExpirySet { existed: false } => "absent",
+            GraphAnswer::ExpirySet { .. } | GraphAnswer::KeptVersions(_) => DONE,
             GraphAnswer::PinGoesOn => "not yet",
             GraphAnswer::PinIncomplete { .. } => "error: blocks are missing",
             GraphAnswer::PinRefused { reason } => return format!("refused: {reason}"),
@@ -133,6 +138,24 @@ fn texts(object: &Object<'_>) -> Vec<String> {
         Object::Uploads(blocks) => blocks.iter().map(|block| raw(&block.multihash)).collect(),
         Object::Vertex(root, name) => pin(&Cid::v1(root.codec, root.multihash), name),
         Object::Pin(root, name) => pin(root, name),
+        Object::OwnedPin(root, name, owner) => [pin(root, name), vec![format!("owner:{owner}")]].concat(),
+        Object::Versions(name, versions) => vec![name.to_owned(), format!("keep:{versions}")],
+        Object::Expiry(root, name, terms) => {
+            let mut texts = pin(root, Some(name));
+            texts.extend(terms.owner.as_ref().map(|owner| format!("owner:{owner}")));
+            texts.push(terms.expires.map_or("expires:never".to_owned(), |time| format!("expires:{}", time / 1_000)));
+            texts
+        }
+        Object::Rights(owner, update) => {
+            let mut texts = vec![owner.to_owned()];
+            texts.extend(
+                update.quota.map(|quota| quota.map_or("no-quota".to_owned(), |bytes| format!("quota:{bytes}"))),
+            );
+            texts.extend(update.may_share.map(|may| if may { "share" } else { "no-share" }.to_owned()));
+            texts.extend(update.grant.iter().map(|name| format!("ref:{name}")));
+            texts.extend(update.revoke.iter().map(|name| format!("no-ref:{name}")));
+            texts
+        }
         Object::Name(name) => vec![name.to_owned()],
         Object::Names(names) => names.map(str::to_owned).into(),
         // The targets of these references are records, such as the hash of a token.

@@ -8,7 +8,9 @@ use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, Survey};
 use blockraft_wire::client::{GiveUpReason, GraphChange, GraphRequest, GraphResponse, Refusal};
 
+use crate::lifetimes;
 use crate::operations::{ADMINISTRATOR, unread, unwritten};
+use crate::owners;
 use crate::pin_lists;
 use crate::pinning::{self, Done, pin, undone, unpin};
 use crate::references;
@@ -22,6 +24,7 @@ pub(crate) async fn perform(served: &Served, client: &ClientName, request: Graph
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
         }
         GraphOperation::InSession { turn, change } => in_session(served, turn, *change).await,
+        GraphOperation::KeptVersions(name) => lifetimes::kept(served, name).await,
         GraphOperation::Imports => imports(served).await,
         GraphOperation::Sweep { after } => match served.node.sweep(after, SWEEP_PAGE).await {
             Ok(swept) => Ok((swept.position, GraphAnswer::Swept(swept.value.0))),
@@ -49,10 +52,12 @@ pub(crate) async fn perform(served: &Served, client: &ClientName, request: Graph
         GraphOperation::UnpinNamed { root, extent, name } => {
             unpin(served, root, extent, name.map_or(UnpinNames::Named, UnpinNames::Only)).await
         }
+        GraphOperation::SearchPins(search, owner) => pin_lists::search(served, &search, owner.as_deref()).await,
         GraphOperation::NamedPins { after } => pin_lists::named(served, after, position).await,
         GraphOperation::Survey { after, limit } => survey(served, after, limit).await,
         GraphOperation::Cover { multihash, after } => pin_lists::cover(served, multihash, after).await,
         GraphOperation::PinNoted { root, extent, name, notes } => pin(served, root, extent, name, notes).await,
+        GraphOperation::Owners { after } => owners::list(served, after.as_deref()).await,
         // Operations of later releases.
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     };
@@ -68,6 +73,7 @@ fn needs_administrator(operation: &GraphOperation) -> bool {
         GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => change,
         GraphOperation::InSession { change, .. } => match &**change {
             GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => change,
+            GraphChange::SetOwner(..) | GraphChange::RemoveOwner(_) => return true,
             _ => return false,
         },
         // Whoever knows the id of an import can end the import.
@@ -78,6 +84,8 @@ fn needs_administrator(operation: &GraphOperation) -> bool {
 
 async fn in_session(served: &Served, turn: Turn, change: GraphChange) -> Done {
     match change {
+        GraphChange::SetExpiry(cid, pin, terms) => lifetimes::set_expiry(served, turn, &cid, &pin, &terms).await,
+        GraphChange::KeepVersions(name, versions) => lifetimes::keep(served, turn, name, versions).await,
         GraphChange::OpenImport => import_opened(served, served.node.open_import_in(turn).await),
         GraphChange::EndImport(import) => import_found(served, served.node.end_import_in(turn, import).await),
         GraphChange::AddPin(cid, options) => match served.node.pin_set().prepare_root(&cid).await {
@@ -85,6 +93,12 @@ async fn in_session(served: &Served, turn: Turn, change: GraphChange) -> Done {
             Err(error) => undone(served, &error),
         },
         GraphChange::RemovePins(cid, options) => pinning::remove(served, turn, PinRoot::for_cid(&cid), &options).await,
+        GraphChange::AddPinWith(cid, options, terms) => owners::add_pin(served, turn, &cid, &options, &terms).await,
+        GraphChange::RemovePinsOf(cid, options, owner) => {
+            owners::remove_pins(served, turn, &cid, &options, owner.as_deref()).await
+        }
+        GraphChange::SetOwner(owner, update) => owners::set(served, turn, &owner, update).await,
+        GraphChange::RemoveOwner(owner) => owners::remove(served, turn, &owner).await,
         GraphChange::ChangeReference(change) => references::change(served, Some(turn), change).await,
         GraphChange::Publish(import, change) => references::publish(served, Some(turn), import, change).await,
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),

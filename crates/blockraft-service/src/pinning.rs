@@ -14,7 +14,11 @@ use crate::served::Served;
 pub(crate) type Done = Result<(Position, GraphAnswer), Refusal>;
 
 pub(crate) async fn add(served: &Served, turn: Option<Turn>, root: PinRoot, options: &PinOptions) -> Done {
-    match served.node.pin_set().add_in(turn, root, options).await {
+    added(served, served.node.pin_set().add_in(turn, root, options).await)
+}
+
+pub(crate) fn added(served: &Served, pinning: Result<Pinning, PinError>) -> Done {
+    match pinning {
         Ok(Pinning::Done(written)) => {
             Ok((written.position, GraphAnswer::Pinned { already: written.outcome == Outcome::AlreadyPinned }))
         }
@@ -47,7 +51,7 @@ pub(crate) async fn unpin(served: &Served, root: Vertex, extent: PinExtent, name
     }
 }
 
-fn refused(served: &Served, error: PinError) -> Done {
+pub(crate) fn refused(served: &Served, error: PinError) -> Done {
     match error {
         PinError::Incomplete { missing, position } => {
             let missing = missing.iter().map(|missing| told(missing.vertex)).take(MISSING_MAX).collect();

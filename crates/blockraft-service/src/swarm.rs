@@ -12,10 +12,11 @@ use blockraft_types::Position;
 use blockraft_wire::client::swarm::{
     ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
-use blockraft_wire::client::{GiveUpReason, Refusal, Response};
+use blockraft_wire::client::{GiveUpReason, PinTerms, Refusal, Response};
 use blockraft_wire::frame::{EncodeError, Frame};
 
 use crate::operations::{ADMINISTRATOR, unread, unwritten};
+use crate::owners;
 use crate::pin_lists::{stored_id, told_id};
 use crate::served::Served;
 
@@ -29,7 +30,12 @@ pub(crate) async fn answer(
     let unread = |error| unread(served, &error);
     let answered = match operation {
         _ if is_forbidden => Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
-        SwarmOperation::OrderFetch { root, options, origins } => order(served, &root, &options, &origins).await,
+        SwarmOperation::OrderFetch { root, options, origins } => {
+            order(served, &root, &options, &origins, &PinTerms::default()).await
+        }
+        SwarmOperation::OrderFetchWith { root, options, origins, terms } => {
+            order(served, &root, &options, &origins, &terms).await
+        }
         SwarmOperation::Fetch(pin) => status(served, stored_id(pin)).await.map_err(unread),
         SwarmOperation::FetchOf(root, options) => status_of(served, &root, &options).await.map_err(unread),
         operation => {
@@ -59,10 +65,19 @@ const fn needs_administrator(operation: &SwarmOperation) -> bool {
 
 type Answered = (Position, SwarmAnswer);
 
-async fn order(served: &Served, root: &Cid, options: &PinOptions, origins: &[String]) -> Result<Answered, Refusal> {
+async fn order(
+    served: &Served,
+    root: &Cid,
+    options: &PinOptions,
+    origins: &[String],
+    terms: &PinTerms,
+) -> Result<Answered, Refusal> {
     let ordering = async {
         let request = FetchRequest::default().with_origins(&served.node, origins)?;
-        served.node.pin_set().order_fetch(root, options, request).await
+        owners::pin_set(served, terms.owner.as_deref())?
+            .expiring(terms.expires)
+            .order_fetch(root, options, request)
+            .await
     };
     let answer = match ordering.await {
         Ok(pin) => SwarmAnswer::Ordered(told_id(pin)),

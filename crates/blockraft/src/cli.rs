@@ -30,6 +30,7 @@ use crate::commands::lost_key::LostKeyCommand;
 use crate::commands::ls::LsArguments;
 use crate::commands::members::MembersCommand;
 use crate::commands::name::NameCommand;
+use crate::commands::owner::OwnerCommand;
 use crate::commands::pin::PinCommand;
 use crate::commands::put::PutArguments;
 use crate::commands::recover::RecoverArguments;
@@ -136,6 +137,9 @@ pub(crate) enum Command {
     /// Make, list and remove tokens for programs on other machines that use HTTPS
     #[command(subcommand)]
     Token(TokenCommand),
+    /// Set the quotas and rights of users, and list their usage
+    #[command(subcommand)]
+    Owner(OwnerCommand),
     /// Refuse the keys of stolen machines and client folders
     #[command(subcommand)]
     LostKey(LostKeyCommand),

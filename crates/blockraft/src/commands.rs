@@ -29,6 +29,7 @@ pub(crate) mod lost_key;
 pub(crate) mod ls;
 pub(crate) mod members;
 pub(crate) mod name;
+pub(crate) mod owner;
 pub(crate) mod pin;
 pub(crate) mod put;
 pub(crate) mod recover;

@@ -36,7 +36,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Keep and collect", &["pin", "ref", "gc", "imports"]),
     ("IPNS names", &["name", "key"]),
     ("Operate a cluster", &["status", "members", "scrub", "backup", "bucket", "bench", "recover"]),
-    ("Access and certificates", &["client", "token", "lost-key", "authority"]),
+    ("Access and certificates", &["client", "token", "owner", "lost-key", "authority"]),
 ];
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ mod trace_fields;
 mod typed;
 mod validity;
 mod variables;
+mod versions;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -112,6 +113,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
             Command::Backup(command) => interruptible(commands::backup::run(command, output)).await,
             Command::Bucket(command) => interruptible(commands::bucket::run(command, output)).await,
             Command::Token(command) => commands::token::run(command, output).await,
+            Command::Owner(command) => commands::owner::run(command, output).await,
             Command::LostKey(command) => commands::lost_key::run(command, output).await,
             Command::Authority(command) => commands::authority::run(command, output).await,
         }

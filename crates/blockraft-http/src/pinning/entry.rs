@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use blockraft_catalog::PinId;
-use blockraft_node::{Consistency, Node, PinInfo, ReadError};
+use blockraft_node::{Consistency, Node, PinInfo, PinSet, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
@@ -34,8 +34,8 @@ fn absent(id: &str) -> Refusal {
 
 impl Entry {
     /// Reads a pin as of now, through whichever node the pin was ordered.
-    pub(crate) async fn read(node: &Node, id: PinId) -> Result<Self, Refusal> {
-        let pin = node.pin_set().get(id, Consistency::Linearizable).await?;
+    pub(crate) async fn read(node: &Node, pins: &PinSet, id: PinId) -> Result<Self, Refusal> {
+        let pin = pins.get(id, Consistency::Linearizable).await?;
         let pin = pin.filter(|pin| pin.order_id().is_some()).ok_or_else(|| absent(&id.to_string()))?;
         Ok(Self::with_status(node, id, pin).await?)
     }
@@ -46,7 +46,7 @@ impl Entry {
     }
 
     pub(crate) fn created(&self) -> When {
-        When::of(self.id, self.pin.ordered_at())
+        When::of(self.id, self.pin.created)
     }
 
     pub(crate) fn to_json(&self, offer: &Offer) -> Value {

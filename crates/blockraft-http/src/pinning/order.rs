@@ -8,11 +8,12 @@ use blockraft_catalog::Label;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_input::shown::escaped;
 use blockraft_node::swarm::FetchRequest;
-use blockraft_node::{Node, Order, OrderError};
+use blockraft_node::{Node, Order, OrderError, PinError};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::caller::Caller;
+use crate::expiry::{self, META_KEY};
 use crate::fetching::request_of;
 use crate::pinning::refusal::Refusal;
 use crate::pinning::when;
@@ -22,6 +23,7 @@ use crate::pinning::when;
 pub(crate) struct Posted {
     pub(crate) order: Order,
     pub(crate) cid: Cid,
+    pub(crate) expires: Option<u64>,
     /// A notice about the fields and origins without effect, if the order has any.
     pub(crate) ignored: Option<String>,
 }
@@ -46,6 +48,8 @@ impl Posted {
             Label::new(text).map_err(|_| Refusal::bad_request(refusal))
         };
         let name = label("a name", body.name.unwrap_or_default())?;
+        let expires = body.meta.as_ref().and_then(|meta| meta.get(META_KEY));
+        let expires = expires.map(|text| expiry::parse(META_KEY, text)).transpose().map_err(Refusal::bad_request)?;
         let mut meta = BTreeMap::new();
         for (key, value) in body.meta.unwrap_or_default() {
             meta.insert(label("a key of `meta`", key)?, label("a value of `meta`", value)?);
@@ -54,7 +58,7 @@ impl Posted {
         let notices = [notice_of(&body.others, fetch.is_some()), fetch.as_ref().and_then(notice_of_surplus)];
         let ignored = notices.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"));
         let order = Order::new(cid.clone(), name, meta, when::next()).map_err(|error| refusal_of(error, &cid))?;
-        Ok(Self { order: fetch.into_iter().fold(order, Order::fetching), cid, ignored })
+        Ok(Self { order: fetch.into_iter().fold(order, Order::fetching), cid, expires, ignored })
     }
 }
 
@@ -71,6 +75,10 @@ pub(crate) fn refusal_of(error: OrderError, cid: &Cid) -> Refusal {
             let advice = format!("delete /pins/{successor}, or post this order there");
             let details = format!("this pin goes once its replacement is complete; to keep the pin, {advice}");
             Refusal::new(StatusCode::CONFLICT, details)
+        }
+        OrderError::Pin(PinError::OverQuota) => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
+        OrderError::Pin(PinError::NotAllowed | PinError::OwnerAbsent) => {
+            Refusal::new(StatusCode::FORBIDDEN, error.to_string())
         }
         error => error.into(),
     }

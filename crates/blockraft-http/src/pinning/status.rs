@@ -40,7 +40,7 @@ pub(crate) enum Status {
         /// Empty if blocks have come since.
         missing: Vec<String>,
     },
-    /// The graph can't be pinned, whatever is uploaded.
+    /// The graph can't be pinned, whatever is uploaded: it is malformed, or exceeds a limit or the owner's quota.
     Unfit {
         /// For people.
         reason: String,
@@ -60,6 +60,7 @@ impl Status {
         let (is_queued, lacking) = match node.pin_set().state(id).await? {
             PinState::Queued => (true, Vec::new()),
             PinState::Pinning => (false, Vec::new()),
+            PinState::OverQuota => return Ok(Self::unfit(&PinError::OverQuota)),
             PinState::Lacks(lacking) => (false, lacking),
             // The answer describes `pin`, which was read before any later change.
             _ => return Ok(Self::Pinning),

@@ -41,7 +41,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
             Scope::Pin
         )));
     }
-    let (access, destination) = (call.paid_access(), Destination::open(&call).await?);
+    let (access, destination) = (call.pinning_access(keep)?, Destination::open(&call).await?);
     let adding = Adding {
         node: call.node().clone(),
         options: tree_options(&call.query, call.node().block_limits().block_bytes_max() as usize)?,

@@ -18,7 +18,7 @@ use crate::rpc::upload::Part;
 
 pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     let (form, text, keep) = (BlockForm::of(&call.query)?, call.cid_text()?, call.query.flag("pin", false)?);
-    let access = call.paid_access();
+    let access = call.pinning_access(keep)?;
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
             let block = Block::hash(form.hash, whole(&access.access.node, part).await?);
@@ -53,7 +53,7 @@ pub(crate) async fn store(access: &PaidAccess, block: Block, cid: &Cid, keep: bo
         return Ok(());
     }
     let put = async { access.put(block).await.map(|()| ((), vec![cid.clone()])) };
-    blockraft_files::keep(access.access.node.pin_set(), &options, put).await
+    blockraft_files::keep(access.pins.clone(), &options, put).await
 }
 
 /// The choices behind the CID of a block.
@@ -180,7 +180,7 @@ async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failu
     {
         return Ok(format!("pinned: {}", name_of(extent)));
     }
-    Ok(match pins::root_above(node, cid, |_, _| true).await? {
+    Ok(match pins::root_above(node, &node.pin_set(), cid, |_, _| true).await? {
         Some(root) => format!("pinned via {}", text.text(&root)),
         None if node.folders_root().await?.is_none() => "pinned: an unfinished pin holds the block".to_owned(),
         None => "pinned: the mutable folders or an unfinished pin hold the block".to_owned(),

@@ -10,12 +10,13 @@ use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
 use blockraft_node::request_record::RequestRecord;
 use blockraft_node::swarm::Swarm;
-use blockraft_node::{Consistency, Node};
+use blockraft_node::{Consistency, Node, PinSet};
 use bytes::Bytes;
 use futures::FutureExt;
 use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
+use crate::expiry;
 use crate::node_access::NodeAccess;
 use crate::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
 use crate::rpc::audit::outcome;
@@ -97,7 +98,26 @@ impl Call {
 
     /// Access for storing blocks, which the caller's quota pays for.
     pub(crate) fn paid_access(&self) -> PaidAccess {
-        PaidAccess { access: self.access(), account: self.caller.account(self.node()) }
+        PaidAccess {
+            access: self.access(),
+            account: self.caller.account(self.node()),
+            pins: self.caller.pins(self.node()),
+        }
+    }
+
+    /// Likewise, for an upload that ends with pins if `pins` holds.
+    pub(crate) fn pinning_access(&self, pins: bool) -> Result<PaidAccess, Failure> {
+        if !pins && self.query.bytes(expiry::OPTION).next().is_some() {
+            return Err(Failure::bad_request("option expire-at needs a pin; ask for one, or leave the option out"));
+        }
+        Ok(PaidAccess { pins: self.pins()?, ..self.paid_access() })
+    }
+
+    /// The pins of the caller.
+    pub(crate) fn pins(&self) -> Result<PinSet, Failure> {
+        let text = self.query.bytes(expiry::OPTION).next().map(String::from_utf8_lossy);
+        let expires = text.map(|text| expiry::parse(expiry::OPTION, &text)).transpose();
+        Ok(self.caller.pins(self.node()).expiring(expires.map_err(Failure::bad_request)?))
     }
 
     pub(crate) fn cid_text(&self) -> Result<CidText, Failure> {

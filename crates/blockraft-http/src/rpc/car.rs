@@ -31,7 +31,7 @@ pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
         return Err(Failure::bad_request("option pin-roots is not supported together with local-only"));
     }
     let importing = Importing {
-        access: call.paid_access(),
+        access: call.pinning_access(pin_roots)?,
         text: call.cid_text()?,
         pin_roots,
         may_pin_any: call.caller.may(Scope::Pin),
@@ -39,8 +39,7 @@ pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
         stats: call.query.flag("stats", false)?,
     };
     call.receive(|mut upload, output| async move {
-        let keeping =
-            if pin_roots { Some(Keeping::begin(importing.access.access.node.pin_set()).await?) } else { None };
+        let keeping = if pin_roots { Some(Keeping::begin(importing.access.pins.clone()).await?) } else { None };
         let imported = importing.run(&mut upload, &output).await;
         if let Some(keeping) = keeping {
             keeping.end().await;
@@ -82,7 +81,7 @@ impl Importing {
                 return Err(Failure::new(format!("more than {ROOTS_MAX} roots in one upload")));
             }
         }
-        let (set, options) = (self.access.access.node.pin_set(), pins::options(PinExtent::Recursive, None)?);
+        let (set, options) = (&self.access.pins, pins::options(PinExtent::Recursive, None)?);
         for root in roots.iter().filter(|_| self.pin_roots) {
             let pinned = if self.may_pin_any || own.contains(&root.to_bytes()) || uploaded.contains(root) {
                 self.access.pay_for_roots(std::slice::from_ref(root)).await?;

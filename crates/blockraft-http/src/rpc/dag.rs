@@ -16,7 +16,8 @@ use crate::rpc::follow::{block_at, follow};
 use crate::rpc::output::Form;
 
 pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
-    let (text, access, keep) = (call.cid_text()?, call.paid_access(), call.query.flag("pin", false)?);
+    let (text, keep) = (call.cid_text()?, call.query.flag("pin", false)?);
+    let access = call.pinning_access(keep)?;
     let input = codec(&call.query, "input-codec", Codec::DAG_JSON)?;
     let stored = codec(&call.query, "store-codec", Codec::DAG_CBOR)?;
     let hash: HashCode = match call.query.text("hash") {

@@ -129,13 +129,17 @@ fn fault_of(error: &(dyn Error + 'static)) -> Option<Fault> {
     if let Some(SwarmError { kind: SwarmErrorKind::Invalid, .. }) = error.downcast_ref() {
         return Some(Fault::Request);
     }
+    if matches!(error.downcast_ref(), Some(PinError::NotAllowed | PinError::OwnerAbsent)) {
+        return Some(Fault::Scope);
+    }
     if is_used_up(error) { Some(Fault::Space) } else { is_too_slow(error).then_some(Fault::Pace) }
 }
 
 /// Whether a quota is the cause. `AccessError` shares its cause, which `source` therefore skips.
 fn is_used_up(error: &(dyn Error + 'static)) -> bool {
     let cause = error.downcast_ref().map_or(error, |access: &AccessError| &*access.source);
-    matches!(cause.downcast_ref(), Some(ChargeError::UsedUp { .. }))
+    matches!(cause.downcast_ref(), Some(ChargeError::UsedUp { .. } | ChargeError::OverQuota))
+        || matches!(cause.downcast_ref(), Some(PinError::OverQuota))
 }
 
 /// The absent block behind an error of `blockraft-files`.

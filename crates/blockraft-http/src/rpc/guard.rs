@@ -9,6 +9,7 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 
 use crate::caller::{Caller, address_of, is_browser, is_loopback};
+use crate::owner_access::allows_command;
 use crate::rpc::counterparts;
 use crate::token::Scope;
 
@@ -24,6 +25,10 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Sc
             Distrust::Name => format!("403 - Forbidden: {BY_ADDRESS}\n"),
             Distrust::Page => "403 - Forbidden\n".to_owned(),
         };
+        return Some((StatusCode::FORBIDDEN, refusal).into_response());
+    }
+    if caller.owner().is_some() && !allows_command(command.trim_end_matches('/')) {
+        let refusal = format!("403 - Forbidden: {command} isn't open to the token of an owner\n");
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
     if !caller.may(scope) {

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_node::{Consistency, Node, PinExtent, PinInfo, PinSet};
+use blockraft_catalog::PinQuery;
+use blockraft_node::{Consistency, PinExtent, PinInfo, PinSet};
 
 use crate::rpc::failure::Failure;
 
@@ -18,8 +20,8 @@ pub(crate) struct KeptPins {
 pub(crate) type Names = BTreeMap<(Cid, PinExtent), String>;
 
 impl KeptPins {
-    pub(crate) fn new(node: &Node) -> Self {
-        Self { pins: node.pin_set(), after: None, is_over: false }
+    pub(crate) fn new(pins: &PinSet) -> Self {
+        Self { pins: pins.clone(), after: None, is_over: false }
     }
 
     /// The next page, which may be empty; `None` behind the last.
@@ -27,9 +29,34 @@ impl KeptPins {
         if self.is_over {
             return Ok(None);
         }
+        let key = |pin: &PinInfo| (pin.cid.clone(), pin.extent);
+        if self.after.is_none()
+            && self.pins.owner().is_some()
+            && let Some(all) = self.all_if_few().await?
+        {
+            self.is_over = true;
+            return Ok(Some(newest_names(all, key)));
+        }
         let page = self.pins.list(self.after, Consistency::default()).await?.value;
         (self.after, self.is_over) = (page.next, page.next.is_none());
-        Ok(Some(newest_names(page.items, |pin| (pin.cid.clone(), pin.extent))))
+        Ok(Some(newest_names(page.items, key)))
+    }
+
+    /// The pins of an owner, the oldest first, unless they are too many to remember. The listing by root reads the pins of
+    /// all owners.
+    async fn all_if_few(&self) -> Result<Option<Vec<PinInfo>>, Failure> {
+        let (mut all, mut after) = (Vec::new(), None);
+        while all.len() < FEW {
+            let page =
+                self.pins.search(&PinQuery::default(), after, LIST_LIMIT_MAX, Consistency::default()).await?.value;
+            all.extend(page.items);
+            after = page.next;
+            if after.is_none() {
+                all.sort_by_key(|pin| pin.id);
+                return Ok(Some(all));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -46,8 +73,8 @@ pub(crate) fn newest_names<K: Ord>(pins: Vec<PinInfo>, key: impl Fn(&PinInfo) ->
 }
 
 /// The roots of all recursive pins.
-pub(crate) async fn recursive_roots(node: &Node) -> Result<Vec<Cid>, Failure> {
-    let (mut roots, mut pins) = (Vec::new(), KeptPins::new(node));
+pub(crate) async fn recursive_roots(pins: &PinSet) -> Result<Vec<Cid>, Failure> {
+    let (mut roots, mut pins) = (Vec::new(), KeptPins::new(pins));
     while let Some(page) = pins.next_page().await? {
         roots.extend(page.into_keys().filter(|(_, extent)| *extent == PinExtent::Recursive).map(|(cid, _)| cid));
         if ROOTS_MAX < roots.len() {
@@ -56,6 +83,9 @@ pub(crate) async fn recursive_roots(node: &Node) -> Result<Vec<Cid>, Failure> {
     }
     Ok(roots)
 }
+
+/// The most pins of an owner that make one page.
+const FEW: usize = 10_000;
 
 /// The most roots that a listing remembers.
 const ROOTS_MAX: usize = 1 << 18;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node::{Account, ChargeError, PinOptions, WriteError, Written};
+use blockraft_node::{Account, ChargeError, PinOptions, PinSet, WriteError, Written};
 
 use crate::node_access::{NodeAccess, outcomes};
 use crate::rpc::failure::Failure;
@@ -14,7 +14,8 @@ use crate::rpc::failure::Failure;
 #[derive(Clone)]
 pub(crate) struct PaidAccess {
     pub(crate) access: NodeAccess,
-    /// `None` without a quota.
+    pub(crate) pins: PinSet,
+    /// `None` without an owner and a quota.
     pub(crate) account: Option<Arc<Account>>,
 }
 
@@ -26,14 +27,14 @@ impl PaidAccess {
         Ok(())
     }
 
-    /// As [`PinSet::try_put_leaf`](blockraft_node::PinSet::try_put_leaf). A quota needs the outcome of an ordinary put.
+    /// As [`PinSet::try_put_leaf`]. A quota needs the outcome of an ordinary put.
     pub(crate) async fn try_put_leaf(
         &self,
         block: &Block,
         root: &Cid,
         options: &PinOptions,
     ) -> Result<bool, WriteError> {
-        Ok(self.account.is_none() && self.access.node.pin_set().try_put_leaf(block.clone(), root, options).await?)
+        Ok(self.account.is_none() && self.pins.try_put_leaf(block.clone(), root, options).await?)
     }
 
     /// As [`Account::pay_for_roots`].

@@ -24,7 +24,7 @@ use crate::rpc::pins;
 use crate::rpc::query::Query;
 
 pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
-    let (text, access, set) = (call.cid_text()?, call.access(), call.node().pin_set());
+    let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
     let extent = if call.query.flag("recursive", true)? { PinExtent::Recursive } else { PinExtent::Direct };
     let options = pins::options(extent, call.query.text("name"))?;
     let (paths, progress) = (call.query.some_arguments()?, call.query.flag("progress", false)?);
@@ -65,7 +65,7 @@ async fn held_blocks(set: &PinSet, cid: &Cid, options: &PinOptions) -> u64 {
 }
 
 pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
-    let (text, access, set) = (call.cid_text()?, call.access(), call.node().pin_set());
+    let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
     let extents =
         if call.query.flag("recursive", true)? { UnpinExtents::Both } else { UnpinExtents::DirectUnlessRecursive };
     let mut removed = Vec::new();
@@ -83,26 +83,25 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
 }
 
 pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
-    let (text, access, set) = (call.cid_text()?, call.access(), call.node().pin_set());
+    let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
     let (paths, unpins) = (call.query.some_arguments()?, call.query.flag("unpin", true)?);
     let [old, new] = paths.as_slice() else { return Err(Failure::bad_request("an old and a new root are required")) };
     let (old, new) = (block_at(&access, old).await?, block_at(&access, new).await?);
-    let before = set.of(&old).await?;
+    let mut before = set.of(&old).await?;
+    before.retain(|pin| pin.owner.as_ref() == set.owner() && pin.name.kept_reference().is_none());
     if !before.iter().any(PinInfo::keeps_graph) {
         return Err(Failure::new("'from' cid was not recursively pinned already"));
     }
-    let names: Vec<&str> =
-        before.iter().filter(|pin| pin.extent == PinExtent::Recursive).map(|pin| pin.name.as_str()).collect();
-    let adder = PinAdder::of(&call)?;
-    for name in &names {
-        let options = pins::options(PinExtent::Recursive, Some(name))?;
-        adder.add(&new, &options).await?;
+    before.retain(|pin| pin.extent == PinExtent::Recursive);
+    for pin in &before {
+        let options = pins::options(PinExtent::Recursive, Some(pin.name.as_str()))?;
+        PinAdder::of(&call)?.expiring(pin.expires).add(&new, &options).await?;
     }
     if unpins && old != new {
         // A pin that somebody has set meanwhile under another name wasn't moved, and stays.
-        for name in names {
+        for PinInfo { name, expires, .. } in before {
             let moved = UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(name).exact_cid();
-            match set.remove(&old, &moved.if_pinned(new.clone())).await {
+            match set.clone().expiring(expires).remove(&old, &moved.if_pinned(new.clone())).await {
                 // The old pin is the new pin.
                 Err(PinError::NoSuccessor) if vertex_of(&old) == vertex_of(&new) => {}
                 removed => removed.map(drop)?,
@@ -114,10 +113,10 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
 
 /// Looks whether all blocks of each recursive pin are in the catalog. `repo/verify` reads the bytes.
 pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
-    let (text, node) = (call.cid_text()?, call.node().clone());
+    let (text, node, set) = (call.cid_text()?, call.node().clone(), call.pins()?);
     let (verbose, quiet) = (call.query.flag("verbose", false)?, call.query.flag("quiet", false)?);
     call.stream(Form::Lines, |output| async move {
-        let mut pins = KeptPins::new(&node);
+        let mut pins = KeptPins::new(&set);
         while let Some(page) = pins.next_page().await? {
             for (root, _) in page.into_keys().filter(|(_, extent)| *extent == PinExtent::Recursive) {
                 let missing = node.missing_below(vertex_of(&root)).await?;
@@ -144,7 +143,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
         _ => Names::Containing(part),
     };
     let (node, text) = (call.node().clone(), call.cid_text()?);
-    let listing = Listing { node, text, wanted: Wanted::of(&call.query)?, names };
+    let listing = Listing { node, set: call.pins()?, text, wanted: Wanted::of(&call.query)?, names };
     let line_each = call.query.flag("stream", false)?;
     let mut cids = Vec::new();
     for path in call.query.arguments() {
@@ -186,6 +185,7 @@ enum Names {
 
 struct Listing {
     node: Node,
+    set: PinSet,
     text: CidText,
     wanted: Wanted,
     names: Names,
@@ -233,7 +233,7 @@ impl Listing {
         let (mut roots, mut told) = (Vec::new(), BTreeSet::new());
         // Blocks below a root have no names.
         let finds_indirect = matches!(self.wanted, Wanted::All | Wanted::Indirect) && self.names.take("");
-        let mut pins = KeptPins::new(&self.node);
+        let mut pins = KeptPins::new(&self.set);
         while let Some(page) = pins.next_page().await? {
             for ((root, extent), name) in &page {
                 if finds_indirect {
@@ -268,7 +268,7 @@ impl Listing {
     /// How a block is pinned, and the name of the pin.
     async fn kind(&self, cid: &Cid) -> Result<(String, String), Failure> {
         let not_pinned = || Failure::new(format!("path '/ipfs/{cid}' is not pinned"));
-        let own = newest_names(self.node.pin_set().of(cid).await?, |pin| pin.extent);
+        let own = newest_names(self.set.of(cid).await?, |pin| pin.extent);
         if !own.is_empty() || matches!(self.wanted, Wanted::Direct | Wanted::Recursive) {
             let (extent, name) =
                 own.into_iter().rfind(|(extent, _)| self.wanted.takes(*extent)).ok_or_else(not_pinned)?;
@@ -276,7 +276,7 @@ impl Listing {
         }
         // As in Kubo, a pin of the other spelling doesn't count.
         let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && vertex_of(root) != vertex_of(cid);
-        let root = pins::root_above(&self.node, cid, is_above).await?.ok_or_else(not_pinned)?;
+        let root = pins::root_above(&self.node, &self.set, cid, is_above).await?.ok_or_else(not_pinned)?;
         Ok((format!("indirect through {}", self.text.text(&root)), String::new()))
     }
 }

@@ -31,7 +31,11 @@ impl PinAdder {
         let fetches =
             call.node().fetches() && !call.query.flag("offline", false)? && !call.query.flag("local", false)?;
         let request = fetches.then(|| request_of(&call.caller));
-        Ok(Self { set: call.node().pin_set(), access: call.paid_access(), request, deadline: call.deadline.clone() })
+        Ok(Self { set: call.pins()?, access: call.paid_access(), request, deadline: call.deadline.clone() })
+    }
+
+    pub(crate) fn expiring(self, time: Option<u64>) -> Self {
+        Self { set: self.set.expiring(time), ..self }
     }
 
     /// Waits until the pin is complete. A fetch goes on if the future is dropped.

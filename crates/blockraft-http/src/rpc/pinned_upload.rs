@@ -68,8 +68,7 @@ impl PinnedUpload {
     }
 
     async fn keeping(&self) -> Result<&Keeping<PinSet>, AccessError> {
-        let keeping =
-            self.keeping.get_or_init(|| Keeping::begin(self.access.access.node.pin_set()).map_err(Arc::new)).await;
+        let keeping = self.keeping.get_or_init(|| Keeping::begin(self.access.pins.clone()).map_err(Arc::new)).await;
         keeping.as_ref().map_err(|error| AccessError { attempt: "opening an import", source: Arc::clone(error) as _ })
     }
 }

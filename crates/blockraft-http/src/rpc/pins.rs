@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::{FOLDERS_PIN, Vertex};
-use blockraft_node::{Node, PinError, PinExtent, PinOptions};
+use blockraft_node::{Node, PinError, PinExtent, PinOptions, PinSet};
 use tokio::sync::Semaphore;
 
 use crate::rpc::descent::{Descent, Repeats};
@@ -36,12 +36,13 @@ pub(crate) fn failure(cid: &Cid, error: PinError) -> Failure {
 /// The root of a complete pin that covers the block, and that passes a test.
 pub(crate) async fn root_above(
     node: &Node,
+    pins: &PinSet,
     cid: &Cid,
     passes: impl Fn(&Cid, PinExtent) -> bool,
 ) -> Result<Option<Cid>, Failure> {
     // The catalog records no links to identity CIDs.
     if let Some(&multihash) = cid.multihash() {
-        let page = node.pin_set().covering(multihash, None, HOLDERS_MAX).await?.value;
+        let page = pins.covering(multihash, None, HOLDERS_MAX).await?.value;
         let found = page.pins.iter().find(|pin| pin.is_complete && passes(&pin.cid, pin.extent));
         if found.is_some() || (page.untraced == 0 && page.next.is_none()) {
             return Ok(found.map(|pin| pin.cid.clone()));
@@ -49,7 +50,7 @@ pub(crate) async fn root_above(
     }
     // A walk remembers many links.
     let _walk = WALKS.acquire().await;
-    let mut roots = recursive_roots(node).await?;
+    let mut roots = recursive_roots(pins).await?;
     roots.retain(|root| passes(root, PinExtent::Recursive));
     let mut descent = Descent::new(node.clone(), roots.clone(), Repeats::Skipped, u64::MAX);
     while let Some(found) = descent.next().await? {

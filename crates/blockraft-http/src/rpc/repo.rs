@@ -2,20 +2,27 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_node::{CollectError, Consistency, ReadError};
+use blockraft_node::{CollectError, Consistency, PinError, ReadError};
 use serde_json::json;
 
 use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
 use crate::rpc::output::Form;
 
+/// An owner gets its own usage, its quota, and the number of its pins.
 pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
-    let count = call.node().count(Consistency::default()).await?.value;
+    let (bytes, quota, objects) = if let Some(owner) = call.caller.owner() {
+        let record = call.node().owner(owner, Consistency::default()).await?.value.ok_or(PinError::OwnerAbsent)?;
+        (record.usage.bytes(), record.quota, record.usage.pins)
+    } else {
+        let count = call.node().count(Consistency::default()).await?.value;
+        (count.bytes, None, count.blocks)
+    };
     Ok(json(&json!({
-        "RepoSize": count.bytes,
+        "RepoSize": bytes,
         // Kubo's word for "no limit".
-        "StorageMax": u64::MAX,
-        "NumObjects": count.blocks,
+        "StorageMax": quota.unwrap_or(u64::MAX),
+        "NumObjects": objects,
         "RepoPath": "",
         "Version": "fs-repo@16",
     })))

@@ -1,8 +1,6 @@
 //! Performs the steps of a request for a pin, and of a removal.
 
-use blockraft_catalog::{
-    GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinPhase, PinSelection, RequestCommand,
-};
+use blockraft_catalog::{GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinPhase, RequestCommand};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::pin_course::{Filled, PinAnswer, PinCourse, Step};
 use blockraft_types::{Position, Turn};
@@ -13,9 +11,10 @@ use crate::node::Node;
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::{PinError, RELEASE_TIME_MAX};
 use crate::pins::linking::Pinning;
+use crate::pins::pin_set::PinSet;
 use crate::write::once::foreign_outcome;
 
-impl Node {
+impl PinSet {
     /// Follows a [`PinCourse`] until its answer.
     pub(crate) async fn attempt_pin(
         &self,
@@ -32,7 +31,7 @@ impl Node {
                     (course.added(outcome), position)
                 }
                 Step::Fill(pin) => {
-                    match self.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
+                    match self.node.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
                         Ok(PinProgress::Complete { position }) => (course.filled(pin, Filled::Complete), position),
                         Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, Filled::InPart), position),
                         Err(PinError::Gone { .. }) => (course.filled(pin, Filled::Gone), position),
@@ -44,9 +43,13 @@ impl Node {
                     }
                 }
                 Step::Abandon(pin, command) => {
-                    let abandoned = self.graph_command(command).await.map_err(PinError::from);
+                    let command = match command {
+                        GraphCommand::Request(request) => GraphCommand::Request(self.authored(request)),
+                        command => command,
+                    };
+                    let abandoned = self.node.graph_command(command).await.map_err(PinError::from);
                     let (outcome, position) = abandoned.map_err(PinError::after_first_step)?;
-                    self.give_back(vec![pin], position).await;
+                    self.node.give_back(vec![pin], position).await;
                     (course.abandoned(outcome), position)
                 }
                 Step::Answer(PinAnswer::Pinned { already }) => {
@@ -64,17 +67,19 @@ impl Node {
     pub(crate) async fn remove_pins(
         &self,
         turn: Option<Turn>,
-        selection: PinSelection,
+        removal: RequestCommand,
         known: Vec<PinId>,
     ) -> Result<Answer<Option<PinMode>>, PinError> {
-        match self.request(turn, RequestCommand::RemovePins(selection)).await? {
+        match self.request(turn, removal).await? {
             (GraphOutcome::PinsRemoved { widest }, position) => {
-                Ok(Answer { value: widest, position: self.give_back(known, position).await })
+                Ok(Answer { value: widest, position: self.node.give_back(known, position).await })
             }
             (outcome, _) => Err(refusal(outcome)),
         }
     }
+}
 
+impl Node {
     /// Takes the steps of those pins that are being released as of `position`, for a moment. The leader does the rest,
     /// also after a failure. Returns the position of the last step.
     pub(crate) async fn give_back(&self, pins: Vec<PinId>, mut position: Position) -> Position {
@@ -96,9 +101,13 @@ impl Node {
 
 pub(crate) fn refusal(outcome: GraphOutcome) -> PinError {
     match outcome {
+        GraphOutcome::PinKept => PinError::Kept,
         GraphOutcome::OtherNotes => PinError::OtherNotes,
         GraphOutcome::PinnedRecursively => PinError::PinnedRecursively,
         GraphOutcome::PinIncomplete => PinError::NoSuccessor,
+        GraphOutcome::OverQuota => PinError::OverQuota,
+        GraphOutcome::OwnerAbsent => PinError::OwnerAbsent,
+        GraphOutcome::NotAllowed => PinError::NotAllowed,
         _ => foreign_outcome().into(),
     }
 }

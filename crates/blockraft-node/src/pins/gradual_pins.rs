@@ -150,6 +150,7 @@ impl Node {
                     lacking
                 }
                 GraphOutcome::PinAbsent | GraphOutcome::PinReleased => return Err(PinError::Gone { pin }),
+                GraphOutcome::OverQuota => return Err(PinError::OverQuota),
                 _ => return Err(foreign_outcome().into()),
             };
             if deadline <= Instant::now() {

@@ -104,6 +104,12 @@ pub enum PinError {
     /// No pin was removed, since the successor has no complete recursive pin.
     #[error("the successor would have no pin, so no pin was removed")]
     NoSuccessor,
+    /// A reference keeps the pin as one of its versions.
+    #[error(
+        "a reference keeps this version, as the pin blockraft/ref/NAME, until newer versions displace it or \
+         `blockraft ref keep NAME 0` releases it"
+    )]
+    Kept,
     /// The name or the metadata is too long, or uses a reserved key.
     #[error("{reason}")]
     Options {
@@ -116,6 +122,17 @@ pub enum PinError {
     /// The import around an upload wasn't opened.
     #[error(transparent)]
     Import(#[from] ImportError),
+    /// The pin's blocks, or one more pin, don't fit into the quota of the owner.
+    #[error("the owner's quota has no room for the pin: remove other pins, or have the quota raised")]
+    OverQuota,
+    /// The owner doesn't exist.
+    #[error("the owner doesn't exist: make it with `blockraft owner set`")]
+    OwnerAbsent,
+    /// The name is reserved, or would share the pin of an owner without that right.
+    #[error(
+        "the pin's name is reserved; an owner needs `blockraft owner set --share` for names that begin with public/"
+    )]
+    NotAllowed,
 }
 
 impl PinError {

@@ -2,13 +2,14 @@
 
 use core::time::Duration;
 use std::sync::{Arc, Weak};
+use std::time::SystemTime;
 
 use async_trait::async_trait;
 use blockraft_catalog::{GraphCommand, GraphOutcome, Links, PinId, Vertex};
-use blockraft_keeper::{Filled, Host, KeeperError, Replica, Rows, lead};
+use blockraft_keeper::{ClockHost, Filled, Host, KeeperError, Replica, Rows, expire_pins, lead, report_clock};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_types::Role;
+use blockraft_types::{Membership, NodeId, Role};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -17,26 +18,31 @@ use crate::node::{Node, Shared};
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::PinError;
 use crate::pins::linking::links_of;
+use crate::pins::wall_clock::milliseconds;
 use crate::read::reader::Reader;
+use crate::request_record::{Log, RequestRecord};
 use crate::swarm::janitor::Janitor;
 
-/// Runs the chores whenever the node leads, until the node has stopped.
+/// Reports the clock, and runs the chores whenever the node leads, until the node has stopped.
 pub(crate) async fn keep_pins(shared: Weak<Shared>) {
     let Some((mut roles, writer)) = shared.upgrade().map(|shared| (shared.driver.roles(), shared.writer.clone()))
     else {
         return;
     };
+    let Some(clock) = shared.upgrade().map(|shared| Arc::new(KeeperHost::of(&shared))) else { return };
     let terms = async {
         while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
             let Some(host) = shared.upgrade().map(|shared| KeeperHost::of(&shared)) else { return };
             tokio::select! {
                 () = lead(Arc::new(host)) => {}
+                () = expire_pins(Arc::<KeeperHost>::clone(&clock)) => {}
                 _ = roles.wait_for(|status| status.role != Role::Leader) => {}
             }
         }
     };
     tokio::select! {
         () = terms => {}
+        () = report_clock(Arc::<KeeperHost>::clone(&clock)) => {}
         () = writer.closed() => {}
     }
 }
@@ -44,13 +50,15 @@ pub(crate) async fn keep_pins(shared: Weak<Shared>) {
 pub(crate) struct KeeperHost {
     /// Weak, since a node stops with its last handle.
     shared: Weak<Shared>,
+    id: NodeId,
     reader: Reader,
     janitor: Mutex<Janitor>,
 }
 
 impl KeeperHost {
     pub(crate) fn of(shared: &Arc<Shared>) -> Self {
-        Self { shared: Arc::downgrade(shared), reader: shared.reader.clone(), janitor: Mutex::new(Janitor::new()) }
+        let (id, reader) = (shared.identity.node, shared.reader.clone());
+        Self { shared: Arc::downgrade(shared), id, reader, janitor: Mutex::new(Janitor::new()) }
     }
 
     fn node(&self) -> Result<Node, KeeperError> {
@@ -72,7 +80,7 @@ impl Host for KeeperHost {
         match self.node()?.advance_pin(pin, STRETCH).await {
             Ok(PinProgress::Complete { .. }) => Ok(Filled::Complete),
             Ok(PinProgress::GoesOn { .. }) => Ok(Filled::InPart),
-            Err(PinError::Incomplete { .. }) => Ok(Filled::Lacks),
+            Err(PinError::Incomplete { .. } | PinError::OverQuota) => Ok(Filled::Lacks),
             Err(PinError::Gone { .. }) => Ok(Filled::Gone),
             Err(error) if error.is_unfit() => Ok(Filled::Unfit),
             Err(error) => Err(KeeperError::new(error)),
@@ -82,6 +90,36 @@ impl Host for KeeperHost {
     async fn tidy_fetches(&self) -> bool {
         let Ok(node) = self.node() else { return false };
         self.janitor.lock().await.tidy(&node).await
+    }
+}
+
+#[async_trait]
+impl ClockHost for KeeperHost {
+    fn id(&self) -> NodeId {
+        self.id
+    }
+
+    fn membership(&self) -> Membership {
+        self.node().map(|node| Membership::clone(&node.memberships().borrow().membership)).unwrap_or_default()
+    }
+
+    fn wall_clock(&self) -> u64 {
+        milliseconds(SystemTime::now())
+    }
+
+    async fn expire(&self, id: PinId, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
+        let pin = self.node()?.gradual_pin(id, Consistency::Local).await.map_err(KeeperError::new)?.value;
+        let Some(pin) = pin else { return Ok(GraphOutcome::PinAbsent) };
+        let record = RequestRecord::begin(Log::Audit, None, || "pin/expire".to_owned());
+        let owner = pin.owner.as_ref().map(|owner| format!("owner:{owner}"));
+        record.by(|| "cluster".to_owned());
+        record.about(|| [pin.spelled_root().cid().to_string(), pin.name.to_string()].into_iter().chain(owner));
+        let outcome = self.commit(command).await?;
+        match outcome {
+            GraphOutcome::PinReleasing => record.end(|| "done".to_owned()),
+            _ => record.discard(),
+        }
+        Ok(outcome)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Puts and pins a block without links in one log entry. No import is needed, since the pin holds the block at once.
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_catalog::{GraphOutcome, NewPin, PinRoot, RequestCommand};
+use blockraft_catalog::{GraphOutcome, PinRoot, RequestCommand};
 use blockraft_graph::links::{LinksLimits, links};
 use blockraft_member::write_error::WriteError;
 use blockraft_wire::client::PinOptions;
@@ -21,11 +21,14 @@ impl PinSet {
     /// See [`WriteError`]. If another caller puts the same block meanwhile, the pin may be set despite an error.
     pub async fn try_put_leaf(&self, block: Block, root: &Cid, options: &PinOptions) -> Result<bool, WriteError> {
         let request = PinRoot::of(root).and_then(|root| new_pin(root, options).ok());
-        let Some(request) = request.filter(|_| self.node.shared.releases.knows_requests() && is_leaf(&block, root))
-        else {
+        let releases = &self.node.shared.releases;
+        // An owner pays before the put.
+        let applies =
+            if self.is_plain() { releases.knows_requests() } else { self.owner.is_none() && releases.knows_upkeep() };
+        let Some(request) = request.filter(|_| applies && is_leaf(&block, root)) else {
             return Ok(false);
         };
-        match driven(put_and_pin(self.node.clone(), block, request)).await? {
+        match driven(put_and_pin(self.node.clone(), block, self.authored(RequestCommand::PinLeaf(request)))).await? {
             Err(WriteError::SessionExpired) => Ok(false),
             pinned => pinned,
         }
@@ -38,11 +41,11 @@ fn is_leaf(block: &Block, root: &Cid) -> bool {
         && links(root.codec(), block.bytes(), LinksLimits::default()).is_ok_and(|links| links.is_empty())
 }
 
-async fn put_and_pin(node: Node, block: Block, request: NewPin) -> Result<bool, WriteError> {
+async fn put_and_pin(node: Node, block: Block, request: RequestCommand) -> Result<bool, WriteError> {
     let shared = &node.shared;
     let register = node.own_session(&shared.put_session).await?;
     let begun = register.begin(2).await;
-    let command = RequestCommand::PinLeaf(request).into();
+    let command = request.into();
     let put = Box::pin(shared.writer.put_before(&shared.reader, begun.turn(), block, command)).await;
     let note = |error: &WriteError| register.note(error);
     match put.inspect_err(note)?.inspect_err(note) {

@@ -193,7 +193,7 @@ impl Node {
         deadline: Instant,
     ) -> Result<Pinning, PinError> {
         let request = NewPin::new(PinRoot::any(root), mode, name, notes);
-        match self.attempt_pin(None, request.clone(), deadline).await {
+        match self.pin_set().attempt_pin(None, request.clone(), deadline).await {
             Err(PinError::Write(WriteError::MemberTooOld { .. })) => {
                 self.pin_in_steps_beside_old(request, deadline).await
             }

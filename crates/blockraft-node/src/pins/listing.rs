@@ -5,7 +5,8 @@ use core::cmp::Reverse;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::{
-    AsOf, CatalogReader, GradualPin, PinCursor, PinId, PinMode, PinNames, PinPage, PinRoot, RowError, Table, Vertex,
+    AsOf, CatalogReader, GradualPin, Owner, PinCursor, PinId, PinMode, PinNames, PinPage, PinRoot, RowError, Table,
+    Vertex,
 };
 use blockraft_member::consistency::Consistency;
 
@@ -35,7 +36,7 @@ impl PinSet {
     /// # Errors
     /// See [`ReadError`].
     pub async fn of(&self, root: &Cid) -> Result<Vec<PinInfo>, ReadError> {
-        let mut pins = self.node.pins_of(PinRoot::for_cid(root)).await?.value;
+        let mut pins = self.pins_named(PinRoot::for_cid(root), PinNames::All).await?.value;
         self.restore_cids(&mut pins).await?;
         Ok(pins)
     }
@@ -56,16 +57,9 @@ impl PinSet {
             Ok(AsOf { position, value: PinPage { items, next } })
         };
         let mut page = self.node.shared.reader.look_up(consistency, look).await?;
+        page.value.items.retain(|pin| self.sees(pin));
         self.restore_cids(&mut page.value.items).await?;
         Ok(page)
-    }
-
-    /// Whether each pin on a local page of [`list`](Self::list) is complete. Reads no block. Public only for the metrics.
-    #[doc(hidden)]
-    pub async fn completeness(&self, after: Option<Multihash>) -> Result<PinPage<bool, Multihash>, ReadError> {
-        let look = move |rows: &CatalogReader<_>| rows.pins_by_root(after, LIST_LIMIT_MAX);
-        let PinPage { items, next } = self.node.shared.reader.look_up(Consistency::Local, look).await?.value;
-        Ok(PinPage { items: items.into_iter().filter_map(PinInfo::listed).map(|pin| pin.is_complete).collect(), next })
     }
 
     /// A page of at most `limit` (1 to 1,000) pins with an [id](PinInfo::id), the oldest first.
@@ -82,6 +76,7 @@ impl PinSet {
             self.node.all_pins(after.map(PinCursor::Gradual), limit, consistency).await?;
         let next = if let Some(PinCursor::Gradual(id)) = page.next { Some(id) } else { None };
         let mut items: Vec<PinInfo> = page.items.into_iter().filter_map(PinInfo::listed).collect();
+        items.retain(|pin| self.sees(pin));
         self.restore_cids(&mut items).await?;
         Ok(Answer { value: PinPage { items, next }, position })
     }
@@ -101,13 +96,17 @@ impl PinSet {
             let immediate = |(codec, mode)| PinInfo::immediate(Vertex { multihash, codec }, mode);
             let mut pins: Vec<PinInfo> = cover.immediate.into_iter().map(immediate).collect();
             for pin in cover.gradual {
-                let alike = rows.find_pins(&pin.root, pin.mode, &pin.name)?.value;
+                let alike = rows.find_pins_of(pin.owner.as_ref(), &pin.root, pin.mode, &pin.name)?.value;
                 let found = alike.into_iter().find(|(_, found)| found.spelled_root() == pin.spelled_root());
                 pins.extend(found.and_then(PinInfo::gradual));
             }
             Ok(AsOf { position, value: Covering { pins, untraced: cover.untraced, next: cover.next } })
         };
         let mut page = self.node.shared.reader.look_up(Consistency::Linearizable, look).await?;
+        if self.owner.is_some() {
+            page.value.pins.retain(|pin| self.owns(pin));
+            page.value.untraced = 0;
+        }
         self.restore_cids(&mut page.value.pins).await?;
         Ok(page)
     }
@@ -121,7 +120,8 @@ impl PinSet {
             let without_id: Vec<PinInfo> = pins.iter().filter(|pin| pin.id.is_none()).cloned().collect();
             let mut merged = Vec::new();
             for pin in pins {
-                let alike = rows.find_pins(&pin.root.vertex(), mode_of(pin.extent), &pin.name)?.value;
+                let alike =
+                    rows.find_pins_of(pin.owner.as_ref(), &pin.root.vertex(), mode_of(pin.extent), &pin.name)?.value;
                 let mut others = alike.into_iter().filter_map(PinInfo::gradual).chain(without_id.iter().cloned());
                 if !others.any(|other| repeats(&pin, &other)) {
                     merged.push(pin);
@@ -137,26 +137,41 @@ impl PinSet {
 impl Node {
     /// The pins whose root matches, the oldest first, as of now.
     pub(crate) async fn pins_of(&self, root: PinRoot) -> Result<Answer<Vec<PinInfo>>, ReadError> {
-        self.pins_named(root, PinNames::All).await
-    }
-
-    /// Likewise, with certain names.
-    pub(crate) async fn pins_named(&self, root: PinRoot, names: PinNames) -> Result<Answer<Vec<PinInfo>>, ReadError> {
-        self.shared.reader.look_up(Consistency::Linearizable, move |rows| pins_of(rows, root, &names)).await
+        self.pin_set().pins_named(root, PinNames::All).await
     }
 }
 
-fn pins_of<T: Table>(rows: &CatalogReader<T>, root: PinRoot, names: &PinNames) -> Result<AsOf<Vec<PinInfo>>, RowError> {
+impl PinSet {
+    /// Likewise, with certain names. One name selects no pin of another owner.
+    pub(crate) async fn pins_named(&self, root: PinRoot, names: PinNames) -> Result<Answer<Vec<PinInfo>>, ReadError> {
+        let owner = self.owner.clone();
+        self.node
+            .shared
+            .reader
+            .look_up(Consistency::Linearizable, move |rows| pins_of(rows, owner.as_ref(), root, &names))
+            .await
+    }
+}
+
+fn pins_of<T: Table>(
+    rows: &CatalogReader<T>,
+    owner: Option<&Owner>,
+    root: PinRoot,
+    names: &PinNames,
+) -> Result<AsOf<Vec<PinInfo>>, RowError> {
     let multihash = root.vertex().multihash;
     let AsOf { position, value: bond } = rows.bond(&multihash)?;
     let immediate = |(codec, mode)| PinInfo::immediate(Vertex { multihash, codec }, mode);
-    let mut pins: Vec<PinInfo> = bond.unwrap_or_default().pins.into_iter().map(immediate).collect();
+    let mut pins: Vec<PinInfo> =
+        bond.filter(|_| owner.is_none()).unwrap_or_default().pins.into_iter().map(immediate).collect();
     let mut after = None::<GradualPin>;
     loop {
         let page = if let PinNames::Only(name) = names {
             let [direct, recursive] =
-                [PinMode::Direct, PinMode::Recursive].map(|mode| rows.find_pins(&root.vertex(), mode, name));
+                [PinMode::Direct, PinMode::Recursive].map(|mode| rows.find_pins_of(owner, &root.vertex(), mode, name));
             [direct?.value, recursive?.value].concat()
+        } else if let Some(owner) = owner {
+            rows.owned_pins(owner, &root.vertex(), after.as_ref(), LIST_LIMIT_MAX)?.value
         } else {
             rows.pins_of_root(&multihash, after.as_ref(), LIST_LIMIT_MAX)?.value
         };
@@ -173,6 +188,7 @@ fn pins_of<T: Table>(rows: &CatalogReader<T>, root: PinRoot, names: &PinNames) -
 /// Whether `other` tells all that `pin` tells, and ranks higher: a complete pin first, then the older pin.
 fn repeats(pin: &PinInfo, other: &PinInfo) -> bool {
     (pin.root.vertex(), pin.extent, &pin.name) == (other.root.vertex(), other.extent, &other.name)
+        && pin.owner == other.owner
         && (pin.is_complete, Reverse(pin.id)) < (other.is_complete, Reverse(other.id))
         && pin.meta().all(|note| other.meta().any(|other| other == note))
 }

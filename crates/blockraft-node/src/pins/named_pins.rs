@@ -78,7 +78,7 @@ impl Node {
         let pins = pins.map_err(|_| WriteError::Unknown { reason: "looking for pins with names failed" })?;
         let (mut existed, mut position) = (false, self.status().last_applied());
         for (id, pin) in pins {
-            if pin.mode == mode && name.is_none_or(|name| *name == pin.name) {
+            if pin.mode == mode && name.is_none_or(|name| *name == pin.name && pin.owner.is_none()) {
                 position = self.release_pin(id, RELEASE_TIME_MAX).await?.position();
                 existed = true;
             }

@@ -22,7 +22,7 @@ pub struct Order {
     pub(crate) cid: Cid,
     pub(crate) name: Label,
     meta: BTreeMap<Label, Label>,
-    milliseconds: u64,
+    pub(crate) milliseconds: u64,
     pub(crate) fetch: Option<FetchRequest>,
     /// The pin whose replacement this order carries on.
     heir_of: Option<PinId>,
@@ -67,7 +67,7 @@ impl Order {
     /// # Errors
     /// The name or a key is reserved, or the metadata is too large.
     pub fn new(cid: Cid, name: Label, meta: BTreeMap<Label, Label>, milliseconds: u64) -> Result<Self, OrderError> {
-        if [NAMELESS, FOLDERS_PIN].contains(&name.as_str()) {
+        if [NAMELESS, FOLDERS_PIN].contains(&name.as_str()) || name.kept_reference().is_some() {
             return Err(OrderError::NameTaken(name));
         }
         if meta.keys().any(|key| key.as_str() == ORDER_NOTE) {
@@ -121,7 +121,7 @@ impl PinInfo {
     /// The time of the [`Order`], in milliseconds since 1970.
     #[must_use]
     pub fn ordered_at(&self) -> Option<u64> {
-        self.order_word(0)?.parse().ok()
+        self.notes.ordered_at()
     }
 
     /// The CID of the [`Order`], unless it is an identity CID.

@@ -8,11 +8,12 @@ use blockraft_catalog::{
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 
+use crate::pins::attempt::refusal;
 use crate::pins::gradual_pins::OpenedPin;
+use crate::pins::graph::PinError;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
-use crate::write::once::foreign_outcome;
 
 /// How far a pin has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +29,8 @@ pub enum PinState {
     Complete,
     /// The pin was removed.
     Gone,
+    /// The pin's next block doesn't fit into the quota of the owner. The pin goes on when there is room.
+    OverQuota,
 }
 
 impl PinSet {
@@ -39,19 +42,28 @@ impl PinSet {
     /// # Errors
     /// See [`WriteError`].
     pub async fn order(&self, root: PinRoot, name: Label, notes: Notes) -> Result<OpenedPin, WriteError> {
+        self.open_exact(root, name, notes).await.map_err(|error| match error {
+            PinError::Write(error) => error,
+            _ => WriteError::Unknown { reason: "the order was refused; `PinSet::place` tells the reason" },
+        })
+    }
+
+    pub(crate) async fn open_exact(&self, root: PinRoot, name: Label, notes: Notes) -> Result<OpenedPin, PinError> {
         let mut request = NewPin::new(root, PinMode::Recursive, name, notes);
         request.is_exact = true;
         self.open_waiting(request).await
     }
 
     /// Opens or finds a pin that stays while blocks are missing.
-    pub(crate) async fn open_waiting(&self, mut request: NewPin) -> Result<OpenedPin, WriteError> {
+    pub(crate) async fn open_waiting(&self, mut request: NewPin) -> Result<OpenedPin, PinError> {
         request.waits = true;
         let NewPin { root, mode, name, notes, .. } = request.clone();
         let earlier = GraphCommand::OpenPin { root: root.vertex(), mode, name, notes };
         loop {
-            let (outcome, position) = match self.node.request(None, RequestCommand::AddPin(request.clone())).await {
-                Err(WriteError::MemberTooOld { .. }) => self.node.graph_command(earlier.clone()).await?,
+            let (outcome, position) = match self.request(None, RequestCommand::AddPin(request.clone())).await {
+                Err(WriteError::MemberTooOld { .. }) if self.is_plain() => {
+                    self.node.graph_command(earlier.clone()).await?
+                }
                 done => done?,
             };
             match outcome {
@@ -61,7 +73,7 @@ impl PinSet {
                 }
                 // The pin was removed before its id was known here.
                 GraphOutcome::PinAbsent => {}
-                _ => return Err(foreign_outcome()),
+                outcome => return Err(refusal(outcome)),
             }
         }
     }
@@ -72,8 +84,8 @@ impl PinSet {
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn replace(&self, old: PinId, new: PinId) -> Result<(), WriteError> {
-        match self.node.request(None, RequestCommand::ReplacePin { old, new }).await {
-            Err(WriteError::MemberTooOld { .. }) => {}
+        match self.request(None, RequestCommand::ReplacePin { old, new }).await {
+            Err(WriteError::MemberTooOld { .. }) if self.owner.is_none() => {}
             done => return done.map(drop),
         }
         let found = self.get(new, Consistency::Linearizable).await.map_err(|error| self.node.unread(&error))?;
@@ -88,7 +100,8 @@ impl PinSet {
     /// # Errors
     /// See [`ReadError`].
     pub async fn get(&self, id: PinId, consistency: Consistency) -> Result<Option<PinInfo>, ReadError> {
-        let mut pin = self.node.gradual_pin(id, consistency).await?.value.and_then(|pin| PinInfo::gradual((id, pin)));
+        let pin = self.node.gradual_pin(id, consistency).await?.value.and_then(|pin| PinInfo::gradual((id, pin)));
+        let mut pin = pin.filter(|pin| self.sees(pin));
         self.restore_cids(pin.as_mut_slice()).await?;
         Ok(pin)
     }
@@ -102,6 +115,10 @@ impl PinSet {
         match pin.phase {
             PinPhase::Complete => return Ok(PinState::Complete),
             PinPhase::Releasing => return Ok(PinState::Gone),
+            PinPhase::Filling if pin.is_over_quota() => {
+                let lacks_room = self.node.shared.reader.read_aside(move |rows| rows.lacks_room(&pin)).await?;
+                return Ok(if lacks_room { PinState::OverQuota } else { PinState::Pinning });
+            }
             PinPhase::Filling if pin.frontier.ahead == 0 => {}
             PinPhase::Filling => return Ok(if pin.vertices == 0 { PinState::Queued } else { PinState::Pinning }),
         }

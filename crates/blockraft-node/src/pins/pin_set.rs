@@ -1,15 +1,17 @@
 //! The pins of a cluster: one way to set and remove them, for every front end.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Lack, Outcome, PinRoot, ReferenceChange, RequestCommand};
+use blockraft_catalog::{Lack, Outcome, Owner, PinRoot, ReferenceChange, RequestCommand};
 use blockraft_files::{Keeper, check_inline_root};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::graph::PinExtent;
-use blockraft_wire::client::{PinOptions, PinOutcome, UnpinOptions};
+use blockraft_wire::client::owner::OWNERS_MAX;
+use blockraft_wire::client::{OwnRemoval, PinOptions, PinOutcome, UnpinOptions};
 use tokio::time::Instant;
 
 use crate::answer::Answer;
@@ -41,13 +43,18 @@ use crate::pins::references::{PublishError, published};
 #[derive(Clone, Debug)]
 pub struct PinSet {
     pub(crate) node: Node,
+    pub(crate) owner: Option<Owner>,
+    /// The expiry of new pins.
+    pub(crate) expires: Option<u64>,
+    /// The time of new pins, unless it is the present.
+    pub(crate) time: Option<u64>,
 }
 
 impl Node {
     /// The pins of the cluster.
     #[must_use]
     pub fn pin_set(&self) -> PinSet {
-        PinSet { node: self.clone() }
+        PinSet { node: self.clone(), owner: None, expires: None, time: None }
     }
 }
 
@@ -63,7 +70,7 @@ impl PinSet {
     /// See [`PinError`].
     pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<Answer<PinOutcome>, PinError> {
         let prepared = match self.prepare_root(root).await {
-            Err(WriteError::MemberTooOld { .. }) => {
+            Err(WriteError::MemberTooOld { .. }) if self.is_plain() => {
                 if options.extent == PinExtent::Recursive {
                     check_inline_root(root)?;
                 }
@@ -90,8 +97,8 @@ impl PinSet {
     /// See [`PinError`]. With a turn, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
     pub async fn add_in(&self, turn: Option<Turn>, root: PinRoot, options: &PinOptions) -> Result<Pinning, PinError> {
         let request = new_pin(root, options)?;
-        let attempted = match Box::pin(self.node.attempt_pin(turn, request.clone(), Instant::now() + STRETCH)).await {
-            Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() => {
+        let attempted = match Box::pin(self.attempt_pin(turn, request.clone(), Instant::now() + STRETCH)).await {
+            Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() && self.is_plain() => {
                 Box::pin(self.node.pin_beside_old(request, STRETCH)).await
             }
             attempted => attempted,
@@ -109,7 +116,8 @@ impl PinSet {
 
     /// Removes pins of `root`, also incomplete ones. Tells the widest extent among the pins; `None` if there was none.
     ///
-    /// The blocks of a large graph become collectable a while after the answer.
+    /// The blocks of a large graph become collectable a while after the answer. A set without an owner also removes the
+    /// pins of owners, unless the options have a name or a successor.
     ///
     /// # Errors
     /// See [`PinError`].
@@ -128,15 +136,38 @@ impl PinSet {
         options: &UnpinOptions,
     ) -> Result<Answer<Option<PinExtent>>, PinError> {
         let selection = selection(root, options)?;
-        let pins = self.node.pins_named(selection.root, selection.names.clone()).await?;
+        let pins = self.pins_named(selection.root, selection.names.clone()).await?;
         let known = pins.value.iter().filter_map(|pin| pin.id).collect();
-        let Answer { value, position } = match self.node.remove_pins(turn, selection.clone(), known).await {
-            Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() => {
-                Box::pin(self.node.unpin_beside_old(selection, pins)).await?
-            }
-            removed => removed?,
-        };
+        let Answer { value, position } =
+            match self.remove_pins(turn, RequestCommand::RemovePins(selection.clone()), known).await {
+                Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() && self.owner.is_none() => {
+                    Box::pin(self.node.unpin_beside_old(selection, pins)).await?
+                }
+                removed => removed?,
+            };
         Ok(Answer { value: value.map(extent_of), position })
+    }
+
+    /// Removes pins like [`remove_in`](Self::remove_in). A set without an owner removes only pins without an owner.
+    ///
+    /// # Errors
+    /// See [`PinError`]. [`WriteError::MemberTooOld`] until all members run release 0.3.0.
+    pub async fn remove_own_in(
+        &self,
+        turn: Option<Turn>,
+        root: PinRoot,
+        options: &UnpinOptions,
+    ) -> Result<Answer<OwnRemoval>, PinError> {
+        let selection = selection(root, options)?;
+        let pins = self.pins_named(selection.root, selection.names.clone()).await?.value;
+        let (own, others): (Vec<_>, Vec<_>) = pins.into_iter().partition(|pin| self.owns(pin));
+        let known = own.iter().filter_map(|pin| pin.id).collect();
+        let removed = self.remove_pins(turn, RequestCommand::RemoveOwnPins(selection), known).await?;
+        let spared: BTreeSet<Owner> = others.into_iter().filter_map(|pin| pin.owner).collect();
+        let mut value = OwnRemoval::default();
+        value.widest = removed.value.map(extent_of);
+        value.spared = spared.iter().take(OWNERS_MAX).map(Owner::to_string).collect();
+        Ok(Answer { value, position: removed.position })
     }
 
     /// Ends an import and changes a reference if the new target has a complete recursive pin: both or neither.
@@ -151,15 +182,16 @@ impl PinSet {
         import: ImportId,
         change: ReferenceChange,
     ) -> Result<Position, PublishError> {
+        let is_kept = |pin: &PinInfo| self.owns(pin) && pin.keeps_graph();
         // The catalog reads no links inside a CID. A look-up before a repetition could deny a change that was made.
         if turn.is_none()
             && let Some(target) = change.target.as_ref().filter(|target| check_inline_root(&target.0).is_err())
-            && !self.of(&target.0).await.map_err(|error| self.node.unread(&error))?.iter().any(PinInfo::keeps_graph)
+            && !self.of(&target.0).await.map_err(|error| self.node.unread(&error))?.iter().any(is_kept)
         {
             return Err(PublishError::PinAbsent);
         }
-        match self.node.request(turn, RequestCommand::Publish { import, change: change.clone() }).await {
-            Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {
+        match self.request(turn, RequestCommand::Publish { import, change: change.clone() }).await {
+            Err(WriteError::MemberTooOld { .. }) if turn.is_none() && self.owner.is_none() => {
                 Box::pin(self.node.publish_beside_old(import, change)).await
             }
             done => published(done?),

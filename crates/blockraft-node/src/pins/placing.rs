@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{Label, Lack, PinId, PinRoot};
+use blockraft_catalog::{Label, Lack, PinId, PinRoot, RequestCommand};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use tokio::time::{sleep, timeout};
@@ -51,11 +51,17 @@ impl PinSet {
     }
 
     /// Removes the pin with this id, if it exists. The blocks of a large graph become collectable a while later.
+    /// A version that a reference keeps stays.
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn cancel(&self, pin: PinId) -> Result<(), WriteError> {
-        self.node.release_pin(pin, 2 * STRETCH).await.map(drop)
+        if self.owner.is_none() {
+            return self.node.release_pin(pin, 2 * STRETCH).await.map(drop);
+        }
+        let (_, position) = self.request(None, RequestCommand::ReleasePin(pin)).await?;
+        self.node.give_back(vec![pin], position).await;
+        Ok(())
     }
 
     /// Why a pin can never be complete, if a short look at the next few blocks of the pin finds a malformed block.
@@ -75,7 +81,8 @@ impl PinSet {
 
     pub(crate) async fn open_order(&self, order: &Order, replaces: Option<PinId>) -> Result<PinId, OrderError> {
         let cancels_claims = self.node.shared.releases.knows_upkeep();
-        let known = self.of(&order.cid).await?;
+        let mut known = self.of(&order.cid).await?;
+        known.retain(|pin| self.owns(pin));
         let name = stored_name(order, &known)?;
         // An order that reaches the catalog cancels the claims on its pin, so a refusal comes before.
         let mut alike = known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&order.cid)));
@@ -85,7 +92,11 @@ impl PinSet {
             return Err(OrderError::OtherMeta(pin));
         }
         let root = self.prepare_root(&order.cid).await?;
-        let opened = self.order(root, name, order.notes(replaces)?).await?;
+        let timed = Self { time: Some(order.milliseconds), ..self.clone() };
+        let opened = timed.open_exact(root, name, order.notes(replaces)?).await.map_err(|error| match error {
+            PinError::Write(error) => OrderError::Write(error),
+            error => error.into(),
+        })?;
         // A collection may have taken the stand-in of an identity CID before the pin was open.
         self.prepare_root(&order.cid).await?;
         if opened.existed {

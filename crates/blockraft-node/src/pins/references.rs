@@ -1,7 +1,10 @@
 //! Named references to CIDs, and publishing a finished import.
 
+use std::time::SystemTime;
+
 use blockraft_catalog::{
-    ClusterVersion, GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage, RequestCommand,
+    Author, ClusterVersion, GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage,
+    RequestCommand,
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -10,6 +13,7 @@ use thiserror::Error;
 
 use crate::answer::Answer;
 use crate::node::Node;
+use crate::pins::wall_clock::milliseconds;
 use crate::read::read_error::ReadError;
 use crate::settings_gate::SETTINGS;
 use crate::write::once::foreign_outcome;
@@ -62,6 +66,9 @@ pub enum PublishError {
     /// The write isn't known to have happened.
     #[error(transparent)]
     Write(#[from] WriteError),
+    /// The owner doesn't exist, or wasn't given the reference.
+    #[error("the owner may not move the reference: grant it with `blockraft owner set --ref`")]
+    NotAllowed,
 }
 
 impl Node {
@@ -93,7 +100,7 @@ impl Node {
 
     /// Sets, moves or deletes a reference, provided that it is as expected. Returns the position of the change.
     ///
-    /// A reference holds no block: [pin](Self::pin_set) the graph as well.
+    /// Unless it [keeps versions](Self::keep_versions_in), a reference holds no block: [pin](Self::pin_set) the graph too.
     ///
     /// # Errors
     /// See [`ReferenceError`]. After [`Unknown`](WriteError::Unknown), read the reference before you repeat the call.
@@ -118,7 +125,12 @@ impl Node {
         if change.name.as_str().starts_with(SETTINGS) {
             self.require_version(ClusterVersion::Upkeep).await?;
         }
-        let (outcome, position) = match self.request(turn, RequestCommand::ChangeReference(change.clone())).await {
+        let mut command = RequestCommand::ChangeReference(change.clone());
+        // A version takes its time from the author.
+        if change.name.version_pin().is_some() && self.shared.releases.knows_upkeep() {
+            command = command.by(Author::new(None, milliseconds(SystemTime::now())));
+        }
+        let (outcome, position) = match self.request(turn, command).await {
             Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {
                 self.graph_command(GraphCommand::MoveReference(change)).await?
             }
@@ -144,6 +156,7 @@ impl Node {
 
 pub(crate) fn published((outcome, position): (GraphOutcome, Position)) -> Result<Position, PublishError> {
     match outcome {
+        GraphOutcome::NotAllowed | GraphOutcome::OwnerAbsent => Err(PublishError::NotAllowed),
         GraphOutcome::Published => Ok(position),
         GraphOutcome::ImportExpired => Err(PublishError::ImportExpired),
         GraphOutcome::PinAbsent => Err(PublishError::PinAbsent),

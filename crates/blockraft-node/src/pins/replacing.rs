@@ -22,12 +22,13 @@ impl PinSet {
     /// [Places](Self::place) an order. The pin `old` goes once the new pin is complete, unless `old` is requested again.
     ///
     /// The work goes on after the call, and the leader finishes it. If the new pin existed before and lacks blocks, repeat
-    /// the call once they are there.
+    /// the call once they are there. The new pin has the owner of the old pin.
     ///
     /// # Errors
     /// See [`OrderError`].
     pub async fn place_instead(&self, old: PinId, order: Order) -> Result<PinId, OrderError> {
-        let (pins, (tell, told)) = (self.clone(), oneshot::channel());
+        let owner = self.get(old, Consistency::Linearizable).await?.ok_or(PinError::Gone { pin: old })?.owner;
+        let (pins, (tell, told)) = (Self { owner, ..self.clone() }, oneshot::channel());
         tokio::spawn(async move {
             let begun = match pins.begin_replacement(old, &order).await {
                 Ok(begun) => begun,
@@ -95,7 +96,11 @@ impl PinSet {
             self.hold_present(begun.new).await?;
             self.node.release_pin(interim, Duration::ZERO).await?;
         } else if !begun.is_fetched {
-            self.hold_present(begun.new).await?;
+            match self.hold_present(begun.new).await {
+                // The leader goes on when there is room.
+                Err(PinError::OverQuota) => return Ok(()),
+                held => held?,
+            }
             finish_replacement(&KeeperHost::of(&self.node.shared), old, begun.new).await?;
         }
         Ok(())
@@ -109,7 +114,7 @@ impl PinSet {
         order: &Order,
         claimed: Option<PinId>,
     ) -> Result<PinId, OrderError> {
-        let interim = self.order(old.root, label(&format!("replacing {id}"))?, order.notes(claimed)?).await?.pin;
+        let interim = self.open_exact(old.root, label(&format!("replacing {id}"))?, order.notes(claimed)?).await?.pin;
         if let Err(error) = self.hold_present(interim).await {
             self.node.release_pin(interim, Duration::ZERO).await?;
             return Err(error.into());
@@ -117,7 +122,9 @@ impl PinSet {
         self.node.release_pin(id, Duration::ZERO).await?;
         // A pin of an earlier release that was set again has a second record, which the order would join.
         for twin in self.of(&order.cid).await? {
-            if let Some(id) = twin.order_id().filter(|_| twin.name == old.name && twin.root != old.root) {
+            if let Some(id) =
+                twin.order_id().filter(|_| self.owns(&twin) && twin.name == old.name && twin.root != old.root)
+            {
                 self.replace(id, interim).await?;
             }
         }

@@ -65,15 +65,16 @@ impl<'a> Fetch<'a> {
         let found = node.pin_set().get(pin, Consistency::Local).await?.ok_or(End::Gone)?;
         let source = node.swarm().ok_or(End::Interrupted)?.source(&found.cid);
         source.add_origins(&Notes::read(node, pin, Consistency::Local).await?.origins());
-        let account = match &job.payer {
-            Some((name, usage)) => {
+        let account = match (found.owner, &job.payer) {
+            (Some(owner), _) => Some(Account::of_owner(node, owner)),
+            (None, Some((name, usage))) => {
                 let ended = || failed(&ChargeError::Ended);
                 let name: TokenName = name.parse().map_err(|_| ended())?;
                 let token = node.reference(name.token_label(), Consistency::Local).await?.value;
                 let token = token.and_then(|token| Token::from_target(&token.target).ok());
                 Account::of(node, &name, &token.filter(|token| token.usage(0) == *usage).ok_or_else(ended)?)
             }
-            None => None,
+            (None, None) => None,
         };
         let progress = Mutex::new(Progress {
             at: Instant::now(),

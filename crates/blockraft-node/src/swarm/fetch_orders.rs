@@ -98,7 +98,7 @@ impl FetchRequest {
         &self.surplus
     }
 
-    /// Charges the fetched blocks to a token, if the token has a quota.
+    /// Charges the fetched blocks to a token, if the token has a quota. The owner of a pin always pays instead.
     #[must_use]
     pub fn paid_by(mut self, name: &TokenName, token: &Token) -> Self {
         self.payer = token.quota.map(|_| (name.to_string(), token.usage(0)));
@@ -162,10 +162,10 @@ impl PinSet {
         if !self.node.fetches() {
             return Err(FetchError::Off);
         }
-        let (pins, root, options) = (self.node.pin_set(), root.clone(), options.clone());
+        let (pins, root, options) = (self.clone(), root.clone(), options.clone());
         let ordering = tokio::spawn(async move {
             let root = pins.prepare_root(&root).await.map_err(PinError::from)?;
-            let pin = pins.open_waiting(new_pin(root, &options)?).await.map_err(PinError::from)?.pin;
+            let pin = pins.open_waiting(new_pin(root, &options)?).await?.pin;
             pins.fetch(pin, request).await.map(|()| pin)
         });
         ordering.await.map_err(|_| PinError::from(UNRECORDED))?

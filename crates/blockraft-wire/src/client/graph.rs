@@ -8,8 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::client::consistency::Consistency;
 use crate::client::graph_change::GraphChange;
 use crate::client::open_import::{IMPORTS_MAX, OpenImport};
+use crate::client::owner::{ListedOwner, OWNERS_MAX, OwnRemoval};
 pub use crate::client::pin_options::{NOTES_MAX, Note, PinExtent};
-use crate::client::reference::{ListedReference, NAME_BYTES_MAX, REFERENCES_MAX, Reference, ReferenceChange};
+use crate::client::pin_search::{PinRows, PinSearch};
+use crate::client::reference::{
+    KeptVersions, ListedReference, NAME_BYTES_MAX, REFERENCES_MAX, Reference, ReferenceChange,
+};
 
 /// A request about a graph of blocks, or about references to such graphs.
 ///
@@ -159,6 +163,15 @@ pub enum GraphOperation {
         /// The `next` of the page before; `None` for the first page.
         after: Option<Multihash>,
     },
+    /// List owners, in the order of their names. An empty page is the last.
+    Owners {
+        /// The last name of the page before; `None` for the first page.
+        after: Option<String>,
+    },
+    /// Search the pins of an owner, or all pins.
+    SearchPins(PinSearch, Option<String>),
+    /// Read how many versions the reference with this name keeps.
+    KeptVersions(#[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")] String),
 }
 
 /// A block, read under one codec, as a CID names it.
@@ -320,6 +333,23 @@ pub enum GraphAnswer {
     Imports(#[serde(deserialize_with = "bounded::vec::<_, _, IMPORTS_MAX>")] Vec<OpenImport>),
     /// A page of unpinned blocks was collected.
     Swept(Sweep),
+    /// A page of owners.
+    Owners(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<ListedOwner>),
+    /// The owner was made, changed or removed.
+    OwnerChanged,
+    /// The owner doesn't exist.
+    OwnerAbsent,
+    /// The selected pins of one owner, or without an owner, don't exist any more.
+    OwnPinsRemoved(OwnRemoval),
+    /// A page of a search among pins.
+    PinRows(PinRows),
+    /// The versions that a reference keeps.
+    KeptVersions(KeptVersions),
+    /// The pin has the new expiry.
+    ExpirySet {
+        /// Whether there is such a pin.
+        existed: bool,
+    },
 }
 
 /// The result of a collection of one page.

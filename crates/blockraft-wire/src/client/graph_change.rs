@@ -5,6 +5,7 @@ use blockraft_types::ImportId;
 use serde::{Deserialize, Serialize};
 
 use crate::client::cid_bytes;
+use crate::client::owner::{OwnerUpdate, PinTerms};
 use crate::client::pin_options::{PinOptions, UnpinOptions};
 use crate::client::reference::ReferenceChange;
 
@@ -26,4 +27,16 @@ pub enum GraphChange {
     ChangeReference(ReferenceChange),
     /// End an import and change a reference, if the new target has a recursive pin.
     Publish(ImportId, ReferenceChange),
+    /// Set a pin with an owner or an expiry; otherwise as [`AddPin`](Self::AddPin).
+    AddPinWith(#[serde(with = "cid_bytes")] Cid, PinOptions, PinTerms),
+    /// Remove pins of this owner, or pins without an owner.
+    RemovePinsOf(#[serde(with = "cid_bytes")] Cid, UnpinOptions, Option<String>),
+    /// Make an owner, or change its rights.
+    SetOwner(String, OwnerUpdate),
+    /// Remove an owner that has neither pins nor uploads.
+    RemoveOwner(String),
+    /// Give an existing pin the expiry of the terms.
+    SetExpiry(#[serde(with = "cid_bytes")] Cid, PinOptions, PinTerms),
+    /// Set how many versions the reference with this name keeps.
+    KeepVersions(String, u8),
 }

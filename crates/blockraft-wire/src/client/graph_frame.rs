@@ -14,6 +14,7 @@ use crate::client::graph::{
 use crate::client::graph_change::GraphChange;
 use crate::client::open_import::IMPORTS_MAX;
 use crate::client::pin_options::{UnpinNames, UnpinOptions};
+use crate::client::pin_search::PinRows;
 use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::refusal::Refusal;
 use crate::client::request::{WireOperation, WireRequest};
@@ -50,6 +51,8 @@ impl GraphRequest {
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let name_bytes = match &self.operation {
             GraphOperation::Reference { name, .. } | GraphOperation::PinNamed { name, .. } => name.len(),
+            GraphOperation::SearchPins(search, _) => search.text.len(),
+            GraphOperation::KeptVersions(name) => name.len(),
             GraphOperation::UnpinNamed { name, .. } => name.as_ref().map_or(0, String::len),
             GraphOperation::References { prefix, after, .. } => prefix.len().max(after.as_ref().map_or(0, String::len)),
             GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => change.name.len(),
@@ -58,11 +61,17 @@ impl GraphRequest {
                 name.len()
             }
             GraphOperation::InSession { change, .. } => match &**change {
-                GraphChange::AddPin(_, options) => {
+                GraphChange::AddPin(_, options) | GraphChange::AddPinWith(_, options, _) => {
                     check_notes(&options.meta)?;
                     options.name.len()
                 }
-                GraphChange::RemovePins(_, UnpinOptions { names: UnpinNames::Only(name), .. }) => name.len(),
+                GraphChange::RemovePins(_, UnpinOptions { names: UnpinNames::Only(name), .. })
+                | GraphChange::RemovePinsOf(_, UnpinOptions { names: UnpinNames::Only(name), .. }, _)
+                | GraphChange::SetOwner(name, _)
+                | GraphChange::RemoveOwner(name) => name.len(),
+                GraphChange::RemovePinsOf(..) => 0,
+                GraphChange::SetExpiry(_, options, _) => options.name.len(),
+                GraphChange::KeepVersions(name, _) => name.len(),
                 GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => change.name.len(),
                 GraphChange::OpenImport | GraphChange::EndImport(_) | GraphChange::RemovePins(..) => 0,
             },
@@ -97,6 +106,7 @@ impl GraphResponse {
                 match answer {
                     GraphAnswer::PinIncomplete { missing } => frame::at_most("blocks", missing.len(), MISSING_MAX)?,
                     GraphAnswer::Pins { pins, .. } => frame::at_most("pins", pins.len(), PINS_MAX)?,
+                    GraphAnswer::PinRows(rows) => frame::at_most("pins", rows.pins.len(), PinRows::MAX)?,
                     GraphAnswer::PinRefused { reason } => {
                         frame::at_most("bytes of a reason", reason.len(), REASON_BYTES_MAX)?;
                     }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::cid_bytes;
 use crate::client::graph::{PinId, PinProgress};
 use crate::client::inspection::shortened;
+use crate::client::owner::PinTerms;
 use crate::client::pin_options::PinOptions;
 
 /// A request about the IPFS network. Keys belong to the node that is asked.
@@ -60,6 +61,19 @@ pub enum SwarmOperation {
         name: String,
         /// Whether the node's cache may answer.
         may_be_cached: bool,
+    },
+    /// As [`OrderFetch`](Self::OrderFetch), for a pin with an owner or an expiry.
+    OrderFetchWith {
+        /// The root.
+        #[serde(with = "cid_bytes")]
+        root: Cid,
+        /// The pin.
+        options: PinOptions,
+        /// Multiaddresses of peers to ask; at most [`ORIGINS_MAX`].
+        #[serde(deserialize_with = "bounded::vec::<_, _, ORIGINS_MAX>")]
+        origins: Vec<String>,
+        /// The owner and the expiry.
+        terms: PinTerms,
     },
 }
 

@@ -15,7 +15,7 @@ impl SwarmOperation {
     /// # Errors
     /// The request has too many origins, or more than 32 KiB.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
-        if let Self::OrderFetch { origins, .. } = self {
+        if let Self::OrderFetch { origins, .. } | Self::OrderFetchWith { origins, .. } = self {
             frame::at_most("origins", origins.len(), ORIGINS_MAX)?;
         }
         let request = WireRequest { position: Position::ZERO, operation: WireOperation::Swarm(Box::new(self.clone())) };

@@ -1,22 +1,27 @@
 //! `blockraft pin`.
 
+mod expiry;
 mod fetch;
+mod long;
 pub(crate) mod outcome;
 mod root_list;
 
 use blockraft_blocks::Cid;
+use blockraft_catalog::Owner;
 use blockraft_client::{
     Client, CoveringPin, GraphError, NamedPin, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents, UnpinOptions,
 };
 use blockraft_files::{Keeping, resolve};
 use blockraft_graph::path::ContentPath;
 use blockraft_input::shown::escaped;
+use blockraft_wire::client::PinSearch;
 use blockraft_wire::client::swarm::ORIGINS_MAX;
 use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::{Value, json};
 
 use crate::commands::bucket;
+use crate::commands::pin::expiry::Expiry;
 use crate::commands::pin::outcome::{extent_name, print_outcome, word_of};
 use crate::connection::{ConnectionArguments, parse_path};
 use crate::exit::{Exit, Failure, causes, of_graph};
@@ -26,6 +31,7 @@ use crate::output::{Format, Output};
 use crate::reach::Reach;
 use crate::tally::Tally;
 use crate::typed;
+use crate::versions::remark_on_keeper;
 
 /// Pinned blocks can be neither deleted nor collected. A recursive pin covers a block and all blocks below it.
 #[derive(Debug, Subcommand)]
@@ -37,6 +43,14 @@ pub(crate) enum PinCommand {
     Rm(PinArguments),
     /// List all pins, or the pins that cover certain blocks
     Ls(PinLsArguments),
+    /// Change when pins expire
+    Expire {
+        /// A duration such as 30d, a date such as 2040-01-31T12:00:00Z, or never
+        #[arg(value_name = "WHEN", value_parser = expiry::parse)]
+        when: Expiry,
+        #[command(flatten)]
+        pins: PinArguments,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -44,6 +58,9 @@ pub(crate) struct PinAddArguments {
     /// Metadata for the pins, up to 8 times; `pin ls CID` shows it
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_meta)]
     meta: Vec<(String, String)>,
+    /// Let the pins expire: after a duration such as 30d, or at a date. An existing pin keeps its longer life
+    #[arg(long, value_name = "WHEN", value_parser = expiry::parse)]
+    expires: Option<Expiry>,
     /// Fetch missing blocks from the IPFS network; needs a member with swarm_fetch
     #[arg(long)]
     fetch: bool,
@@ -62,6 +79,9 @@ pub(crate) struct PinArguments {
     /// Direct pins, which keep the blocks themselves without the blocks below them
     #[arg(long)]
     direct: bool,
+    /// The owner of the pins. Without this option, rm leaves the pins of owners alone
+    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>)]
+    owner: Option<Owner>,
     /// A name for the pins; each name makes a pin of its own. For rm: remove the pins with this name alone
     #[arg(long, value_name = "TEXT", value_parser = parse_name)]
     name: Option<String>,
@@ -77,6 +97,18 @@ pub(crate) struct PinLsArguments {
     /// Print CIDs alone
     #[arg(short, long)]
     quiet: bool,
+    /// Show owner, size, age, expiry and state, the newest pin first
+    #[arg(short, long, conflicts_with_all = ["cids", "quiet"])]
+    long: bool,
+    /// Like --name, in upper or lower case
+    #[arg(long, value_name = "TEXT", value_parser = parse_name, conflicts_with = "cids")]
+    search: Option<String>,
+    /// List only the pins of this owner
+    #[arg(long, value_name = "OWNER", conflicts_with = "cids")]
+    owner: Option<Owner>,
+    /// List only pins that can't go on by themselves, as with --long and with the reason
+    #[arg(long, conflicts_with = "cids")]
+    stuck: bool,
     /// List only pins whose name contains this text
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
@@ -91,7 +123,8 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
         typed::warn_of_label(name, output);
     }
     match command {
-        PinCommand::Add(PinAddArguments { meta, fetch, origins, pins }) => {
+        PinCommand::Add(PinAddArguments { meta, expires, fetch, origins, pins }) => {
+            let expires = expires.and_then(|Expiry(time)| time);
             typed::check_label(pins.name.as_deref().unwrap_or_default()).map_err(Failure::usage)?;
             for (key, value) in &meta {
                 if meta.iter().rfind(|(later, _)| later == key).is_some_and(|(_, last)| last != value) {
@@ -101,20 +134,35 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             let options = meta.into_iter().fold(options, |options, (key, value)| options.with_meta(key, value));
             if !fetch && origins.is_empty() {
-                return change(pins, Change::Add(options), output).await;
+                return change(pins, Change::Add(options, expires), output).await;
             }
             if ORIGINS_MAX < origins.len() {
                 return Err(Failure::usage(format!("a fetch has at most {ORIGINS_MAX} origins")));
             }
             let (client, roots) = roots_of(&pins).await?;
-            let exit = interruptible(fetch::add(&client, &roots, &options, &origins, output)).await;
+            let exit = interruptible(fetch::add(
+                &client,
+                &pins.pin_set(&client).expiring(expires),
+                &roots,
+                &options,
+                &origins,
+                output,
+            ))
+            .await;
             client.close().await;
             exit
+        }
+        PinCommand::Expire { when: Expiry(time), pins } => {
+            let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
+            change(pins, Change::Expire(options, time), output).await
         }
         PinCommand::Rm(pins) => {
             let extents = if pins.direct { UnpinExtents::Only(PinExtent::Direct) } else { UnpinExtents::Widest };
             let options = pins.name.iter().fold(UnpinOptions::new(extents), UnpinOptions::named);
             change(pins, Change::Remove(options), output).await
+        }
+        PinCommand::Ls(ls) if ls.long || ls.stuck || ls.search.is_some() || ls.owner.is_some() => {
+            search(ls, output).await
         }
         PinCommand::Ls(arguments) if arguments.cids.is_empty() => list(arguments, output).await,
         PinCommand::Ls(arguments) => list_covers(arguments, output).await,
@@ -122,6 +170,10 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
 }
 
 impl PinArguments {
+    fn pin_set(&self, client: &Client) -> PinSet {
+        self.owner.iter().map(Owner::as_str).fold(client.pin_set(), PinSet::of_owner)
+    }
+
     const fn extent(&self) -> PinExtent {
         if self.direct { PinExtent::Direct } else { PinExtent::Recursive }
     }
@@ -129,7 +181,8 @@ impl PinArguments {
 
 #[derive(Debug)]
 enum Change {
-    Add(PinOptions),
+    Add(PinOptions, Option<u64>),
+    Expire(PinOptions, Option<u64>),
     Remove(UnpinOptions),
 }
 
@@ -147,12 +200,17 @@ async fn roots_of(arguments: &PinArguments) -> Result<(Client, Vec<Cid>), Failur
 async fn change(arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
     let (client, roots) = roots_of(&arguments).await?;
     let (mut exit, mut is_incomplete) = (Exit::Done, false);
-    let (pins, reach) = (client.pin_set(), Reach::default());
+    let (pins, reach) = (arguments.pin_set(&client), Reach::default());
     let mut cids = core::pin::pin!(reach.while_there(&roots));
     while let Some(cid) = cids.next().await {
         let mut extent = arguments.extent();
         let changed = match &change {
-            Change::Add(options) => {
+            Change::Expire(options, time) => pins.clone().expiring(*time).set_expiry(cid, options).await.map(|found| {
+                exit = exit.max(if found { Exit::Done } else { Exit::Absent });
+                if found { "expiry set" } else { "not pinned" }
+            }),
+            Change::Add(options, expires) => {
+                let pins = pins.clone().expiring(*expires);
                 let pinned = Tally::new(output.format()).of_pin(&client, cid, pins.add(cid, options)).await;
                 let is_described = !(options.name.is_empty() && options.meta.is_empty());
                 if cid.multihash().is_none()
@@ -164,9 +222,19 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
                         "{cid} holds its bytes itself, so no pin keeps the name or the metadata until all members run 0.2.0"
                     ));
                 }
+                if expires.is_some() && matches!(pinned, Ok(PinOutcome::AlreadyPinned)) {
+                    output.warn(format_args!("{cid} keeps the longer of both lives; `pin expire` shortens one"));
+                }
                 pinned.map(word_of)
             }
-            Change::Remove(options) => pins.remove(cid, options).await.map(|widest| {
+            Change::Remove(options) => pins.remove_own(cid, options).await.map(|removal| {
+                if !removal.spared.is_empty() {
+                    let owners = removal.spared.join(", ");
+                    output.warn(format_args!(
+                        "{cid} stays pinned for {owners}; `pin rm --owner` removes an owner's pins"
+                    ));
+                }
+                let widest = removal.widest;
                 extent = widest.unwrap_or(extent);
                 if widest.is_some() { "unpinned" } else { "not pinned" }
             }),
@@ -177,11 +245,14 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
         exit = exit.max(ended);
     }
     reach.report(roots.len(), output);
+    if let (Change::Remove(_), [cid], Exit::Done | Exit::Failed) = (&change, &roots[..], exit) {
+        remark_on_keeper(&client, cid, output).await;
+    }
     if is_incomplete {
         output.remark("hint: with --fetch, a member fetches missing blocks from the IPFS network");
     }
     // A pin reads the links of its blocks, perhaps from the bucket.
-    if exit == Exit::Unknown && matches!(change, Change::Add(_)) {
+    if exit == Exit::Unknown && matches!(change, Change::Add(..)) {
         bucket::warn_of_troubles(&client, output).await;
     }
     client.close().await;
@@ -224,6 +295,33 @@ async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Fa
     }
     client.close().await;
     Ok(Exit::Done)
+}
+
+async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let PinLsArguments { quiet, long, search: text, owner, stuck, name, connection, .. } = arguments;
+    let client = connection.connect().await?;
+    let pins = owner.iter().fold(client.pin_set(), |pins, owner| pins.of_owner(owner.as_str()));
+    let (mut search, mut is_first) = (PinSearch::default(), true);
+    (search.text, search.is_stuck) = (text.unwrap_or_default(), stuck);
+    loop {
+        let page = pins.search(&search).await.map_err(|error| failure(&error))?;
+        for pin in page.pins.into_iter().filter(|pin| pin.name.contains(name.as_deref().unwrap_or_default())) {
+            if quiet || !(long || stuck) {
+                let pin = NamedPin { root: pin.cid, extent: pin.extent, name: pin.name, is_complete: pin.is_complete };
+                print(&pin, quiet, output)?;
+                continue;
+            }
+            if core::mem::take(&mut is_first) {
+                long::print_heading(output)?;
+            }
+            long::print(&pin, output)?;
+        }
+        search.after = page.next;
+        if search.after.is_none() {
+            client.close().await;
+            return Ok(Exit::Done);
+        }
+    }
 }
 
 fn print(pin: &NamedPin, quiet: bool, output: &mut Output) -> Result<(), Failure> {
@@ -339,6 +437,7 @@ fn print_cover(
 
 fn parse_meta(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
+        Some(("blockraft.expires", _)) => Err("this key sets an expiry only over HTTP; use --expires".to_owned()),
         None | Some(("", _)) => Err("metadata has the form KEY=VALUE".to_owned()),
         Some((key, value)) if NAME_BYTES_MAX < key.len().max(value.len()) => {
             Err(format!("a key or a value has at most {NAME_BYTES_MAX} bytes"))
@@ -374,10 +473,14 @@ const AFTER_HELP: &str = "\
 Examples:
   blockraft pin add bafybei…
   blockraft pin add --name backup bafybei…
+  blockraft pin add --expires 30d bafybei…
+  blockraft pin expire never bafybei…        prints `CID  expiry set`; exit code 3 without such a pin
   blockraft pin add < roots.txt              one CID or path a line
   blockraft pin add --fetch bafybei…         missing blocks come from the IPFS network
   blockraft pin ls
   blockraft pin ls --name backup
+  blockraft pin ls --long --owner alice
+  blockraft pin ls --stuck
   blockraft pin ls bafkrei…                  the pins that cover this block; exit code 3 without any
   blockraft pin rm bafybei…                  also the pins of this CID that have names
 
@@ -385,6 +488,8 @@ Prints `CID  pinned` or `CID  already pinned`, `CID  unpinned` or `CID  not pinn
 pin `CID  recursive` or `CID  direct`, and the name, if any. `incomplete` marks a pin that lacks blocks, or
 doesn't cover them yet: they may still be collected. JSON: {\"cid\", \"type\", \"outcome\", \"error\"};
 ls: {\"cid\", \"type\", \"name\": null without a name, \"complete\"}
+`ls --long` adds \"id\", \"owner\", \"bytes\", \"created\" and \"expires\" in seconds since 1970, \"state\",
+\"reason\" and \"reference\".
 `ls CID` prints `CID  indirect through ROOT` for a block below a pin, and has \"via\" and \"meta\" in JSON.
 `rm` removes the direct pins of a CID that has no recursive pin.
 

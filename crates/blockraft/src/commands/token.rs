@@ -2,6 +2,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use blockraft_catalog::Owner;
+use blockraft_client::OwnerUpdate;
 use blockraft_http::{Scope, Token, TokenName};
 use blockraft_input::{date, duration};
 use blockraft_server::http_tokens::{self, Grant, HttpTokenError, ListedToken};
@@ -9,7 +11,7 @@ use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::json;
 
-use crate::commands::pin;
+use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -33,10 +35,19 @@ pub(crate) struct AddArguments {
     /// The token's name: 1 to 64 of a-z A-Z 0-9 - .
     #[arg(value_name = "NAME", value_parser = typed::name::<TokenName>)]
     name: TokenName,
-    /// The permissions: read, write (with pins of written files), pin (any pin), or admin (also delete)
-    #[arg(long, value_name = "SCOPE", value_parser = typed::word::<Scope>)]
-    scope: Scope,
-    /// The limit for the bytes stored with the token in all, such as 10GiB
+    /// Act for this owner, and see only its pins; a new owner is made
+    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>)]
+    owner: Option<Owner>,
+    /// The permissions: read, write (with pins of written files), pin (set and remove pins; the default with --owner), or admin (also delete)
+    #[arg(long, value_name = "SCOPE", value_parser = typed::word::<Scope>, required_unless_present = "owner")]
+    scope: Option<Scope>,
+    /// Let the owner move this reference; may be repeated
+    #[arg(long = "ref", value_name = "NAME", value_parser = reference::parse_name, requires = "owner")]
+    references: Vec<String>,
+    /// Let the owner share pins with everybody, by names that begin with public/
+    #[arg(long, requires = "owner")]
+    share: bool,
+    /// The owner's quota, such as 10GiB; without an owner, the limit for all bytes ever stored with the token
     #[arg(long, value_name = "SIZE", value_parser = size::parse)]
     quota: Option<u64>,
     /// When the token ends: after a time such as 90d or 1h30m, or at a date in UTC such as 2030-01-31; by default the token never ends
@@ -70,14 +81,27 @@ pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Ex
 }
 
 async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let AddArguments { name, scope, quota, expires: end, connection } = arguments;
+    let AddArguments { name, owner, scope, references, share, quota, expires: end, connection } = arguments;
+    let scope = scope.unwrap_or(Scope::Pin);
     let client = connection.connect().await?;
     let mut grant = Grant::new(scope);
     (grant.quota, grant.end) = (quota, end);
-    let text = http_tokens::add(&client, &name, grant).await.map_err(failure)?;
+    let text = if let Some(owner) = &owner {
+        let mut update = OwnerUpdate::default();
+        (update.grant, update.may_share) = (references, share.then_some(true));
+        http_tokens::add_for(&client, &name, grant, owner.clone(), update).await.map_err(failure)?
+    } else {
+        let text = http_tokens::add(&client, &name, grant).await.map_err(failure)?;
+        let power = if scope < Scope::Pin { "list" } else { "list and remove" };
+        output.warn(format_args!(
+            "this token has no owner, and can {power} the pins of all users; --owner confines a token"
+        ));
+        text
+    };
+    let owner = owner.as_ref().map(Owner::as_str);
     output.line(
         &text,
-        || json!({ "name": name.to_string(), "token": text, "scope": scope.to_string(), "quota": quota, "end": end }),
+        || json!({ "name": name.to_string(), "token": text, "owner": owner, "scope": scope.to_string(), "quota": quota, "end": end }),
     )?;
     client.close().await;
     Ok(Exit::Done)
@@ -101,8 +125,10 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failu
 
 fn show(ListedToken { name, token, used, .. }: &ListedToken, output: &mut Output) -> Result<(), Failure> {
     let Token { scope, quota, end, .. } = token;
-    let quota_words = match (used, quota) {
-        (Some(used), Some(quota)) => format!("{} of {} used", size::human(*used), size::human(*quota)),
+    let owner = token.owner().map(Owner::as_str);
+    let quota_words = match (owner, used, quota) {
+        (Some(owner), ..) => format!("owner {owner}"),
+        (_, Some(used), Some(quota)) => format!("{} of {} used", size::human(*used), size::human(*quota)),
         _ => "no quota".to_owned(),
     };
     let end_words = match end {
@@ -115,7 +141,7 @@ fn show(ListedToken { name, token, used, .. }: &ListedToken, output: &mut Output
     };
     output.line(
         format_args!("{name}  {scope}  {quota_words}  {end_words}"),
-        || json!({ "name": name.to_string(), "scope": scope.to_string(), "quota": quota, "used": used, "end": end }),
+        || json!({ "name": name.to_string(), "scope": scope.to_string(), "quota": quota, "used": used, "owner": owner, "end": end }),
     )
 }
 
@@ -129,13 +155,14 @@ async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Fai
     Ok(if existed { Exit::Done } else { Exit::Absent })
 }
 
-fn failure(error: HttpTokenError) -> Failure {
+pub(crate) fn failure(error: HttpTokenError) -> Failure {
     let failed = Failure { exit: Exit::Failed, message: error.to_string(), hint: None };
     match error {
         HttpTokenError::Cluster(error) => pin::failure(&error),
         HttpTokenError::Exists(name) => {
             failed.hint(format!("take another name, or remove the token with `blockraft token rm {name}`"))
         }
+        HttpTokenError::OwnedAdmin => Failure::usage(failed.message),
         _ => failed,
     }
 }
@@ -159,10 +186,11 @@ const DAY: u64 = 86_400;
 
 const AFTER_HELP: &str = "\
 Examples:
-  blockraft token add ci --scope write --quota 10GiB --expires 90d
+  blockraft token add ci --owner web --scope write --quota 10GiB --expires 90d
+  blockraft token add laptop --owner alice
   blockraft token ls
   blockraft token rm ci
 
 Programs send the token as `Authorization: Bearer blockraft_…`.
-JSON: add: {\"name\", \"token\", \"scope\", \"quota\", \"end\": in seconds since 1970}; ls: the same with \"used\" and without
+JSON: add: {\"name\", \"token\", \"owner\", \"scope\", \"quota\", \"end\": in seconds since 1970}; ls: the same with \"used\" and without
 \"token\"; rm: {\"name\", \"outcome\"}";

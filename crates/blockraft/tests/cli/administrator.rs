@@ -12,7 +12,8 @@ fn only_the_administrator_lists_imports_collects_and_makes_tokens() {
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     let unpinned = node.put(b"unpinned");
     let lines = ["imports ls", "imports end --all", "token add ci --scope read", "token rm ci", "gc --remove"];
-    for line in ["config set collect off", "config unset collect"].into_iter().chain(lines) {
+    for line in ["config set collect off", "config unset collect", "owner set a", "owner rm a"].into_iter().chain(lines)
+    {
         let arguments: Vec<&str> = line.split(' ').collect();
         let refused = node.run(&[&arguments[..], &["--client", "guest"]].concat());
         assert!(

@@ -17,6 +17,8 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
 
     assert_ne!(node.run(&["rm", &cid]).code, 0);
     node.done(&["pin", "rm", &cid]);
+    node.done(&["owner", "set", "alice", "--quota", "5"]);
+    node.done(&["pin", "rm", &cid, "--owner", "alice"]);
     node.done(&["rm", &cid]);
     node.done(&["token", "add", "ci", "--scope", "read"]);
     node.done(&["token", "rm", "ci"]);
@@ -34,6 +36,9 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
     ] {
         let line = format!("who=\"client:admin\" action={action:?} objects=[{object:?}] outcome={outcome:?}");
         assert!(audited.contains(&line), "{line} in {audited:#?}");
+    }
+    for objects in [r#""alice", "quota:5"] outcome="done""#, r#""owner:alice"] outcome="absent""#] {
+        assert!(audited.iter().any(|line| line.ends_with(objects)), "{objects} in {audited:#?}");
     }
     let refused = |line: &String| line.starts_with("who=\"client:guest\"") && line.ends_with("\"refused: Forbidden\"");
     assert!(audited.iter().any(refused), "{audited:#?}");

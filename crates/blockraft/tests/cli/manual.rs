@@ -120,6 +120,7 @@ const TOUR: &[&str] = &[
     "setup/cluster.md",
     "use/storing.md",
     "use/remote-access.md",
+    "use/owners.md",
     "operate/members.md",
     "operate/addresses.md",
     "operate/certificates.md",

@@ -3,11 +3,41 @@ use serde_json::json;
 use crate::harness::LoneNode;
 
 #[test]
+fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
+    let node = LoneNode::start();
+    let cid = node.put(b"five!");
+    let run = |line: &str, code, said: &str| {
+        let run = node.run(&Vec::from_iter(line.replace("CID", &cid).split(' ')));
+        let all = format!("{}{}", run.text(), run.stderr);
+        assert!(run.code == code && all.contains(said), "{line}: {} {all}", run.code);
+        all
+    };
+    run("token add a --owner alice --scope admin", 2, "scope admin");
+    assert!(!run("token add a --owner alice --quota 4 --ref site", 0, "blockraft_a_owned_").contains("no owner"));
+    run("token add a --owner alice --quota 100", 1, "already");
+    run("token ls", 0, "a  pin  owner alice  never ends");
+    run("pin add CID --owner alice", 1, "quota has no room");
+    run("pin add CID --owner bob", 1, "owner set");
+    run("owner set alice --quota 5", 0, "alice  set");
+    run("pin add CID --owner alice", 0, "  pinned");
+    run("pin add CID", 0, "  pinned");
+    run("pin rm CID", 0, "stays pinned for alice");
+    run("owner rm alice", 1, "token rm a");
+    run("token rm a", 0, "removed");
+    run("owner ls", 0, "alice  5 B of 5 B used  1 pins  ref site\n");
+    run("owner rm alice", 1, "still has pins");
+    run("pin rm CID --owner alice", 0, "unpinned");
+    run("owner rm alice", 0, "removed");
+    run("owner rm alice", 3, "no such owner");
+}
+
+#[test]
 fn a_token_is_shown_once_and_listed_until_it_is_removed() {
     let node = LoneNode::start();
     let added = node.run(&["token", "add", "ci", "--scope", "write", "--quota", "10GiB", "--expires", "90d"]);
     let token = added.text().trim();
     assert!(added.code == 0 && token.starts_with("blockraft_ci_") && token.len() == 77, "{token} {}", added.stderr);
+    assert!(added.stderr.contains("has no owner"), "{}", added.stderr);
     let twice = node.run(&["token", "add", "ci", "--scope", "read"]);
     assert!(twice.code == 1 && twice.stderr.contains("token rm ci"), "{}", twice.stderr);
     let open = node.run(&["token", "add", "backup", "--scope", "read", "--json"]).objects();

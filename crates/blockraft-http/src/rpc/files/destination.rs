@@ -21,6 +21,9 @@ impl Destination {
     /// default.
     pub(crate) async fn open(call: &Call) -> Result<Option<Self>, Failure> {
         let Some(text) = call.query.bytes("to-files").find(|text| !text.is_empty()) else { return Ok(None) };
+        if call.caller.owner().is_some() {
+            return Err(Failure::forbidden("owners have no mutable folders; leave out the option to-files"));
+        }
         for other in ["only-hash", "wrap-with-directory"] {
             if call.query.flag(other, false)? {
                 return Err(Failure::bad_request(format!("the options {other} and to-files exclude each other")));

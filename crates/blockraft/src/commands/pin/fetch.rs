@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use blockraft_blocks::Cid;
 use blockraft_client::{
-    Client, FetchOrder, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, SwarmError,
+    Client, FetchOrder, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, PinSet, SwarmError,
 };
 use blockraft_input::shown::escaped;
 use blockraft_input::value;
@@ -22,12 +22,13 @@ use crate::tally::Tally;
 /// Orders all fetches, and then follows them. Each result is printed when it is known.
 pub(super) async fn add(
     client: &Client,
+    pins: &PinSet,
     roots: &[Cid],
     options: &PinOptions,
     origins: &[String],
     output: &mut Output,
 ) -> Result<Exit, Failure> {
-    let (pins, reach, mut placed, mut exit) = (client.pin_set(), Reach::default(), Vec::new(), Exit::Done);
+    let (reach, mut placed, mut exit) = (Reach::default(), Vec::new(), Exit::Done);
     let notice = Notice { options, unfinished: Cell::new(0), output: Output::new(output.format()) };
     let mut cids = core::pin::pin!(reach.while_there(roots));
     while let Some(cid) = cids.next().await {

@@ -1,0 +1,95 @@
+//! The owners of pins. All members need release 0.3.0, and changes of owners need the client `admin`.
+
+use blockraft_blocks::Cid;
+use blockraft_types::NodeId;
+use blockraft_wire::client::owner::GRANTS_MAX;
+use blockraft_wire::client::{
+    GraphAnswer, GraphChange, GraphOperation, ListedOwner, OwnRemoval, OwnerUpdate, UnpinNames, UnpinOptions,
+};
+
+use crate::client::Client;
+use crate::pin_set::PinSet;
+use crate::pins::GraphError;
+use crate::pool::Answered;
+use crate::references::check;
+
+impl Client {
+    /// Makes an owner, or changes its rights. A new owner has no quota, no references, and may not share.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn set_owner(&self, owner: &str, update: OwnerUpdate) -> Result<(), GraphError> {
+        check(owner)?;
+        update.grant.iter().chain(&update.revoke).try_for_each(|name| check(name))?;
+        if GRANTS_MAX < update.grant.len().max(update.revoke.len()) {
+            return Err(GraphError::Impossible { reason: format!("an owner has at most {GRANTS_MAX} references") });
+        }
+        match self.change(GraphChange::SetOwner(owner.to_owned(), update)).await? {
+            Answered { answer: GraphAnswer::OwnerChanged, .. } => Ok(()),
+            Answered { answer, node } => Err(refusal(answer, node)),
+        }
+    }
+
+    /// Removes an owner that has neither pins nor uploads. Returns whether the owner existed.
+    ///
+    /// Remove its tokens first: they would still read blocks, and act for a later owner of that name.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn remove_owner(&self, owner: &str) -> Result<bool, GraphError> {
+        check(owner)?;
+        match self.change(GraphChange::RemoveOwner(owner.to_owned())).await? {
+            Answered { answer: GraphAnswer::OwnerChanged, .. } => Ok(true),
+            Answered { answer: GraphAnswer::OwnerAbsent, .. } => Ok(false),
+            Answered { answer, node } => Err(refusal(answer, node)),
+        }
+    }
+
+    /// A page of the owners behind the name `after`; empty at the end.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn owners(&self, after: Option<&str>) -> Result<Vec<ListedOwner>, GraphError> {
+        after.map_or(Ok(()), check)?;
+        match self.ask_graph(GraphOperation::Owners { after: after.map(str::to_owned) }).await? {
+            Answered { answer: GraphAnswer::Owners(owners), .. } => Ok(owners),
+            Answered { answer, node } => Err(refusal(answer, node)),
+        }
+    }
+}
+
+impl PinSet {
+    /// Removes pins like [`remove`](Self::remove). A set without an owner removes only pins without an owner.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`].
+    pub async fn remove_own(&self, root: &Cid, options: &UnpinOptions) -> Result<OwnRemoval, GraphError> {
+        let owner = &self.terms.owner;
+        owner.as_deref().map_or(Ok(()), check)?;
+        if let UnpinNames::Only(name) = &options.names {
+            check(name)?;
+        }
+        match self.client.change(GraphChange::RemovePinsOf(root.clone(), options.clone(), owner.clone())).await {
+            Ok(Answered { answer: GraphAnswer::OwnPinsRemoved(removal), .. }) => Ok(removal),
+            Ok(Answered { answer, node }) => Err(refusal(answer, node)),
+            // Such a cluster has no owners.
+            Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) if owner.is_none() => {
+                let mut removal = OwnRemoval::default();
+                removal.widest = Box::pin(self.remove_any(root, options)).await?;
+                Ok(removal)
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+fn refusal(answer: GraphAnswer, node: NodeId) -> GraphError {
+    match answer {
+        GraphAnswer::PinRefused { reason } => GraphError::Impossible { reason },
+        _ => GraphError::Unexpected { node },
+    }
+}

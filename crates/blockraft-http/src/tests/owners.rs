@@ -1,0 +1,151 @@
+//! Owners: their tokens, their pins and their quotas.
+
+use std::time::Duration;
+
+use blockraft_blocks::Codec;
+use blockraft_catalog::ReferenceChange;
+use blockraft_node::{Node, Owner, OwnerUpdate};
+use serde_json::{Value, json};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::tests::client::{Answer, exchange};
+use crate::tests::fake_swarm::{FakeSwarm, remote};
+use crate::tests::pinning::{read, with_body};
+use crate::tests::secure::upload;
+use crate::tests::site::Site;
+use crate::{Scope, Token, TokenName};
+
+/// Makes or changes an owner, and returns the text of a new token with the scope `pin`.
+pub(crate) async fn owned_token(node: &Node, name: &str, owner: &str, update: OwnerUpdate) -> String {
+    let (name, owner): (TokenName, Owner) = (name.parse().unwrap(), owner.parse().unwrap());
+    node.set_owner(None, owner.clone(), update).await.unwrap();
+    let (token, text) = Token::issue_for(owner, &name, [7; 32], Scope::Pin, None);
+    let change = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
+    node.change_reference(change).await.unwrap();
+    text
+}
+
+/// A client with a token.
+pub(super) struct User<'a> {
+    pub(super) site: &'a Site,
+    pub(super) bearer: String,
+}
+
+impl<'a> User<'a> {
+    pub(super) async fn new(site: &'a Site, owner: &str, update: OwnerUpdate) -> Self {
+        Self::with(site, &owned_token(&site.access.node, owner, owner, update).await)
+    }
+
+    pub(super) fn with(site: &'a Site, token: &str) -> Self {
+        Self { site, bearer: format!("Authorization: Bearer {token}") }
+    }
+
+    pub(super) async fn call(&self, command: &str, file: &[u8]) -> Answer {
+        exchange(TcpStream::connect(self.site.api).await.unwrap(), "POST", &upload(command, &[&self.bearer], file))
+            .await
+    }
+
+    pub(super) async fn send(&self, method: &str, target: &str, body: &Value) -> Answer {
+        let request = with_body(method, target, &[&self.bearer], body);
+        exchange(TcpStream::connect(self.site.api).await.unwrap(), method, &request).await
+    }
+
+    /// Orders a pin, and returns its id.
+    pub(super) async fn order(&self, pin: &Value) -> String {
+        read(&self.send("POST", "/pins", pin).await, 202)["requestid"].as_str().unwrap().to_owned()
+    }
+
+    /// Asks for an order until the answer contains `text`.
+    pub(super) async fn until(&self, id: &str, text: &str) {
+        let target = format!("/pins/{id}");
+        let asking = async { while !self.send("GET", &target, &Value::Null).await.text().contains(text) {} };
+        timeout(Duration::from_secs(60), asking).await.expect(text);
+    }
+
+    async fn used(&self) -> Value {
+        read(&self.call("repo/stat", b"").await, 200)["RepoSize"].clone()
+    }
+}
+
+fn quota(bytes: u64) -> OwnerUpdate {
+    let mut update = OwnerUpdate::default();
+    update.quota = Some(Some(bytes));
+    update
+}
+
+#[tokio::test]
+async fn room_returns_after_an_unpin_and_the_usage_outlasts_a_token() {
+    let site = Site::new().await;
+    let alice = User::new(&site, "alice", quota(10)).await;
+    read(&alice.call("block/put?pin=true", b"sixsix").await, 200);
+    read(&alice.call("block/put", b"five!").await, 507);
+    assert_eq!(alice.used().await, 6);
+    read(&alice.call(&format!("pin/rm?arg={}", remote("sixsix")), b"").await, 200);
+    read(&alice.call("block/put", b"five!").await, 200);
+    read(&alice.call(&format!("pin/add?arg={}", remote("sixsix")), b"").await, 507);
+    assert_eq!(alice.used().await, 5);
+
+    let later = User::with(&site, &owned_token(&site.access.node, "later", "alice", quota(11)).await);
+    read(&later.call(&format!("pin/add?arg={}", remote("sixsix")), b"").await, 200);
+    read(&later.call("add", b"1").await, 507);
+    assert_eq!(later.used().await, 11);
+    site.delete(&remote("five!")).await;
+    assert_eq!(later.used().await, 6);
+}
+
+#[tokio::test]
+async fn an_order_beyond_the_quota_fails_and_goes_on_when_there_is_room() {
+    let site = Site::new().await;
+    let alice = User::new(&site, "alice", quota(4)).await;
+    let id = alice.order(&json!({ "cid": site.add_block(Codec::RAW, "five!").await.to_string() })).await;
+    alice.until(&id, "quota has no room").await;
+    alice.until(&id, "\"failed\"").await;
+    site.access.node.set_owner(None, "alice".parse().unwrap(), quota(5)).await.unwrap();
+    alice.until(&id, "\"pinned\"").await;
+    assert_eq!(alice.used().await, 5);
+}
+
+#[tokio::test]
+async fn each_owner_pays_for_its_own_fetch() {
+    let site = Site::new().await;
+    let swarm = FakeSwarm::attach(&site.access.node);
+    swarm.supply("five!");
+    let (alice, bob) = (User::new(&site, "alice", quota(4)).await, User::new(&site, "bob", quota(5)).await);
+    let command = format!("pin/add?arg={}", remote("five!"));
+    let refused = alice.call(&command, b"").await;
+    assert!(refused.text().contains("quota has no room for the blocks"), "{}", refused.text());
+    read(&bob.call(&command, b"").await, 200);
+    assert_eq!([alice.used().await, bob.used().await], [0, 5]);
+}
+
+#[tokio::test]
+async fn sharing_needs_the_right() {
+    let site = Site::new().await;
+    let cid = site.add_block(Codec::RAW, "here").await.to_string();
+    for (owner, may_share, statuses) in [("alice", true, [200, 200, 202]), ("bob", false, [403; 3])] {
+        let mut update = OwnerUpdate::default();
+        update.may_share = Some(may_share);
+        let user = User::new(&site, owner, update).await;
+        let answers = [
+            user.call("add?pin-name=public/a", b"file").await,
+            user.call(&format!("pin/add?arg={cid}&name=public/b"), b"").await,
+            user.send("POST", "/pins", &json!({ "cid": cid, "name": "public/c" })).await,
+        ];
+        assert_eq!(answers.map(|answer| answer.status), statuses, "{owner}");
+    }
+}
+
+#[tokio::test]
+async fn an_owners_token_never_passes_for_one_without_an_owner() {
+    let (site, name) = (Site::new().await, "gone".parse().unwrap());
+    let owned = Token::issue_for("a".repeat(64).parse().unwrap(), &name, [7; 32], Scope::Pin, Some(u64::MAX));
+    let plain = Token::issue(&name, [7; 32], Scope::Pin, None, None);
+    for ((token, text), is_owned) in [(owned, true), (plain, false)] {
+        let as_released = token.to_target().record::<([u8; 32], Scope, Option<u64>, Option<u64>)>();
+        assert_eq!(as_released.is_err(), is_owned);
+        assert_eq!(Token::from_target(&token.to_target()).unwrap(), token);
+        // The cluster knows neither token, and the address is on loopback.
+        assert_eq!(User::with(&site, &text).call("pin/ls", b"").await.status, if is_owned { 401 } else { 200 });
+    }
+}

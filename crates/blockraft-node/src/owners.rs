@@ -1,0 +1,93 @@
+//! The owners of pins: their rights and their usage.
+
+use blockraft_catalog::{GraphOutcome, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinPage, RequestCommand};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_types::{Position, Turn};
+use blockraft_wire::client::owner::GRANTS_MAX;
+use thiserror::Error;
+
+use crate::answer::Answer;
+use crate::node::Node;
+use crate::read::read_error::ReadError;
+use crate::write::once::foreign_outcome;
+
+/// Why an owner wasn't changed.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum OwnerError {
+    /// The owner has pins or uploads.
+    #[error(
+        "the owner still has pins or unpinned uploads: see `blockraft pin ls --owner`, and run `blockraft pin rm --owner` and `blockraft gc --remove`"
+    )]
+    InUse,
+    /// The rights break a rule.
+    #[error(
+        "an owner has at most {GRANTS_MAX} references, none below blockraft/, and keeps the right to share until its pins with names that begin with public/ are removed"
+    )]
+    Rights,
+    /// The write isn't known to have happened. All members need release 0.3.0.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+impl Node {
+    /// The rights and the usage of an owner, if it exists.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn owner(
+        &self,
+        owner: &Owner,
+        consistency: Consistency,
+    ) -> Result<Answer<Option<OwnerRecord>>, ReadError> {
+        let owner = owner.clone();
+        self.shared.reader.look_up(consistency, move |rows| rows.owner(&owner)).await
+    }
+
+    /// A page of at most `limit` owners, in the order of their names.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn owners(
+        &self,
+        after: Option<Owner>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<PinPage<(Owner, OwnerRecord), Owner>>, ReadError> {
+        self.shared.reader.look_up(consistency, move |rows| rows.owners(after.as_ref(), limit)).await
+    }
+
+    /// Makes an owner or changes its rights, in the turn of a client's session if there is one.
+    ///
+    /// # Errors
+    /// See [`OwnerError`].
+    pub async fn set_owner(
+        &self,
+        turn: Option<Turn>,
+        owner: Owner,
+        update: OwnerUpdate,
+    ) -> Result<Position, OwnerError> {
+        if GRANTS_MAX < update.grant.len().max(update.revoke.len()) {
+            return Err(OwnerError::Rights);
+        }
+        match self.request(turn, RequestCommand::Owner(owner, OwnerChange::Set(update))).await? {
+            (GraphOutcome::Done, position) => Ok(position),
+            (GraphOutcome::NotAllowed, _) => Err(OwnerError::Rights),
+            _ => Err(foreign_outcome().into()),
+        }
+    }
+
+    /// Removes an owner that has neither pins nor uploads, and tells whether it existed. Its tokens stay.
+    ///
+    /// # Errors
+    /// See [`OwnerError`].
+    pub async fn remove_owner(&self, turn: Option<Turn>, owner: Owner) -> Result<Answer<bool>, OwnerError> {
+        match self.request(turn, RequestCommand::Owner(owner, OwnerChange::Remove)).await? {
+            (GraphOutcome::Done, position) => Ok(Answer { value: true, position }),
+            (GraphOutcome::OwnerAbsent, position) => Ok(Answer { value: false, position }),
+            (GraphOutcome::NotAllowed, _) => Err(OwnerError::InUse),
+            _ => Err(foreign_outcome().into()),
+        }
+    }
+}

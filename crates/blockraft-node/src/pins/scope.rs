@@ -1,0 +1,68 @@
+//! The owner of a [`PinSet`]: the pins that the set sees, and the author of its commands.
+
+use std::time::SystemTime;
+
+use blockraft_catalog::{Author, GraphOutcome, Owner, RequestCommand};
+use blockraft_member::write_error::WriteError;
+use blockraft_types::{Position, Turn};
+
+use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_set::PinSet;
+use crate::pins::wall_clock::milliseconds;
+
+impl PinSet {
+    /// Lists, sets and removes only pins of this owner, within its rights and its quota.
+    ///
+    /// Changes fail with [`WriteError::MemberTooOld`] until all members run release 0.3.0. The methods that only fill,
+    /// fetch or watch a pin take any id: check an id from outside with [`get`](Self::get).
+    #[must_use]
+    pub fn of_owner(self, owner: Owner) -> Self {
+        Self { owner: Some(owner), ..self }
+    }
+
+    /// The owner; `None` for the set of all pins.
+    #[must_use]
+    pub const fn owner(&self) -> Option<&Owner> {
+        self.owner.as_ref()
+    }
+
+    /// Lets new pins expire at this time, in milliseconds since 1970. An existing pin keeps a longer life.
+    #[must_use]
+    pub fn expiring(self, expires: Option<u64>) -> Self {
+        Self { expires, ..self }
+    }
+
+    pub(crate) fn sees(&self, pin: &PinInfo) -> bool {
+        self.owner.is_none() || self.owns(pin)
+    }
+
+    /// Whether a request may rely on the pin.
+    pub(crate) fn owns(&self, pin: &PinInfo) -> bool {
+        self.owner == pin.owner
+    }
+
+    /// Whether the commands of earlier releases can stand in.
+    pub(crate) const fn is_plain(&self) -> bool {
+        self.owner.is_none() && self.expires.is_none()
+    }
+
+    /// Carries out a command once, with its author.
+    pub(crate) async fn request(
+        &self,
+        turn: Option<Turn>,
+        command: RequestCommand,
+    ) -> Result<(GraphOutcome, Position), WriteError> {
+        // The first pin of a new cluster gets a time too.
+        Box::pin(self.node.finish_upgrade()).await?;
+        Box::pin(self.node.request(turn, self.authored(command))).await
+    }
+
+    pub(crate) fn authored(&self, command: RequestCommand) -> RequestCommand {
+        if self.is_plain() && !self.node.shared.releases.knows_upkeep() {
+            return command;
+        }
+        let mut author = Author::new(self.owner.clone(), self.time.unwrap_or_else(|| milliseconds(SystemTime::now())));
+        author.expires = self.expires;
+        command.by(author)
+    }
+}

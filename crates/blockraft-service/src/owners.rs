@@ -1,0 +1,107 @@
+//! Requests about owners, and about their pins.
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{Label, PinRoot};
+use blockraft_node::{Consistency, Owner, OwnerError, OwnerUpdate, PinError, PinOptions, PinSet, UnpinOptions};
+use blockraft_types::Turn;
+use blockraft_wire::client::owner::{self as wire, OWNERS_MAX};
+use blockraft_wire::client::{GraphAnswer, ListedOwner, PinTerms};
+
+use crate::operations::unread;
+use crate::pinning::{Done, added, refused, undone};
+use crate::served::Served;
+
+/// The pins of an owner, or all pins.
+pub(crate) fn pin_set(served: &Served, owner: Option<&str>) -> Result<PinSet, PinError> {
+    Ok(owner.map(parse).transpose()?.into_iter().fold(served.node.pin_set(), PinSet::of_owner))
+}
+
+pub(crate) async fn add_pin(served: &Served, turn: Turn, cid: &Cid, options: &PinOptions, terms: &PinTerms) -> Done {
+    let adding = async {
+        let pins = pin_set(served, terms.owner.as_deref())?.expiring(terms.expires);
+        let root = pins.prepare_root(cid).await?;
+        pins.add_in(Some(turn), root, options).await
+    };
+    added(served, Box::pin(adding).await)
+}
+
+pub(crate) async fn remove_pins(
+    served: &Served,
+    turn: Turn,
+    cid: &Cid,
+    options: &UnpinOptions,
+    owner: Option<&str>,
+) -> Done {
+    let removing = async { pin_set(served, owner)?.remove_own_in(Some(turn), PinRoot::for_cid(cid), options).await };
+    match Box::pin(removing).await {
+        Ok(removed) => Ok((removed.position, GraphAnswer::OwnPinsRemoved(removed.value))),
+        Err(error) => refused(served, error),
+    }
+}
+
+pub(crate) async fn set(served: &Served, turn: Turn, owner: &str, update: wire::OwnerUpdate) -> Done {
+    match (parse(owner), checked(update)) {
+        (Ok(owner), Ok(update)) => match served.node.set_owner(Some(turn), owner, update).await {
+            Ok(position) => Ok((position, GraphAnswer::OwnerChanged)),
+            Err(error) => unchanged(served, error),
+        },
+        (Err(error), _) | (_, Err(error)) => refused(served, error),
+    }
+}
+
+pub(crate) async fn remove(served: &Served, turn: Turn, owner: &str) -> Done {
+    let Ok(owner) = parse(owner) else { return Ok((served.node.status().last_applied(), GraphAnswer::OwnerAbsent)) };
+    match served.node.remove_owner(Some(turn), owner).await {
+        Ok(removed) if removed.value => Ok((removed.position, GraphAnswer::OwnerChanged)),
+        Ok(removed) => Ok((removed.position, GraphAnswer::OwnerAbsent)),
+        Err(error) => unchanged(served, error),
+    }
+}
+
+pub(crate) async fn list(served: &Served, after: Option<&str>) -> Done {
+    let after = match after.map(parse).transpose() {
+        Ok(after) => after,
+        Err(error) => return refused(served, error),
+    };
+    let page = served.node.owners(after, OWNERS_MAX, Consistency::Linearizable).await;
+    let page = page.map_err(|error| unread(served, &error))?;
+    let (mut owners, mut bytes) = (Vec::new(), 0);
+    for (owner, record) in page.value.items {
+        let (mut listed, usage) = (ListedOwner::default(), record.usage);
+        (listed.name, listed.quota, listed.may_share) = (owner.to_string(), record.quota, record.may_share);
+        (listed.pins, listed.pinned_bytes, listed.uploaded_bytes) =
+            (usage.pins, usage.pinned_bytes, usage.uploaded_bytes);
+        listed.references = record.references.into_iter().map(String::from).collect();
+        bytes += listed.references.iter().map(String::len).sum::<usize>();
+        owners.push(listed);
+        if PAGE_BYTES < bytes {
+            break;
+        }
+    }
+    Ok((page.position, GraphAnswer::Owners(owners)))
+}
+
+fn checked(told: wire::OwnerUpdate) -> Result<OwnerUpdate, PinError> {
+    let labels = |names: Vec<String>| {
+        let labels: Result<Vec<Label>, _> = names.into_iter().map(Label::new).collect();
+        labels.map_err(|error| PinError::Options { reason: error.to_string() })
+    };
+    let mut update = OwnerUpdate::default();
+    (update.quota, update.may_share) = (told.quota, told.may_share);
+    (update.grant, update.revoke) = (labels(told.grant)?, labels(told.revoke)?);
+    Ok(update)
+}
+
+fn parse(owner: &str) -> Result<Owner, PinError> {
+    owner.parse::<Owner>().map_err(|error| PinError::Options { reason: error.to_string() })
+}
+
+fn unchanged(served: &Served, error: OwnerError) -> Done {
+    match error {
+        OwnerError::Write(error) => undone(served, &error),
+        error => Ok((served.node.status().last_applied(), GraphAnswer::PinRefused { reason: error.to_string() })),
+    }
+}
+
+/// The bytes of references after which a page ends, so that the answer fits into the header of a frame.
+const PAGE_BYTES: usize = 4 << 10;

@@ -1,0 +1,156 @@
+//! `blockraft owner`.
+
+use blockraft_catalog::Owner;
+use blockraft_client::{ListedOwner, OwnerUpdate};
+use blockraft_input::shown::escaped;
+use blockraft_server::http_tokens::{self, HttpTokenError};
+use clap::{Args, Subcommand};
+use futures::StreamExt;
+use serde_json::json;
+
+use crate::commands::{pin, reference, token};
+use crate::connection::ConnectionArguments;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::size;
+use crate::typed;
+
+/// An owner is a user of the cluster, with pins, tokens and a quota of its own.
+#[derive(Debug, Subcommand)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) enum OwnerCommand {
+    /// Make an owner, or change the given rights
+    Set(SetArguments),
+    /// List all owners with their usage
+    Ls(LsArguments),
+    /// Remove an owner that has no tokens, pins or uploads
+    Rm(OwnerArguments),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SetArguments {
+    /// The limit for the sizes of the owner's pins and its unpinned uploads, such as 10GiB
+    #[arg(long, value_name = "SIZE", value_parser = size::parse)]
+    quota: Option<u64>,
+    /// Remove the quota
+    #[arg(long, conflicts_with = "quota")]
+    no_quota: bool,
+    /// Let the owner move this reference; may be repeated
+    #[arg(long = "ref", value_name = "NAME", value_parser = reference::parse_name)]
+    grant: Vec<String>,
+    /// Withdraw a reference; may be repeated
+    #[arg(long = "no-ref", value_name = "NAME", value_parser = reference::parse_name)]
+    revoke: Vec<String>,
+    /// Let the owner share pins with everybody, by names that begin with public/
+    #[arg(long)]
+    share: bool,
+    /// Withdraw the right to share; remove the shared pins first
+    #[arg(long, conflicts_with = "share")]
+    no_share: bool,
+    #[command(flatten)]
+    of: OwnerArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct LsArguments {
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct OwnerArguments {
+    /// The owner's name: 1 to 64 of a-z A-Z 0-9 - . _ @
+    #[arg(value_name = "OWNER", value_parser = typed::name::<Owner>)]
+    owner: Owner,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(command: OwnerCommand, output: &mut Output) -> Result<Exit, Failure> {
+    match command {
+        OwnerCommand::Set(arguments) => set(arguments, output).await,
+        OwnerCommand::Ls(arguments) => list(arguments, output).await,
+        OwnerCommand::Rm(arguments) => remove(arguments, output).await,
+    }
+}
+
+async fn set(arguments: SetArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let SetArguments { quota, no_quota, grant, revoke, share, no_share, of } = arguments;
+    if let Some(name) = grant.iter().find(|name| revoke.contains(name)) {
+        return Err(Failure::usage(format!("give {} to either --ref or --no-ref", escaped(name))));
+    }
+    let mut update = OwnerUpdate::default();
+    update.quota = (no_quota || quota.is_some()).then_some(quota);
+    update.may_share = (share || no_share).then_some(share);
+    (update.grant, update.revoke) = (grant, revoke);
+    let client = of.connection.connect().await?;
+    client.set_owner(of.owner.as_str(), update).await.map_err(|error| pin::failure(&error))?;
+    print_outcome(&of.owner, "set", output)?;
+    client.close().await;
+    Ok(Exit::Done)
+}
+
+async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let (client, mut after) = (arguments.connection.connect().await?, None::<String>);
+    loop {
+        let mut page = client.owners(after.as_deref()).await.map_err(|error| pin::failure(&error))?;
+        page.iter().try_for_each(|owner| show(owner, output))?;
+        let Some(last) = page.pop() else { break };
+        after = Some(last.name);
+    }
+    client.close().await;
+    Ok(Exit::Done)
+}
+
+fn show(owner: &ListedOwner, output: &mut Output) -> Result<(), Failure> {
+    let ListedOwner { name, quota, may_share, references, pins, pinned_bytes, uploaded_bytes, .. } = owner;
+    let used = pinned_bytes.saturating_add(*uploaded_bytes);
+    let limit = quota.map(|quota| format!(" of {}", size::human(quota))).unwrap_or_default();
+    let mut parts = vec![name.clone(), format!("{}{limit} used", size::human(used)), format!("{pins} pins")];
+    parts.extend((0 < *uploaded_bytes).then(|| format!("{} unpinned", size::human(*uploaded_bytes))));
+    parts.extend(may_share.then(|| "may share".to_owned()));
+    parts.extend(references.iter().map(|name| format!("ref {}", escaped(name))));
+    output.line(parts.join("  "), || {
+        json!({
+            "name": name, "quota": quota, "used": used, "pins": pins, "pinned_bytes": pinned_bytes,
+            "uploaded_bytes": uploaded_bytes, "references": references, "share": may_share,
+        })
+    })
+}
+
+async fn remove(arguments: OwnerArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let OwnerArguments { owner, connection } = arguments;
+    let client = connection.connect().await?;
+    let mut tokens = http_tokens::list(&client);
+    while let Some(listed) = tokens.next().await {
+        match listed {
+            // The token would act for a later owner of this name.
+            Ok(listed) if listed.token.owner() == Some(&owner) => {
+                let failure = Failure { exit: Exit::Failed, message: format!("{owner} still has a token"), hint: None };
+                return Err(failure.hint(format!("run `blockraft token rm {}`", listed.name)));
+            }
+            Ok(_) | Err(HttpTokenError::Foreign(_)) => {}
+            Err(error) => return Err(token::failure(error)),
+        }
+    }
+    drop(tokens);
+    let existed = client.remove_owner(owner.as_str()).await.map_err(|error| pin::failure(&error))?;
+    print_outcome(&owner, if existed { "removed" } else { "no such owner" }, output)?;
+    client.close().await;
+    Ok(if existed { Exit::Done } else { Exit::Absent })
+}
+
+fn print_outcome(owner: &Owner, word: &str, output: &mut Output) -> Result<(), Failure> {
+    output.line(format_args!("{owner}  {word}"), || json!({ "name": owner.as_str(), "outcome": word }))
+}
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft owner set alice --quota 20GiB
+  blockraft owner set web --ref site --share
+  blockraft owner ls
+  blockraft owner rm alice
+
+`blockraft token add NAME --owner OWNER` makes a token for an owner.
+JSON: set, rm: {\"name\", \"outcome\"}; ls: {\"name\", \"quota\", \"used\", \"pins\", \"pinned_bytes\",
+\"uploaded_bytes\", \"references\", \"share\"}";
