@@ -3,11 +3,12 @@
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 
+use blockraft_catalog::cold::{Merge, MergeStep};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_objects::ObjectStore;
 use blockraft_packs::chunk::{frame, key, take_page};
 use blockraft_packs::layout::read;
-use blockraft_packs::manifest::{Backup, digest};
+use blockraft_packs::manifest::{self, Backup, Layer, digest};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 
@@ -52,8 +53,29 @@ pub(crate) fn pages<'a>(
     store: &'a dyn ObjectStore,
     backup: &'a Backup,
 ) -> BoxStream<'a, Result<DumpPage, BackupError>> {
-    let chunk = move |(number, (length, expected)): (usize, (u64, String))| async move {
-        let key = key(&backup.id, number);
+    let mut layers: Vec<_> = backup.layers().into_iter().map(|layer| layer_pages(store, backup, layer)).collect();
+    if layers.len() == 1 {
+        return layers.remove(0);
+    }
+    let newer = move |_| BackupError::Newer { key: manifest::key(&backup.id) };
+    let merged = stream::try_unfold((Merge::new(layers.len()), layers), move |(mut merge, mut layers)| async move {
+        loop {
+            match merge.step().map_err(newer)? {
+                MergeStep::Needs(layer) => merge.feed(layers[layer].try_next().await?).map_err(newer)?,
+                MergeStep::Page(page) => return Ok(Some((page, (merge, layers)))),
+                MergeStep::End => return Ok(None),
+            }
+        }
+    });
+    merged.fuse().boxed()
+}
+
+fn layer_pages<'a>(
+    store: &'a dyn ObjectStore,
+    backup: &'a Backup,
+    Layer { id, chunks, .. }: Layer,
+) -> BoxStream<'a, Result<DumpPage, BackupError>> {
+    let chunk = move |(key, (length, expected)): (String, (u64, String))| async move {
         let Some(mut rest) = read(store, &key, 0..length).await?.filter(|chunk| digest(chunk) == expected) else {
             return Err(BackupError::Damaged { id: backup.id.clone(), key });
         };
@@ -66,7 +88,7 @@ pub(crate) fn pages<'a>(
         };
         Ok(stream::iter(std::iter::from_fn(next)))
     };
-    stream::iter(backup.chunks.clone().into_iter().enumerate()).then(chunk).try_flatten().boxed()
+    stream::iter((0..chunks.len()).map(move |number| key(&id, number)).zip(chunks)).then(chunk).try_flatten().boxed()
 }
 
 const CHUNK_BYTES_MAX: usize = if cfg!(test) { 256 } else { 8 << 20 };

@@ -37,6 +37,12 @@ pub enum BackupError {
         /// The id.
         id: String,
     },
+    /// Every backup and restore point is later than the wanted time.
+    #[error("no backup or restore point is so old; the oldest is {oldest}, whose id begins with its time in UTC")]
+    TooEarly {
+        /// The id of the oldest.
+        oldest: String,
+    },
     /// The newest backup can't be told.
     #[error(
         "the backups are of several clusters or formations, or a clock or a cluster went back, so one backup has to be named"

@@ -38,7 +38,9 @@ pub struct Verified {
 }
 
 impl Repository {
-    /// Checks all backups. Only [`Depth::Repair`] writes, and not into the folder of a cluster.
+    /// Checks all backups, and the newest restore point.
+    ///
+    /// Only [`Depth::Repair`] writes, and not into the folder of a cluster.
     ///
     /// Backups and unneeded packs that are removed meanwhile are no damage.
     ///
@@ -49,7 +51,7 @@ impl Repository {
             self.refuse_bucket().await?;
         }
         // Manifests first: the packs of a backup are older than its manifest.
-        let Listing { backups, unreadable } = self.list().await?;
+        let Listing { backups, unreadable } = self.list_with_point(None).await?;
         if backups.is_empty() && unreadable.is_empty() {
             return Err(BackupError::Empty);
         }
@@ -72,7 +74,8 @@ impl Repository {
         }
         if results.iter().any(|(_, result)| result.is_err()) {
             let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
-            results.retain(|(id, result)| result.is_ok() || ids.contains_key(id));
+            let points = self.points().await?;
+            results.retain(|(id, result)| result.is_ok() || ids.contains_key(id) || points.contains(id));
         }
         if results.is_empty() {
             return Err(BackupError::Replaced);

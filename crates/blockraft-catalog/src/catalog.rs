@@ -12,8 +12,10 @@ use crate::cold::run::ColdRun;
 use crate::cold::tier::Tier;
 use crate::commands::command::Request;
 use crate::commands::graph_command::AnyRequest;
+use crate::copies::journal;
 use crate::copies::snapshot::{InstallError, Manifest, SnapshotImportError, SnapshotImporter};
 use crate::graph::dag::DagRun;
+use crate::lists::update::update_index;
 use crate::outcomes::applied::{Applied, ApplyError};
 use crate::outcomes::graph_outcome::AppliedAny;
 use crate::pins::gradual::{GradualRun, StepLimits};
@@ -394,10 +396,14 @@ impl<T: Table> Catalog<T> {
                 break;
             }
         }
+        let position = run.state.position;
+        update_index(&mut run.gradual, &run.dag).map_err(|source| ApplyError::Row { position, source })?;
         let begins_audit = run.begins_audit();
         self.shared.note(run.underflows());
         let Ran { state, graphs, sessions, imports, collects_since, newest_import, changed_pins, tier, mut batch } =
             run.finish(self.genesis, self.shared.slot());
+        let states = [(self.state.position.index, self.tier.as_ref()), (state.position.index, tier.as_ref())];
+        journal::write(self.keys, states, &mut batch.changes);
         let membership = entries.iter().rev().find_map(membership_of);
         if let Some(membership) = &membership {
             batch.changes.push(Change::Set { key: self.keys.membership(), value: encode(membership) });

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::CatalogState;
-use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, Placed, Stamp};
+use blockraft_catalog::ClusterVersion;
+use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, HistoryChange, Phase, Stamp};
+use blockraft_objects::ErrorKind;
 use blockraft_packs::chunk;
 use blockraft_packs::layout::{CATALOGS, MANIFESTS};
 use blockraft_packs::manifest::{self, Backup};
-use futures::TryStreamExt;
-use futures::future::join_all;
+use bytes::Bytes;
 use tracing::{info, warn};
 
+use crate::draft::Draft;
 use crate::error::{ColdError, Refusals};
-use crate::folder::{Folder, checkpoint_id};
-use crate::gather::{ASKED_MAX, Batches};
-use crate::host::CheckpointPart;
+use crate::folder::checkpoint_id;
+use crate::parents::{Parents, find_manifest};
+use crate::point::{self, PointTimer};
 use crate::work::{IDLE, Pause, Round};
 
 #[derive(Debug, Default)]
@@ -23,12 +24,17 @@ pub(crate) struct Checkpointer {
     newest: Option<(Stamp, u64)>,
     /// Whether published checkpoints lack lost blocks, as far as their manifests are known.
     has_gaps: BTreeMap<Stamp, bool>,
+    parents: Parents,
+    points: PointTimer,
 }
 
 impl Checkpointer {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         // Copies of a wrong catalog mustn't displace the sound ones.
-        round.trust_catalog()?;
+        round.trust_catalog().inspect_err(|_| self.parents.are_suspect = true)?;
+        if round.tier.history.is_none() && ClusterVersion::Upkeep <= round.host.rows().cluster_version()?.value {
+            return point::change(round, HistoryChange::Keep).await.map(|_| 0);
+        }
         let mut refusals = Refusals::default();
         for old in round.tier.checkpoints.iter().filter(|checkpoint| is_dispensable(round, checkpoint)) {
             if !self.is_last_without_gaps(round, old).await? {
@@ -40,13 +46,82 @@ impl Checkpointer {
             let known = self.newest.filter(|(begun, _)| *begun == newest.begun);
             (newest.begun, known.map_or(newest.time, |(_, time)| time).min(now))
         });
-        if !is_due(round, self.newest.map_or(0, |(_, time)| now - time)) {
-            return refusals.end().map(|()| IDLE);
+        let stored = self.store(round, self.newest.map_or(0, |(_, time)| now - time)).await;
+        refusals.end().and(stored)
+    }
+
+    /// Stores a checkpoint or a restore point, if one is due. `age` has the seconds since the newest checkpoint.
+    async fn store(&mut self, round: &Round<'_>, age: u64) -> Result<Pause, ColdError> {
+        if round.tier.backfill != Backfill::Done || round.tier.is_in_doubt {
+            return Ok(IDLE);
         }
-        let created = create(round).await;
-        let (begun, lost_blocks) = refusals.end().and(created)?;
-        self.has_gaps.insert(begun, 0 < lost_blocks);
+        if !is_due(round, age) && self.keep_points_up(round).await? {
+            return Ok(IDLE);
+        }
+        let (begun, backup) = self.create(round).await?;
+        self.has_gaps.insert(begun, 0 < backup.lost_blocks);
+        self.parents.are_suspect = false;
+        if round.tier.history.is_some() {
+            point::share(round, begun, self.parents.checkpoint.insert(backup)).await?;
+        }
         Ok(0)
+    }
+
+    /// Stores a restore point, if one is due. False if the point has nothing to build on.
+    async fn keep_points_up(&mut self, round: &Round<'_>) -> Result<bool, ColdError> {
+        if self.points.is_due(round) {
+            round.trust_catalog()?;
+            let Some(parent) = self.parents.of_point(round).await? else { return Ok(false) };
+            self.parents.point = Some(point::create(round, &parent).await?);
+        }
+        Ok(true)
+    }
+
+    async fn create(&mut self, round: &Round<'_>) -> Result<(Stamp, Backup), ColdError> {
+        let mut folder = round.folder().await?;
+        let parent = self.parents.of_checkpoint(round).await?;
+        let turn = round.work.queue_turn.lock().await;
+        let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
+        let (tier, _) = round.tier_now()?;
+        let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(ColdError::Outdated)?;
+        let mut draft = Draft::take(round, checkpoint.time, parent.as_ref()).await?;
+        drop(turn);
+        while let Some((key, bytes)) = draft.next_chunk(round).await? {
+            self.put_chunk(round, &key, bytes, draft.backup.chunks.len() == 1).await?;
+        }
+        let Draft { backup, through, .. } = draft;
+
+        round.change(ColdChange::CompleteCheckpoint(begun, through)).await?;
+        // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
+        while let Err(error) = folder.put_checked(&manifest::key(&backup.id), backup.encode()).await {
+            pause_after(round, &error).await?;
+            folder = round.folder().await.unwrap_or(folder);
+        }
+        round.change(ColdChange::PublishCheckpoint(begun)).await?;
+        info!(id = backup.id, blocks = backup.blocks, is_full = parent.is_none(), "stored_checkpoint");
+        if 0 < backup.lost_blocks {
+            warn!(id = backup.id, lost = backup.lost_blocks, "checkpoint_lacks_lost_blocks");
+        }
+        Ok((begun, backup))
+    }
+
+    /// Outlasts an outage, and stores the restore points that fall due during a long checkpoint.
+    async fn put_chunk(&mut self, round: &Round<'_>, key: &str, bytes: Bytes, is_first: bool) -> Result<(), ColdError> {
+        let since = round.host.now();
+        loop {
+            let put = async { round.folder().await?.put_checked(key, bytes.clone()).await };
+            match put.await {
+                Ok(()) if is_first => return Ok(()),
+                Ok(()) => break,
+                Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => return Err(error.into()),
+                Err(error) if round.has_passed(Some(since), round.policy.beat * OUTAGE_BEATS) => return Err(error),
+                Err(error) => pause_after(round, &error).await?,
+            }
+        }
+        let now = round.work.round(&[Phase::Attached])?.ok_or(ColdError::Outdated)?;
+        let failure = self.keep_points_up(&now).await.err();
+        round.work.gauge.note(CHORE, failure.map(|error| error.to_string()));
+        Ok(())
     }
 
     /// Whether `old` is the last state from before a loss of blocks. Only a purge removes that checkpoint.
@@ -71,9 +146,7 @@ impl Checkpointer {
 }
 
 async fn read_manifest(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<Option<Backup>, ColdError> {
-    let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
-    let Some(length) = folder.list(MANIFESTS, manifest::parse_id).await?.remove(&id) else { return Ok(None) };
-    Ok(folder.read(&manifest::key(&id), 0..length).await?.and_then(|bytes| Backup::decode(&id, &bytes).ok()))
+    find_manifest(&round.folder().await?, MANIFESTS, &checkpoint_id(checkpoint)).await
 }
 
 /// Whether the checkpoint was given up, or has enough successors.
@@ -89,9 +162,6 @@ fn is_dispensable(round: &Round<'_>, checkpoint: &Checkpoint) -> bool {
 /// `age` has the seconds since the newest checkpoint.
 fn is_due(round: &Round<'_>, age: u64) -> bool {
     let tier = &round.tier;
-    if tier.backfill != Backfill::Done || tier.is_in_doubt {
-        return false;
-    }
     let Some((oldest, newest)) = tier.published().next().zip(tier.published().next_back()) else {
         // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
         return Stamp::ZERO < tier.checkpoint_wanted
@@ -109,95 +179,31 @@ async fn remove(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<(), ColdEr
         let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
         folder.delete(&manifest::key(&id)).await?;
         let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
-        for number in folder.list(CATALOGS, number).await?.into_keys() {
-            folder.delete(&chunk::key(&id, number)).await?;
+        // Later states may build on a checkpoint that was ever complete.
+        let (tier, _) = round.tier_now()?;
+        let was_open = |other: &Checkpoint| other.begun == checkpoint.begun && other.through == Stamp(u64::MAX);
+        if tier.history.is_none() || tier.checkpoints.iter().any(was_open) {
+            for number in folder.list(CATALOGS, number).await?.into_keys() {
+                folder.delete(&chunk::key(&id, number)).await?;
+            }
         }
     }
     round.change(ColdChange::ForgetCheckpoint(checkpoint.begun)).await.map(drop)
 }
 
-/// Returns the checkpoint, and the number of its lost blocks.
-async fn create(round: &Round<'_>) -> Result<(Stamp, u64), ColdError> {
-    let mut folder = round.folder().await?;
-    let turn = round.work.queue_turn.lock().await;
-    let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
-    let (tier, _) = round.tier_now()?;
-    let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(ColdError::Outdated)?;
-    let hold = round.member.hold_log();
-    let mut parts = round.member.view();
-
-    let (mut open, mut through, mut lost) = (Batches::default(), Stamp::ZERO, 0);
-    let first_page = loop {
-        match parts.try_next().await?.ok_or(ColdError::Outdated)? {
-            CheckpointPart::Queued(blocks) => {
-                let batches: Vec<_> = blocks.into_iter().filter_map(|block| open.push(round, block)).collect();
-                for batch in batches {
-                    through = through.max(pack_all(round, &batch, &mut lost).await?);
-                }
-            }
-            CheckpointPart::Page(page) => break page,
-        }
-    };
-    through = through.max(pack_all(round, &open.take(), &mut lost).await?);
-    drop((hold, turn));
-
-    let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(ColdError::Outdated)?;
-    let cluster = round.member.cluster().to_string();
-    let mut backup = Backup::new(checkpoint_id(checkpoint), cluster, checkpoint.time, position, (blocks, bytes));
-    (backup.is_checkpoint, backup.lost_blocks) = (true, lost);
-    let mut pages = chunk::frame(&first_page.encode());
-    while let Some(CheckpointPart::Page(page)) = parts.try_next().await? {
-        let page = chunk::frame(&page.encode());
-        if CHUNK_BYTES_MAX < pages.len() + page.len() {
-            put_chunk(round, &folder, &mut backup, core::mem::take(&mut pages)).await?;
-        }
-        pages.extend(page);
+/// Reports a failed request, and waits before its repetition.
+async fn pause_after(round: &Round<'_>, error: &ColdError) -> Result<(), ColdError> {
+    if !round.work.gauge.note(CHORE, Some(error.to_string())) {
+        warn!(chore = CHORE, %error, "bucket_chore_failed");
     }
-    put_chunk(round, &folder, &mut backup, pages).await?;
-
-    round.change(ColdChange::CompleteCheckpoint(begun, through.max(Stamp::end_of(position.index)))).await?;
-    // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
-    while let Err(error) = folder.put_checked(&manifest::key(&backup.id), backup.encode()).await {
-        round.work.gauge.note(CHORE, Some(error.to_string()));
-        round.member.sleep(round.policy.beat * IDLE).await;
-        folder = round.folder().await.unwrap_or(folder);
-        round.tier_now()?;
-    }
-    round.change(ColdChange::PublishCheckpoint(begun)).await?;
-    info!(id = backup.id, blocks, "stored_checkpoint");
-    if 0 < lost {
-        warn!(id = backup.id, lost, "checkpoint_lacks_lost_blocks");
-    }
-    Ok((begun, lost))
-}
-
-/// Packs blocks of the checkpoint, also those that were deleted since. Returns the pack, and counts the `lost` blocks.
-async fn pack_all(round: &Round<'_>, blocks: &[Placed], lost: &mut u64) -> Result<Stamp, ColdError> {
-    let (pack, lacking) = round.pack(blocks).await?;
-    for group in lacking.chunks(ASKED_MAX) {
-        for block in group {
-            // The hold on the log has ended, and the next checkpoint lacks the block.
-            round.host.rows().visible(&block.name)?.value.ok_or(ColdError::Outdated)?;
-        }
-        let are_lost = join_all(group.iter().map(|block| round.member.is_lost(block.name, block.length))).await;
-        if let Some((block, _)) = group.iter().zip(are_lost).find(|(_, is_lost)| !is_lost) {
-            return Err(ColdError::NoCopy { name: block.name });
-        }
-    }
-    *lost += lacking.len() as u64;
-    Ok(pack.unwrap_or_default())
-}
-
-async fn put_chunk(round: &Round<'_>, folder: &Folder, backup: &mut Backup, pages: Vec<u8>) -> Result<(), ColdError> {
-    let (digest, pages) = round.host.aside(move || (manifest::digest(&pages), pages)).await?;
-    let key = chunk::key(&backup.id, backup.chunks.len());
-    backup.chunks.push((pages.len() as u64, digest));
-    folder.put_checked(&key, pages.into()).await
+    round.member.sleep(round.policy.beat * IDLE).await;
+    round.tier_now().map(drop)
 }
 
 pub(crate) const CHORE: &str = "storing a checkpoint";
 
-const CHUNK_BYTES_MAX: usize = 8 << 20;
+/// How long a checkpoint keeps its view of the catalog in an outage; an hour by default.
+const OUTAGE_BEATS: u32 = 36_000;
 
 const FIRST_PACKS_MAX: u64 = 32;
 

@@ -11,10 +11,12 @@ use tracing::{info, warn};
 use crate::checkpoint::Checkpointer;
 use crate::error::ColdError;
 use crate::eviction::Evictor;
+use crate::expiry::Expirer;
 use crate::gauge::Gauge;
 use crate::host::Member;
 use crate::queue::Packer;
 use crate::report::{self, Reporter};
+use crate::returning::store_offers;
 use crate::scrub::Scrubber;
 use crate::sweep::Sweeper;
 use crate::tidy::Tidier;
@@ -49,7 +51,7 @@ impl Chores {
                 _ => state.round(round).boxed(),
             },
         );
-        join(reports, copies).await;
+        join(reports, join(copies, store_offers(&self.0))).await;
     }
 
     /// The chores of the leader. Never ends.
@@ -64,6 +66,7 @@ impl Chores {
         join_all([
             self.repeat("packing", attached, |state: &mut Packer, round| state.round(round).boxed()),
             self.repeat(checkpoint::CHORE, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),
+            self.repeat("removing restore points", attached, |state: &mut Expirer, round| state.round(round).boxed()),
             self.repeat("tidying packs", attached, |state: &mut Tidier, round| state.round(round).boxed()),
             self.repeat("sweeping", attached, |state: &mut Sweeper, round| state.round(round).boxed()),
             self.repeat("purging", attached, |(): &mut (), round| purge::round(round).boxed()),

@@ -10,7 +10,7 @@ use blockraft_catalog::cold::{ColdChange, ColdCommand, Placed, Stamp, Tier};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{CatalogReader, Export, RowError, Table};
 use blockraft_types::{ClusterId, LogIndex, NodeId};
-use futures::stream::BoxStream;
+use futures::stream::{self, BoxStream};
 use tokio::sync::oneshot;
 
 use crate::error::ColdError;
@@ -94,6 +94,12 @@ pub trait Member: Host {
 
     /// The [parts](checkpoint_parts) of one state, no older than the call.
     fn view(&self) -> BoxStream<'static, Result<CheckpointPart, RowError>>;
+
+    /// As [`view`](Self::view), with the [parts of an increment](increment_parts). The default reads all parts at once.
+    fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+        let parts = self.rows().export().map(|export| increment_parts(&export, since).collect());
+        Box::pin(stream::iter(parts.unwrap_or_else(|error| vec![Err(error)])))
+    }
 }
 
 /// A part of one state of the catalog.
@@ -107,10 +113,25 @@ pub enum CheckpointPart {
 
 /// The parts of a state, in order.
 pub fn checkpoint_parts<'a>(export: &'a Export<'_>) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+    parts(export, export.dump())
+}
+
+/// As [`checkpoint_parts`], with the increment over the state at `since` in place of the dump.
+pub fn increment_parts<'a>(
+    export: &'a Export<'_>,
+    since: LogIndex,
+) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+    parts(export, export.increment(since))
+}
+
+fn parts<'a>(
+    export: &'a Export<'_>,
+    pages: impl Iterator<Item = Result<DumpPage, RowError>> + 'a,
+) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
     let queued = core::iter::successors(Some(export.queued(None)), |page| {
         page.as_ref().ok()?.last().map(|last| export.queued(Some(last)))
     });
-    queued.map(|page| page.map(CheckpointPart::Queued)).chain(export.dump().map(|page| page.map(CheckpointPart::Page)))
+    queued.map(|page| page.map(CheckpointPart::Queued)).chain(pages.map(|page| page.map(CheckpointPart::Page)))
 }
 
 impl dyn Host + '_ {

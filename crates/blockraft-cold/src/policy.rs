@@ -18,6 +18,12 @@ pub struct ColdPolicy {
     pub checkpoint_interval: Duration,
     /// The number of checkpoints that stay, from 1 to 100; 2 by default.
     pub checkpoints_kept: usize,
+    /// A catalog of at most so many bytes is stored whole in each checkpoint; 256 KiB by default.
+    pub small_catalog_bytes: u64,
+    /// The time between two restore points of a cluster that changes, unless `pack_delay` is longer; a minute by default.
+    pub point_interval: Duration,
+    /// How far back the restore points reach; by default as far as `removal_delay`.
+    pub restore_period: Option<Duration>,
     /// How long an unused pack stays in the bucket; a day by default.
     pub removal_delay: Duration,
     /// The time between two checks of a pack; 30 days by default. `None` for no checks.
@@ -36,6 +42,9 @@ impl Default for ColdPolicy {
             pack_delay: Duration::from_secs(60),
             checkpoint_interval: Duration::from_secs(60 * 60),
             checkpoints_kept: 2,
+            small_catalog_bytes: 256 << 10,
+            point_interval: Duration::from_secs(60),
+            restore_period: None,
             removal_delay: Duration::from_secs(24 * 60 * 60),
             scrub_interval: Some(Duration::from_secs(30 * 24 * 60 * 60)),
             scrub_bytes_per_second: 4 << 20,

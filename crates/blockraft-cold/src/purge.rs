@@ -1,12 +1,15 @@
 //! The leader ends a purge: no object of the bucket holds a block that was deleted before the request.
 //!
-//! The walk through the packs repacks and removes. This chore takes the checkpoints out of its way.
+//! The walk through the packs repacks and removes. This chore takes the checkpoints and restore points out of its way.
+
+use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{ColdChange, PackState, Stamp};
 use tracing::info;
 
 use crate::error::ColdError;
+use crate::expiry::expire;
 use crate::folder::pack_key;
 use crate::sweep::{Cause, has_checkpoint, sweep};
 use crate::work::{IDLE, Pause, Round};
@@ -40,9 +43,15 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
         info!("purged_bucket");
         return Ok(IDLE);
     };
+    // The first checkpoint after the request is full, so no layer keeps the names of the blocks.
+    let changed = if tier.history.is_some() { changed.max(Stamp::end_of(tier.purge_wanted.index())) } else { changed };
     if tier.published().any(|checkpoint| changed < checkpoint.begun) {
         for old in tier.published().filter(|checkpoint| checkpoint.begun < changed) {
             round.change(ColdChange::DropCheckpoint(old.begun)).await?;
+        }
+        if tier.history.is_some_and(|history| history.oldest.stamp < changed) {
+            round.trust_catalog()?;
+            expire(round, Duration::ZERO).await?;
         }
     } else if tier.checkpoint_wanted < changed {
         round.change(ColdChange::WantCheckpoint).await?;

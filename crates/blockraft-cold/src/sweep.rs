@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{ColdChange, Epoch, Pack, PackState, Place, Stamp, Tier};
 use blockraft_packs::index::Index;
-use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId};
+use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
 use blockraft_packs::manifest;
 use blockraft_types::LogIndex;
 use tracing::{info, warn};
 
 use crate::error::{ColdError, Refusals};
+use crate::expiry::unused_chunks;
 use crate::folder::{Folder, checkpoint_id, object_of, origin_of, pack_key};
 use crate::gather::{Batches, spans};
 use crate::upload::Filling;
@@ -69,7 +70,9 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
         let Some(last) = page.last() else { break };
         after = last.id;
         for pack in &page {
-            if may_have_unplaced_blocks(&round.tier, pack) {
+            // A takeover may have chosen another copy of a block than the one that the original kept.
+            let has_spares = round.tier.borrows(pack) && pack.dead_since.is_some();
+            if has_spares || may_have_unplaced_blocks(&round.tier, pack) {
                 unfinished.extend(indexes.get_key_value(&object_of(pack)).map(|(object, length)| (*object, *length)));
             }
             indexes.remove(&object_of(pack));
@@ -97,14 +100,16 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
     };
     let packs = packs.into_keys().filter(is_orphan).map(PackId::pack_key);
     let mut orphans: Vec<String> = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
-    for subfolder in [CATALOGS, MANIFESTS] {
-        let names = folder.list(subfolder, |name| is_stale(&round.tier, name).then(|| name.to_owned())).await?;
+    orphans.extend(unused_chunks(&round.tier, &folder).await?);
+    for subfolder in [CATALOGS, POINTS, MANIFESTS] {
+        let names =
+            folder.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
         orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
     }
     let mut refusals = Refusals::default();
     // Manifests go first, and one that stays keeps the rest.
     for key in orphans.iter().rev() {
-        let delete = async { Ok(folder.delete(key).await?) };
+        let delete = folder.delete(key);
         if key.starts_with(MANIFESTS) { delete.await } else { refusals.attempt(delete).await }?;
     }
     refusals.end()?;
@@ -124,11 +129,17 @@ async fn confirm_missing(round: &Round<'_>, folder: &Folder, pack: &Pack) -> Res
 }
 
 /// Whether the name of a manifest or a chunk belongs to a checkpoint that has no record and never will.
-fn is_stale(tier: &Tier, name: &str) -> bool {
+fn is_stale(tier: &Tier, subfolder: &str, name: &str) -> bool {
     let Some(id) = name.split('.').next().and_then(manifest::parse_id) else { return false };
     let Some(epoch) = id.rsplit('-').next().and_then(|digits| u32::from_str_radix(digits, 16).ok()) else {
         return false;
     };
+    // Points and layers outlast the records of their checkpoints. Those of the present epoch expire.
+    let has_layers = tier.history.is_some() && tier.checkpoints.iter().any(|it| it.epoch == Epoch(epoch));
+    let expires = tier.history.is_some() && Epoch(epoch) == tier.epoch;
+    if subfolder != MANIFESTS && expires || subfolder == CATALOGS && has_layers {
+        return false;
+    }
     // Ids sort by time.
     let is_begun = Epoch(epoch) != tier.epoch || id <= manifest::id(tier.checkpoint_time, epoch);
     tier.owns(Epoch(epoch)) && is_begun && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)

@@ -44,6 +44,7 @@ impl Tidier {
         let full = round.policy.full_pack_bytes();
         let is_small = |pack: &Pack| !pack.is_damaged && weight(pack.live) < full / SMALL_PART;
         let in_use = packs.iter().filter(|pack| pack.state == PackState::Sealed && 0 < pack.live.blocks);
+        let in_use = in_use.filter(|pack| pack.is_damaged || !round.tier.borrows(pack));
         let merges = MERGED_MIN <= in_use.clone().filter(|pack| is_small(pack)).count();
         let is_due = |pack: &&Pack| match pack.is_damaged {
             true => self.heals,
@@ -71,6 +72,7 @@ async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
         PackState::Open if !round.work.uploader.is_uploading(pack) => ColdChange::Seal(pack.id),
         _ if pack.live.blocks == 0 && round.host.rows().is_suspect()? => return Ok(()),
         PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => ColdChange::Condemn(pack.id, now),
+        PackState::Condemned { .. } if tier.history.is_some_and(|history| history.holds(pack)) => return Ok(()),
         PackState::Condemned { time }
             if tier.owns(pack.epoch) && !waits(time) && !may_have_unplaced_blocks(tier, pack) =>
         {

@@ -84,8 +84,14 @@ pub const CATALOGS: &str = "catalogs";
 /// The folder of the manifests.
 pub const MANIFESTS: &str = "manifests";
 
+/// The folder of the manifests of a cluster's restore points.
+pub const POINTS: &str = "points";
+
 /// The key of the object that marks a repository as the bucket of a cluster. Only that cluster may change the repository.
 pub const CLUSTER_MARKER: &str = "cluster";
+
+/// The folder of the marker that replaces [`CLUSTER_MARKER`] in a takeover. Its name begins with the id of the new cluster.
+pub const HOLDERS: &str = "holders";
 
 /// More than a pack with the longest block, or a nearly full pack and a block of 40 MiB.
 const OBJECT_BYTES_MAX: u64 = 84 << 20;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::layout::{MANIFESTS, Unreadable};
+use crate::layout::{MANIFESTS, POINTS, Unreadable};
 
 /// One state of a cluster in a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub struct Backup {
     pub blocks: u64,
     /// The total length of the blocks.
     pub bytes: u64,
-    /// Length and digest of each chunk of the catalog.
+    /// Length and digest of each chunk of the catalog, or of its newest increment.
     pub chunks: Vec<(u64, String)>,
     /// Whether a cluster stored the state in its own folder, beside its live packs.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
@@ -37,7 +37,24 @@ pub struct Backup {
     /// How many of the blocks weren't stored, since the cluster had lost them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lost_blocks: u64,
+    /// The layers below the chunks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    below: Vec<Layer>,
     format: u32,
+}
+
+/// A dump or an increment. The fields are those of the [`Backup`] that stored the chunks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Layer {
+    /// The id in the keys of the chunks.
+    pub id: String,
+    /// The time of the state.
+    pub time: u64,
+    /// The last log entry that the state reflects.
+    pub position: Position,
+    /// Length and digest of each chunk.
+    pub chunks: Vec<(u64, String)>,
 }
 
 impl Backup {
@@ -55,8 +72,27 @@ impl Backup {
             chunks: Vec::new(),
             is_checkpoint: false,
             lost_blocks: 0,
+            below: Vec::new(),
             format: FORMAT,
         }
+    }
+
+    /// Declares the chunks an increment over `parent`.
+    pub fn build_on(&mut self, parent: &Self) {
+        (self.below, self.format) = (parent.layers(), LAYERED_FORMAT);
+    }
+
+    /// The parts of the catalog: a dump, and then the increments over it, oldest first.
+    #[must_use]
+    pub fn layers(&self) -> Vec<Layer> {
+        let own = Layer { id: self.id.clone(), time: self.time, position: self.position, chunks: self.chunks.clone() };
+        self.below.iter().cloned().chain([own]).collect()
+    }
+
+    /// The time of the first layer.
+    #[must_use]
+    pub fn base(&self) -> u64 {
+        self.below.first().map_or(self.time, |dump| dump.time)
     }
 
     /// The bytes of the manifest.
@@ -78,7 +114,7 @@ impl Backup {
         let mut lines = str::from_utf8(bytes).unwrap_or_default().trim_start_matches('\u{feff}').lines();
         let line =
             lines.next().filter(|line| lines.next() == Some(&digest(line.as_bytes()))).ok_or(Unreadable::Damaged)?;
-        if serde_json::from_str(line).is_ok_and(|Versioned { format }| FORMAT < format) {
+        if serde_json::from_str(line).is_ok_and(|Versioned { format }| LAYERED_FORMAT < format) {
             return Err(Unreadable::Newer);
         }
         serde_json::from_str(line).ok().filter(|backup: &Self| backup.id == id).ok_or(Unreadable::Damaged)
@@ -103,6 +139,12 @@ pub fn key(id: &str) -> String {
     format!("{MANIFESTS}/{id}")
 }
 
+/// The key of the manifest of a restore point.
+#[must_use]
+pub fn point_key(id: &str) -> String {
+    format!("{POINTS}/{id}")
+}
+
 /// The digest of a chunk, as a manifest lists it.
 #[must_use]
 pub fn digest(bytes: &[u8]) -> String {
@@ -114,3 +156,6 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 const FORMAT: u32 = 1;
+
+/// The format of a manifest with increments, which readers of format 1 refuse.
+const LAYERED_FORMAT: u32 = 2;

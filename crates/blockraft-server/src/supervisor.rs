@@ -142,6 +142,9 @@ impl Supervisor {
             Some(damage) = damaged => Err(ErrorKind::CatalogDamaged.because(damage)),
         };
         info!(node = id.0, "stopping");
+        if ended.is_ok() {
+            node.save_to_bucket(LAST_POINT_TIMEOUT).await;
+        }
         // Answers the pending requests before the node stops; from here on, clients ask other members.
         tokio::join!(self.service.finish(LAST_ANSWERS_TIMEOUT), node.finish(LAST_ANSWERS_TIMEOUT));
         let _late = tokio::join!(timeout(ANSWERS_ARRIVE_TIMEOUT, quic.answers_arrived()), sleep(FRAMES_LEAVE));
@@ -220,6 +223,9 @@ fn report(reason: StopReason) -> Result<(), ServerError> {
         reason => Err(ErrorKind::Failed.because(anyhow::Error::new(reason).context("the node stopped on its own"))),
     }
 }
+
+/// How long a stopping node waits until the bucket has all writes.
+const LAST_POINT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a stopping node waits for the answers to pending requests.
 const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);

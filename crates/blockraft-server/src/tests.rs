@@ -11,6 +11,7 @@ mod lifecycle;
 mod losses;
 mod plans;
 mod rebuild;
+mod restore_points;
 mod scrub;
 mod stored_cluster;
 mod swarms;

@@ -239,6 +239,8 @@ marks! {
     OrphanSwept = "a pack without a record was deleted",
     /// A checkpoint was published.
     CheckpointPublished = "a checkpoint was published",
+    /// The restore points before an increment expired.
+    PointsExpired = "the restore points before an increment expired",
     /// A purge ended.
     Purged = "a purge ended",
     /// A bucket was detached.
@@ -247,6 +249,8 @@ marks! {
     DetachmentCancelled = "a detachment was cancelled",
     /// A failed write reached the bucket later.
     WriteLandedLate = "a failed write reached the bucket later",
+    /// A takeover removed the group's marker.
+    TakenOver = "another cluster took over the folder of the living group",
     /// A node stored a checkpoint after its forced recovery.
     ForkWrote = "a node stored a checkpoint after its forced recovery",
     /// The cluster version rose after pins were set.

@@ -26,7 +26,7 @@ async fn a_newer_format_is_not_taken_for_damage() {
     let index = objects(&sound, "indexes").await.pop_first().unwrap().0;
     let newer_index = [&[2], Multihash::of(HashCode::Sha2_256, &[2]).digest()].concat();
     let line =
-        str::from_utf8(&backup.encode()).unwrap().lines().next().unwrap().replace(r#""format":1"#, r#""format":2"#);
+        str::from_utf8(&backup.encode()).unwrap().lines().next().unwrap().replace(r#""format":1"#, r#""format":3"#);
     let newer_manifest = format!("{line}\n{}\n", manifest::digest(line.as_bytes()));
     for (key, bytes) in [(index, newer_index.into()), (manifest::key(&backup.id), newer_manifest.into())] {
         let store = copy_of(&sound).await;

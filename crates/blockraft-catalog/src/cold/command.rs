@@ -3,6 +3,7 @@
 use blockraft_blocks::Multihash;
 use serde::{Deserialize, Serialize};
 
+use crate::cold::history::HistoryChange;
 use crate::cold::pack::{Amount, Epoch};
 use crate::cold::stamp::Stamp;
 use crate::cold::tier::{Backfill, Report};
@@ -81,6 +82,47 @@ pub enum ColdChange {
     Surveyed(Epoch),
     /// Take over the objects of former epochs.
     Adopt,
+    /// Begin an epoch in the folder of another cluster. Only a restore applies this change, before the first pack.
+    TakeOver {
+        /// The name of the folder.
+        folder: Label,
+        /// The name of the new marker.
+        holder: Label,
+        /// The new epoch.
+        epoch: Epoch,
+        /// The epochs that have objects in the folder.
+        former: Vec<Epoch>,
+        /// The time of the last checkpoint or point that was begun there.
+        time: u64,
+    },
+    /// Open a pack that is in the folder already. Only a restore applies this change.
+    Inherit {
+        /// The id in the object's key. Refused unless the id is unused, and earlier than this command.
+        id: Stamp,
+        /// The epoch in that key.
+        epoch: Epoch,
+        /// The random number in that key.
+        nonce: u32,
+        /// The length of the object.
+        length: u32,
+        /// The blocks in the object.
+        written: Amount,
+        /// Seconds since 1970.
+        time: u64,
+    },
+    /// Stop all changes of packs and checkpoints, and ask the members to check a copy of the folder. `Attach` cancels that.
+    BeginMove {
+        /// The name of the folder, which the copy has too.
+        folder: Label,
+        /// The attachment after the move.
+        id: u64,
+        /// The bucket and the prefix of the copy.
+        address: Label,
+    },
+    /// Use the copy that the command `.0` named.
+    EndMove(Stamp),
+    /// Change the record of the restore points, in version 7 of batches.
+    History(HistoryChange),
 }
 
 /// At most [`NAMES_MAX`] blocks with the offsets of their bytes.

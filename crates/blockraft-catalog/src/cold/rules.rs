@@ -3,10 +3,12 @@
 use blockraft_types::ChainDigest;
 
 use crate::cold::command::{ColdChange, ColdCommand, Offsets};
+use crate::cold::history::{History, HistoryChange, Point};
 use crate::cold::pack::{Amount, Epoch, Pack, PackState};
 use crate::cold::place::Place;
 use crate::cold::run::ColdRun;
 use crate::cold::stamp::Stamp;
+use crate::cold::tenure::Tenure;
 use crate::cold::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, Phase, REPORTS_MAX, Tier};
 use crate::commands::names::Names;
 use crate::graph::dag::DagRun;
@@ -52,6 +54,20 @@ impl ColdRun {
                 tier.reports.push(report);
                 tier.reports.drain(..tier.reports.len().saturating_sub(REPORTS_MAX));
             }
+            (ColdChange::BeginMove { folder, id, address }, Phase::Attached) if id != tier.id => {
+                tier.ask_anew(Phase::Attached, now);
+                tier.change_history(HistoryChange::Keep, now);
+                tier.tenure.get_or_insert(Tenure { folder, ..Tenure::default() }).destination = Some((id, address));
+            }
+            (ColdChange::EndMove(since), Phase::Attached) if since == tier.since => {
+                // The new id refuses the commands of chores that still write to the old folder.
+                let Some(moved) = tier.moved() else { return Ok(false) };
+                *tier = Tier { is_in_doubt: true, checkpoint_wanted: now, ..moved };
+                tier.reports.iter_mut().for_each(|report| report.trouble = None);
+            }
+            (ColdChange::Attach(since), Phase::Attached) if since == tier.since && tier.is_moving() => {
+                tier.ask_anew(Phase::Attached, now);
+            }
             (ColdChange::Attach(since), Phase::Probing | Phase::Attached) if since == tier.since => {
                 tier.phase = Phase::Attached;
             }
@@ -62,6 +78,7 @@ impl ColdRun {
                 let address = core::mem::take(&mut tier.address);
                 self.wipe(Tier { id, address, since, phase: Phase::Detached, ..Tier::default() });
             }
+            _ if tier.is_moving() => return Ok(false),
             (ColdChange::MarkDamaged(pack), Phase::Attached | Phase::Detaching) => {
                 return self.change_pack(dag, pack, |pack, _| Some(Pack { is_damaged: true, ..pack }));
             }
@@ -80,21 +97,22 @@ impl ColdRun {
                 self.backfill(dag, &names)?;
             }
             ColdChange::Reserve { nonce, length, written, seen, time } if tier.purge_wanted <= seen => {
-                let pack = Pack {
-                    id: now,
-                    epoch: tier.epoch,
-                    nonce,
-                    length,
-                    written,
-                    live: Amount::default(),
-                    state: PackState::Open,
-                    changed: now,
-                    dead_since: None,
-                    is_verified: false,
-                    is_damaged: false,
-                    checked: time,
-                };
+                let pack = Pack::open((tier.epoch, now, nonce), length, written, time);
                 self.replace_pack(None, Some(pack));
+            }
+            ColdChange::TakeOver { folder, holder, epoch, former, time }
+                if tier.packs == 0 && !former.contains(&epoch) =>
+            {
+                tier.checkpoint_time = time;
+                tier.change_history(HistoryChange::Keep, now);
+                tier.tenure = Some(Tenure { folder, holder: Some(holder), destination: None });
+                (tier.epoch, tier.former, tier.checkpoint_wanted) = (epoch, former, now);
+            }
+            ColdChange::Inherit { id, epoch, nonce, length, written, time } if Stamp::ZERO < id && id < now => {
+                if self.pack(dag.view(), id)?.is_some() {
+                    return Ok(false);
+                }
+                self.replace_pack(None, Some(Pack::open((epoch, id, nonce), length, written, time)));
             }
             ColdChange::Locate(pack, offsets) => return self.locate(dag, pack, offsets),
             ColdChange::Seal(pack) => return self.change_pack(dag, pack, |pack, _| Some(pack.sealed(now))),
@@ -115,6 +133,7 @@ impl ColdRun {
             ColdChange::EndPurge(wanted) if wanted == tier.purge_wanted => tier.purged = wanted,
             ColdChange::Surveyed(epoch) if epoch == tier.epoch => tier.is_in_doubt = false,
             ColdChange::Adopt => tier.adopted.append(&mut tier.former),
+            ColdChange::History(change) => return Ok(tier.change_history(change, now)),
             change => return Ok(tier.change_checkpoints(&change, now)),
         }
         Ok(true)
@@ -173,6 +192,23 @@ impl ColdRun {
 }
 
 impl Pack {
+    fn open((epoch, id, nonce): (Epoch, Stamp, u32), length: u32, written: Amount, checked: u64) -> Self {
+        Self {
+            id,
+            epoch,
+            nonce,
+            length,
+            written,
+            live: Amount::default(),
+            state: PackState::Open,
+            changed: id,
+            dead_since: None,
+            is_verified: false,
+            is_damaged: false,
+            checked,
+        }
+    }
+
     fn sealed(self, now: Stamp) -> Self {
         if self.state != PackState::Open {
             return self;
@@ -186,6 +222,7 @@ impl Pack {
 impl Tier {
     fn ask_anew(&mut self, phase: Phase, now: Stamp) {
         (self.phase, self.since, self.reports) = (phase, now, Vec::new());
+        self.tenure.iter_mut().for_each(|tenure| tenure.destination = None);
     }
 
     /// Whether `change` concerns checkpoints, and was carried out.
@@ -215,6 +252,34 @@ impl Tier {
             }
             ColdChange::ForgetCheckpoint(begun) => {
                 self.checkpoints.retain(|checkpoint| checkpoint.begun != begun || checkpoint.state != Dropped);
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Whether `change` was carried out.
+    fn change_history(&mut self, change: HistoryChange, now: Stamp) -> bool {
+        let next_time = self.checkpoint_time.saturating_add(1);
+        let latest = self.published().find(|it| it.time == self.checkpoint_time).map(|it| it.begun);
+        if change == HistoryChange::Keep {
+            let start = Point::new(now, next_time, next_time);
+            self.history.get_or_insert_with(|| History { oldest: start, begun: start, ..History::default() });
+        }
+        let Some(history) = &mut self.history else { return false };
+        match change {
+            HistoryChange::Keep => {}
+            HistoryChange::Want => history.wanted = now,
+            HistoryChange::Begin(time, base) if history.begun.base <= base => {
+                self.checkpoint_time = time.max(next_time);
+                history.begun = Point::new(now, self.checkpoint_time, base);
+            }
+            HistoryChange::Share(begun, base) if history.begun.base <= base && latest == Some(begun) => {
+                history.begun = Point::new(begun, self.checkpoint_time, base);
+            }
+            HistoryChange::Publish(begun) if begun == history.begun.stamp => history.newest = history.begun,
+            HistoryChange::Expire(point) if (history.oldest.time..=history.newest.time).contains(&point.time) => {
+                history.oldest = point;
             }
             _ => return false,
         }

@@ -2,10 +2,12 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::cold::history::History;
 use crate::cold::pack::{Amount, Epoch, Pack};
 use crate::cold::stamp::Stamp;
+use crate::cold::tenure::Tenure;
 use crate::pins::label::Label;
 
 /// The bucket of a cluster, with its totals and checkpoints.
@@ -26,7 +28,7 @@ pub struct Tier {
     pub backfill: Backfill,
     /// The present epoch.
     pub epoch: Epoch,
-    /// Earlier epochs, whose objects another history may still use. Each took an operator's forced recovery.
+    /// Earlier epochs, whose objects another history may still use. Each ended in a forced recovery or a takeover.
     pub former: Vec<Epoch>,
     /// Earlier epochs that an operator declared ended.
     pub adopted: Vec<Epoch>,
@@ -44,7 +46,7 @@ pub struct Tier {
     pub damaged_packs: u64,
     /// The checkpoints, oldest first.
     pub checkpoints: Vec<Checkpoint>,
-    /// The time of the last checkpoint that was begun.
+    /// The time of the last checkpoint or restore point that was begun.
     pub checkpoint_time: u64,
     /// The last request for a checkpoint.
     pub checkpoint_wanted: Stamp,
@@ -54,6 +56,12 @@ pub struct Tier {
     pub purge_wanted: Stamp,
     /// The last request for a purge that is done.
     pub purged: Stamp,
+    /// The restore points, from [`Upkeep`](crate::ClusterVersion::Upkeep) on.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
+    pub history: Option<History>,
+    /// The folder after a takeover or a move. Only a record with a history has one: its fields are read by position.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
+    pub tenure: Option<Tenure>,
 }
 
 /// Whether a bucket is in use.
@@ -141,6 +149,32 @@ impl Tier {
         self.phase == Phase::Attached && !self.is_in_doubt && !pack.is_damaged && self.owns(pack.epoch)
     }
 
+    /// Whether the pack came with a takeover, and awaits its adoption. No chore copies such a pack while it is sound.
+    #[must_use]
+    pub fn borrows(&self, pack: &Pack) -> bool {
+        self.holder().is_some() && !self.owns(pack.epoch)
+    }
+
+    /// The name of the cluster's marker, if the folder was taken over.
+    #[must_use]
+    pub fn holder(&self) -> Option<&Label> {
+        self.tenure.as_ref()?.holder.as_ref()
+    }
+
+    /// Whether packs and checkpoints stand still for a move.
+    #[must_use]
+    pub fn is_moving(&self) -> bool {
+        self.tenure.as_ref().is_some_and(|tenure| tenure.destination.is_some())
+    }
+
+    /// During a move: the record with the id and the address of the copy.
+    #[must_use]
+    pub fn moved(&self) -> Option<Self> {
+        let mut tenure = self.tenure.clone()?;
+        let (id, address) = tenure.destination.take()?;
+        Some(Self { id, address, tenure: Some(tenure), ..self.clone() })
+    }
+
     /// The report of a member.
     #[must_use]
     pub fn report_of(&self, node: NodeId) -> Option<&Report> {
@@ -165,11 +199,24 @@ impl Tier {
         pack.is_verified && self.checkpoints.iter().any(may_need)
     }
 
+    /// The bucket has a checkpoint or a restore point with all commands up to this one.
+    #[must_use]
+    pub fn saved(&self) -> Stamp {
+        let checkpoint = self.published().next_back().map(|checkpoint| checkpoint.begun);
+        checkpoint.max(self.history.map(|history| history.newest.stamp)).unwrap_or_default()
+    }
+
     /// Whether a purge waits for the removal of the pack.
     #[must_use]
     pub fn purges(&self, pack: &Pack) -> bool {
         self.purged < self.purge_wanted && pack.dead_since.is_some_and(|since| since < self.purge_wanted)
     }
+}
+
+/// Reads a field of a record that may end before the field.
+#[expect(clippy::unnecessary_wraps, reason = "serde asks for this signature")]
+fn trailing<'de, D: Deserializer<'de>, T: Deserialize<'de>>(record: D) -> Result<Option<T>, D::Error> {
+    Ok(Option::deserialize(record).unwrap_or_default())
 }
 
 /// The most reports. The oldest report goes first, and a member repeats a report that is missing.

@@ -13,6 +13,7 @@ use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
 use blockraft_catalog::{GraphCommand, GraphOutcome, RowError};
 use blockraft_cold::{
     CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts,
+    increment_parts,
 };
 use blockraft_exchange::Exchange;
 use blockraft_exchange::ticket::CheckTicket;
@@ -59,6 +60,22 @@ impl ColdHost {
             _ = bucket.await_opener().then(|()| join(chores.serve(), lead)) => {}
             () = writer.closed() => {}
         }
+    }
+
+    fn parts(&self, since: Option<LogIndex>) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+        let ((sender, mut parts), held) = (mpsc::channel(1), (self.reader.rows.clone(), self.work_token.clone()));
+        // The thread ends with the stream.
+        drop(spawn_blocking(move || {
+            let held = held;
+            let send = |part| sender.blocking_send(part).map_err(drop);
+            let sent = match (held.0.export(), since) {
+                (Ok(export), None) => checkpoint_parts(&export).try_for_each(send),
+                (Ok(export), Some(since)) => increment_parts(&export, since).try_for_each(send),
+                (Err(error), _) => send(Err(error)),
+            };
+            sent.is_ok()
+        }));
+        stream::poll_fn(move |context| parts.poll_recv(context)).boxed()
     }
 
     /// Calls the data plane in the consensus loop.
@@ -204,17 +221,11 @@ impl Member for ColdHost {
     }
 
     fn view(&self) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
-        let ((sender, mut parts), held) = (mpsc::channel(1), (self.reader.rows.clone(), self.work_token.clone()));
-        // The thread ends with the stream.
-        drop(spawn_blocking(move || {
-            let held = held;
-            let sent = match held.0.export() {
-                Ok(export) => checkpoint_parts(&export).try_for_each(|part| sender.blocking_send(part).map_err(drop)),
-                Err(error) => sender.blocking_send(Err(error)).map_err(drop),
-            };
-            sent.is_ok()
-        }));
-        stream::poll_fn(move |context| parts.poll_recv(context)).boxed()
+        self.parts(None)
+    }
+
+    fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+        self.parts(Some(since))
     }
 }
 

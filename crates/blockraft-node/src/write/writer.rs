@@ -214,9 +214,14 @@ impl Writer {
 
     /// Refuses further writes, and ends those that wait or certainly aren't proposed.
     pub(crate) fn close(&self) {
+        self.close_room();
+        self.closing.cancel();
+    }
+
+    /// Refuses further writes, except for those that need no room.
+    pub(crate) fn close_room(&self) {
         self.puts.close();
         self.put_bytes.close();
-        self.closing.cancel();
     }
 
     /// Waits until writes are refused.

@@ -160,6 +160,8 @@ pub(super) fn cold(keys: &mut Keys, mut policy: ColdPolicy) -> ColdPolicy {
     policy.checkpoint_interval = seconds_or(&mut keys.bucket_checkpoint_interval_seconds, policy.checkpoint_interval);
     policy.checkpoints_kept = *keys.bucket_checkpoints.get_or_insert(policy.checkpoints_kept as u64) as usize;
     policy.removal_delay = seconds_or(&mut keys.bucket_removal_delay_seconds, policy.removal_delay);
+    policy.restore_period = keys.bucket_restore_period_seconds.map(Duration::from_secs).or(policy.restore_period);
+    keys.bucket_restore_period_seconds = policy.restore_period.map(|period| period.as_secs());
     policy.scrub_interval = period_or(&mut keys.bucket_scrub_period_seconds, policy.scrub_interval);
     policy.scrub_bytes_per_second = *keys.bucket_scrub_bytes_per_second.get_or_insert(policy.scrub_bytes_per_second);
     policy

@@ -69,6 +69,8 @@ pub(super) struct Keys {
     #[serde(deserialize_with = "forms::seconds::<_, 0, SECONDS_MAX>")]
     pub(super) bucket_removal_delay_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::seconds::<_, 0, SECONDS_MAX>")]
+    pub(super) bucket_restore_period_seconds: Option<u64>,
+    #[serde(deserialize_with = "forms::seconds::<_, 0, SECONDS_MAX>")]
     pub(super) bucket_scrub_period_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::bytes::<_, 1, ANY>")]
     pub(super) bucket_scrub_bytes_per_second: Option<u64>,

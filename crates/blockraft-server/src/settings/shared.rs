@@ -120,6 +120,7 @@ pub const KEYS: &[&str] = &[
     "bucket_removal_delay_seconds",
     "bucket_scrub_period_seconds",
     "bucket_scrub_bytes_per_second",
+    "bucket_restore_period_seconds",
 ];
 
 /// The key whose value in the cluster is the text of a list, and not the name of a file.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_backup::{Depth, OnLack, Repository};
@@ -18,7 +19,7 @@ use tempfile::TempDir;
 
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{files, stop, until};
-use crate::backup::{RestoreOptions, Restored, restore};
+use crate::backup::{RestoreOptions, Restored, Takeover, restore};
 use crate::blocks::BlockStore;
 use crate::location::lasting_address;
 use crate::{Server, ServerError};
@@ -144,6 +145,8 @@ async fn a_restored_cluster_changes_no_object_of_its_living_original() {
     // At rest, the original has one checkpoint, and changes no object itself.
     let count = |name: &str| fs::read_dir(original.folder.join(name)).unwrap().count();
     until(|| !living.node().bucket_status().has_changed && (count("manifests"), count("catalogs")) == (1, 1)).await;
+    let id = original.repository().find(None).await.unwrap().id;
+    until(|| original.folder.join("points").join(&id).exists() && count("points") == 1).await;
     let before = objects(&original.folder);
 
     let folder = PathBuf::from(original.restore("new", original.with_bucket()).await.unwrap().bucket_folder.unwrap());
@@ -165,6 +168,67 @@ async fn a_restored_cluster_changes_no_object_of_its_living_original() {
     stop([server, living]).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_complete_copy() {
+    let (original, living) = Original::start(Vec::new()).await;
+    let name = original.folder.file_name().unwrap().to_str().unwrap();
+    let taking = |seconds| RestoreOptions {
+        takeover: Some(Takeover { wait: Duration::from_secs(seconds), ..Takeover::new(name) }),
+        ..original.with_bucket()
+    };
+    let refused = original.restore("first", taking(60)).await.unwrap_err();
+    assert!(matches!(refused.find_cause(), Some(blockraft_cold::ColdError::InUse { .. })), "{refused:?}");
+    checkpoint(&living).await;
+    stop([living]).await;
+
+    let packs = objects(&original.folder.join("packs"));
+    for heir in ["first", "second"] {
+        original.restore(heir, taking(0)).await.unwrap();
+    }
+    assert_eq!(files(&original.folder.join("holders")).len(), 1);
+    let returned = builder(&original.path("old")).start().await.unwrap();
+    let refused = returned.node().bucket(BucketOperation::Attach(original.with_bucket().bucket.unwrap())).await;
+    assert!(refused.unwrap_err().to_string().contains("has taken over"));
+    stop([returned]).await;
+
+    let server = builder(&original.path("second")).start().await.unwrap();
+    checkpoint(&server).await;
+    let status = server.node().bucket_status();
+    assert!(
+        status.awaits_adoption && 50 * (status.traffic.read_bytes + status.traffic.written_bytes) < status.cold_bytes
+    );
+    hurry(&server);
+    original.assert_is_in(&server).await;
+    assert!(objects(&original.folder.join("packs")) == packs);
+    assert_eq!(original.repository().find(None).await.unwrap().cluster, server.cluster().to_string());
+
+    let (copy, moved) = (original.path("copy"), original.path("copy").join(name));
+    let copy_folder = || {
+        for path in files(&original.folder) {
+            let to = moved.join(path.strip_prefix(&original.folder).unwrap());
+            fs::create_dir_all(to.parent().unwrap()).unwrap();
+            // The cluster may have removed the object.
+            drop(fs::copy(path, to));
+        }
+    };
+    let move_there = async || server.node().bucket(BucketOperation::Move(copy.display().to_string())).await;
+    copy_folder();
+    put(&server, blocks(40..42)).await;
+    checkpoint(&server).await;
+    assert!(move_there().await.unwrap_err().to_string().contains("the copy lacks packs/"));
+    copy_folder();
+    assert_eq!(Path::new(&move_there().await.unwrap().folder), moved);
+    fs::rename(original.path("bucket"), original.path("gone")).unwrap();
+
+    server.node().bucket(BucketOperation::Adopt).await.unwrap();
+    server.node().delete_once(*blocks(0..1)[0].multihash()).await.unwrap();
+    let wanted = server.node().bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
+    until(|| wanted <= server.node().bucket_status().purge_done).await;
+    assert!(packs.keys().any(|pack| !moved.join("packs").join(pack.file_name().unwrap()).exists()));
+    assert_has(&server, blocks(1..42)).await;
+    stop([server]).await;
+}
+
 #[derive(Debug)]
 struct Opened(Arc<dyn ObjectStore>);
 
@@ -176,7 +240,7 @@ impl BucketOpener for Opened {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_restore_names_the_folder_of_the_interrupted_one_and_leaves_it() {
+async fn a_repeated_restore_keeps_its_packs_and_leaves_a_folder_that_another_attempt_has_completed() {
     let (original, memory) = (Original::destroyed(Vec::new()).await, MemoryObjects::new());
     let keys = async || memory.list("").map_ok(|object| object.key).try_collect::<Vec<_>>().await.unwrap();
     let through = |store: Arc<dyn ObjectStore>| RestoreOptions {
@@ -184,17 +248,26 @@ async fn a_repeated_restore_names_the_folder_of_the_interrupted_one_and_leaves_i
         bucket_opener: Some(Arc::new(Opened(store))),
         ..RestoreOptions::default()
     };
-    let faulty = FaultyObjects::new(Arc::new(memory.clone()));
-    faulty.cut_at(6, false);
-    original.restore("new", through(Arc::new(faulty))).await.unwrap_err();
+    let counted = FaultyObjects::new(Arc::new(MemoryObjects::new()));
+    original.restore("whole", through(Arc::new(counted.clone()))).await.unwrap();
+    let interrupt = async |name: &str| {
+        let faulty = FaultyObjects::new(Arc::new(memory.clone()));
+        faulty.cut_at(counted.requests() - 1, name == "completed");
+        original.restore(name, through(Arc::new(faulty))).await.unwrap_err();
+    };
+    interrupt("completed").await;
     let abandoned = keys().await;
     let pack = abandoned.iter().find(|key| key.ends_with(".car")).unwrap();
-
-    let options = through(Arc::new(memory.clone()));
-    let restored = original.restore("new", options.clone()).await.unwrap();
+    let restored = original.restore("completed", through(Arc::new(memory.clone()))).await.unwrap();
     assert!(restored.abandoned_folder.unwrap().ends_with(pack.split('/').next().unwrap()));
     let kept = keys().await;
     assert!(abandoned.iter().all(|key| kept.contains(key)));
+
+    interrupt("new").await;
+    let again = FaultyObjects::new(Arc::new(memory.clone()));
+    let options = through(Arc::new(again.clone()));
+    let restored = original.restore("new", options.clone()).await.unwrap();
+    assert_eq!((restored.abandoned_folder, again.bytes_put()), (None, 0));
     let server = builder(&original.path("new")).bucket_opener(options.bucket_opener.unwrap()).start().await.unwrap();
     original.assert_is_in(&server).await;
     stop([server]).await;

@@ -1,14 +1,15 @@
 //! The laws that compare the committed records with the objects in the bucket.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{Pack, Stamp, Tier};
+use blockraft_catalog::cold::{Merge, MergeStep, Pack, Stamp, Tier};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_cold::{Rows, checkpoint_id, pack_key};
 use blockraft_packs::chunk;
-use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS};
+use blockraft_packs::manifest::{self, Backup, Layer};
+use blockraft_types::LogIndex;
 
 use crate::bucket::objects::{Object, Objects};
 use crate::call::Author;
@@ -22,6 +23,8 @@ pub(crate) struct Audit<'a> {
     pub(crate) tier: &'a Tier,
     pub(crate) folder: String,
     pub(crate) objects: &'a Objects,
+    /// The [`content`] of the dump after each entry that changed it, while there are restore points.
+    pub(crate) states: &'a BTreeMap<LogIndex, Vec<DumpPage>>,
 }
 
 impl Audit<'_> {
@@ -40,15 +43,23 @@ impl Audit<'_> {
         Ok(())
     }
 
-    /// The published checkpoints and the newest manifest can be restored.
+    /// The published checkpoints, the newest manifest and the restore points can be restored.
     pub(crate) fn judge_checkpoints(&self) -> Verdict {
         let is_readable = |(id, object): &(&str, &Object)| Backup::decode(id, &object.bytes).is_ok();
         let newest = self.own(MANIFESTS).filter(is_readable).last().map(|(id, _)| id.to_owned());
         let ids: BTreeSet<String> = self.tier.published().map(checkpoint_id).chain(newest).collect();
         let packed: BTreeSet<&Multihash> = self.own(PACKS).flat_map(|(_, pack)| pack.blocks.keys()).collect();
-        ids.iter().try_for_each(|id| {
-            let what = |lacking| (Law::CheckpointsAreComplete, format!("checkpoint {id} lacks {lacking}"));
-            self.restore(id, &packed).map_err(what)
+        let mut points = BTreeSet::new();
+        if let Some(history) = self.tier.history.filter(|history| 0 < history.newest.time) {
+            let [oldest, newest] = [history.oldest, history.newest].map(|it| manifest::id(it.time, self.tier.epoch.0));
+            let kept = self.own(POINTS).filter(|(id, _)| *oldest <= **id).filter(is_readable);
+            points.extend(kept.map(|(id, _)| id.to_owned()).chain([newest]));
+        }
+        let points = points.iter().map(|id| (id, manifest::point_key(id)));
+        ids.iter().map(|id| (id, manifest::key(id))).chain(points).try_for_each(|(id, key)| {
+            let backup = self.object(&key).and_then(|object| Backup::decode(id, &object.bytes).ok());
+            let restored = backup.ok_or_else(|| "its manifest".to_owned()).and_then(|it| self.restore(&it, &packed));
+            restored.map_err(|lacking| (Law::CheckpointsAreComplete, format!("{key} lacks {lacking}")))
         })
     }
 
@@ -72,7 +83,10 @@ impl Audit<'_> {
     /// After a purge, the orphans from before its request are gone. No pack has a block that was deleted by then,
     /// except for a pack without a record that landed later than `landings`.
     pub(crate) fn judge_purge(&self, oracle: &Oracle, orphans: &[(String, u64)], landings: u64) -> Verdict {
-        for (key, landing) in orphans {
+        // Layers outlast the records of their checkpoints.
+        for (key, landing) in
+            orphans.iter().filter(|(key, _)| self.tier.history.is_none() || !key.starts_with(CATALOGS))
+        {
             let stays = self.object(key).is_some_and(|object| object.landing == *landing && !object.is_lost());
             demand(!stays, Law::PurgeErases, || format!("{key} has no record, and stays after a sweep"))?;
         }
@@ -88,21 +102,39 @@ impl Audit<'_> {
     }
 
     /// Fails with the first missing part.
-    fn restore(&self, id: &str, packed: &BTreeSet<&Multihash>) -> Result<(), String> {
-        let backup = self.object(&manifest::key(id)).and_then(|object| Backup::decode(id, &object.bytes).ok());
-        let (backup, mut rows) = (backup.ok_or("its manifest")?, 0);
-        for (number, (_, digest)) in backup.chunks.iter().enumerate() {
-            let object = self.object(&chunk::key(id, number)).filter(|chunk| manifest::digest(&chunk.bytes) == *digest);
-            let mut pages = object.ok_or_else(|| format!("chunk {number}"))?.bytes.clone();
-            while let Some(page) = chunk::take_page(&mut pages) {
-                let page = DumpPage::decode(&page).map_err(|error| format!("a page: {error}"))?;
-                if let Some(row) = page.rows().iter().find(|row| !packed.contains(&row.multihash)) {
-                    return Err(row.multihash.to_string());
-                }
-                rows += page.rows().len() as u64;
+    fn restore(&self, backup: &Backup, packed: &BTreeSet<&Multihash>) -> Result<(), String> {
+        let layers = backup.layers().into_iter().map(|layer| self.pages(&layer).map(Vec::into_iter));
+        let mut layers = layers.collect::<Result<Vec<_>, _>>()?;
+        let (mut merge, mut pages) = (Merge::new(layers.len()), Vec::new());
+        loop {
+            match merge.step().map_err(|error| error.to_string())? {
+                MergeStep::Needs(layer) => merge.feed(layers[layer].next()).map_err(|error| error.to_string())?,
+                MergeStep::Page(page) => pages.push(page),
+                MergeStep::End => break,
             }
         }
-        if rows == backup.blocks { Ok(()) } else { Err("rows".to_owned()) }
+        let rows = || pages.iter().flat_map(DumpPage::rows);
+        if let Some(row) = rows().find(|row| !packed.contains(&row.multihash)) {
+            return Err(row.multihash.to_string());
+        }
+        if rows().count() as u64 != backup.blocks {
+            return Err("rows".to_owned());
+        }
+        let state = self.states.range(..=backup.position.index).next_back();
+        if state.is_none_or(|(_, state)| *state == content(pages)) { Ok(()) } else { Err("its state".to_owned()) }
+    }
+
+    fn pages(&self, Layer { id, chunks, .. }: &Layer) -> Result<Vec<DumpPage>, String> {
+        let mut pages = Vec::new();
+        for (number, (_, digest)) in chunks.iter().enumerate() {
+            let key = chunk::key(id, number);
+            let object = self.object(&key).filter(|chunk| manifest::digest(&chunk.bytes) == *digest);
+            let mut rest = object.ok_or(key)?.bytes.clone();
+            while let Some(page) = chunk::take_page(&mut rest) {
+                pages.push(DumpPage::decode(&page).map_err(|error| format!("a page: {error}"))?);
+            }
+        }
+        Ok(pages)
     }
 
     fn object(&self, key: &str) -> Option<&Object> {
@@ -113,6 +145,12 @@ impl Audit<'_> {
     fn own(&self, subfolder: &str) -> impl Iterator<Item = (&str, &Object)> {
         self.objects.below(&format!("{}/{subfolder}", self.folder)).filter(|(_, object)| object.author == Author::Group)
     }
+}
+
+/// The pages with the rows and the records of a dump. A world has less than a page of records.
+pub(crate) fn content(mut pages: Vec<DumpPage>) -> Vec<DumpPage> {
+    let records = pages.pop();
+    pages.into_iter().filter(|page| !page.rows().is_empty()).chain(records).collect()
 }
 
 /// The records of all packs. A world has less than a page.

@@ -67,6 +67,8 @@ impl Climate {
         policy.checkpoint_interval = Duration::from_secs(chance.between(1, 4) + commit / 20_000);
         policy.checkpoints_kept = chance.between(1, 2) as usize;
         policy.removal_delay = Duration::from_secs(chance.pick(&[0, 0, 1]).unwrap_or(0));
+        (policy.point_interval, policy.small_catalog_bytes) = (policy.checkpoint_interval / 3, 0);
+        policy.restore_period = Some(Duration::from_secs(seed % 3 * 2));
         policy.scrub_interval = Some(Duration::from_secs(chance.between(2, 20) + commit / 5_000));
         policy.beat = Duration::from_micros(chance.between(8_000, 30_000) + commit / 20);
         let mut strength = |most: u64| chance.between(1, most) * u64::from(chance.permille(400));

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{ColdChange, Pack, Phase, Place, Tier};
+use blockraft_catalog::cold::{ColdChange, HistoryChange, Pack, Phase, Place, Tier};
+use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, Catalog, GraphCommand, GraphOutcome, MemoryTable, SessionLimits, StepLimits, Table, batch,
 };
 use blockraft_cold::{Folder, Rows};
 use blockraft_types::{ChainDigest, Entry, LogIndex, Membership};
 
-use crate::bucket::audit::{Audit, packs};
+use crate::bucket::audit::{Audit, content, packs};
 use crate::bucket::objects::Objects;
 use crate::law::{Law, Verdict, demand};
 use crate::marks::{Mark, Marks};
@@ -29,6 +30,8 @@ pub(crate) struct Truth {
     first_packed: BTreeMap<Multihash, LogIndex>,
     /// The orphans and the number of landings at the last request for a purge.
     before_purge: (Vec<(String, u64)>, u64),
+    /// See [`Audit::states`].
+    states: BTreeMap<LogIndex, Vec<DumpPage>>,
 }
 
 /// All records of a bucket in a catalog.
@@ -42,13 +45,21 @@ impl Truth {
         catalog.limit_sessions(sessions);
         catalog.limit_steps(steps);
         let (outcomes, first_packed) = (BTreeMap::new(), BTreeMap::new());
-        Self { rows: catalog.reader(), catalog, tier: None, outcomes, first_packed, before_purge: (Vec::new(), 0) }
+        Self {
+            rows: catalog.reader(),
+            catalog,
+            tier: None,
+            outcomes,
+            first_packed,
+            before_purge: (Vec::new(), 0),
+            states: BTreeMap::new(),
+        }
     }
 
     /// `None` unless a bucket is in use.
     pub(crate) fn audit<'a>(&'a self, objects: &'a Objects) -> Option<Audit<'a>> {
         let tier = self.tier.as_ref().filter(|tier| tier.is_in_use())?;
-        Some(Audit { rows: &self.rows, tier, folder: Folder::name(CLUSTER, tier.id), objects })
+        Some(Audit { rows: &self.rows, tier, folder: Folder::name(CLUSTER, tier.id), objects, states: &self.states })
     }
 
     /// Applies and judges the next committed entry, which the oracle has already.
@@ -63,6 +74,7 @@ impl Truth {
         let before = core::mem::replace(&mut self.tier, self.rows.tier().ok().and_then(|tier| tier.value));
         let (before, outcomes) = (before.unwrap_or_default(), applied.into_iter().flat_map(|entry| entry.outcomes));
         let outcomes: Vec<AnyOutcome> = outcomes.collect();
+        self.note_state(entry.head.position.index);
         let is_cold = |outcome: &AnyOutcome| {
             matches!(outcome, AnyOutcome::Graph(GraphOutcome::ColdDone { .. } | GraphOutcome::ColdRefused))
         };
@@ -87,6 +99,16 @@ impl Truth {
         Ok(())
     }
 
+    fn note_state(&mut self, index: LogIndex) {
+        if self.tier.as_ref().is_none_or(|tier| tier.history.is_none()) {
+            return self.states.clear();
+        }
+        let state = content(self.rows.export().and_then(|export| export.dump().collect()).unwrap_or_default());
+        if self.states.values().next_back() != Some(&state) {
+            self.states.insert(index, state);
+        }
+    }
+
     /// Whether the block got a place in a pack at `index` or before.
     pub(crate) fn was_packed_by(&self, name: &Multihash, index: LogIndex) -> bool {
         self.first_packed.get(name).is_some_and(|first| *first <= index)
@@ -104,7 +126,9 @@ impl Truth {
         let Some(audit) = self.audit(objects) else { return Ok(()) };
         match change {
             ColdChange::Locate(..) => audit.judge_places(),
-            ColdChange::PublishCheckpoint(_) => audit.judge_checkpoints(),
+            ColdChange::PublishCheckpoint(_) | ColdChange::History(HistoryChange::Publish(_)) => {
+                audit.judge_checkpoints()
+            }
             ColdChange::EndPurge(_) if before.purged < audit.tier.purged => {
                 // With a new request in the same entry, the notes about the old request may be gone.
                 let is_last = audit.tier.purged == audit.tier.purge_wanted;
@@ -129,6 +153,7 @@ impl Truth {
             (ColdChange::Locate(pack, _), _) if 0 < self.rows.pack(*pack).ok()?.value?.live.blocks => Mark::Repacked,
             (ColdChange::Forget(_), _) => Mark::PackRemoved,
             (ColdChange::PublishCheckpoint(_), _) => Mark::CheckpointPublished,
+            (ColdChange::History(HistoryChange::Expire(point)), _) if point.base < point.time => Mark::PointsExpired,
             (ColdChange::EndPurge(_), _) => Mark::Purged,
             _ => return None,
         })

@@ -39,6 +39,14 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
 }
 
 #[test]
+fn each_restore_point_has_the_state_at_its_position() {
+    let limits = Limits { bucket: true, keeper: true, ..Limits::default() };
+    let sum = Campaign { limits, ..campaign(0, 8, Times::Once) }.run(|_| {});
+    assert_eq!(sum.failures, []);
+    assert!(0 < sum.marks.count(Mark::PointsExpired));
+}
+
+#[test]
 fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() {
     let limits = Limits { keeper: true, ..Limits::default() };
     let sum = Campaign { limits, ..campaign(20, 30, Times::Twice) }.run(|_| {});

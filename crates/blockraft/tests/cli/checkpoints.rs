@@ -45,6 +45,25 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
     serve(&mut node, "second", &second);
     let several = node.run(&["backup", "restore", &bucket, "--data", "third"]);
     assert!(several.code == 1 && several.stderr.contains(&first) && several.stderr.contains(&second));
+
+    let take = |source: &str| {
+        node.run(&[
+            "backup",
+            "restore",
+            source,
+            "--data",
+            "heir",
+            "--address",
+            "127.0.0.1:0",
+            "--take-over",
+            "--wait",
+            "0",
+        ])
+    };
+    assert!(take("safe").stderr.contains("restore a backup by copying"));
+    let taken = take(&first);
+    assert!(taken.code == 0 && taken.text().contains(&first), "{}", taken.stderr);
+    assert!(["IPNS keys", "Local settings", "no tokens"].iter().all(|lost| taken.stderr.contains(lost)));
 }
 
 #[test]
@@ -63,6 +82,29 @@ fn a_restore_without_an_id_passes_over_a_broken_checkpoint() {
     assert_eq!(node.run(&[&restore[..], &["--id", newest["id"].as_str().unwrap()]].concat()).code, 1);
     let run = node.run(&restore);
     assert!(run.code == 0 && run.stderr.contains("the newest whole checkpoint"), "{}", run.stderr);
+}
+
+#[test]
+fn a_root_returns_with_its_pin_from_the_point_of_a_clean_stop() {
+    let mut node = LoneNode::start();
+    let bucket = node.folder().join("bucket").display().to_string();
+    fs::create_dir(&bucket).unwrap();
+    node.done(&["bucket", "attach", &bucket]);
+    node.done(&["bucket", "checkpoint"]);
+    let cid = node.put(b"precious");
+    node.done(&["pin", "add", &cid, "--name", "treasure"]);
+    assert!(node.terminate().success());
+    let point = node.done(&["backup", "ls", &bucket, "--points"]).pop().unwrap();
+    let id = point["id"].as_str().unwrap();
+    let time = format!("{}-{}-{}:{}:{}", &id[..4], &id[4..6], &id[6..11], &id[11..13], &id[13..16]);
+    node.start_again();
+    node.done(&["pin", "rm", &cid, "--name", "treasure"]);
+    node.done(&["bucket", "checkpoint"]);
+    let is_pinned = || node.run(&["pin", "ls"]).text().contains("treasure");
+    let early = node.run(&["backup", "restore", &bucket, "--at", "2001-01-01", "--root", &cid]);
+    assert!(early.code == 1 && early.stderr.contains("the oldest is") && !is_pinned(), "{}", early.stderr);
+    node.done(&["backup", "restore", &bucket, "--at", &time, "--root", &cid]);
+    assert!(is_pinned());
 }
 
 #[test]

@@ -24,12 +24,15 @@ use crate::size;
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: TargetArgument,
-    /// List the complete pins and the references of this backup
+    /// List the complete pins and the references of this backup or restore point
     #[arg(long, value_parser = parse_id)]
     id: Option<String>,
+    /// List the ids of the restore points in a cluster's bucket
+    #[arg(long, conflicts_with = "id")]
+    points: bool,
 }
 
-pub(super) async fn run(Arguments { target, id }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(super) async fn run(Arguments { target, id, points }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
     let target = target.for_reading(output).await?;
     let (repository, _) = target.open(output)?;
     let failed = |error| target.failure(&error);
@@ -39,6 +42,11 @@ pub(super) async fn run(Arguments { target, id }: Arguments, output: &mut Output
         while let Some(page) = pages.try_next().await.map_err(failed)? {
             print_page(&page, &mut roots, output).await?;
         }
+        return Ok(Exit::Done);
+    }
+    let ids = repository.points().await.map_err(failed)?;
+    if points {
+        ids.iter().try_for_each(|id| output.line(id, || json!({ "id": id })))?;
         return Ok(Exit::Done);
     }
     let listing = repository.list().await.map_err(failed)?;
@@ -55,6 +63,9 @@ pub(super) async fn run(Arguments { target, id }: Arguments, output: &mut Output
             .line(format_args!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}{formation}{lost}"), || {
                 object(backup)
             })?;
+    }
+    if let [oldest, .., newest] = &ids[..] {
+        output.remark(format_args!("Restore points reach from {oldest} to {newest}; --points lists them."));
     }
     listing.unreadable.iter().for_each(|(_, error)| output.report(&target.failure(error)));
     Ok(if listing.unreadable.is_empty() { Exit::Done } else { Exit::Failed })
@@ -116,4 +127,5 @@ async fn print_page(page: &DumpPage, roots: &mut Roots<'_>, output: &mut Output)
 const AFTER_HELP: &str = "\
 Prints a line per backup, oldest first. An id begins with the time in UTC.
 JSON: {\"id\", \"cluster\", \"formation\", \"time\": seconds since 1970, \"index\": the last log entry, \"blocks\", \"bytes\", \"lost_blocks\"}
+With --points: {\"id\"}
 With --id: {\"cid\", \"type\": recursive, direct or reference, \"name\"}";

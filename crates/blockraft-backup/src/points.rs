@@ -1,0 +1,29 @@
+//! The restore points in the folder of a cluster. There are many, so only single manifests are read.
+
+use blockraft_objects::ObjectStore;
+use blockraft_packs::layout::{POINTS, Unreadable, list, read};
+use blockraft_packs::manifest::{self, Backup};
+
+use crate::error::BackupError;
+
+/// The ids of all points, oldest first.
+pub(crate) async fn ids(store: &dyn ObjectStore) -> Result<Vec<String>, BackupError> {
+    Ok(list(store, POINTS, manifest::parse_id).await?.into_keys().collect())
+}
+
+/// The id and the manifest of the point `id`, or of the newest point.
+pub(crate) async fn find(
+    store: &dyn ObjectStore,
+    id: Option<&str>,
+) -> Result<Option<(String, Result<Backup, BackupError>)>, BackupError> {
+    let wanted = |name: &str| manifest::parse_id(name).filter(|name| id.is_none_or(|id| id == name));
+    let Some((id, length)) = list(store, POINTS, wanted).await?.pop_last() else { return Ok(None) };
+    let key = manifest::point_key(&id);
+    // The cluster may have removed the point after the listing.
+    let Some(bytes) = read(store, &key, 0..length).await? else { return Ok(None) };
+    let backup = Backup::decode(&id, &bytes).map_err(|error| match error {
+        Unreadable::Newer => BackupError::Newer { key },
+        Unreadable::Damaged => BackupError::Damaged { id: id.clone(), key },
+    });
+    Ok(Some((id, backup)))
+}

@@ -1,0 +1,70 @@
+//! The restore points of a cluster: states in the bucket between its checkpoints.
+
+use serde::{Deserialize, Serialize};
+
+use crate::cold::pack::Pack;
+use crate::cold::stamp::Stamp;
+
+/// The record of all restore points. Only the bucket lists the single points.
+///
+/// Points and checkpoints are named by their times, which are unique. The *base* of a point is the time of the full
+/// checkpoint below its increments. No point has an older base than an earlier point.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct History {
+    /// The oldest point that stays. Its stamp is the end of its state.
+    pub oldest: Point,
+    /// The newest point with a manifest; all zero before the first.
+    pub newest: Point,
+    /// The last point that was begun.
+    pub begun: Point,
+    /// The last request for a point.
+    pub wanted: Stamp,
+}
+
+/// A restore point.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Point {
+    /// The point reflects all commands up to this one.
+    pub stamp: Stamp,
+    /// Seconds since 1970.
+    pub time: u64,
+    /// The time of the full checkpoint on which the point builds.
+    pub base: u64,
+}
+
+/// A change of the [`History`]. New variants come last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum HistoryChange {
+    /// Begin the history, and the members' journals of changed records.
+    Keep,
+    /// Ask for a point of the present state or a later one.
+    Want,
+    /// Begin a point at the time `.0`, with the base `.1`.
+    Begin(u64, u64),
+    /// Begin a point with the state of the published checkpoint `.0`, whose base is `.1`. Refused if a later checkpoint
+    /// or point was begun.
+    Share(Stamp, u64),
+    /// Record that the manifest of the begun point is stored.
+    Publish(Stamp),
+    /// Give up all points before this one.
+    Expire(Point),
+}
+
+impl Point {
+    /// See the fields.
+    #[must_use]
+    pub const fn new(stamp: Stamp, time: u64, base: u64) -> Self {
+        Self { stamp, time, base }
+    }
+}
+
+impl History {
+    /// Whether a point may need a pack that has no live block. Once false, the answer stays false.
+    #[must_use]
+    pub fn holds(&self, pack: &Pack) -> bool {
+        pack.is_verified && self.oldest.stamp < pack.changed
+    }
+}

@@ -1,0 +1,148 @@
+//! Increments over dumps, and the journal from which they are made.
+
+use blockraft_table::memory::MemoryTable;
+use blockraft_types::LogIndex;
+
+use super::cold::cold;
+use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
+use super::history::{Log, delete, image, open, put};
+use super::snapshot::install_from;
+use crate::catalog::Catalog;
+use crate::cold::{ColdChange, HistoryChange, Merge, MergeStep, Point, Stamp};
+use crate::commands::graph_command::GraphCommand;
+use crate::copies::dump::{DumpImporter, DumpPage};
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::pins::label::Label;
+use crate::pins::pin::PinMode;
+
+struct Bench {
+    table: MemoryTable,
+    catalog: Catalog<MemoryTable>,
+    log: Log,
+}
+
+impl Bench {
+    /// A catalog with a journal, and with the blocks from 0 to `blocks`.
+    fn new(blocks: u64) -> Self {
+        let table = MemoryTable::new();
+        let mut bench = Self { catalog: open(&table), table, log: Log::new() };
+        for first in (0..blocks).step_by(100) {
+            bench.catalog.apply(&bench.log.commands((first..first + 100).map(put))).unwrap();
+        }
+        let since = bench.change(ColdChange::Propose(Label::new("s3://b").unwrap())).unwrap();
+        bench.change(ColdChange::Attach(since)).unwrap();
+        bench.history(HistoryChange::Keep).unwrap();
+        bench
+    }
+
+    fn change(&mut self, change: ColdChange) -> Option<Stamp> {
+        let outcome = graph(&mut self.catalog, &mut self.log, cold(change));
+        if let GraphOutcome::ColdDone { stamp } = outcome { Some(stamp) } else { None }
+    }
+
+    fn history(&mut self, change: HistoryChange) -> Option<Stamp> {
+        self.change(ColdChange::History(change))
+    }
+
+    fn checkpoint(&mut self, time: u64) -> Stamp {
+        let begun = self.change(ColdChange::BeginCheckpoint(time)).unwrap();
+        self.change(ColdChange::CompleteCheckpoint(begun, begun)).unwrap();
+        self.change(ColdChange::PublishCheckpoint(begun)).unwrap();
+        begun
+    }
+
+    fn index(&self) -> LogIndex {
+        self.catalog.state().position.index
+    }
+
+    fn dump(&self) -> Vec<DumpPage> {
+        self.catalog.reader().export().unwrap().dump().map(Result::unwrap).collect()
+    }
+
+    /// Adds an increment to the layers, and compares their merge with the dump.
+    fn add_layer(&self, layers: &mut Vec<Vec<DumpPage>>) {
+        let since = layers.last().unwrap()[0].state().unwrap().position.index;
+        let stored = |page: Result<DumpPage, _>| DumpPage::decode(&Result::unwrap(page).encode()).unwrap();
+        layers.push(self.catalog.reader().export().unwrap().increment(since).map(stored).collect());
+        let mut sources: Vec<_> = layers.iter().map(|layer| layer.iter().cloned()).collect();
+        let (mut merge, mut pages) = (Merge::new(layers.len()), Vec::new());
+        loop {
+            match merge.step().unwrap() {
+                MergeStep::Needs(layer) => merge.feed(sources[layer].next()).unwrap(),
+                MergeStep::Page(page) => pages.push(page),
+                MergeStep::End => break,
+            }
+        }
+        assert!(pages == self.dump());
+    }
+}
+
+#[test]
+fn merged_layers_equal_the_dump_also_across_a_restart() {
+    let mut bench = Bench::new(1_100);
+    let mut layers = vec![bench.dump()];
+    bench.add_layer(&mut layers);
+    let commands = (2_000..2_040).map(put).chain([delete(7), link(node(1), (10..60).map(leaf))]);
+    bench.catalog.apply(&bench.log.commands(commands)).unwrap();
+    bench.add_layer(&mut layers);
+    graph(&mut bench.catalog, &mut bench.log, open_pin(node(1), PinMode::Recursive, "a"));
+    let pin = pin_id(bench.index().0, 0);
+    settle(&mut bench.catalog, &mut bench.log, pin);
+    bench.catalog = open(&bench.table);
+    bench.add_layer(&mut layers);
+    assert_eq!(bench.dump().last().unwrap().pins().unwrap().len(), 1);
+    graph(&mut bench.catalog, &mut bench.log, GraphCommand::ReleasePin { pin });
+    settle(&mut bench.catalog, &mut bench.log, pin);
+    bench.catalog.apply(&bench.log.commands([put(7), delete(1), delete(2_000)])).unwrap();
+    bench.add_layer(&mut layers);
+
+    let mut importer = DumpImporter::new(open(&MemoryTable::new()).importer());
+    assert!(layers[2].iter().try_for_each(|page| importer.put(page)).is_err(), "an increment is no dump");
+}
+
+#[test]
+fn an_increment_costs_the_change() {
+    let mut bench = Bench::new(15_000);
+    let mut layers = vec![bench.dump()];
+    bench.catalog.apply(&bench.log.commands((20_000..20_100).map(put))).unwrap();
+    bench.add_layer(&mut layers);
+    let [dump, increment] = [0, 1].map(|layer| layers[layer].iter().map(|page| page.encode().len()).sum::<usize>());
+    assert!(100 * increment <= dump, "{increment} of {dump}");
+}
+
+#[test]
+fn the_journal_begins_at_the_newest_checkpoint_or_snapshot() {
+    let (mut bench, mut other) = (Bench::new(100), Bench::new(100));
+    let knows = |bench: &Bench, since| bench.catalog.reader().knows_changes(since).unwrap();
+    let start = bench.index();
+    bench.catalog.apply(&bench.log.commands([put(200)])).unwrap();
+    assert!(knows(&bench, start) && !knows(&bench, LogIndex(1)));
+
+    install_from(&mut other.catalog, &bench.catalog);
+    let (installed, entry) = (other.index(), bench.log.commands([put(201)]));
+    bench.catalog.apply(&entry).unwrap();
+    other.catalog.apply(&entry).unwrap();
+    assert!(knows(&other, installed) && !knows(&other, start));
+    assert!(other.catalog.reader().export().unwrap().increment(start).last().unwrap().is_err());
+    assert_eq!(image(&other.catalog), image(&bench.catalog));
+
+    let begun = bench.checkpoint(10);
+    assert!(knows(&bench, begun.index()) && !knows(&bench, start));
+}
+
+#[test]
+fn bases_and_the_oldest_point_never_go_back_and_the_newest_point_stays() {
+    use HistoryChange::{Begin, Expire, Publish, Share};
+    let mut bench = Bench::new(0);
+    let checkpoint = bench.checkpoint(10);
+    bench.history(Share(checkpoint, 10)).unwrap();
+    assert_eq!(bench.history(Begin(20, 9)), None);
+    let point = bench.history(Begin(20, 10)).unwrap();
+    let expire = Expire(Point::new(point, 20, 10));
+    for refused in [Share(checkpoint, 10), Publish(checkpoint), expire] {
+        assert_eq!(bench.history(refused), None, "{refused:?}");
+    }
+    bench.history(Publish(point)).unwrap();
+    bench.history(expire).unwrap();
+    assert_eq!(bench.history(Expire(Point::new(checkpoint, 10, 10))), None);
+}

@@ -1,0 +1,105 @@
+//! The leader gives up old restore points, and removes the chunks on which nothing builds.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use blockraft_catalog::cold::{CheckpointState, HistoryChange, Point, Stamp, Tier};
+use blockraft_packs::layout::{CATALOGS, MANIFESTS, POINTS};
+use blockraft_packs::manifest;
+
+use crate::error::{ColdError, Refusals};
+use crate::folder::{Folder, checkpoint_id};
+use crate::parents::read_manifest;
+use crate::point;
+use crate::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Expirer {
+    /// The newest point at the last listing, and the id of the first point that was within the period.
+    listed: Option<(Stamp, Option<String>)>,
+    /// The oldest base and the checkpoints at the last removal of chunks.
+    cleared: Option<(u64, Vec<Stamp>)>,
+}
+
+impl Expirer {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let Some(history) = round.tier.history.filter(|it| it.oldest.time <= it.newest.time) else { return Ok(IDLE) };
+        round.trust_catalog()?;
+        let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay);
+        let start = manifest::id(start_of(round, period), round.tier.epoch.0);
+        let is_settled = |(newest, next): &(Stamp, Option<String>)| {
+            *newest == history.newest.stamp && next.as_ref().is_none_or(|next| start < *next)
+        };
+        if !self.listed.as_ref().is_some_and(is_settled) {
+            self.listed = Some((history.newest.stamp, expire(round, period).await?));
+            return Ok(0);
+        }
+        let cleared = Some((history.oldest.base, round.tier.checkpoints.iter().map(|it| it.begun).collect()));
+        if self.cleared != cleared {
+            let folder = round.folder().await?;
+            remove(&folder, unused_chunks(&round.tier, &folder).await?).await?;
+            self.cleared = cleared;
+        }
+        Ok(IDLE)
+    }
+}
+
+/// Gives up the points that no time within `period` needs. Returns the id of the first point within the period.
+pub(crate) async fn expire(round: &Round<'_>, period: Duration) -> Result<Option<String>, ColdError> {
+    let Some(history) = round.tier.history else { return Ok(None) };
+    let (folder, id) = (round.folder().await?, |time| manifest::id(time, round.tier.epoch.0));
+    let mut points = folder.list(POINTS, |name| own_id(&round.tier, name).filter(|id| id == name)).await?;
+    let next = points.split_off(&id(start_of(round, period).saturating_add(1))).into_keys().next();
+    let mut candidates = points.clone().split_off(&id(history.oldest.time));
+    let mut oldest = history.oldest.time;
+    while let Some((id, length)) = candidates.pop_last() {
+        let Some(backup) = read_manifest(&folder, POINTS, &id, length).await? else { continue };
+        let point = Point::new(Stamp::end_of(backup.position.index), backup.time, backup.base());
+        if point != history.oldest {
+            point::change(round, HistoryChange::Expire(point)).await?;
+        }
+        oldest = point.time;
+        break;
+    }
+    let expired = points.range(..id(oldest)).map(|(id, _)| manifest::point_key(id)).collect();
+    remove(&folder, expired).await.map(|()| next)
+}
+
+/// The time from which on points stay. The times of points may be ahead of the clock.
+fn start_of(round: &Round<'_>, period: Duration) -> u64 {
+    let newest = round.tier.history.map_or(0, |history| history.newest.time);
+    if period.is_zero() { newest } else { round.host.seconds().saturating_sub(period.as_secs()).min(newest) }
+}
+
+/// The keys of this epoch's chunks that are older than the base of all points, and no layer of a checkpoint.
+pub(crate) async fn unused_chunks(tier: &Tier, folder: &Folder) -> Result<Vec<String>, ColdError> {
+    let Some(history) = tier.history else { return Ok(Vec::new()) };
+    let base = manifest::id(history.oldest.base, tier.epoch.0);
+    let old = |name: &str| Some((own_id(tier, name).filter(|id| *id < base)?, format!("{CATALOGS}/{name}")));
+    let mut chunks = folder.list(CATALOGS, old).await?;
+    let manifests = folder.list(MANIFESTS, manifest::parse_id).await?;
+    for checkpoint in &tier.checkpoints {
+        if chunks.is_empty() || checkpoint.epoch != tier.epoch || checkpoint.state == CheckpointState::Dropped {
+            continue;
+        }
+        let own = checkpoint_id(checkpoint);
+        let backup = read_manifest(folder, MANIFESTS, &own, manifests.get(&own).copied().unwrap_or(0)).await?;
+        let layers: Option<BTreeSet<String>> = backup.map(|it| it.layers().into_iter().map(|it| it.id).collect());
+        // Without the manifest, any earlier chunk may be a layer.
+        chunks.retain(|(id, _), _| layers.as_ref().map_or(own < *id, |layers| !layers.contains(id)));
+    }
+    Ok(chunks.into_keys().map(|(_, key)| key).collect())
+}
+
+/// The id in the name of a manifest or a chunk of the present epoch.
+fn own_id(tier: &Tier, name: &str) -> Option<String> {
+    manifest::parse_id(name.split('.').next()?).filter(|id| id.ends_with(&format!("-{:08x}", tier.epoch.0)))
+}
+
+async fn remove(folder: &Folder, keys: Vec<String>) -> Result<(), ColdError> {
+    let mut refusals = Refusals::default();
+    for key in keys {
+        refusals.attempt(folder.delete(&key)).await?;
+    }
+    refusals.end()
+}

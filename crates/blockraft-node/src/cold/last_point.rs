@@ -1,0 +1,76 @@
+//! The restore point that a node asks for before a clean stop.
+
+use core::time::Duration;
+
+use blockraft_catalog::ClusterVersion;
+use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, Phase, Tier};
+use blockraft_member::consistency::Consistency;
+use tokio::time::{sleep, timeout};
+use tracing::warn;
+
+use crate::cold::host::commit;
+use crate::node::Node;
+
+impl Node {
+    /// Waits up to `patience` until the cluster's bucket has all writes, and tells whether it has. True without a bucket,
+    /// and in a cluster whose version has no restore points.
+    ///
+    /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards.
+    pub async fn save_to_bucket(&self, patience: Duration) -> bool {
+        let has_points = self.shared.rows.cluster_version().is_ok_and(|it| ClusterVersion::Upkeep <= it.value);
+        if !has_points || self.attached_tier().is_none() {
+            return true;
+        }
+        let saving = async {
+            // The node takes writes during the first point, which may have a long queue to pack.
+            self.await_point().await;
+            self.shared.writer.close_room();
+            self.await_point().await;
+            // For the writes that were under way.
+            self.await_point().await;
+        };
+        let is_saved = timeout(patience, saving).await.is_ok();
+        if !is_saved {
+            warn!(advice = ADVICE, "stopping_with_unsaved_writes");
+        }
+        is_saved
+    }
+
+    /// Waits until the bucket has the present state.
+    async fn await_point(&self) {
+        let (reader, writer) = (&self.shared.reader, &self.shared.writer);
+        // The last members of a cluster have no quorum, and go by their own catalogs.
+        drop(timeout(QUORUM_TIMEOUT, reader.look_up(Consistency::Linearizable, |rows| rows.tier())).await);
+        let Some(Tier { id, changed, .. }) = self.attached_tier() else { return };
+        let saved = async {
+            while self.attached_tier().is_some_and(|tier| tier.saved() <= changed) {
+                sleep(PAUSE).await;
+            }
+        };
+        let ask = async {
+            for change in [HistoryChange::Keep, HistoryChange::Want] {
+                let command = ColdCommand { tier: id, change: ColdChange::History(change) };
+                while commit(writer, reader, command.clone()).await.is_err() {
+                    sleep(PAUSE).await;
+                }
+            }
+            core::future::pending::<()>().await;
+        };
+        tokio::select! {
+            biased;
+            () = saved => {}
+            () = ask => {}
+        }
+    }
+
+    fn attached_tier(&self) -> Option<Tier> {
+        self.shared.rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Attached)
+    }
+}
+
+const ADVICE: &str =
+    "the bucket may lack the last writes: keep the data directories until `blockraft bucket checkpoint` has succeeded";
+
+const QUORUM_TIMEOUT: Duration = Duration::from_millis(300);
+
+const PAUSE: Duration = Duration::from_millis(20);

@@ -1,0 +1,87 @@
+//! Increments and restore points of real clusters.
+
+use core::time::Duration;
+use std::fs;
+
+use blockraft_backup::{BackupError, Depth, Repository};
+use blockraft_node::{BucketOperation, ColdPolicy};
+use blockraft_objects_s3::{S3Settings, Target};
+use futures::future::join_all;
+
+use super::buckets::{attach, blocks, builder, checkpoint, put};
+use super::stored_cluster::{StoredCluster, stop, until};
+use crate::Server;
+
+/// Only restore points keep old packs.
+fn tune(server: &Server) {
+    let mut policy = ColdPolicy::default();
+    (policy.beat, policy.checkpoints_kept, policy.small_catalog_bytes) = (Duration::from_millis(5), 1, 0);
+    (policy.removal_delay, policy.restore_period) = (Duration::ZERO, Some(Duration::from_hours(1)));
+    server.node().set_cold_policy(policy);
+}
+
+fn repository(server: &Server) -> Repository {
+    let folder: Target = server.node().bucket_status().folder.parse().unwrap();
+    Repository::new(folder.open(&S3Settings::new()).unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments() {
+    let (cluster, bucket) = (StoredCluster::formed(3), tempfile::tempdir().unwrap());
+    let settings = [("log_seconds_max", 600)];
+    let servers = cluster.serve_all(&[1, 2, 3], &settings).await;
+    put(&servers[0], blocks(0..20)).await;
+    for server in &servers {
+        tune(server);
+        server.node().finish_upgrade().await.unwrap();
+    }
+    attach(&servers[0], bucket.path()).await;
+    checkpoint(&servers[0]).await;
+    let repository = repository(&servers[0]);
+    put(&servers[0], blocks(20..21)).await;
+    join_all(servers.into_iter().map(|server| stop([server]))).await;
+    let first = repository.find(None).await.unwrap();
+    assert_eq!(first.blocks, 21);
+
+    let mut servers = cluster.serve_all(&[1, 2, 3], &settings).await;
+    servers.iter().for_each(tune);
+    for byte in [21, 22] {
+        put(&servers[0], blocks(byte..byte + 1)).await;
+        stop(servers.pop()).await;
+    }
+    stop(servers).await;
+    let last = repository.find(None).await.unwrap();
+    assert_eq!((last.blocks, last.base()), (23, first.base()));
+    let verified = repository.verify(Depth::Blocks).await.unwrap().backups;
+    assert!(verified.iter().any(|(id, result)| *id == last.id && result.is_ok()), "{verified:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_point_outlasts_its_checkpoint_until_a_purge_and_a_stop_outlasts_the_bucket() {
+    let [dir, bucket] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let server = builder(dir.path()).create_if_missing().start().await.unwrap();
+    let (node, name) = (server.node(), *blocks(0..1)[0].multihash());
+    tune(&server);
+    put(&server, blocks(0..1)).await;
+    attach(&server, bucket.path()).await;
+    checkpoint(&server).await;
+    let (repository, time) = (repository(&server), node.bucket_status().last_checkpoint.unwrap());
+    let has_block = async || repository.blocks().await.unwrap().has_blocks(&[name]).await.unwrap() == [true];
+    node.delete_once(name).await.unwrap();
+    for _ in 0..3 {
+        checkpoint(&server).await;
+    }
+    assert!(repository.find_at(time).await.unwrap().blocks == 1 && has_block().await);
+
+    let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
+    until(|| wanted <= node.bucket_status().purge_done).await;
+    assert!(matches!(repository.find_at(time).await, Err(BackupError::TooEarly { .. })) && !has_block().await);
+
+    let (marker, away) = (format!("{}/cluster", node.bucket_status().folder), bucket.path().join("away"));
+    fs::rename(&marker, &away).unwrap();
+    put(&server, blocks(1..2)).await;
+    assert!(!node.save_to_bucket(Duration::from_millis(200)).await);
+    fs::rename(away, marker).unwrap();
+    stop([server]).await;
+    assert_eq!(repository.find(None).await.unwrap().blocks, 1);
+}
