@@ -8,6 +8,7 @@ pub(crate) mod follower;
 mod operations;
 pub(crate) mod records;
 mod reporter;
+mod sites;
 
 pub use crate::settings::shared::{DENYLIST, KEYS};
 pub use differences::differences;

@@ -1,15 +1,16 @@
 //! Reports on the import, the pins and the reference of added graphs.
 
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, GraphError, Import, PinOptions, PinSet};
+use blockraft_client::{Client, GraphError, Import, PinSet};
 use blockraft_input::shown::escaped;
-use futures::StreamExt;
+use futures::{StreamExt, TryFutureExt, stream};
 
 use crate::commands::pin::{failure, open_import};
 use crate::commands::reference;
 use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::Output;
 use crate::tally::Tally;
+use crate::versions::Staging;
 
 /// Blocks that are being put and will be pinned.
 #[derive(Debug)]
@@ -19,11 +20,21 @@ pub(crate) struct Keeping {
     import: Option<blockraft_files::Keeping<PinSet>>,
     /// The reference that gets the root, once the root is pinned.
     reference: Option<String>,
+    staging: Staging,
 }
 
 impl Keeping {
-    /// Opens an import before the first put.
-    pub(crate) async fn begin(client: &Client, reference: Option<String>, output: &Output) -> Result<Self, Failure> {
+    /// Opens an import before the first put. `keep` is a new number of versions for the reference.
+    pub(crate) async fn begin(
+        client: &Client,
+        reference: Option<String>,
+        keep: Option<u8>,
+        output: &Output,
+    ) -> Result<Self, Failure> {
+        let staging = match &reference {
+            Some(name) => Staging::of(client, name, keep).await.map_err(|error| failure(&error))?,
+            None => Staging::default(),
+        };
         let import = match open_import(client).await {
             Ok(import) => Some(import),
             Err(GraphError::TooOld { .. }) => {
@@ -32,7 +43,7 @@ impl Keeping {
             }
             Err(error) => return Err(failure(&error)),
         };
-        Ok(Self { client: client.clone(), import, reference })
+        Ok(Self { client: client.clone(), import, reference, staging })
     }
 
     /// Leaves the reference as it is, because not all was stored.
@@ -57,8 +68,13 @@ impl Keeping {
             return Exit::Failed;
         };
         let mut exit = Exit::Done;
-        let options = PinOptions::default();
-        let mut pins = import.pin(roots.to_vec(), &options);
+        // Roots that the reference won't take get plain pins.
+        let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { Staging::default() };
+        let (set, options) = staging.pins(&self.client);
+        let mut pins = match roots {
+            [root] if staging.is_version() => stream::once(set.add(root, &options).map_ok(drop)).boxed(),
+            _ => import.pin(roots.to_vec(), &options).boxed(),
+        };
         for (place, root) in roots.iter().enumerate() {
             if let Some(Err(error)) = Tally::new(output.format()).of_pin(&self.client, root, pins.next()).await {
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
@@ -77,7 +93,7 @@ impl Keeping {
         }
         drop(pins);
         if let Some(name) = &self.reference {
-            exit = exit.max(publish(&self.client, import.import(), name, roots, exit, output).await);
+            exit = exit.max(publish(&self.client, import.import(), name, &staging, roots, exit, output).await);
         }
         import.end().await;
         exit
@@ -85,9 +101,17 @@ impl Keeping {
 }
 
 /// Ends the import and moves the reference to the only root, if the root is pinned.
-async fn publish(client: &Client, import: &Import, name: &str, roots: &[Cid], pinned: Exit, output: &Output) -> Exit {
+async fn publish(
+    client: &Client,
+    import: &Import,
+    name: &str,
+    staging: &Staging,
+    roots: &[Cid],
+    pinned: Exit,
+    output: &Output,
+) -> Exit {
     let failure = match (roots, pinned) {
-        ([root], Exit::Done) => match reference::publish(client, import, name, root).await {
+        ([root], Exit::Done) => match reference::publish(client, import, name, staging, root).await {
             Ok(_before) => {
                 output.remark(format_args!("The reference {} names {root}.", escaped(name)));
                 return Exit::Done;

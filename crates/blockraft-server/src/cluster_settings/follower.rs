@@ -20,6 +20,7 @@ use tracing::{info, warn};
 
 use crate::cluster_settings::records::{Head, PART_BYTES, Stored, VALUE_BYTES_MAX};
 use crate::cluster_settings::reporter::Reporter;
+use crate::cluster_settings::sites::keep_sites;
 use crate::durable_file;
 use crate::settings::shared::{DENYLIST, SHARE, Shared, Values};
 
@@ -97,7 +98,7 @@ impl Follower {
     pub(crate) async fn run(mut self) {
         let (node, denylist) = (self.node.clone(), self.denylist.clone());
         let reporter = Reporter { node, own: self.known.own.unusual(), denylist, unusable: self.unusable.subscribe() };
-        tokio::join!(reporter.run(), self.follow());
+        tokio::join!(reporter.run(), keep_sites(self.node.clone(), self.hosts()), self.follow());
     }
 
     async fn follow(&mut self) {

@@ -51,6 +51,18 @@ pub struct ReferenceChange {
     pub target: Option<Cid>,
 }
 
+/// How many versions a reference keeps pinned.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct KeptVersions {
+    /// The number that a user has asked for.
+    pub asked: u8,
+    /// The number that stays: at least one for a present or former site.
+    pub in_force: u8,
+    /// Whether a member serves the reference as a site.
+    pub is_site: bool,
+}
+
 /// The longest name of a reference or of a pin, in bytes.
 pub const NAME_BYTES_MAX: usize = 255;
 

@@ -27,7 +27,7 @@ use crate::file_failure::file_failure;
 use crate::keeping::Keeping;
 use crate::output::{Format, Output};
 use crate::progress::Progress;
-use crate::size;
+use crate::{size, versions};
 
 /// Add files and folders, or standard input, with the CIDs of `ipfs add --cid-version=1`.
 ///
@@ -57,6 +57,9 @@ pub(crate) struct AddArguments {
     /// Give the reference NAME the new CID, once all of it is stored and pinned
     #[arg(long = "ref", value_name = "NAME", value_parser = parse_name, conflicts_with_all = ["only_hash", "no_pin"])]
     reference: Option<String>,
+    /// From now on, the reference keeps its last N versions pinned, and releases older ones
+    #[arg(long, value_name = "N", requires = "reference", conflicts_with_all = ["only_hash", "no_pin"], value_parser = versions::number(1))]
+    keep: Option<u8>,
     /// Print the last CID alone
     #[arg(short, long, visible_short_alias = 'Q', visible_alias = "quieter")]
     quiet: bool,
@@ -84,7 +87,9 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     let client = if arguments.only_hash { None } else { Some(arguments.connection.connect().await?) };
     let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
     let keeping = match &client {
-        Some(client) if !arguments.no_pin => Some(Keeping::begin(client, arguments.reference.clone(), output).await?),
+        Some(client) if !arguments.no_pin => {
+            Some(Keeping::begin(client, arguments.reference.clone(), arguments.keep, output).await?)
+        }
         _ => None,
     };
     let progress = Progress::new(bytes, output.format());

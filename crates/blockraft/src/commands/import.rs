@@ -16,7 +16,7 @@ use serde_json::json;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::commands::full_disks;
-use crate::commands::reference::parse_name;
+use crate::commands::reference::{parse_name, warn_of_redirects};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::file_failure::file_failure;
@@ -24,7 +24,7 @@ use crate::keeping::Keeping;
 use crate::migration;
 use crate::output::Output;
 use crate::progress::Progress;
-use crate::size;
+use crate::{size, versions};
 
 /// Put the blocks of CAR files, of standard input or of a Kubo, and print the roots.
 ///
@@ -48,6 +48,9 @@ pub(crate) struct ImportArguments {
     /// Give the reference NAME the root, once all of it is stored and pinned; there has to be one root
     #[arg(long = "ref", value_name = "NAME", value_parser = parse_name, conflicts_with = "no_pin")]
     reference: Option<String>,
+    /// From now on, the reference keeps its last N versions pinned, and releases older ones
+    #[arg(long, value_name = "N", requires = "reference", conflicts_with_all = ["from", "no_pin"], value_parser = versions::number(1))]
+    keep: Option<u8>,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -65,8 +68,11 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
         client.close().await;
         return moved;
     }
-    let keeping =
-        if arguments.no_pin { None } else { Some(Keeping::begin(&client, arguments.reference.clone(), output).await?) };
+    let keeping = if arguments.no_pin {
+        None
+    } else {
+        Some(Keeping::begin(&client, arguments.reference.clone(), arguments.keep, output).await?)
+    };
     let mut whole = Vec::new();
     let mut imported = import_all(&client, &arguments, &mut whole, output).await;
     if let Some(mut keeping) = keeping {
@@ -76,6 +82,9 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
         // A failed file doesn't take the pins from the files before.
         let pinned = keeping.pin(&whole, output).await;
         imported = imported.map(|exit| exit.max(pinned));
+    }
+    if let (Some(_), [root], Ok(Exit::Done)) = (&arguments.reference, &whole[..], &imported) {
+        warn_of_redirects(&client, root, output).await;
     }
     client.close().await;
     imported

@@ -1,8 +1,9 @@
 //! `blockraft ref`.
 
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, Consistency, GraphError, Import, PinOptions, Reference, ReferenceChange, Setting};
+use blockraft_client::{Client, Consistency, GraphError, Import, Reference, ReferenceChange, Setting};
 use blockraft_graph::path::ContentPath;
+use blockraft_http::redirects_warnings;
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -13,6 +14,7 @@ use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::Output;
 use crate::tally::Tally;
 use crate::typed;
+use crate::versions::{self, Staging};
 
 /// References are names for CIDs, kept by the cluster. A name stays while its CID changes.
 #[derive(Debug, Subcommand)]
@@ -24,10 +26,24 @@ pub(crate) enum RefCommand {
     Get(RefGetArguments),
     /// Set or move a reference, and pin its CID
     Set(Box<RefSetArguments>),
-    /// Delete references; pins and blocks stay
+    /// Delete references with the versions that they keep; other pins and blocks stay
     Rm(RefRmArguments),
     /// Print the CID of a reference and the CIDs before, newest first
     Log(RefGetArguments),
+    /// Show or set how many versions a reference keeps pinned
+    Keep(RefKeepArguments),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RefKeepArguments {
+    /// The name
+    #[arg(value_name = "NAME", value_parser = parse_stored_name)]
+    name: String,
+    /// The number of versions, with the current one; 0 releases all
+    #[arg(value_name = "N", value_parser = versions::number(0))]
+    versions: Option<u8>,
+    #[command(flatten)]
+    connection: ConnectionArguments,
 }
 
 #[derive(Debug, Args)]
@@ -66,7 +82,7 @@ pub(crate) struct RefSetArguments {
     /// Fail if the reference exists
     #[arg(long, conflicts_with = "expect")]
     new: bool,
-    /// Don't pin the CID, so that `gc` may remove its blocks
+    /// Don't pin the CID, so that `gc` may remove its blocks unless the reference keeps versions
     #[arg(long)]
     no_pin: bool,
     #[command(flatten)]
@@ -88,6 +104,7 @@ pub(crate) async fn run(command: RefCommand, output: &mut Output) -> Result<Exit
         RefCommand::Get(arguments) => get(arguments, Shown::Current, output).await,
         RefCommand::Log(arguments) => get(arguments, Shown::History, output).await,
         RefCommand::Set(arguments) => set(*arguments, output).await,
+        RefCommand::Keep(arguments) => keep(arguments, output).await,
         RefCommand::Rm(arguments) => remove(arguments, output).await,
     }
 }
@@ -155,8 +172,11 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
         // Before the pin, which would stay.
         return Err(differs(&client, &name).await?);
     }
+    let mut staging = Staging::default();
     if !no_pin {
-        let pin = async { client.pin_set().add(&cid, &PinOptions::default()).await };
+        staging = Staging::of(&client, &name, None).await.map_err(|error| failed(&name, &error))?;
+        let (pins, options) = staging.pins(&client);
+        let pin = pins.add(&cid, &options);
         Tally::new(output.format()).of_pin(&client, &cid, pin).await.map_err(|error| Failure {
             message: format!("{} wasn't set: pinning {cid}: {}", escaped(&name), causes(&error)),
             hint: (of_graph(&error) == Exit::Absent)
@@ -170,7 +190,13 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
     if let Some(import) = import {
         import.end().await;
     }
+    if !has_moved(&before, &cid) {
+        staging.undo(&client, &cid).await;
+    }
     let before = before?;
+    if !no_pin {
+        warn_of_redirects(&client, &cid, output).await;
+    }
     client.close().await;
     let word = match &before {
         None => "set",
@@ -182,12 +208,44 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
         format_args!("{cid}  {}  {word}{pinned}", escaped(&name)),
         || json!({ "name": name, "cid": cid.to_string(), "before": before.as_ref().map(Cid::to_string), "outcome": word, "pinned": !no_pin }),
     )?;
-    if let Some(before) = before.filter(|before| *before != cid) {
+    if let Some(before) = before.filter(|before| *before != cid && !staging.is_version()) {
         output.remark(format_args!(
             "The CID before was {before}; if it was pinned, it stays so until `blockraft pin rm`."
         ));
     }
     Ok(Exit::Done)
+}
+
+async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let RefKeepArguments { name, versions, connection } = arguments;
+    typed::warn_of_label(&name, output);
+    let (client, shown) = (connection.connect().await?, escaped(&name));
+    let exists = current(&client, &name).await?.is_some();
+    if let Some(versions) = versions {
+        client.keep_versions(&name, versions).await.map_err(|error| failure(&error))?;
+    }
+    let kept = client.kept_versions(&name).await.map_err(|error| failure(&error))?;
+    client.close().await;
+    output.line(
+        format_args!("{shown}  keeps {}{}", kept.in_force, if kept.is_site { ", site" } else { "" }),
+        || json!({ "name": name, "keep": kept.in_force, "site": kept.is_site }),
+    )?;
+    if !exists {
+        output.warn(format_args!("there is no reference {shown} yet"));
+    } else if versions == Some(0) && kept.is_site {
+        output.warn(format_args!(
+            "a site keeps its current version: take {shown} out of http_sites and repeat the command, or run \
+             `blockraft ref rm {shown}`"
+        ));
+    }
+    Ok(Exit::Done)
+}
+
+/// Warns of mistakes in the `_redirects` of a new target.
+pub(crate) async fn warn_of_redirects(client: &Client, root: &Cid, output: &Output) {
+    for warning in redirects_warnings(client, root).await {
+        output.warn(escaped(format_args!("{root}/{warning}")));
+    }
 }
 
 async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -254,9 +312,18 @@ pub(crate) async fn publish(
     client: &Client,
     import: &Import,
     name: &str,
+    staging: &Staging,
     target: &Cid,
 ) -> Result<Option<Cid>, Failure> {
-    change(client, Some(import), name, Expected::Anything, Some(target)).await
+    let before = change(client, Some(import), name, Expected::Anything, Some(target)).await;
+    if !has_moved(&before, target) {
+        staging.undo(client, target).await;
+    }
+    before
+}
+
+fn has_moved(before: &Result<Option<Cid>, Failure>, target: &Cid) -> bool {
+    before.as_ref().is_ok_and(|before| before.as_ref() != Some(target))
 }
 
 /// Changes a reference, and ends an import with the change. Returns the CID before.
@@ -355,12 +422,15 @@ Examples:
   blockraft get \"$(blockraft ref get site)/\" --output copy
   blockraft ref ls releases/
   blockraft ref log site
+  blockraft ref keep site 3                           pin the last 3 versions, and release older ones
 
 `set` pins the CID with everything below it, unless --no-pin says otherwise. The pin stays when the
-reference moves or is deleted. `log` has up to 8 CIDs before the current one.
+reference moves or is deleted. After `keep`, the reference has pins of its own instead, named
+blockraft/ref/NAME; earlier pins stay until `pin rm`. `log` has up to 8 CIDs before the current one.
 
 Prints `CID  name` for ls, the CID for get, a CID per line for log, `CID  name  set|moved|unchanged`
-for set, and `name  deleted|absent` for rm.
+for set, `name  keeps N` for keep, and `name  deleted|absent` for rm.
 Exit code 3: the reference doesn't exist, or a block to be pinned is absent.
 JSON: {\"name\", \"cid\", \"index\": the entry of the log that set the CID}
-set: {\"name\", \"cid\", \"before\", \"outcome\", \"pinned\"}; rm: {\"name\", \"before\", \"outcome\"}";
+set: {\"name\", \"cid\", \"before\", \"outcome\", \"pinned\"}; rm: {\"name\", \"before\", \"outcome\"}
+keep: {\"name\", \"keep\", \"site\"}";

@@ -10,6 +10,7 @@ use crate::connection::{ConnectionArguments, parse_cid};
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::output::{Format, Output};
 use crate::reach::Reach;
+use crate::versions::remark_on_keeper;
 
 /// Delete blocks.
 ///
@@ -30,7 +31,7 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
     let reach = Reach::default();
     let deleting = reach.while_there(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
     let mut deleting = std::pin::pin!(deleting.buffered(DELETES_AHEAD));
-    let mut exit = Exit::Done;
+    let (mut exit, mut held) = (Exit::Done, None);
     while let Some((cid, deleted)) = deleting.next().await {
         let (ended, word, error) = match deleted {
             Ok(DeleteOutcome::Deleted) => (Exit::Done, "deleted", None),
@@ -49,6 +50,7 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
                 (ended, word, Some(causes(&error)))
             }
         };
+        held = held.or((word == "held").then_some(cid));
         reach.heard(ended);
         exit = exit.max(ended);
         if let Some(error) = &error {
@@ -61,6 +63,9 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
             format_args!("{cid}  {word}"),
             || json!({ "cid": cid.to_string(), "outcome": word, "error": error }),
         )?;
+    }
+    if let Some(cid) = held {
+        remark_on_keeper(&client, cid, output).await;
     }
     reach.report(arguments.cids.len(), output);
     client.close().await;

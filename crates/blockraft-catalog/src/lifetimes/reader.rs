@@ -1,0 +1,68 @@
+//! Reading clocks, expiries and retentions.
+
+use core::ops::RangeInclusive;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_table::table::{Pair, Table};
+
+use crate::lifetimes::clocks::Clocks;
+use crate::lifetimes::retention::Retention;
+use crate::pins::label::Label;
+use crate::pins::pin_id::PinId;
+use crate::reader::{AsOf, CatalogReader};
+use crate::storage::moment::{RowError, record_in, scan};
+use crate::storage::overlay::{after_prefix, behind};
+use crate::storage::record::{DecodeRecordError, decode};
+
+impl<T: Table> CatalogReader<T> {
+    /// The last round of reports, unless it was ended.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn clocks(&self) -> Result<Option<Clocks>, RowError> {
+        let view = self.view();
+        record_in(view.as_ref(), &self.moment(view.as_ref())?.1.clocks())
+    }
+
+    /// The first pins that expire within `times`, with their expiries. `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn expiring(&self, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, RowError> {
+        if times.is_empty() {
+            return Ok(Vec::new());
+        }
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let (first, end) = (keys.expiries_at(*times.start()), after_prefix(keys.expiries_at(*times.end())));
+        let pairs = scan(view.as_ref(), &first, &end, limit.clamp(1, LIST_LIMIT_MAX))?;
+        pairs.iter().map(|(_, record)| decode(record).map_err(|source| RowError::Pin { source })).collect()
+    }
+
+    /// What a reference keeps; `None` if it keeps nothing.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn retention(&self, name: &Label) -> Result<AsOf<Option<Retention>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: record_in(view.as_ref(), &keys.retention(name.as_str()))? })
+    }
+
+    /// A page of the references that keep versions, from the first name behind `after`; empty at the end.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn retentions(&self, after: Option<&Label>) -> Result<Vec<(Label, Retention)>, RowError> {
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let all = keys.retention("");
+        let first = after.map_or_else(|| all.clone(), |after| behind(keys.retention(after.as_str())));
+        let named = |(key, record): Pair| {
+            let name = key.get(all.len()..).and_then(|name| Label::new(str::from_utf8(name).ok()?).ok());
+            Ok((name.ok_or(DecodeRecordError::Pin)?, decode(&record)?))
+        };
+        let pairs = scan(view.as_ref(), &first, &after_prefix(all.clone()), LIST_LIMIT_MAX)?;
+        pairs.into_iter().map(named).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+    }
+}

@@ -1,0 +1,71 @@
+//! The keys of clocks and retentions, and the index of pins by expiry.
+
+use blockraft_table::table::View;
+
+use crate::lifetimes::retention::Retention;
+use crate::pins::gradual_pin::{GradualPin, PinPhase};
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_store::PinStore;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::RowError;
+use crate::storage::record::encode;
+
+impl PinStore {
+    /// Follows a change of a pin's record.
+    pub(crate) fn index_expiry(&mut self, id: PinId, before: Option<&GradualPin>, after: Option<&GradualPin>) {
+        let [before, after] = [before, after].map(|pin| pin.and_then(GradualPin::due));
+        if before == after {
+            return;
+        }
+        if let Some(time) = before {
+            self.take(Kind::Ledger, self.keys.expiry(time, id));
+        }
+        if let Some(time) = after {
+            self.add(Kind::Ledger, self.keys.expiry(time, id), encode(&(time, id)));
+        }
+    }
+
+    pub(crate) fn retention(&self, view: &dyn View, name: &str) -> Result<Option<Retention>, RowError> {
+        self.record(view, &self.keys.retention(name))
+    }
+
+    /// Whether a reference keeps the pin.
+    pub(crate) fn is_version(&self, view: &dyn View, id: &PinId, pin: &GradualPin) -> Result<bool, RowError> {
+        let Some(name) = pin.name.kept_reference() else { return Ok(false) };
+        Ok(self.retention(view, name)?.is_some_and(|retention| retention.pins.contains(id)))
+    }
+}
+
+impl GradualPin {
+    /// The expiry, while it can take effect.
+    pub(crate) fn due(&self) -> Option<u64> {
+        self.expires.filter(|_| self.phase != PinPhase::Releasing && !self.is_of_folders())
+    }
+
+    /// Whether the pin lives until `time` at least. `None` means for ever.
+    pub(crate) fn lasts_until(&self, time: Option<u64>) -> bool {
+        self.expires.is_none_or(|own| time.is_some_and(|time| time <= own))
+    }
+}
+
+impl Keys {
+    pub(crate) fn clocks(self) -> Vec<u8> {
+        self.ledger(CLOCKS)
+    }
+
+    pub(crate) fn retention(self, name: &str) -> Vec<u8> {
+        [&self.ledger(RETENTIONS)[..], name.as_bytes()].concat()
+    }
+
+    pub(crate) fn expiries_at(self, time: u64) -> Vec<u8> {
+        [&self.ledger(EXPIRIES)[..], &time.to_be_bytes()].concat()
+    }
+
+    fn expiry(self, time: u64, id: PinId) -> Vec<u8> {
+        [&self.expiries_at(time)[..], &id.opened.0.to_be_bytes(), &id.number.to_be_bytes()].concat()
+    }
+}
+
+pub(crate) const CLOCKS: u8 = b'C';
+pub(crate) const EXPIRIES: u8 = b'E';
+const RETENTIONS: u8 = b'R';

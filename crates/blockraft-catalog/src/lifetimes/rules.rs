@@ -1,0 +1,188 @@
+//! Applies the commands for expiry and retention, and keeps the versions of a reference in step with its moves.
+
+use std::collections::BTreeMap;
+
+use blockraft_types::Position;
+
+use crate::commands::author::Author;
+use crate::commands::request_command::NewPin;
+use crate::lifetimes::clocks::Clocks;
+use crate::lifetimes::command::LifetimeCommand;
+use crate::lifetimes::retention::{Retention, VERSIONS_MAX};
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::pins::gradual_pin::{GradualPin, Holding, PinPhase};
+use crate::pins::label::Label;
+use crate::pins::notes::Notes;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+use crate::pins::pin_rules::PinRules;
+use crate::references::reference::Reference;
+use crate::storage::keys::Kind;
+use crate::storage::moment::RowError;
+use crate::storage::record::encode;
+
+impl PinRules<'_, '_> {
+    pub(crate) fn obey_lifetime(
+        &mut self,
+        position: Position,
+        command: LifetimeCommand,
+    ) -> Result<GraphOutcome, RowError> {
+        if self.gradual.owner().is_some() {
+            return Ok(GraphOutcome::NotAllowed);
+        }
+        match command {
+            LifetimeCommand::ReportClock { node, time } => {
+                let mut clocks = self.clocks(position)?.unwrap_or(Clocks { round: position, times: BTreeMap::new() });
+                clocks.times.insert(node, time);
+                let store = &mut self.gradual.store;
+                store.set_ledger(self.dag.view(), store.keys.clocks(), Some(encode(&clocks)))?;
+            }
+            LifetimeCommand::ForgetClocks => self.forget_clocks()?,
+            LifetimeCommand::Expire { pin, round, voters } => {
+                let clocks = self.clocks(position)?.filter(|clocks| clocks.round == round);
+                let due = self.gradual.pin(self.dag, &pin)?.and_then(|pin| pin.due());
+                let is_due = due.is_some() && due <= clocks.and_then(|clocks| clocks.agreed(&voters));
+                return if is_due { self.gradual.release(self.dag, &pin) } else { Ok(GraphOutcome::PinAbsent) };
+            }
+            LifetimeCommand::Keep { versions, .. } if VERSIONS_MAX < versions => return Ok(GraphOutcome::NotAllowed),
+            LifetimeCommand::Keep { name, .. } | LifetimeCommand::Serve { name, .. }
+                if name.version_pin().is_none() =>
+            {
+                return Ok(GraphOutcome::NotAllowed);
+            }
+            LifetimeCommand::Keep { name, versions } => {
+                let retention = Retention { versions, ..self.retention(&name)?.unwrap_or_default() };
+                let stays = 0 < versions || !retention.servers.is_empty();
+                self.retain(&name, stays.then_some(&retention), if stays { &[] } else { &retention.pins })?;
+                self.gradual.review(name);
+            }
+            LifetimeCommand::Serve { name, node } => {
+                let mut retention = self.retention(&name)?.unwrap_or_default();
+                retention.servers.insert(node);
+                self.retain(&name, Some(&retention), &[])?;
+                self.gradual.review(name);
+            }
+            LifetimeCommand::StopServing { name, node } => {
+                if let Some(mut retention) = self.retention(&name)? {
+                    retention.servers.remove(&node);
+                    self.retain(&name, Some(&retention).filter(|left| **left != Retention::default()), &[])?;
+                }
+            }
+        }
+        Ok(GraphOutcome::Done)
+    }
+
+    /// Changes nothing in a catalog without reports, whose format may be an earlier one.
+    pub(crate) fn forget_clocks(&mut self) -> Result<(), RowError> {
+        let key = self.gradual.store.keys.clocks();
+        if self.gradual.store.has(self.dag.view(), &key)? {
+            self.gradual.begin(self.dag)?;
+            self.gradual.store.take(Kind::Ledger, key);
+        }
+        Ok(())
+    }
+
+    /// See [`SetExpiry`](crate::RequestCommand::SetExpiry).
+    pub(crate) fn set_expiry(&mut self, request: &NewPin) -> Result<GraphOutcome, RowError> {
+        let (root, mode, expires) = (request.scope(), request.mode, self.gradual.asked_expiry());
+        let pins = self.gradual.named(self.dag, self.gradual.owner(), root, mode, &request.name)?;
+        for (id, pin) in &pins {
+            if pin.is_of_folders() || self.gradual.store.is_version(self.dag.view(), id, pin)? {
+                return Ok(GraphOutcome::PinKept);
+            }
+        }
+        let is_plain = self.gradual.owner().is_none() && request.name.as_str().is_empty();
+        let has_immediate = is_plain && self.dag.has_pin(root.vertex, mode)?;
+        if has_immediate && expires.is_some() {
+            // An immediate pin has no record for an expiry, so a complete twin takes its place.
+            if !pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete) {
+                return Ok(GraphOutcome::PinIncomplete);
+            }
+            self.dag.unpin(root.vertex, mode)?;
+        }
+        let outcome = if pins.is_empty() && !has_immediate { GraphOutcome::PinAbsent } else { GraphOutcome::Done };
+        for (id, pin) in pins {
+            self.gradual.set_pin(self.dag, &id, &GradualPin { expires, ..pin })?;
+        }
+        Ok(outcome)
+    }
+
+    /// Ends each command. If the command has moved a reference, changed its retention or completed a version, the
+    /// target gets its version, perhaps as `new_id`, and surplus versions go.
+    pub(crate) fn keep_versions(&mut self, position: Position, new_id: PinId) -> Result<(), RowError> {
+        let Some((name, author)) = self.gradual.reviewed.take() else { return Ok(()) };
+        let Some(pin_name) = name.version_pin() else { return Ok(()) };
+        let Some(mut retention) = self.retention(&name)? else { return Ok(()) };
+        let mut versions = Vec::new();
+        let before = core::mem::take(&mut retention.pins);
+        for id in &before {
+            versions.extend(self.gradual.pin(self.dag, id)?.map(|pin| (*id, pin)));
+        }
+        let store = &self.gradual.store;
+        let Some(reference) = store.record::<Reference>(self.dag.view(), &store.keys.reference(name.as_str()))? else {
+            // The retention of a site, or of a reference that is yet to be set, stays.
+            let stays = before.is_empty() || !retention.servers.is_empty();
+            return self.retain(&name, stays.then_some(&retention), &before);
+        };
+        let root = PinRoot::for_cid(&reference.target.0);
+        if versions.first().is_none_or(|(_, newest)| !newest.spelled_root().matches(&root)) {
+            let pin = GradualPin::new(root, PinMode::Recursive, pin_name, Notes::default(), position);
+            let id = self.take_version(new_id, pin, author.as_ref())?;
+            versions.retain(|(earlier, _)| *earlier != id);
+            versions.splice(..0, self.gradual.pin(self.dag, &id)?.map(|pin| (id, pin)));
+        }
+        let (most, mut whole, mut surplus) = (usize::from(retention.in_force()), Vec::new(), Vec::new());
+        for (id, pin) in versions {
+            let is_complete = pin.phase == PinPhase::Complete;
+            let newer = if is_complete { whole.len() } else { retention.pins.len() };
+            if most <= newer || whole.contains(&pin.root) {
+                surplus.push(id);
+            } else {
+                retention.pins.push(id);
+                whole.extend(is_complete.then_some(pin.root));
+            }
+        }
+        // A step of the new version may have asked for this review again.
+        self.gradual.reviewed = None;
+        self.retain(&name, Some(&retention), &surplus)
+    }
+
+    /// Takes the author's complete pin like `wanted`. Otherwise the version has no owner, so that no quota stops it.
+    fn take_version(
+        &mut self,
+        new_id: PinId,
+        mut wanted: GradualPin,
+        author: Option<&Author>,
+    ) -> Result<PinId, RowError> {
+        let root = wanted.spelled_root();
+        let alike = |owner| self.gradual.named(self.dag, owner, root, wanted.mode, &wanted.name);
+        let mut found = alike(author.and_then(|author| author.owner.as_ref()))?;
+        found.retain(|(_, pin)| pin.phase == PinPhase::Complete);
+        if let Some((id, mut pin)) = found.into_iter().chain(alike(None)?).next() {
+            (pin.expires, pin.terms.waits) = (None, true);
+            return self.gradual.set_pin(self.dag, &id, &pin).map(|()| id);
+        }
+        (wanted.created, wanted.holding, wanted.terms.waits) =
+            (author.map(|author| author.time), Holding::Shared, true);
+        self.gradual.open(self.dag, new_id, wanted)?;
+        // One step completes the version if another pin shares the whole graph.
+        self.gradual.advance(self.dag, &new_id).map(|_| new_id)
+    }
+
+    /// Stores or removes a retention, and releases its former versions.
+    fn retain(&mut self, name: &Label, retention: Option<&Retention>, former: &[PinId]) -> Result<(), RowError> {
+        let store = &mut self.gradual.store;
+        store.set_ledger(self.dag.view(), store.keys.retention(name.as_str()), retention.map(encode))?;
+        former.iter().try_for_each(|pin| self.gradual.release(self.dag, pin).map(drop))
+    }
+
+    fn retention(&self, name: &Label) -> Result<Option<Retention>, RowError> {
+        self.gradual.store.retention(self.dag.view(), name.as_str())
+    }
+
+    fn clocks(&self, position: Position) -> Result<Option<Clocks>, RowError> {
+        let clocks = self.gradual.store.record::<Clocks>(self.dag.view(), &self.gradual.store.keys.clocks())?;
+        Ok(clocks.filter(|clocks| clocks.round.term == position.term))
+    }
+}

@@ -1,0 +1,206 @@
+//! The expiry of pins, and references that keep versions.
+
+use blockraft_table::memory::MemoryTable;
+use blockraft_types::{EntryKind, LogIndex, Membership, NodeId, Position, Term};
+
+use super::gradual::{basic, graph, leaf, pin_id, settle};
+use super::history::{Log, delete, open, put};
+use crate::GraphOutcome::{Done, PinAbsent, PinKept, PinReleasing};
+use crate::LifetimeCommand::{Expire, ForgetClocks, Keep, ReportClock, Serve, StopServing};
+use crate::RequestCommand::{AddPin, ChangeReference, Lifetime, RaiseVersion, RemovePins, SetExpiry};
+use crate::storage::record::encode;
+use crate::{
+    Author, Catalog, Clocks, ClusterVersion, GraphCommand, GraphOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode,
+    PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, RequestCommand, Retention, Target,
+};
+
+/// A catalog with the leaves 1 to 4.
+struct Scene(Catalog<MemoryTable>, Log);
+
+impl Scene {
+    fn new() -> Self {
+        let mut scene = Self(open(&MemoryTable::new()), Log::new());
+        scene.0.apply(&scene.1.commands((1..=4).map(put))).unwrap();
+        scene.ask(RaiseVersion(ClusterVersion::Upkeep));
+        scene
+    }
+
+    fn ask(&mut self, command: RequestCommand) -> GraphOutcome {
+        graph(&mut self.0, &mut self.1, GraphCommand::Request(command))
+    }
+
+    fn until(&mut self, expires: Option<u64>, command: RequestCommand) -> GraphOutcome {
+        self.ask(command.by(Author { expires, ..Author::new(None, 1) }))
+    }
+
+    fn pin(&mut self, request: NewPin, expires: Option<u64>) -> PinId {
+        let outcome = self.until(expires, AddPin(request));
+        let (GraphOutcome::PinOpened { pin } | GraphOutcome::AlreadyPinned { pin }) = outcome else {
+            panic!("{outcome:?}")
+        };
+        settle(&mut self.0, &mut self.1, pin);
+        pin
+    }
+
+    fn report(&mut self, node: u8, time: u64) {
+        self.ask(Lifetime(ReportClock { node: NodeId(node.into()), time }));
+    }
+
+    /// The voters are 1 to 3.
+    fn expire(&mut self, pin: PinId, outgoing: &[NodeId]) -> GraphOutcome {
+        let round = self.0.reader().clocks().unwrap().unwrap().round();
+        self.ask(Lifetime(Expire { pin, round, voters: [[1, 2, 3].map(NodeId).into(), outgoing.into()] }))
+    }
+
+    fn expiries(&self) -> Vec<(u64, PinId)> {
+        self.0.reader().expiring(0..=u64::MAX, 10).unwrap()
+    }
+
+    fn point(&mut self, block: Option<u64>) {
+        let expected = self.0.reader().reference(&www()).unwrap().value.map(|reference| reference.target);
+        let change = ReferenceChange { name: www(), expected, target: block.map(|block| Target(root(block).cid())) };
+        assert_eq!(self.ask(ChangeReference(change)), GraphOutcome::ReferenceMoved);
+    }
+
+    /// The leaves with a pin under the name of the versions.
+    fn kept(&self) -> Vec<u64> {
+        let (rows, name) = (self.0.reader(), www().version_pin().unwrap());
+        (1..=5)
+            .filter(|block| rows.find_pin(&leaf(*block), PinMode::Recursive, &name).unwrap().value.is_some())
+            .collect()
+    }
+}
+
+fn www() -> Label {
+    Label::new("www").unwrap()
+}
+
+fn root(block: u64) -> PinRoot {
+    PinRoot::any(leaf(block))
+}
+
+fn plain(block: u64) -> NewPin {
+    NewPin::new(root(block), PinMode::Recursive, Label::default(), Notes::default())
+}
+
+fn all(block: u64) -> PinSelection {
+    PinSelection::new(root(block), PinModes::Widest, PinNames::All)
+}
+
+#[test]
+fn a_pin_expires_only_by_the_clocks_of_a_majority_of_both_halves() {
+    let mut scene = Scene::new();
+    let (pin, lasting) = (scene.pin(plain(1), Some(100)), scene.pin(plain(2), None));
+    for (node, time) in [(1, u64::MAX), (9, u64::MAX), (2, 99), (1, 50), (2, 100)] {
+        scene.report(node, time);
+        assert_eq!(scene.expire(pin, &[]), PinAbsent, "{node} at {time}");
+    }
+    scene.report(3, 100);
+    assert_eq!(scene.expire(pin, &[NodeId(1), NodeId(2)]), PinAbsent);
+    assert_eq!([scene.expire(lasting, &[]), scene.expire(pin, &[])], [PinAbsent, PinReleasing]);
+    assert_eq!(scene.expiries(), []);
+}
+
+#[test]
+fn a_report_ends_with_its_round_its_term_and_its_members() {
+    let ends: [fn(&mut Scene); 3] = [
+        |scene| assert_eq!(scene.ask(Lifetime(ForgetClocks)), Done),
+        |scene| scene.1.position.term = Term(2),
+        |scene| {
+            let members = Membership::default();
+            let body = members.encode().into();
+            scene.0.apply(&scene.1.entry(EntryKind::Membership(members.into()), body)).unwrap();
+        },
+    ];
+    for end in ends {
+        let mut scene = Scene::new();
+        let pin = scene.pin(plain(1), Some(100));
+        scene.report(1, 100);
+        let round = scene.1.position;
+        end(&mut scene);
+        scene.report(2, 100);
+        assert_eq!(scene.expire(pin, &[]), PinAbsent);
+        assert_eq!(scene.ask(Lifetime(Expire { pin, round, voters: [vec![NodeId(2)], Vec::new()] })), PinAbsent);
+        scene.report(1, 100);
+        assert_eq!(scene.expire(pin, &[]), PinReleasing);
+    }
+}
+
+#[test]
+fn only_an_explicit_command_shortens_a_life() {
+    let mut scene = Scene::new();
+    for (asked, kept) in [(Some(5), Some(5)), (Some(9), Some(9)), (Some(7), Some(9)), (None, None), (Some(7), None)] {
+        let pin = scene.pin(plain(1), asked);
+        assert_eq!(scene.expiries(), Vec::from_iter(kept.zip(Some(pin))));
+    }
+    assert_eq!([1, 2].map(|block| scene.until(Some(3), SetExpiry(plain(block)))), [Done, PinAbsent]);
+    assert_eq!(scene.expiries()[0].0, 3);
+}
+
+#[test]
+fn no_request_relies_on_a_pin_that_expires_sooner() {
+    for (expires, relies) in [(Some(100), false), (None, true)] {
+        let (mut scene, exclusive) = (Scene::new(), |mode| NewPin { mode, is_exclusive: true, ..plain(1) });
+        let direct = scene.pin(exclusive(PinMode::Direct), None);
+        scene.pin(exclusive(PinMode::Recursive), expires);
+        assert_eq!(scene.0.reader().gradual_pin(&direct).unwrap().value.is_none(), relies);
+        assert_eq!(scene.ask(AddPin(exclusive(PinMode::Direct))) == GraphOutcome::PinnedRecursively, relies);
+        let removal = RemovePins(PinSelection { successor: Some(root(1)), ..all(2) });
+        assert_eq!(scene.ask(removal) != GraphOutcome::PinIncomplete, relies);
+    }
+}
+
+#[test]
+fn a_reference_keeps_its_last_complete_versions() {
+    let mut scene = Scene::new();
+    scene.point(Some(1));
+    assert_eq!(scene.kept(), [0_u64; 0]);
+    scene.ask(Lifetime(Keep { name: www(), versions: 2 }));
+    for (block, kept) in [(2, &[1, 2][..]), (3, &[2, 3]), (2, &[2, 3]), (4, &[2, 4]), (5, &[2, 4, 5])] {
+        scene.point(Some(block));
+        assert_eq!(scene.kept(), kept);
+    }
+    basic(&mut scene.0, &mut scene.1, put(5));
+    let newest = scene.0.reader().retention(&www()).unwrap().value.unwrap().pins[0];
+    settle(&mut scene.0, &mut scene.1, newest);
+    assert_eq!(scene.kept(), [4, 5]);
+    scene.point(None);
+    assert!(scene.kept().is_empty() && scene.0.reader().retentions(None).unwrap().is_empty());
+}
+
+#[test]
+fn nothing_takes_the_version_of_a_site() {
+    let (mut scene, node) = (Scene::new(), NodeId(1));
+    scene.ask(Lifetime(Serve { name: www(), node }));
+    let staged = NewPin { name: www().version_pin().unwrap(), ..plain(1) };
+    let (pin, other) = (scene.pin(staged.clone(), Some(100)), scene.pin(plain(2), None));
+    scene.point(Some(1));
+    assert_eq!([scene.ask(RemovePins(all(1))), scene.until(Some(1), SetExpiry(staged))], [PinKept; 2]);
+    assert_eq!(scene.expiries(), []);
+    graph(&mut scene.0, &mut scene.1, GraphCommand::ReleasePin { pin });
+    scene.ask(RequestCommand::ReplacePin { old: pin, new: other });
+    scene.ask(Lifetime(Keep { name: www(), versions: 0 }));
+    scene.ask(Lifetime(StopServing { name: www(), node }));
+    assert_eq!(scene.0.reader().gradual_pin(&pin).unwrap().value.unwrap().phase, PinPhase::Complete);
+    assert_eq!(basic(&mut scene.0, &mut scene.1, delete(1)), Outcome::HeldByPin);
+    scene.ask(Lifetime(Keep { name: www(), versions: 0 }));
+    settle(&mut scene.0, &mut scene.1, pin);
+    assert_eq!(basic(&mut scene.0, &mut scene.1, delete(1)), Outcome::Deleted);
+}
+
+#[test]
+fn commands_and_records_keep_their_bytes() {
+    let (node, pin, round) = (NodeId(3), pin_id(4, 5), Position { term: Term(6), index: LogIndex(7) });
+    let commands = [
+        ReportClock { node, time: 9 },
+        ForgetClocks,
+        Expire { pin, round, voters: [vec![node], Vec::new()] },
+        Keep { name: www(), versions: 2 },
+        Serve { name: www(), node },
+        StopServing { name: www(), node },
+    ];
+    let golden = b"\x01\0\x03\x09\x01\x02\x04\x05\x06\x07\x01\x03\0\x03\x03www\x02\x04\x03www\x03\x05\x03www\x03";
+    assert_eq!(encode(&commands), golden);
+    assert_eq!(encode(&Clocks { round, times: [(node, 9)].into() }), [1, 6, 7, 1, 3, 9]);
+    assert_eq!(encode(&Retention { versions: 2, servers: [node].into(), pins: vec![pin] }), [1, 2, 1, 3, 1, 4, 5]);
+}

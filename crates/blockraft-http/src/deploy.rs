@@ -1,0 +1,115 @@
+//! `PUT /references/NAME`: pins complete content, and moves a reference there.
+
+use std::sync::Arc;
+
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::response::Response;
+use axum::routing::put;
+use axum::{Extension, Router};
+use blockraft_blocks::Cid;
+use blockraft_catalog::Label;
+use blockraft_input::shown::escaped;
+use blockraft_node::{Consistency, Node, PinError};
+use serde_json::json;
+
+use crate::audit::Audited;
+use crate::caller::Caller;
+use crate::node_access::NodeAccess;
+use crate::rpc::failure::Failure;
+use crate::rpc::guard::distrust;
+use crate::rpc::json::json as answer;
+use crate::served::Served;
+use crate::site_check::redirects_warnings;
+use crate::token::Scope;
+
+pub(crate) fn routes() -> Router<Arc<Served>> {
+    Router::new().route("/references/{*name}", put(deploy))
+}
+
+async fn deploy(
+    State(served): State<Arc<Served>>,
+    Path(name): Path<String>,
+    Extension(caller): Extension<Caller>,
+    request: Parts,
+) -> Result<Response, Failure> {
+    if distrust(&request, &caller).is_some() {
+        return Err(Failure::forbidden("web pages from elsewhere can't use this address"));
+    }
+    let (node, name) = (&served.node, Label::new(name).map_err(|error| Failure::bad_request(error.to_string()))?);
+    check_right(node, &caller, &name).await?;
+    if escaped(&name).to_string() != name.as_str() || name.as_str().trim() != name.as_str() {
+        return Err(Failure::bad_request("the name has hidden characters, or white space at an end"));
+    }
+    let (cid, expected) = parse(request.uri.query().unwrap_or_default())?;
+    if let Some(Audited(record)) = request.extensions.get() {
+        record.about(|| [name.to_string(), cid.to_string()]);
+    }
+    if let Some(account) = caller.account(node) {
+        account.pay_for_roots(std::slice::from_ref(&cid)).await?;
+    }
+    let expects = |before: Option<&Cid>| match &expected {
+        Expected::Anything => true,
+        Expected::Exactly(expected) => expected.as_ref() == before,
+    };
+    let refused =
+        |status, failure: Failure| Ok(answer(status, &failure.about("the reference wasn't changed").to_json()));
+    let before = match Box::pin(caller.pins(node).deploy(&name, &cid, &expects)).await {
+        Err(error) if error.is_unfit() || matches!(error, PinError::Incomplete { .. }) => {
+            return refused(StatusCode::CONFLICT, error.into());
+        }
+        before => before?,
+    };
+    if !expects(before.as_ref()) {
+        let found = before.map_or_else(|| "it doesn't exist".to_owned(), |before| format!("its CID is {before}"));
+        return refused(StatusCode::PRECONDITION_FAILED, Failure::new(found));
+    }
+    let access = NodeAccess { node: node.clone(), consistency: Consistency::default() };
+    let (warnings, before) = (Box::pin(redirects_warnings(&access, &cid)).await, before.as_ref().map(Cid::to_string));
+    let body = json!({ "name": name.as_str(), "cid": cid.to_string(), "before": before, "warnings": warnings });
+    Ok(answer(StatusCode::OK, &body))
+}
+
+/// The catalog checks the grant too, but only after the pin. Nor may a refusal tell the CID of a foreign reference.
+async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), Failure> {
+    if name.as_str().starts_with("blockraft/") {
+        return Err(Failure::forbidden("names that begin with blockraft/ belong to the program"));
+    }
+    let may_move = match caller.owner() {
+        Some(owner) => {
+            let record = node.owner(owner, Consistency::default()).await?.value;
+            caller.may(Scope::Write) && record.is_some_and(|record| record.references.contains(name))
+        }
+        None => caller.may(Scope::Admin),
+    };
+    may_move.then_some(()).ok_or_else(|| {
+        Failure::forbidden(
+            "this needs a token with the scope write whose owner was given the reference (`blockraft owner set OWNER \
+             --ref NAME`), or the scope admin",
+        )
+    })
+}
+
+/// The CID that the reference must have.
+enum Expected {
+    Anything,
+    /// `None` if the reference must not exist.
+    Exactly(Option<Cid>),
+}
+
+fn parse(query: &str) -> Result<(Cid, Expected), Failure> {
+    let usage = || Failure::bad_request("send cid=CID, and perhaps expect=CID or expect=none, each once");
+    let (mut cid, mut expected) = (None, Expected::Anything);
+    for (key, value) in form_urlencoded::parse(query.as_bytes()) {
+        let parsed = value.parse::<Cid>().map_err(|_| Failure::bad_request(format!("{key}: {value:?} is no CID")));
+        match (&*key, &expected) {
+            ("cid", _) if cid.is_none() => cid = Some(parsed?),
+            ("expect", Expected::Anything) => {
+                expected = Expected::Exactly((value != "none").then_some(parsed).transpose()?);
+            }
+            _ => return Err(usage()),
+        }
+    }
+    Ok((cid.ok_or_else(usage)?, expected))
+}

@@ -1,0 +1,102 @@
+//! The expiry of pins: each voter reports its clock, and the leader releases the pins that are due for a majority.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_catalog::{GraphCommand, GraphOutcome, LifetimeCommand, PinId};
+use blockraft_types::{Membership, NodeId, Position};
+use futures::future::join_all;
+use tracing::debug;
+
+use crate::doubt::Doubt;
+use crate::host::{Host, KeeperError, Rows, read};
+
+/// A running member with a wall clock, which may be wrong.
+#[async_trait]
+pub trait ClockHost: Host {
+    /// The id of the member.
+    fn id(&self) -> NodeId;
+
+    /// The newest configuration in the member's log.
+    fn membership(&self) -> Membership;
+
+    /// Milliseconds since 1970.
+    fn wall_clock(&self) -> u64;
+
+    /// How long the member withholds a clock that has jumped ahead.
+    fn doubt_time(&self) -> Duration {
+        Duration::from_secs(3_600)
+    }
+
+    /// Commits the command that lets a pin expire. A host with an audit log writes its line here.
+    async fn expire(&self, _pin: PinId, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
+        self.commit(command).await
+    }
+}
+
+/// Reports the wall clock whenever a further pin is due by it, or the last report is ahead of it. Every member runs this
+/// future, which never ends.
+pub async fn report_clock(host: Arc<dyn ClockHost>) {
+    let mut doubt = Doubt::new(host.now(), host.wall_clock(), host.doubt_time());
+    loop {
+        host.sleep(BEAT).await;
+        if let Err(error) = report(&*host, &mut doubt).await {
+            debug!(%error, "clock_not_reported");
+        }
+    }
+}
+
+async fn report(host: &dyn ClockHost, doubt: &mut Doubt) -> Result<(), KeeperError> {
+    let (node, time) = (host.id(), host.wall_clock());
+    doubt.note(host.now(), time);
+    let (reported, due) = read(host, move |rows| {
+        let reported = rows.clocks()?.and_then(|clocks| clocks.of(node, rows.state().position.term));
+        let due = rows.expiring(reported.map_or(0, |time| time.saturating_add(1))..=time, 1)?;
+        Ok((reported, due.first().map(|(expiry, _)| *expiry)))
+    })
+    .await?;
+    let has_news = Some(time) < reported || due.is_some_and(|expiry| doubt.allows(host.now(), expiry));
+    if has_news && host.membership().is_voter(node) {
+        host.commit(LifetimeCommand::ReportClock { node, time }.into()).await?;
+    }
+    Ok(())
+}
+
+/// Releases due pins, and ends each round of reports after a minute. Never ends: drop the future when the member no
+/// longer leads.
+pub async fn expire_pins(host: Arc<dyn ClockHost>) {
+    let mut round = None;
+    loop {
+        let goes_on = expire(&*host, &mut round).await.inspect_err(|error| debug!(%error, "pins_not_expired"));
+        host.sleep(if goes_on.unwrap_or(false) { PAGE_PAUSE } else { BEAT }).await;
+    }
+}
+
+/// `seen` is the last round, with the time when it was first seen. Tells whether more pins may be due.
+async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Duration)>) -> Result<bool, KeeperError> {
+    let Some(clocks) = read(host, Rows::clocks).await? else { return Ok(false) };
+    let (round, term) = (clocks.round(), host.rows().state().position.term);
+    seen.take_if(|(seen, _)| *seen != round);
+    let (_, since) = *seen.get_or_insert((round, host.now()));
+    if round.term < term || ROUND_TIME <= host.now().saturating_sub(since) {
+        return host.commit(LifetimeCommand::ForgetClocks.into()).await.map(|_| false);
+    }
+    // Read after the round, which each later configuration ends.
+    let Membership { voters, outgoing, .. } = host.membership();
+    let voters = [voters, outgoing].map(|half| Vec::from_iter(half.into_keys()));
+    let Some(time) = clocks.agreed(&voters) else { return Ok(false) };
+    let due = read(host, move |rows| rows.expiring(0..=time, PAGE)).await?;
+    let command = |pin| LifetimeCommand::Expire { pin, round, voters: voters.clone() }.into();
+    let outcomes = join_all(due.into_iter().map(|(_, pin)| host.expire(pin, command(pin)))).await;
+    Ok(outcomes.into_iter().collect::<Result<Vec<_>, _>>()?.contains(&GraphOutcome::PinReleasing))
+}
+
+const BEAT: Duration = Duration::from_secs(1);
+
+/// How long a report counts at most.
+const ROUND_TIME: Duration = Duration::from_secs(60);
+
+/// The pins that expire at once.
+const PAGE: usize = 32;
+const PAGE_PAUSE: Duration = Duration::from_millis(20);

@@ -1,0 +1,36 @@
+//! Makes the references of a member's sites keep their content.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_catalog::{ClusterVersion, Label};
+use blockraft_http::Hosts;
+use blockraft_node::Node;
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tracing::debug;
+
+/// Runs until the sender of `hosts` is dropped.
+pub(super) async fn keep_sites(node: Node, mut hosts: watch::Receiver<Arc<Hosts>>) {
+    loop {
+        let sites: BTreeSet<Label> =
+            hosts.borrow_and_update().sites().filter_map(|(_, name)| Label::new(name).ok()).collect();
+        // A member without sites only tidies, which can wait.
+        let mut rest = if sites.is_empty() { PERIOD } else { FAILURE_REST };
+        if ClusterVersion::Upkeep <= node.cluster_version() {
+            match Box::pin(node.serve_sites(&sites)).await {
+                Ok(()) => rest = PERIOD,
+                Err(error) => debug!(%error, "sites_not_recorded"),
+            }
+        }
+        if let Ok(Err(_)) = timeout(rest, hosts.changed()).await {
+            return;
+        }
+    }
+}
+
+/// The member may have acted on an old catalog, and other members may have left.
+const PERIOD: Duration = Duration::from_secs(60);
+
+const FAILURE_REST: Duration = Duration::from_millis(500);

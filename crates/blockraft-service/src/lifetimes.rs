@@ -1,0 +1,45 @@
+//! Requests about the expiry of pins, and about the versions that references keep.
+
+use blockraft_blocks::Cid;
+use blockraft_types::Turn;
+use blockraft_wire::client::reference::KeptVersions;
+use blockraft_wire::client::{GraphAnswer, PinOptions, PinTerms};
+
+use crate::operations::unread;
+use crate::owners::pin_set;
+use crate::pinning::{Done, refused};
+use crate::references::label;
+use crate::served::Served;
+
+pub(crate) async fn set_expiry(
+    served: &Served,
+    turn: Turn,
+    root: &Cid,
+    options: &PinOptions,
+    terms: &PinTerms,
+) -> Done {
+    let setting = async {
+        pin_set(served, terms.owner.as_deref())?.expiring(terms.expires).set_expiry_in(Some(turn), root, options).await
+    };
+    match setting.await {
+        Ok(set) => Ok((set.position, GraphAnswer::ExpirySet { existed: set.value })),
+        Err(error) => refused(served, error),
+    }
+}
+
+pub(crate) async fn keep(served: &Served, turn: Turn, name: String, versions: u8) -> Done {
+    match served.node.keep_versions_in(Some(turn), label(name)?, versions).await {
+        Ok(position) => Ok((position, GraphAnswer::ReferenceChanged)),
+        Err(error) => refused(served, error),
+    }
+}
+
+pub(crate) async fn kept(served: &Served, name: String) -> Done {
+    let found = served.node.retention(label(name)?).await.map_err(|error| unread(served, &error))?;
+    let mut kept = KeptVersions::default();
+    if let Some(retention) = found.value {
+        (kept.asked, kept.in_force) = (retention.versions, retention.in_force());
+        kept.is_site = !retention.servers.is_empty();
+    }
+    Ok((found.position, GraphAnswer::KeptVersions(kept)))
+}

@@ -1,0 +1,47 @@
+//! The expiry of pins, as users type it.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use blockraft_input::{date, duration};
+
+/// Milliseconds since 1970; `None` for never.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Expiry(pub(super) Option<u64>);
+
+/// Parses `never`, a date, or a duration from now.
+pub(super) fn parse(text: &str) -> Result<Expiry, String> {
+    parse_at(text, SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
+}
+
+fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
+    if text.trim().eq_ignore_ascii_case("never") {
+        return Ok(Expiry(None));
+    }
+    let time = match (date::parse(text), duration::parse(text)) {
+        (Ok((seconds, nanoseconds)), _) => Duration::new(u64::try_from(seconds).unwrap_or(0), nanoseconds),
+        // A number alone may mean a year, days or a Unix time.
+        (_, Ok(span)) if text.trim().ends_with(char::is_alphabetic) => now.saturating_add(span),
+        _ => return Err("expected a duration such as 30d, a date such as 2030-01-31T12:00:00Z, or never".to_owned()),
+    };
+    if time <= now {
+        return Err("the time has passed, by this machine's clock; a date without an offset is in UTC".to_owned());
+    }
+    let time = u64::try_from(time.as_millis()).ok().filter(|time| *time < YEAR_10000);
+    time.map(|time| Expiry(Some(time))).ok_or_else(|| "the time is beyond the year 9999; write never".to_owned())
+}
+
+const YEAR_10000: u64 = 253_402_300_800_000;
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, Expiry, parse_at};
+
+    #[test]
+    fn an_expiry_is_a_future_time_with_a_clear_unit() {
+        let parse = |text| parse_at(text, Duration::from_secs(10)).ok();
+        assert_eq!(parse("2s"), Some(Expiry(Some(12_000))));
+        assert_eq!(parse("1970-01-02"), Some(Expiry(Some(86_400_000))));
+        assert_eq!(parse("Never"), Some(Expiry(None)));
+        assert_eq!(["2030", "0s", "1970-01-01", "1969-01-01", "", "9999999d"].map(parse), [None; 6]);
+    }
+}

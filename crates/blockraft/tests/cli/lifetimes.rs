@@ -1,0 +1,91 @@
+//! Pins that expire, references that keep versions, and deploys over HTTP.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::http_client::HttpClient;
+
+fn pinned(node: &LoneNode) -> Vec<String> {
+    node.run(&["pin", "ls", "--quiet"]).text().lines().map(str::to_owned).collect()
+}
+
+#[test]
+fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
+    let (node, http) = LoneNode::start_with_http();
+    let [brief, called, ordered] = [&b"brief"[..], b"called", b"ordered"].map(|bytes| node.put(bytes));
+    node.done(&["pin", "add", "--expires", "1d", &brief]);
+    for (time, statuses) in [("2001-01-01", [400, 400]), ("soon", [400, 400]), ("2999-01-01", [200, 202])] {
+        let order = json!({ "cid": ordered, "meta": { "blockraft.expires": time } });
+        let call = http.rpc(&format!("pin/add?arg={called}&expire-at={time}"));
+        assert_eq!([call.status, http.request("POST /pins", Some(&order)).status], statuses, "{time}");
+    }
+    assert_eq!(http.upload("block/put?expire-at=2999-01-01", b"without a pin").status, 400);
+    let listed = node.done(&["pin", "ls", "--long"]);
+    assert_eq!(listed.iter().filter(|pin| !pin["expires"].is_null()).count(), 3, "{listed:?}");
+
+    assert_eq!(node.run(&["pin", "expire", "1ms", "--name", "other", &brief]).code, 3);
+    node.done(&["pin", "expire", "1ms", &brief]);
+    let line = format!("who=\"cluster\" action=\"pin/expire\" objects=[{brief:?}");
+    wait_until("the expiry", PATIENCE, || fs::read_to_string(node.folder().join("node.log")).unwrap().contains(&line));
+    assert_eq!(pinned(&node), [called, ordered]);
+}
+
+#[test]
+fn deploys_free_older_versions_and_a_site_keeps_the_current_one() {
+    let node = LoneNode::start();
+    let deploy = |text: &str, keep: &[&str]| {
+        let run = node.run_with(&[&["add", "--quiet", "--ref", "www"][..], keep].concat(), text.as_bytes());
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        run.text().trim().to_owned()
+    };
+    let [_, two, three] = [deploy("one", &["--keep", "2"]), deploy("two", &[]), deploy("three", &["--keep", "2"])];
+    node.done(&["ref", "set", "www", &two]);
+    assert_eq!(pinned(&node), [two.clone(), three]);
+
+    node.done(&["config", "set", "http_sites", "www.localhost=www"]);
+    wait_until("the site", PATIENCE, || node.done(&["ref", "keep", "www"])[0]["site"] == true);
+    assert_eq!(node.run(&["ref", "keep", "www", "0"]).text(), "www  keeps 1, site\n");
+    for refused in [node.run(&["pin", "rm", &two]), node.run(&["rm", &two])] {
+        assert!(refused.code == 1 && refused.stderr.contains("blockraft ref keep"), "{}", refused.stderr);
+    }
+    node.done(&["config", "unset", "http_sites"]);
+    wait_until("the end of the site", PATIENCE, || node.done(&["ref", "keep", "www"])[0]["site"] == false);
+    assert_eq!(pinned(&node), [two]);
+    node.done(&["ref", "keep", "www", "0"]);
+    assert_eq!(pinned(&node), [""; 0]);
+}
+
+#[test]
+fn an_owner_deploys_complete_content_to_a_granted_reference() {
+    let (node, local) = LoneNode::start_with_http();
+    let token =
+        node.run(&["token", "add", "ci", "--owner", "web", "--scope", "write", "--ref", "www", "--quota", "1MiB"]);
+    let ci = HttpClient::at(local.address).with_token(token.text().trim());
+    node.done(&["ref", "keep", "www", "1"]);
+    let [one, two] = [&b"one"[..], b"second"].map(|bytes| node.put(bytes));
+    let absent = node.run_with(&["add", "--quiet", "--only-hash"], b"absent");
+    for (target, status) in [
+        (format!("other?cid={one}"), 403),
+        (format!("www?cid={}", absent.text().trim()), 409),
+        (format!("www?cid={one}&expected=none"), 400),
+        (format!("www?cid={one}&expect=none"), 200),
+        (format!("www?cid={two}&expect=none"), 412),
+        (format!("www?cid={two}&expect={one}"), 200),
+        (format!("www?cid={two}"), 200),
+    ] {
+        let reply = ci.request(&format!("PUT /references/{target}"), None);
+        assert_eq!(reply.status, status, "{target}: {}", reply.text());
+    }
+    assert_eq!(local.request(&format!("PUT /references/blockraft/token/ci?cid={one}"), None).status, 403);
+    let listed = node.done(&["pin", "ls", "--long"]);
+    let facts = Vec::from_iter(listed.iter().map(|pin| [&pin["cid"], &pin["owner"], &pin["expires"]]));
+    assert_eq!(facts, [[&json!(two), &json!("web"), &Value::Null]]);
+    assert_eq!(node.done(&["owner", "ls"])[0]["pinned_bytes"], 6);
+    let log = fs::read_to_string(node.folder().join("node.log")).unwrap();
+    assert!(
+        log.contains(&format!("action=\"PUT /references/www\" objects=[\"www\", {two:?}] outcome=\"done\"")),
+        "{log}"
+    );
+}
