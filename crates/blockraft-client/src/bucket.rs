@@ -29,7 +29,7 @@ pub enum BucketError {
         cause: String,
     },
     /// No member that answers knows buckets.
-    #[error("node {node} runs an older release, which has no buckets; upgrade all members first")]
+    #[error("node {node} runs an older release, which has no buckets or lacks this request; upgrade all members first")]
     OldRelease {
         /// One such member.
         node: NodeId,
@@ -64,7 +64,7 @@ impl Client {
     pub async fn bucket(&self, operation: &BucketOperation) -> Result<(NodeId, BucketStatus), BucketError> {
         let (kind, times) = match operation {
             BucketOperation::Status => (RequestKind::Read, 1),
-            BucketOperation::Attach(_) => (RequestKind::Repeatable, 3),
+            BucketOperation::Attach(_) | BucketOperation::Move(_) => (RequestKind::Repeatable, 3),
             _ => (RequestKind::Repeatable, 1),
         };
         let mut attempts = Attempts::new(self.pool.options.request_time_max.saturating_mul(times));

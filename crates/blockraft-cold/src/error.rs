@@ -51,6 +51,27 @@ pub enum ColdError {
     /// The member's own catalog or block store failed.
     #[error("{0}")]
     Local(String),
+    /// Another cluster has marked the folder as its own.
+    #[error(
+        "another cluster has taken over the folder: stop one of the two for good. To keep this one, delete {key} and run \
+         `blockraft bucket attach`"
+    )]
+    TakenOver {
+        /// The key of the other cluster's marker.
+        key: String,
+    },
+    /// A takeover has noticed a living cluster, or another takeover.
+    #[error("a running cluster or another takeover uses {folder}: stop all its members, or restore without a takeover")]
+    InUse {
+        /// The name of the folder.
+        folder: String,
+    },
+    /// The copy for a move is incomplete or outdated.
+    #[error("the copy lacks {key}, or has only a part of it")]
+    NotCopied {
+        /// The first such object.
+        key: String,
+    },
 }
 
 /// Puts off the bucket's refusals until the end of a round: a locked object mustn't stop the work on others.

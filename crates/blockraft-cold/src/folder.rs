@@ -3,20 +3,24 @@
 use core::ops::Range;
 use std::sync::Arc;
 
-use blockraft_catalog::cold::{Checkpoint, Epoch, Pack, Stamp};
+use blockraft_catalog::Label;
+use blockraft_catalog::cold::{Checkpoint, Epoch, Pack, Stamp, Tier};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
-use blockraft_packs::layout::{self, CLUSTER_MARKER, PackId};
+use blockraft_packs::layout::{self, CLUSTER_MARKER, HOLDERS, PackId};
 use blockraft_packs::manifest;
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
+use futures::TryFutureExt;
 
 use crate::error::ColdError;
 
 /// The objects of one attachment. Keys are relative to the folder.
 #[derive(Clone, Debug)]
 pub struct Folder {
-    store: Arc<dyn ObjectStore>,
-    name: String,
+    pub(crate) store: Arc<dyn ObjectStore>,
+    pub(crate) name: String,
+    /// The key of the object that lets this cluster write and delete.
+    pub(crate) marker: String,
 }
 
 impl Folder {
@@ -26,13 +30,26 @@ impl Folder {
         format!("{cluster}-{id:016x}")
     }
 
+    /// The name of the cluster's folder, which another cluster or attachment may have made.
+    #[must_use]
+    pub fn name_of(cluster: ClusterId, tier: &Tier) -> String {
+        tier.tenure.as_ref().map_or_else(|| Self::name(cluster, tier.id), |tenure| tenure.folder.to_string())
+    }
+
+    /// A folder, without a request. `holder` [names the marker](Tier::holder) after a takeover.
+    #[must_use]
+    pub fn new(store: Arc<dyn ObjectStore>, name: String, holder: Option<&Label>) -> Self {
+        let marker = holder.map_or_else(|| CLUSTER_MARKER.to_owned(), |holder| format!("{HOLDERS}/{holder}"));
+        Self { store, name, marker }
+    }
+
     /// Marks a new folder.
     ///
     /// # Errors
     /// The request failed.
     pub async fn create(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
-        let folder = Self { store, name };
-        folder.store.put(&folder.path(CLUSTER_MARKER), Bytes::from_static(MARKER.as_bytes())).await?;
+        let folder = Self::new(store, name, None);
+        folder.mark().await?;
         Ok(folder)
     }
 
@@ -41,7 +58,7 @@ impl Folder {
     /// # Errors
     /// The request failed, or the marker is missing.
     pub async fn open(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
-        let folder = Self { store, name };
+        let folder = Self::new(store, name, None);
         folder.check_marker().await?;
         Ok(folder)
     }
@@ -51,21 +68,40 @@ impl Folder {
     /// # Errors
     /// As [`open`](Self::open).
     pub async fn reopen(store: Arc<dyn ObjectStore>, name: String, live: &[Pack]) -> Result<Self, ColdError> {
-        let folder = Self { store, name };
-        let unmarked = match folder.check_marker().await {
+        let folder = Self::new(store, name, None);
+        folder.mend_marker(live).await?;
+        Ok(folder)
+    }
+
+    /// Replaces a deleted marker as [`reopen`](Self::reopen) does.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open). The marker of another cluster is never overruled.
+    pub async fn mend_marker(&self, live: &[Pack]) -> Result<(), ColdError> {
+        let unmarked = match self.check_marker().await {
             Err(error @ ColdError::Unmarked { .. }) => error,
-            checked => return checked.map(|()| folder),
+            checked => return checked,
         };
         let mut is_found = live.is_empty();
         for pack in live {
-            is_found = is_found || folder.read(&pack_key(pack), 0..1).await?.is_some();
+            is_found = is_found || self.read(&pack_key(pack), 0..1).await?.is_some();
         }
-        if is_found { Self::create(folder.store, folder.name).await } else { Err(unmarked) }
+        if !is_found {
+            return Err(unmarked);
+        }
+        self.refuse_rival().await?;
+        self.mark().await?;
+        // A takeover may have passed between the look and the put.
+        let alone = self.refuse_rival().await;
+        if matches!(alone, Err(ColdError::TakenOver { .. })) {
+            self.delete_unmarked(&self.marker).await?;
+        }
+        alone
     }
 
     /// Removes the marker of a folder that was never used. A marker that stays does no harm.
     pub async fn abandon(self) {
-        drop(self.delete(CLUSTER_MARKER).await);
+        drop(self.delete_unmarked(&self.marker).await);
     }
 
     /// The bytes of a range; `None` if the object is missing or too short.
@@ -74,6 +110,25 @@ impl Folder {
     /// The request failed.
     pub async fn read(&self, key: &str, range: Range<u64>) -> Result<Option<Bytes>, ObjectError> {
         layout::read(&*self.store, &self.path(key), range).await
+    }
+
+    /// As [`read`](Self::read), for a range of a pack. Tells `progress` of the bytes as they arrive.
+    ///
+    /// # Errors
+    /// The request failed.
+    pub async fn read_pack(
+        &self,
+        pack: &Pack,
+        range: Range<u64>,
+        progress: &(dyn Fn(usize) + Send + Sync),
+    ) -> Result<Option<Bytes>, ObjectError> {
+        if range.is_empty() {
+            return Ok(Some(Bytes::new()));
+        }
+        match self.store.get_watched(&self.path(&pack_key(pack)), range, progress).await {
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::OutOfRange) => Ok(None),
+            read => read.map(Some),
+        }
     }
 
     /// Whether the object of a pack exists and isn't cut short. Reads one byte.
@@ -93,13 +148,46 @@ impl Folder {
         format!("{}/{key}", self.name)
     }
 
-    /// Checks that the folder is still there: a disk may have been unmounted.
+    /// Checks that the folder is still there, and this cluster's: a disk may have been unmounted, or the folder taken over.
     ///
     /// # Errors
     /// As [`open`](Self::open).
     pub async fn check_marker(&self) -> Result<(), ColdError> {
-        let marker = self.read(CLUSTER_MARKER, 0..1).await?;
-        marker.map(drop).ok_or_else(|| ColdError::Unmarked { key: self.path(CLUSTER_MARKER) })
+        if self.read(&self.marker, 0..1).await?.is_some() {
+            return Ok(());
+        }
+        match self.refuse_rival().await {
+            Err(error @ ColdError::TakenOver { .. }) => Err(error),
+            Ok(()) | Err(_) => Err(ColdError::Unmarked { key: self.path(&self.marker) }),
+        }
+    }
+
+    /// Fails if the folder has the marker of another cluster.
+    async fn refuse_rival(&self) -> Result<(), ColdError> {
+        let other = |name: &str| Some(format!("{HOLDERS}/{name}")).filter(|key| *key != self.marker);
+        match self.list(HOLDERS, other).await?.pop_first() {
+            Some((key, _)) => Err(ColdError::TakenOver { key: self.path(&key) }),
+            None => self.refuse_original().await,
+        }
+    }
+
+    /// Fails if the first cluster's marker is back after a takeover, as `bucket attach` of release 0.2.0 causes.
+    async fn refuse_original(&self) -> Result<(), ColdError> {
+        let is_back = self.marker != CLUSTER_MARKER && self.read(CLUSTER_MARKER, 0..1).await?.is_some();
+        if is_back { Err(ColdError::TakenOver { key: self.path(CLUSTER_MARKER) }) } else { Ok(()) }
+    }
+
+    /// Shows a [takeover](Self::take_over) that this cluster runs, by deleting its call.
+    pub(crate) async fn answer_call(&self) -> Result<(), ColdError> {
+        let call = format!("{PROBES}/{CALL}");
+        if self.read(&call, 0..1).await?.is_some() {
+            self.delete(&call).await?;
+        }
+        self.refuse_original().await
+    }
+
+    pub(crate) async fn mark(&self) -> Result<(), ColdError> {
+        self.put_unmarked(&self.marker, Bytes::from_static(MARKER.as_bytes())).await
     }
 
     /// Tries each kind of request.
@@ -109,13 +197,17 @@ impl Folder {
         self.put(&key, bytes.clone()).await?;
         let is_stored = self.read(&key, 0..bytes.len() as u64).await? == Some(bytes);
         let is_listed = !self.list(PROBES, |other| (other == name).then_some(())).await?.is_empty();
-        self.delete(&key).await?;
+        self.delete_unmarked(&key).await?;
         if is_stored && is_listed { Ok(()) } else { Err(ColdError::NotStored { key: self.path(&key) }) }
     }
 
     /// Puts an object beside the marker. Without that check, a put would make the folder of an unmounted disk anew.
     pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
         self.check_marker().await?;
+        self.put_unmarked(key, bytes).await
+    }
+
+    pub(crate) async fn put_unmarked(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
         Ok(self.store.put(&self.path(key), bytes).await?)
     }
 
@@ -126,10 +218,15 @@ impl Folder {
         if is_stored { Ok(()) } else { Err(ColdError::NotStored { key: self.path(key) }) }
     }
 
-    pub(crate) async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+    /// Deletes an object beside the marker. So no decision from after a takeover removes anything.
+    pub(crate) async fn delete(&self, key: &str) -> Result<(), ColdError> {
+        self.check_marker().and_then(|()| self.delete_unmarked(key)).await
+    }
+
+    pub(crate) async fn delete_unmarked(&self, key: &str) -> Result<(), ColdError> {
         match self.store.delete(&self.path(key)).await {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            deleted => deleted,
+            deleted => Ok(deleted?),
         }
     }
 
@@ -165,6 +262,9 @@ pub(crate) const fn origin_of(PackId(name): PackId) -> (Epoch, Stamp) {
     (Epoch((name >> 96) as u32), Stamp((name >> 32) as u64))
 }
 
-const PROBES: &str = "probes";
+pub(crate) const PROBES: &str = "probes";
+
+/// The probe that a takeover leaves for the members.
+pub(crate) const CALL: &str = "call";
 
 const MARKER: &str = "A blockraft cluster keeps its blocks in this folder. Other copies of the blocks may not exist.\n";

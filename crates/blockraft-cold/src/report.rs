@@ -3,10 +3,11 @@
 use core::time::Duration;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::cold::{ColdChange, Phase, Report, Stamp};
+use blockraft_catalog::cold::{ColdChange, Phase, Report, Stamp, Tier};
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use tracing::{info, warn};
 
+use crate::copy_check;
 use crate::error::ColdError;
 use crate::folder::pack_key;
 use crate::work::{IDLE, Pause, Round};
@@ -23,6 +24,9 @@ pub(crate) struct Reporter {
 impl Reporter {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         let (tier, node, gauge) = (&round.tier, round.member.node(), &round.work.gauge);
+        if let Some(moved) = tier.moved() {
+            return self.report_copy(round, &moved).await;
+        }
         let suspects = gauge.take_suspects();
         for &id in &suspects {
             if let Some(pack) =
@@ -48,6 +52,19 @@ impl Reporter {
         Ok(if tier.phase == Phase::Attached { IDLE } else { 1 })
     }
 
+    /// Checks the copy once for each question.
+    async fn report_copy(&mut self, round: &Round<'_>, moved: &Tier) -> Result<Pause, ColdError> {
+        let node = round.member.node();
+        if round.tier.report_of(node).is_some() {
+            // A takeover of the old folder still gets its answer.
+            self.try_bucket(round, false).await;
+            return Ok(1);
+        }
+        let failure = copy_check::check(round, moved).await.err().map(|error| format!("{error}; "));
+        let (is_ready, trouble) = (failure.is_none(), Some(shortened(failure.unwrap_or_default() + MOVING)));
+        round.change(ColdChange::Report(round.tier.since, Report { node, is_ready, trouble })).await.map(|_| 1)
+    }
+
     /// The failure of the last try.
     async fn try_bucket(&mut self, round: &Round<'_>, is_asked: bool) -> Option<String> {
         let (tried_at, failure) = self.tried.clone().unzip();
@@ -58,6 +75,9 @@ impl Reporter {
         }
         let tried = async {
             let folder = round.folder().await?;
+            if !is_asked {
+                folder.answer_call().await?;
+            }
             match self.proved == Some(round.tier.since) && !has_failed {
                 true => folder.check_marker().await,
                 false => folder.probe(round.member.node(), round.host.random()).await,
@@ -90,6 +110,8 @@ fn shortened(text: String) -> Label {
         Label::new(format!("{head}…{tail}")).unwrap_or_default()
     })
 }
+
+const MOVING: &str = "uploads pause until `blockraft bucket move` succeeds, or `bucket attach` cancels it";
 
 /// The beats between two looks at the marker: half a minute by default.
 const CHECK_BEATS: u32 = 300;

@@ -46,6 +46,8 @@ impl Work {
         let (member, found) = (&*self.member, self.member.rows().tier()?);
         let (seen, policy) = (Stamp::end_of(found.position.index), member.policy());
         let tier = found.value.filter(|tier| phases.contains(&tier.phase));
+        // The chores that change packs and checkpoints rest during a move.
+        let tier = tier.filter(|tier| !tier.is_moving() || phases != [Phase::Attached]);
         Ok(tier.map(|tier| Round { work: self, member, host: member, tier, seen, policy }))
     }
 }

@@ -104,7 +104,7 @@ fn bucket_folder(directory: &DataDir) -> Result<Option<String>, anyhow::Error> {
     let tier = Catalog::open(table, GROUP, ChainDigest::genesis(cluster, GROUP, &genesis))?.reader().tier()?.value;
     Ok(tier
         .filter(Tier::is_in_use)
-        .map(|tier| format!("{}/{}", tier.address.as_str().trim_end_matches('/'), Folder::name(cluster, tier.id))))
+        .map(|tier| format!("{}/{}", tier.address.as_str().trim_end_matches('/'), Folder::name_of(cluster, &tier))))
 }
 
 /// The kept catalog and log, if the node has dropped its log for a rebuild and hasn't got the entries back.

@@ -2,6 +2,7 @@
 
 pub(crate) mod audit;
 pub(crate) mod climate;
+pub(crate) mod heir;
 pub(crate) mod host;
 pub(crate) mod objects;
 pub(crate) mod operation;

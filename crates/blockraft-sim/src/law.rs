@@ -67,7 +67,7 @@ pub enum Law {
     KeysAreUsedOnce,
     /// The published checkpoints and the newest manifest have all their chunks and blocks.
     CheckpointsAreComplete,
-    /// The group deletes no object that a node wrote after its forced recovery.
+    /// The group deletes no object that a node wrote after its forced recovery, or that an heir of its folder needs.
     HistoriesKeepApart,
     /// A purge leaves neither a deleted block nor an object without a record.
     PurgeErases,

@@ -12,7 +12,7 @@ use crate::stage::{Bucket, Stage};
 pub(crate) fn visit(stage: &mut Stage, members: &[Member]) {
     let (now, is_over) = (stage.now, stage.weather.trouble < stage.now.0);
     let Some(bucket) = stage.bucket.as_mut().filter(|_| !is_over) else { return };
-    let Bucket { climate, chance, objects, truth, down_until, .. } = bucket;
+    let Bucket { climate, chance, objects, truth, down_until, heir, .. } = bucket;
     if chance.permille(climate.faults.outages) {
         *down_until = now + chance.between(0, OUTAGE_MICROS_MAX);
     }
@@ -28,6 +28,9 @@ pub(crate) fn visit(stage: &mut Stage, members: &[Member]) {
     };
     let operation = chance.pick(operations).filter(|_| chance.permille(often));
     let pause = climate.visits.draw(chance);
+    if chance.permille(if heir.is_some() { RETURNS_PERMILLE } else { TAKEOVERS_PERMILLE }) {
+        stage.change_holder();
+    }
     operation.into_iter().for_each(|operation| ask(stage, members, operation));
     stage.after(pause, 0, None, What::Visit);
 }
@@ -45,10 +48,19 @@ pub(crate) fn ask(stage: &mut Stage, members: &[Member], operation: Operation) {
 
 /// Ends the bucket's faults, and restores its damaged objects. Late writes may still land.
 pub(crate) fn calm(stage: &mut Stage) {
+    if stage.bucket.as_ref().is_some_and(|bucket| bucket.heir.is_some()) {
+        stage.change_holder();
+    }
     if let Some(bucket) = &mut stage.bucket {
         (bucket.climate.faults, bucket.down_until) = (BucketFaults::default(), stage.now);
         bucket.objects.restore();
     }
 }
+
+/// The visits at which an heir takes over the folder.
+const TAKEOVERS_PERMILLE: u64 = 50;
+
+/// The visits at which the heir gives the folder back.
+const RETURNS_PERMILLE: u64 = 400;
 
 const OUTAGE_MICROS_MAX: u64 = 1_500_000;

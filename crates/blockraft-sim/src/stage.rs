@@ -10,6 +10,7 @@ use blockraft_member::write_course::Done;
 use blockraft_types::{EntryHead, LogIndex, Membership, Message, NodeId, Position, Term};
 
 use crate::bucket::climate::Climate;
+use crate::bucket::heir::Heir;
 use crate::bucket::objects::Objects;
 use crate::bucket::truth::Truth;
 use crate::chance::Chance;
@@ -62,6 +63,8 @@ pub(crate) struct Bucket {
     pub(crate) chance: Chance,
     pub(crate) objects: Objects,
     pub(crate) truth: Truth,
+    /// The cluster that has taken over the folder.
+    pub(crate) heir: Option<Heir>,
     /// The end of the last outage.
     pub(crate) down_until: Time,
     /// Whether the nodes' chores have stopped for the end of the world.

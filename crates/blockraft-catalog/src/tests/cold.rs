@@ -105,6 +105,40 @@ impl Bench {
 }
 
 #[test]
+fn an_inherited_pack_needs_a_free_past_id_and_replaces_no_copy_before_its_adoption() {
+    let (mut bench, label) = (Bench::new(), Label::new("f").unwrap());
+    let take = TakeOver { folder: label.clone(), holder: label, epoch: Epoch(5), former: vec![Epoch(0)], time: 900 };
+    bench.done(take.clone());
+    let written = Amount { blocks: 1, bytes: 101 };
+    let inherit = |id| Inherit { id: Stamp(id), epoch: Epoch(0), nonce: 9, length: 5_000, written, time: 300 };
+    bench.done(inherit(1));
+    for change in [inherit(0), inherit(1), inherit(u64::MAX), take, WantPurge] {
+        bench.refused(change);
+    }
+    bench.done(Locate(Stamp(1), offsets(&[1])));
+    bench.checkpoint();
+    assert_eq!((bench.needed(1), bench.tier().checkpoint_time), (None, 901));
+    bench.done(Adopt);
+    assert!(bench.needed(1).is_some() && bench.tier().holder().is_some());
+}
+
+#[test]
+fn no_upload_to_the_old_folder_counts_during_a_move_or_after_it() {
+    let (mut bench, address) = (Bench::new(), Label::new("s3://copy").unwrap());
+    let begin = BeginMove { folder: Label::new("f").unwrap(), id: 8, address: address.clone() };
+    let (pack, cancelled) = (bench.open_pack(&[1, 2]), bench.done(begin.clone()));
+    bench.refused(Locate(pack, offsets(&[1])));
+    bench.done(Attach(cancelled));
+    bench.done(Locate(pack, offsets(&[1])));
+    let since = bench.done(begin);
+    bench.refused(EndMove(cancelled));
+    bench.done(EndMove(since));
+    bench.refused(Locate(pack, offsets(&[2])));
+    let tier = bench.tier();
+    assert_eq!((tier.id, tier.is_moving(), tier.queued.blocks, tier.address), (8, false, 1, address));
+}
+
+#[test]
 fn the_queue_has_old_and_new_blocks_once_and_in_the_order_of_their_puts() {
     let mut bench = Bench::new();
     bench.basic([put(9), put(4), put(2), put(6)]);

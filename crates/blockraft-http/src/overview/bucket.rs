@@ -61,7 +61,7 @@ fn problems(status: &BucketStatus) -> Vec<Problem> {
         problems.push(("The room for blocks on this node is nearly used up.".to_owned(), cure));
     }
     if status.awaits_adoption {
-        let what = "The bucket keeps all objects from before a forced recovery.".to_owned();
+        let what = "The bucket keeps all objects from before a forced recovery or a takeover.".to_owned();
         problems.push((what, "Once the lost members are gone for certain, run: blockraft bucket adopt"));
     }
     problems

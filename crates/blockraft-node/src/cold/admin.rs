@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier};
-use blockraft_catalog::{Label, RowError};
+use blockraft_catalog::{ClusterVersion, Label, RowError};
 use blockraft_cold::{ColdPolicy, Rows};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -26,7 +26,7 @@ pub enum BucketError {
     #[error("the cluster has no bucket, or is detaching it: run `blockraft bucket attach`")]
     NotAttached,
     /// A cluster has one bucket.
-    #[error("the cluster uses {address}: detach that bucket first")]
+    #[error("the cluster uses {address}: detach that bucket first, or see `blockraft bucket move --help`")]
     OtherBucket {
         /// The bucket in use.
         address: String,
@@ -56,8 +56,8 @@ pub enum BucketError {
         /// The bytes of all blocks.
         bytes: u64,
     },
-    /// A purge has to remove objects from before a forced recovery.
-    #[error("the bucket has objects from before a forced recovery: run `blockraft bucket adopt` first")]
+    /// A purge has to remove objects from before a forced recovery or a takeover.
+    #[error("the bucket has objects from before a forced recovery or a takeover: run `blockraft bucket adopt` first")]
     AwaitsAdoption,
     /// Another request has changed the bucket meanwhile.
     #[error("another request changed the bucket meanwhile: look at `blockraft bucket status`")]
@@ -67,6 +67,15 @@ pub enum BucketError {
     Unavailable {
         /// The failure.
         what: String,
+    },
+    /// A move has begun, and hasn't ended.
+    #[error(
+        "a move is under way, and uploads pause: repeat `blockraft bucket move` once all members are up and have checked \
+         the copy, or cancel it with `blockraft bucket attach {address}`"
+    )]
+    Moving {
+        /// The bucket in use.
+        address: String,
     },
 }
 
@@ -106,6 +115,12 @@ impl Node {
                 (tier.id, ColdChange::BeginDetach)
             }
             (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
+            (BucketOperation::Move(address), _) => {
+                return self.move_to(address, attached?).await.map(|()| self.bucket_status());
+            }
+            (_, Some(tier)) if tier.is_moving() => {
+                return Err(BucketError::Moving { address: tier.address.to_string() });
+            }
             (BucketOperation::Checkpoint, _) => (attached?.id, ColdChange::WantCheckpoint),
             (BucketOperation::Purge, Some(tier)) if !tier.former.is_empty() => return Err(BucketError::AwaitsAdoption),
             (BucketOperation::Purge, _) => (attached?.id, ColdChange::WantPurge),
@@ -130,7 +145,9 @@ impl Node {
         }
         let (id, node) = (in_use.as_ref().map_or_else(random, |tier| tier.id), self.shared.identity.node);
         let live = self.shared.reader.read_aside(some_live_packs).await.map_err(unavailable)?;
-        let created = self.shared.reader.bucket.mark_folder(&address, id, &live).await;
+        let mut marked = in_use.clone().unwrap_or_default();
+        (marked.id, marked.address) = (id, label.clone());
+        let created = self.shared.reader.bucket.mark_folder(&marked, &live).await;
         let folder = created.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
         if let Some(tier) = in_use {
             return self.change_bucket(id, ColdChange::Attach(tier.since)).await.map(drop);
@@ -144,6 +161,31 @@ impl Node {
         }
         self.change_bucket(id, ColdChange::Attach(since)).await?;
         info!(address, "attached_bucket");
+        Ok(())
+    }
+
+    async fn move_to(&self, address: String, tier: &Tier) -> Result<(), BucketError> {
+        let label = |text: String| Label::new(text).map_err(|_| BucketError::LongAddress);
+        let (address, moving) = (label(address)?, BucketError::Moving { address: tier.address.to_string() });
+        if address == tier.address {
+            return if tier.is_moving() { Err(moving) } else { Ok(()) };
+        }
+        self.require_version(ClusterVersion::Upkeep).await.map_err(|error| match error {
+            WriteError::MemberTooOld { node } => BucketError::Silent { node },
+            error => unavailable(error),
+        })?;
+        // The check of a large copy outlasts a request, so a repetition waits for the same answers.
+        let is_asked = tier.moved().is_some_and(|moved| moved.address == address);
+        let since = if is_asked && tier.reports.iter().all(|report| report.is_ready) {
+            tier.since
+        } else {
+            let (folder, address) = (label(self.shared.reader.bucket.folder_name(tier))?, address.clone());
+            self.change_bucket(tier.id, ColdChange::BeginMove { folder, id: random(), address }).await?
+        };
+        let reported = self.await_reports(since).await;
+        reported.map_err(|error| if matches!(error, BucketError::Silent { .. }) { moving } else { error })?;
+        self.change_bucket(tier.id, ColdChange::EndMove(since)).await?;
+        info!(%address, "moved_bucket");
         Ok(())
     }
 

@@ -14,7 +14,7 @@ impl Node {
         status.traffic = *bucket.traffic.lock();
         (status.traffic.reads, status.traffic.evicted_bytes) = (self.gets(), bucket.gauge.evicted_bytes());
         let Some(tier) = self.shared.rows.tier().ok().and_then(|tier| tier.value) else { return status };
-        status.folder = format!("{}/{}", tier.address.as_str().trim_end_matches('/'), bucket.folder_name(tier.id));
+        status.folder = format!("{}/{}", tier.address.as_str().trim_end_matches('/'), bucket.folder_name(&tier));
         status.phase = match tier.phase {
             Phase::Probing => BucketPhase::Probing,
             Phase::Attached => BucketPhase::Attached,

@@ -1,85 +1,128 @@
 //! The bucket of a restored cluster: attached and filled before the node first runs.
-//!
-//! Until the restore ends, a file names the new folder, so that the next attempt can tell the user. No attempt
-//! removes such a folder: the directory may be a copy, whose original was completed and runs on the folder.
 
+use core::time::Duration;
 use std::path::Path;
 use std::sync::Arc;
-use std::{fs, io};
 
 use anyhow::{Context, ensure};
-use blockraft_backup::{Backup, Lack, OnLack, Repository};
+use blockraft_backup::{Backup, Lack, OnLack, Patience, Repository};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{Backfill, ColdChange, ColdCommand, Tier};
-use blockraft_catalog::{Label, Names, RequestCommand};
-use blockraft_cold::{Folder, Host};
+use blockraft_catalog::cold::{Backfill, ColdChange, ColdCommand, Epoch, Stamp, Tier};
+use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};
+use blockraft_cold::{ColdError, Folder, Hearing, Host, inherit};
 use blockraft_node::BucketOpener;
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
-use serde::{Deserialize, Serialize};
+use futures::FutureExt;
 
 use crate::backup::offline_host::{OfflineHost, RestoredCatalog};
 use crate::backup::packer::Packer;
-use crate::durable_file;
+use crate::backup::unfinished::Unfinished;
 
-/// An opened bucket, and the attachment that the new cluster gets.
+/// The folder that a restored cluster takes from its original, with all packs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Takeover {
+    /// The name of the folder in [the bucket](crate::backup::RestoreOptions::bucket). The checkpoint must be from there.
+    pub folder: String,
+    /// How long a running original has to answer; 45 seconds by default. Members look twice a minute.
+    pub wait: Duration,
+}
+
+impl Takeover {
+    /// The takeover of the folder with this name.
+    #[must_use]
+    pub fn new(folder: impl Into<String>) -> Self {
+        Self { folder: folder.into(), wait: Duration::from_secs(45) }
+    }
+}
+
+/// An opened bucket.
 pub(super) struct NewBucket {
     store: Arc<dyn ObjectStore>,
     address: Label,
-    id: u64,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Unfinished {
-    folder: String,
 }
 
 impl NewBucket {
     /// Opens the store, and writes nothing.
-    pub(super) async fn open(opener: &dyn BucketOpener, address: &str) -> Result<Self, anyhow::Error> {
+    pub(super) async fn open(
+        opener: &dyn BucketOpener,
+        address: &str,
+        patience: &Patience,
+    ) -> Result<Self, anyhow::Error> {
         let label = Label::new(address).context("the address of a bucket has at most 255 bytes")?;
         let store = opener.open(address).await?;
         ensure!(
             !Repository::new(Arc::clone(&store)).is_cluster_folder().await?,
             "{address} is the folder of a cluster: name the bucket and the prefix without that folder"
         );
-        Ok(Self { store, address: label, id: rand::random() })
+        Ok(Self { store: patience.around(store), address: label })
     }
 
-    /// The address of the cluster's folder.
-    pub(super) fn folder_of(&self, cluster: ClusterId) -> String {
-        format!("{}/{}", self.address.as_str().trim_end_matches('/'), Folder::name(cluster, self.id))
-    }
-
-    /// Attaches the bucket in `catalog`, and packs the blocks of `backup`. Blocks without a good copy stay queued.
-    pub(super) async fn fill(
+    /// Copies the blocks into a folder of the cluster's own, whose address is returned. Packs of earlier attempts stay.
+    pub(super) async fn copy(
         &self,
         (dir, cluster): (&Path, ClusterId),
         catalog: RestoredCatalog,
+        source: (&Repository, &Backup),
+        on_lack: OnLack,
+    ) -> Result<(Lack, String), anyhow::Error> {
+        let unfinished = Unfinished::open(dir, cluster, &self.store, |name| self.address_of(name)).await?;
+        let host = Arc::new(OfflineHost::new(catalog, unfinished.folder.clone(), Some(unfinished.journal()?)));
+        let tier = self.attach(&host, unfinished.id).await.context("attaching the bucket")?;
+        let address = self.address_of(&Folder::name(cluster, tier.id));
+        let filling = async {
+            inherit(&*host, &tier, Stamp::ZERO, &|key| unfinished.packs.contains(key)).await?;
+            let lack = pack_queue(host, tier, source, on_lack).await?;
+            unfinished.end(&self.store).await.map(|()| lack)
+        };
+        let lack = filling.await.with_context(|| format!("filling {address}, whose packs a repeated restore keeps"))?;
+        Ok((lack, address))
+    }
+
+    /// Takes the folder of the checkpoint, and returns its address. Only blocks without a usable index are copied.
+    pub(super) async fn take_over(
+        &self,
+        (takeover, cluster): (&Takeover, ClusterId),
+        catalog: RestoredCatalog,
         (repository, backup): (&Repository, &Backup),
         on_lack: OnLack,
-    ) -> Result<Lack, anyhow::Error> {
-        let folder = Folder::create(Arc::clone(&self.store), Folder::name(cluster, self.id)).await?;
-        let unfinished = Unfinished { folder: self.folder_of(cluster) };
-        durable_file::replace_toml(&dir.join(UNFINISHED_BUCKET), &unfinished)?;
-        let host = Arc::new(OfflineHost::new(catalog, folder));
-        let tier = self.attach(&host).await.context("attaching the bucket")?;
-        let packer = Packer::new(host, tier);
-        let packing = async {
-            let lack = repository.restore_blocks(backup, &packer, on_lack).await?;
-            packer.finish().await?;
-            Ok(lack)
+    ) -> Result<(Lack, String), anyhow::Error> {
+        let epoch = Epoch(rand::random());
+        let holder = Label::new(format!("{cluster}-{:08x}", epoch.0))?;
+        let folder = Folder::new(Arc::clone(&self.store), takeover.folder.clone(), Some(&holder));
+        let offline = Arc::new(OfflineHost::new(catalog, folder.clone(), None));
+        let tier = self.attach(&offline, rand::random()).await.context("attaching the bucket")?;
+        offline.apply(RequestCommand::RaiseVersion(ClusterVersion::Upkeep).into())?;
+        let (host, address): (&dyn Host, _) = (&*offline, self.address_of(&takeover.folder));
+        let hearing = Hearing { time: takeover.wait, sleep: |time| tokio::time::sleep(time).boxed() };
+        let taken = folder.take_over(&backup.id, epoch, hearing).await;
+        ensure!(
+            !matches!(taken, Err(ColdError::Outdated)),
+            "{address} lacks {}: if its cluster has just replaced that checkpoint, stop the cluster and repeat the restore",
+            backup.id
+        );
+        let change = taken?;
+        let filling = async {
+            host.change(&tier, change).await?;
+            inherit(host, &tier, Stamp::end_of(backup.position.index), &|_| true).await?;
+            let lack = pack_queue(Arc::clone(&offline), tier, (repository, backup), on_lack).await?;
+            folder.check_marker().await?;
+            Ok::<_, anyhow::Error>(lack)
         };
-        let packed = packing.await;
-        packer.close().await;
-        packed
+        let lack = filling.await.with_context(|| format!("taking over {address}, which its original has lost"))?;
+        Ok((lack, address))
+    }
+
+    fn address_of(&self, folder: &str) -> String {
+        format!("{}/{folder}", self.address.as_str().trim_end_matches('/'))
     }
 
     /// Does what an attachment does on a running cluster, up to the end of the backfill.
-    async fn attach(&self, offline: &OfflineHost) -> Result<Tier, anyhow::Error> {
+    async fn attach(&self, offline: &OfflineHost, id: u64) -> Result<Tier, anyhow::Error> {
         offline.apply(RequestCommand::Enable.into())?;
         let host: &dyn Host = offline;
-        host.commit(ColdCommand { tier: self.id, change: ColdChange::Propose(self.address.clone()) }).await?;
+        host.commit(ColdCommand { tier: id, change: ColdChange::Propose(self.address.clone()) }).await?;
         let tier = host.rows().tier()?.value.context("the catalog refuses the bucket")?;
         host.change(&tier, ColdChange::Attach(tier.since)).await?;
         let mut after = None;
@@ -95,14 +138,23 @@ impl NewBucket {
     }
 }
 
-/// The address of the folder that an interrupted restore into `dir` has left in a bucket.
-pub(super) fn abandoned_folder(dir: &Path) -> Result<Option<String>, anyhow::Error> {
-    let file = dir.join(UNFINISHED_BUCKET);
-    let attempt = || format!("reading {}", file.display());
-    match fs::read_to_string(&file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        text => Ok(Some(toml::from_str::<Unfinished>(&text.with_context(attempt)?).with_context(attempt)?.folder)),
+/// Packs the blocks that have no place yet. Blocks without a good copy stay queued.
+async fn pack_queue(
+    host: Arc<OfflineHost>,
+    tier: Tier,
+    (repository, backup): (&Repository, &Backup),
+    on_lack: OnLack,
+) -> Result<Lack, anyhow::Error> {
+    if host.rows().tier()?.value.is_some_and(|tier| tier.queued.blocks == 0) {
+        return Ok(Lack::default());
     }
+    let packer = Packer::new(host, tier);
+    let packing = async {
+        let lack = repository.restore_blocks(backup, &packer, on_lack).await?;
+        packer.finish().await?;
+        Ok(lack)
+    };
+    let packed = packing.await;
+    packer.close().await;
+    packed
 }
-
-pub(super) const UNFINISHED_BUCKET: &str = "restoring-bucket.toml";

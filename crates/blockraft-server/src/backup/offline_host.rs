@@ -1,16 +1,18 @@
 //! The catalog of a restore as the host of uploads. A command is applied at once, as the next entry of a log that is never written.
 
 use core::time::Duration;
+use std::fs::File;
+use std::io::Write;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
-use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
+use blockraft_catalog::cold::{ColdChange, ColdCommand, Stamp, Tier};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, AnyRequest, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome,
 };
-use blockraft_cold::{ColdError, ColdPolicy, Folder, Host, Rows};
+use blockraft_cold::{ColdError, ColdPolicy, Folder, Host, Rows, pack_key};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
@@ -21,11 +23,13 @@ pub(super) struct OfflineHost {
     catalog: Mutex<RestoredCatalog>,
     rows: Rows,
     folder: Folder,
+    /// Takes the key of each sealed pack.
+    journal: Option<File>,
 }
 
 impl OfflineHost {
-    pub(super) fn new(catalog: RestoredCatalog, folder: Folder) -> Self {
-        Self { rows: catalog.reader(), catalog: Mutex::new(catalog), folder }
+    pub(super) fn new(catalog: RestoredCatalog, folder: Folder, journal: Option<File>) -> Self {
+        Self { rows: catalog.reader(), catalog: Mutex::new(catalog), folder, journal }
     }
 
     pub(super) fn apply(&self, command: AnyCommand) -> Result<Option<AnyOutcome>, anyhow::Error> {
@@ -65,6 +69,12 @@ impl Host for OfflineHost {
     }
 
     async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
+        if let (ColdChange::Seal(id), Some(mut journal)) = (&command.change, self.journal.as_ref())
+            && let Some(pack) = self.rows.pack(*id)?.value
+        {
+            let noted = journal.write_all(format!("{}\n", pack_key(&pack)).as_bytes());
+            noted.map_err(|error| ColdError::Local(format!("noting a stored pack: {error}")))?;
+        }
         match self.apply(GraphCommand::Cold(command).into()) {
             Ok(Some(AnyOutcome::Graph(GraphOutcome::ColdDone { stamp }))) => Ok(Some(stamp)),
             Ok(_) => Ok(None),

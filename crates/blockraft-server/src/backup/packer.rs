@@ -10,7 +10,7 @@ use blockraft_files::{AccessError, BlockAccess};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
-/// A destination that starts without blocks. Blocks are durable only after [`finish`](Self::finish).
+/// A destination that has the blocks with a place in a pack. Blocks are durable only after [`finish`](Self::finish).
 pub(super) struct Packer {
     host: Arc<dyn Host>,
     tier: Tier,
@@ -84,7 +84,8 @@ impl BlockAccess for Packer {
     }
 
     async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
-        Ok(vec![false; names.len()])
+        let has = |name| self.host.rows().located(name).map(|at| at.is_some());
+        names.iter().map(has).collect::<Result<_, _>>().map_err(|error| AccessError::new("reading the catalog", error))
     }
 }
 

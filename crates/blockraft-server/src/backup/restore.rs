@@ -24,8 +24,9 @@ use blockraft_types::{ChainDigest, GroupId, HardState, PersistNumber, PersistTic
 use futures::TryStreamExt;
 
 use crate::address::{ip_of, listening_for};
-use crate::backup::new_bucket::{NewBucket, UNFINISHED_BUCKET, abandoned_folder};
+use crate::backup::new_bucket::{NewBucket, Takeover};
 use crate::backup::offline_host::RestoredCatalog;
+use crate::backup::unfinished;
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDirError, NodeFile, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
 use crate::durable_file;
@@ -51,6 +52,8 @@ pub struct RestoreOptions {
     /// Opens that bucket, as for [a server](crate::ServerBuilder::bucket_opener). By default, the keys come from
     /// `bucket.env` in the new folder, or from the environment.
     pub bucket_opener: Option<Arc<dyn BucketOpener>>,
+    /// Keeps the blocks in the checkpoint's folder in that bucket, instead of copying them. The original loses the folder.
+    pub takeover: Option<Takeover>,
 }
 
 /// The result of [`restore`].
@@ -67,7 +70,7 @@ pub struct Restored {
 
 /// Forms a cluster of one node in `folder`, with new keys and the state of `backup`.
 ///
-/// The folder must be empty or missing, or hold an unfinished restore, whose blocks on the disk are then kept. The
+/// The folder must be empty or missing, or hold an unfinished restore, whose blocks and packs are then kept. The
 /// call blocks its thread at times.
 ///
 /// # Errors
@@ -82,9 +85,10 @@ pub async fn restore(
     let default_opener = DefaultOpener::new(&lone_data_dir(folder));
     let opener = options.bucket_opener.as_deref().unwrap_or(&default_opener);
     let restoring = async {
+        check_takeover(backup, options).or_kind(ErrorKind::Configuration)?;
         let bucket = match &options.bucket {
             Some(address) => {
-                let opened = NewBucket::open(opener, address).await;
+                let opened = NewBucket::open(opener, address, repository.patience()).await;
                 Some(opened.context("opening the new cluster's bucket").or_kind(ErrorKind::Configuration)?)
             }
             None => None,
@@ -96,6 +100,14 @@ pub async fn restore(
     restored
 }
 
+fn check_takeover(backup: &Backup, options: &RestoreOptions) -> Result<(), anyhow::Error> {
+    if options.takeover.is_some() {
+        ensure!(backup.is_checkpoint, "only the folder of a cluster can be taken over: restore a backup by copying");
+        ensure!(options.bucket.is_some(), "a takeover needs the address of the bucket that has the folder");
+    }
+    Ok(())
+}
+
 async fn write_node(
     (repository, backup): (&Repository, &Backup),
     folder: &Path,
@@ -104,23 +116,27 @@ async fn write_node(
 ) -> Result<Restored, anyhow::Error> {
     let dir = lone_data_dir(folder);
     let (identity, _lock) = begin(folder, options.address.clone())?;
-    let abandoned_folder = abandoned_folder(&dir)?;
+    let last_folder = unfinished::last_folder(&dir)?;
     let catalog = write_catalog(repository, backup, &dir.join("catalog"), &identity, options).await?;
     let (rows, flusher) = (catalog.reader(), catalog.flusher());
-    let bucket_folder = bucket.as_ref().map(|bucket| bucket.folder_of(identity.cluster));
-    let lack = match bucket.zip(bucket_folder.as_ref()) {
-        Some((bucket, address)) => {
-            let filled = bucket.fill((&dir, identity.cluster), catalog, (repository, backup), options.on_lack).await;
-            filled.with_context(|| format!("filling {address}, which no later attempt uses: delete that folder"))?
+    let (source, on_lack) = ((repository, backup), options.on_lack);
+    let (lack, bucket_folder) = match bucket {
+        Some(bucket) => {
+            let (lack, address) = match &options.takeover {
+                Some(takeover) => bucket.take_over((takeover, identity.cluster), catalog, source, on_lack).await?,
+                None => bucket.copy((&dir, identity.cluster), catalog, source, on_lack).await?,
+            };
+            (lack, Some(address))
         }
-        None => write_blocks(repository, backup, &dir.join("blocks"), options.on_lack).await?,
+        None => (write_blocks(repository, backup, &dir.join("blocks"), on_lack).await?, None),
     };
+    let abandoned_folder = last_folder.filter(|last| bucket_folder.as_ref() != Some(last));
     flusher.flush().context("writing the catalog")?;
     write_log(&dir.join("log"), rows.state()).context("beginning the log")?;
     if 0 < lack.blocks {
         ScrubFile::note_damage(&dir).context("asking for a scrub")?;
     }
-    durable_file::remove(&dir.join(UNFINISHED_BUCKET))?;
+    unfinished::forget(&dir)?;
     rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
     Ok(Restored { lack, bucket_folder, abandoned_folder })
 }

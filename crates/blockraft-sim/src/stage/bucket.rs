@@ -7,6 +7,7 @@ use bytes::Bytes;
 use tokio::sync::oneshot::Sender;
 
 use crate::bucket::climate::Climate;
+use crate::bucket::heir::Heir;
 use crate::bucket::objects::{Objects, WRONG_PUT_BIT, WRONG_READ_BIT, flipped, is_pack, is_probe};
 use crate::bucket::truth::Truth;
 use crate::call::{Author, Flight, ObjectRequest, Reply, Verb, Wake};
@@ -23,7 +24,7 @@ impl Stage {
     pub(crate) fn add_bucket(&mut self, climate: Climate, chance: Chance) {
         let truth = Truth::new(&genesis(self.weather.nodes), self.weather.sessions, self.steps);
         let (objects, down_until) = (Objects::default(), Time::default());
-        self.bucket = Some(Bucket { climate, chance, objects, truth, down_until, is_resting: false });
+        self.bucket = Some(Bucket { climate, chance, objects, truth, heir: None, down_until, is_resting: false });
         self.after(climate.attach_at, 0, None, What::Visit);
     }
 
@@ -67,6 +68,21 @@ impl Stage {
         self.judge(verdict);
     }
 
+    /// Lets an heir take over the group's folder, or gives the folder back.
+    pub(crate) fn change_holder(&mut self) {
+        let Self { bucket: Some(Bucket { objects, truth, heir, .. }), marks, trace, now, .. } = self else { return };
+        let verdict = match heir.take() {
+            Some(heir) => heir.leave(objects),
+            None => truth.audit(objects).map_or(Ok(None), |audit| Heir::restore(&audit)).and_then(|restored| {
+                let Some(restored) = restored else { return Ok(()) };
+                marks.meet(Mark::TakenOver);
+                heir.insert(restored).arrive(objects)
+            }),
+        };
+        trace.say(*now, format_args!("the folder is the {}", if heir.is_some() { "heir's" } else { "group's" }));
+        self.judge(verdict);
+    }
+
     /// Judges an entry that a member has applied, after the oracle has.
     pub(crate) fn judge_cold_entry(&mut self, node: usize, entry: &Entry, outcomes: &[AnyOutcome]) {
         let (index, is_alone) = (entry.head.position.index, self.is_alone());
@@ -96,6 +112,10 @@ impl Bucket {
     }
 
     fn put(&mut self, key: &str, bytes: &Bytes, author: Author, marks: &mut Marks) -> Verdict {
+        // The operator attaches a bucket only after giving the heir up.
+        if let Some(heir) = self.heir.take_if(|_| key.ends_with("/cluster")) {
+            heir.leave(&mut self.objects)?;
+        }
         // No writer could notice a wrong put over an object that it has read back.
         let is_wrong = self.chance.permille(self.climate.faults.wrong_puts) && !self.objects.was_put(key);
         let at = if is_wrong { self.chance.below(bytes.len() as u64) as usize } else { usize::MAX };
@@ -110,6 +130,9 @@ impl Bucket {
     }
 
     fn delete(&mut self, key: &str, author: Author, marks: &mut Marks) -> Verdict {
+        if let Some(heir) = self.heir.as_ref().filter(|_| author == Author::Group) {
+            heir.judge_delete(key, &self.objects, &self.truth.rows)?;
+        }
         let Some(object) = self.objects.delete(key).filter(|_| !is_probe(key)) else { return Ok(()) };
         demand(object.author == Author::Group || author == Author::Fork, Law::HistoriesKeepApart, || {
             format!("the group deletes {key}, which a node wrote after its forced recovery")

@@ -21,8 +21,11 @@ pub enum BucketOperation {
     /// Ask for the removal of all bytes of deleted blocks. Done when [`BucketStatus::purge_done`] reaches the answer's
     /// `purge_wanted`.
     Purge,
-    /// Allow the removal of objects from before a forced recovery.
+    /// Allow the removal of objects from before a forced recovery or a takeover.
     Adopt,
+    /// Pause the uploads, and use the copy of the folder at this address once every member has found it complete. After
+    /// a failure, the uploads stay paused until the request succeeds, or until [`Attach`](Self::Attach) cancels it.
+    Move(String),
 }
 
 /// Whether a cluster uses a bucket.
@@ -81,7 +84,7 @@ pub struct BucketStatus {
     pub purge_wanted: u64,
     /// The purges up to this number are done.
     pub purge_done: u64,
-    /// Whether objects from before a forced recovery stay until they are [adopted](BucketOperation::Adopt).
+    /// Whether objects from before a forced recovery or a takeover stay until they are [adopted](BucketOperation::Adopt).
     pub awaits_adoption: bool,
     /// The node's bound for local blocks.
     pub local_bytes_max: Option<u64>,
@@ -89,6 +92,14 @@ pub struct BucketStatus {
     pub local_bytes: Option<u64>,
     /// The node's counters since its start.
     pub traffic: BucketTraffic,
+    /// Whether puts through the node wait for uploads that go on.
+    pub paces_puts: bool,
+    /// The bytes of the packed blocks without a copy on the node, at its last count; only known without a bound.
+    pub lacking_bytes: Option<u64>,
+    /// The seconds since the oldest check of a pack; only known to a leader that scrubs.
+    pub scrub_age: Option<u64>,
+    /// The node's setting for the seconds between two checks of a pack.
+    pub scrub_period: Option<u64>,
 }
 
 /// A member's view of the bucket.
@@ -194,6 +205,10 @@ impl From<BucketStatus> for WireStatus {
             Some(status.awaits_adoption.into()),
             status.local_bytes_max,
             status.local_bytes,
+            Some(status.paces_puts.into()),
+            status.lacking_bytes,
+            status.scrub_age,
+            status.scrub_period,
         ];
         let member = |member: BucketMember| Fields {
             numbers: vec![Some(member.node.0), Some(member.is_ready.into())],
@@ -232,6 +247,10 @@ impl From<WireStatus> for BucketStatus {
             awaits_adoption: cluster.number(15) != 0,
             local_bytes_max: cluster.optional(16),
             local_bytes: cluster.optional(17),
+            paces_puts: cluster.number(18) != 0,
+            lacking_bytes: cluster.optional(19),
+            scrub_age: cluster.optional(20),
+            scrub_period: cluster.optional(21),
             traffic: BucketTraffic::of(&traffic),
         }
     }

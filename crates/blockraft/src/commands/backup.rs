@@ -26,7 +26,7 @@ pub(crate) enum BackupCommand {
     /// Remove old backups, and the blocks that only they need
     Prune(prune::Arguments),
     /// Make a new lone node from a backup, or bring one root back into a running cluster
-    Restore(restore::Arguments),
+    Restore(Box<restore::Arguments>),
 }
 
 pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<Exit, Failure> {
@@ -35,7 +35,7 @@ pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<E
         BackupCommand::Ls(arguments) => ls::run(arguments, output).await,
         BackupCommand::Verify(arguments) => verify::run(arguments, output).await,
         BackupCommand::Prune(arguments) => prune::run(arguments, output).await,
-        BackupCommand::Restore(arguments) => restore::run(arguments, output).await,
+        BackupCommand::Restore(arguments) => restore::run(*arguments, output).await,
     }
 }
 

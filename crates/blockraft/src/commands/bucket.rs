@@ -26,10 +26,19 @@ use self::work::{Work, WorkArguments};
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum BucketCommand {
-    /// Begin to use a bucket, once every member has tried it; also cancels a detachment
+    /// Begin to use a bucket, once every member has tried it; also cancels a detachment or a move
     #[command(after_help = ATTACH_HELP)]
     Attach {
         /// s3://bucket/prefix, or the absolute path of a folder that all members share
+        #[arg(value_parser = parse_target)]
+        target: String,
+        #[command(flatten)]
+        connection: ConnectionArguments,
+    },
+    /// Go on in a copy of the cluster's folder, once every member has found the copy complete
+    #[command(after_help = MOVE_HELP)]
+    Move {
+        /// The bucket and the prefix, or the folder, that the cluster's folder was copied into
         #[arg(value_parser = parse_target)]
         target: String,
         #[command(flatten)]
@@ -53,7 +62,7 @@ pub(crate) enum BucketCommand {
     /// Bring all blocks back to every member, and forget the bucket
     #[command(after_help = [DETACH_HELP, WORK_HELP].join("\n\n"))]
     Detach(WorkArguments),
-    /// After a forced recovery, allow the removal of the objects from before; may lose data of the lost members
+    /// After a forced recovery or a takeover, allow the removal of the objects from before; may lose data of the lost members
     #[command(after_help = [ADOPT_DANGER, ADOPT_HELP].join("\n\n"))]
     Adopt(AdoptArguments),
 }
@@ -74,6 +83,7 @@ pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<E
             return Err(refusal.hint("if the lost members are gone for certain, add --accept-data-loss"));
         }
         BucketCommand::Attach { connection, .. }
+        | BucketCommand::Move { connection, .. }
         | BucketCommand::Status(connection)
         | BucketCommand::Adopt(AdoptArguments { connection, .. }) => connection,
         BucketCommand::Checkpoint(work) | BucketCommand::Purge { work, .. } | BucketCommand::Detach(work) => {
@@ -94,6 +104,10 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
             output.flush()?;
             output.remark("the leader keeps all blocks in this folder; see `blockraft bucket status`");
             Ok(())
+        }
+        BucketCommand::Move { target, .. } => {
+            let (_, status) = ask(client, "moving to the copy", &BucketOperation::Move(target)).await?;
+            output.line(escaped(&status.folder), || json!({ "folder": status.folder }))
         }
         BucketCommand::Status(_) => {
             let (node, status) = ask(client, "asking about the bucket", &BucketOperation::Status).await?;
@@ -170,6 +184,14 @@ take three times --timeout, and prints the cluster's own folder in the bucket.
 
 JSON: {\"folder\"}";
 
+const MOVE_HELP: &str = "\
+First copy the cluster's folder under its name, as with `rclone copy --checksum`. The command pauses all uploads and \
+removals. If the copy lacks an object, they stay paused: copy again and repeat the command, or cancel the move with \
+`blockraft bucket attach` and the old address. The old folder stays for you to delete. Never run `rclone sync` after \
+the move: it would delete the new packs.
+
+JSON: {\"folder\"}";
+
 const STATUS_HELP: &str = "\
 `backlog` counts the blocks that are in no pack yet, and `in packs` the others. Packs also hold deleted blocks. The \
 last lines are about the node that answered, since its start; choose the node with --node.
@@ -200,7 +222,7 @@ Exit code 1: another command ended the work, or the checkpoint needs damaged pac
 the work goes on once it is back.";
 
 const ADOPT_DANGER: &str = "\
-After a forced recovery, the cluster removes no object from before, since the lost members may be alive and need \
+After a forced recovery or a takeover, the cluster removes no object from before, since the lost members may be alive and need \
 them. Adoption lets the cluster remove such objects. Members that still run, or start again, then lose blocks for \
 good.";
 

@@ -1,18 +1,19 @@
 //! `blockraft backup restore`.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use blockraft::address;
 use blockraft_backup::{BackupError, Depth, OnLack};
 use blockraft_blocks::Cid;
-use blockraft_server::backup::{RestoreOptions, Restored, restore};
+use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;
 use blockraft_transport::PeerAddress;
 use clap::{ArgGroup, Args};
 use serde_json::json;
 
-use crate::commands::backup::target::{TargetArgument, parse_id};
+use crate::commands::backup::target::{TargetArgument, parse_id, parse_time};
 use crate::commands::backup::{ls, restore_root};
 use crate::commands::bucket::parse_target;
 use crate::connection::{ConnectionArguments, parse_cid};
@@ -29,6 +30,9 @@ pub(crate) struct Arguments {
     /// The backup. By default the newest, or the newest whole checkpoint; with --root, the newest that pins the root
     #[arg(long, value_parser = parse_id)]
     id: Option<String>,
+    /// The last backup or restore point up to this time, such as "2030-01-31 12:00"; UTC without an offset
+    #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "id")]
+    at: Option<u64>,
     /// Make a new cluster of one node in this empty or missing folder
     #[arg(long, value_name = "DIR", group = "into", conflicts_with_all = ["node", "timeout"], value_parser = typed::path())]
     data: Option<PathBuf>,
@@ -44,6 +48,12 @@ pub(crate) struct Arguments {
     /// Start the new cluster with this bucket, and put all blocks there instead of on the disk
     #[arg(long, value_name = "TARGET", value_parser = parse_target, conflicts_with = "root")]
     bucket: Option<String>,
+    /// Copy no blocks: the new cluster takes the checkpoint's folder from the original, which must be stopped
+    #[arg(long, conflicts_with_all = ["root", "bucket"])]
+    take_over: bool,
+    /// With --take-over: how long a running original has to answer. Its members look every 30 seconds [default: 45]
+    #[arg(long, value_name = "SECONDS", requires = "take_over", conflicts_with_all = ["root", "bucket"], value_parser = typed::seconds(0..=3_600))]
+    wait: Option<u64>,
     /// Put the graph below this CID into the running cluster, with its pins
     #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]
     root: Option<Cid>,
@@ -54,9 +64,12 @@ pub(crate) struct Arguments {
     connection: ConnectionArguments,
 }
 
-pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
-    let Arguments { target, id, data, root, connection, .. } = &arguments;
-    let target = &target.clone().for_reading(output).await?;
+pub(super) async fn run(mut arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let target = &arguments.target.clone().for_reading(output).await?;
+    if let Some(time) = arguments.at {
+        arguments.id = Some(target.id_at(time, output).await?);
+    }
+    let Arguments { id, data, root, connection, .. } = &arguments;
     match (data, root) {
         (Some(folder), _) => new_node(&arguments, target, folder, output).await,
         (_, Some(root)) => {
@@ -77,6 +90,7 @@ async fn new_node(
     let whole_instead = async |error: Option<&BackupError>| {
         let error = error.filter(|error| {
             arguments.id.is_none()
+                && !arguments.take_over
                 && matches!(
                     error,
                     BackupError::Damaged { .. } | BackupError::Incomplete { .. } | BackupError::Lost { .. }
@@ -96,6 +110,14 @@ async fn new_node(
     let mut options = RestoreOptions::default();
     options.address.clone_from(&arguments.address);
     options.bucket.clone_from(&arguments.bucket);
+    if arguments.take_over {
+        let unfit = || Failure::usage("--take-over needs a cluster's folder, such as s3://bucket/prefix/FOLDER");
+        let (bucket, name) = target.split().ok_or_else(unfit)?;
+        let mut takeover = Takeover::new(name);
+        takeover.wait = arguments.wait.map_or(takeover.wait, Duration::from_secs);
+        output.remark(format_args!("A running original has {} s to answer each call.", takeover.wait.as_secs()));
+        (options.bucket, options.takeover) = (Some(bucket), Some(takeover));
+    }
     options.with_tokens = arguments.with_tokens;
     options.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
     let mut restored = restore(&repository, &backup, folder, &options).await;
@@ -134,8 +156,10 @@ async fn new_node(
         size::human(backup.bytes),
         backup.blocks
     );
+    let tokens = (!arguments.with_tokens).then_some(TOKENS);
+    let (not_restored, remarks): (Vec<_>, Vec<_>) = NOT_RESTORED.into_iter().chain(tokens).unzip();
     output.line(text, || {
-        json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder })
+        json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder, "not_restored": not_restored })
     })?;
     if bucket_folder.is_some_and(|folder| folder.starts_with("s3:")) {
         let file = folder.join("bucket.env");
@@ -147,21 +171,35 @@ async fn new_node(
     output.remark(format_args!(
         "For `serve --members`, all members need the new secret: `blockraft secret --ca {data_dir}` prints it."
     ));
-    if !arguments.with_tokens {
-        output.remark("The new cluster has no tokens; `blockraft token add` makes new ones.");
+    remarks.into_iter().for_each(|remark| output.remark(remark));
+    if arguments.take_over {
+        output.remark("All old objects stay. Once the original is gone for good, see `blockraft bucket adopt --help`.");
     }
     Ok(Exit::Done)
 }
+
+/// What no backup holds: the word in JSON, and the remark.
+const NOT_RESTORED: [(&str, &str); 3] = [
+    ("ipns_keys", "IPNS keys and the peer id aren't restored: import your copies of the keys, and publish again."),
+    ("local_settings", "Local settings aren't restored: copy blockraft.toml, the files that it names, and bucket.env."),
+    ("certificates", "The old clients' certificates don't fit the new cluster; see `blockraft client --help`."),
+];
+
+const TOKENS: (&str, &str) = ("tokens", "The new cluster has no tokens; `blockraft token add` makes new ones.");
 
 const AFTER_HELP: &str = "\
 --data needs no cluster. The new cluster has a new id and new keys, and grows with `blockraft members
 invite --ca DIR`. After a failure, repeat the command: the restored blocks are kept.
 DIR is also a volume for `serve --members`, which needs no --address: give all members the output of
 `blockraft secret --ca DIR`, start the others on empty volumes, and run `blockraft members admit` for each.
-JSON: {\"backup\": as from `backup ls`, \"data_dir\", \"client_dir\", \"lost_blocks\", \"bucket_folder\"}
+JSON: {\"backup\": as from `backup ls`, \"data_dir\", \"client_dir\", \"lost_blocks\", \"bucket_folder\",
+\"not_restored\": [\"ipns_keys\", \"local_settings\", \"certificates\", \"tokens\"]}
 
 --bucket takes s3://bucket/prefix or an absolute folder, and makes a folder of the new cluster's own there.
-Its keys come from DIR/bucket.env, or else from the environment. A repeated restore uploads all blocks anew.
+Its keys come from DIR/bucket.env, or else from the environment. A repeated restore keeps its packs.
+
+--take-over reads only the catalog and the indexes. It is refused if a member of the original answers. Afterwards
+the original can't use the folder, so rehearse without this option.
 
 --root takes any CID in a backup; `blockraft backup ls TARGET --id ID` lists the pinned ones. References
 stay as they are. Exit code 3: the backups lack a block of the graph.

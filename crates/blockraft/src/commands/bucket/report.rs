@@ -173,4 +173,4 @@ pub(super) const DAMAGE_CURE: &str = "restore the objects that the log events `p
 the blocks again that `blockraft scrub` lists";
 
 const ADOPTION: &str =
-    "the bucket keeps all objects from before a forced recovery; see `blockraft bucket adopt --help`";
+    "the bucket keeps all objects from before a forced recovery or a takeover; see `blockraft bucket adopt --help`";

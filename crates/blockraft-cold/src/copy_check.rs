@@ -1,0 +1,97 @@
+//! During a move, each member compares the copy of the folder with its catalog, whose packs stand still.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{PackState, Stamp, Tier};
+use blockraft_packs::chunk;
+use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
+use blockraft_packs::manifest::{self, Backup};
+
+use crate::error::ColdError;
+use crate::folder::{Folder, checkpoint_id, object_of};
+use crate::work::Round;
+
+/// Fails unless this member can use the folder of `moved`, and finds each needed object there with its length.
+pub(crate) async fn check(round: &Round<'_>, moved: &Tier) -> Result<(), ColdError> {
+    let copy = match round.host.folder(moved).await {
+        Err(ColdError::Unmarked { key }) => return Err(ColdError::NotCopied { key }),
+        opened => opened?,
+    };
+    copy.probe(round.member.node(), round.host.random()).await?;
+    // The member's keys may fit only the new server.
+    let old = round.folder().await.ok();
+    let folders = Folders { copy, old };
+    folders.check_packs(round).await?;
+    folders.check_checkpoints(&round.tier).await
+}
+
+struct Folders {
+    copy: Folder,
+    old: Option<Folder>,
+}
+
+impl Folders {
+    async fn check_packs(&self, round: &Round<'_>) -> Result<(), ColdError> {
+        let packs = self.copy.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+        let (indexes, mut after) = (self.copy.list(INDEXES, PackId::parse).await?, Stamp::ZERO);
+        loop {
+            let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+            let Some(last) = page.last() else { return Ok(()) };
+            after = last.id;
+            for pack in page.iter().filter(|pack| pack.is_verified) {
+                if matches!(pack.state, PackState::Condemned { .. }) || pack.is_damaged && pack.live.blocks == 0 {
+                    continue;
+                }
+                let (object, length) = (object_of(pack), pack.length.into());
+                if packs.get(&object) != Some(&length) {
+                    self.excuse(&object.pack_key(), length).await?;
+                }
+                if !indexes.contains_key(&object) {
+                    self.excuse(&object.index_key(), 1).await?;
+                }
+            }
+        }
+    }
+
+    async fn check_checkpoints(&self, tier: &Tier) -> Result<(), ColdError> {
+        let chunks = self.copy.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
+        let point = tier.history.map(|history| history.newest.time).filter(|time| 0 < *time);
+        let point = point.map(|time| (POINTS, manifest::id(time, tier.epoch.0)));
+        for (folder, id) in tier.published().map(|it| (MANIFESTS, checkpoint_id(it))).chain(point).collect::<Vec<_>>() {
+            let length = self.copy.list(folder, manifest::parse_id).await?.remove(&id).unwrap_or(0);
+            let key = format!("{folder}/{id}");
+            let Ok(backup) = Backup::decode(&id, &self.copy.read(&key, 0..length).await?.unwrap_or_default()) else {
+                self.excuse(&key, length + 1).await?;
+                continue;
+            };
+            for layer in backup.layers() {
+                for (number, (length, _)) in layer.chunks.iter().enumerate() {
+                    let key = chunk::key(&layer.id, number);
+                    if chunks.get(&key) != Some(length) {
+                        self.excuse(&key, *length).await?;
+                    }
+                }
+            }
+        }
+        // The catalog doesn't name each point, so only the old folder can tell of a missing one.
+        let Some(old) = &self.old else { return Ok(()) };
+        let end = manifest::id(tier.history.map_or(0, |history| history.newest.time).saturating_add(1), 0);
+        for folder in [POINTS, CATALOGS] {
+            let key = |name: &str| (name < end.as_str()).then(|| format!("{folder}/{name}"));
+            let copied = self.copy.list(folder, key).await?;
+            for (key, length) in old.list(folder, key).await? {
+                if copied.get(&key) != Some(&length) {
+                    self.excuse(&key, length).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The copy may lack only an object that the old folder is seen to lack too, or to have with less than `length`.
+    async fn excuse(&self, key: &str, length: u64) -> Result<(), ColdError> {
+        match &self.old {
+            Some(old) if old.read(key, length.saturating_sub(1)..length).await?.is_none() => old.check_marker().await,
+            Some(_) | None => Err(ColdError::NotCopied { key: key.to_owned() }),
+        }
+    }
+}

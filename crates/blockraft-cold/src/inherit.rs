@@ -1,0 +1,80 @@
+//! A restored catalog records packs that are in its folder already. Only their indexes are read.
+
+use core::cmp::Reverse;
+
+use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Place, Stamp, Tier};
+use blockraft_packs::index::Index;
+use blockraft_packs::layout::{INDEXES, PACKS, PackId};
+use futures::{StreamExt, TryStreamExt, stream};
+
+use crate::error::ColdError;
+use crate::folder::origin_of;
+use crate::host::Host;
+
+/// Gives queued blocks their places in the packs whose keys `accepts`. `state` is the position of the checkpoint.
+///
+/// A block stays queued if it is only in packs without a sound index, or whose id the catalog can't take.
+///
+/// # Errors
+/// See [`ColdError`].
+pub async fn inherit(
+    host: &dyn Host,
+    tier: &Tier,
+    state: Stamp,
+    accepts: &(dyn Fn(&str) -> bool + Sync),
+) -> Result<(), ColdError> {
+    let folder = &host.folder(tier).await?;
+    let packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+    let indexes = folder.list(INDEXES, PackId::parse).await?;
+    let indexed = packs.into_iter().filter_map(|(object, bytes)| Some((object, bytes, *indexes.get(&object)?)));
+    let mut packs: Vec<_> = indexed.filter(|(object, ..)| accepts(&object.pack_key())).collect();
+    // Of several copies, the checkpoint most likely holds the last one before its state.
+    packs.sort_by_key(|(object, ..)| (state < origin_of(*object).1, Reverse(origin_of(*object).1)));
+    let read = |(object, bytes, index_bytes): (PackId, u64, u64)| async move {
+        let index = folder.read(&object.index_key(), 0..index_bytes).await?.unwrap_or_default();
+        Ok::<_, ColdError>((object, Index::decode(&index).ok().filter(|index| index.pack_bytes == bytes)))
+    };
+    let mut indexes = stream::iter(packs).map(read).buffered(READS_MAX);
+    while let Some((object, index)) = indexes.try_next().await? {
+        record(host, tier, object, index.unwrap_or_default()).await?;
+    }
+    Ok(())
+}
+
+async fn record(host: &dyn Host, tier: &Tier, object: PackId, index: Index) -> Result<(), ColdError> {
+    let (rows, (epoch, id)) = (host.rows(), origin_of(object));
+    let (mut written, mut offsets) = (Amount::default(), Vec::new());
+    for (name, offset, length) in index.blocks {
+        written.add(length);
+        if matches!(rows.place(&name)?.value, Some(Place::Queued { .. }))
+            && rows.visible(&name)?.value.is_some_and(|row| row.length == length)
+        {
+            offsets.push((name, offset));
+        }
+    }
+    let lead = id.index().0.saturating_sub(rows.state().position.index.0);
+    let Ok(length) = u32::try_from(index.pack_bytes) else { return Ok(()) };
+    if offsets.is_empty() || LEAD_MAX < lead {
+        return Ok(());
+    }
+    // Ids are positions in the log, so the new log has to pass this one.
+    for _ in 0..lead {
+        host.change(tier, ColdChange::WantCheckpoint).await?;
+    }
+    let (nonce, time) = (object.0 as u32, host.seconds());
+    match host.change(tier, ColdChange::Inherit { id, epoch, nonce, length, written, time }).await {
+        // A pack of another epoch has the same id.
+        Err(ColdError::Outdated) => return Ok(()),
+        opened => opened?,
+    };
+    for offsets in Offsets::lists(&offsets) {
+        host.change(tier, ColdChange::Locate(id, offsets)).await?;
+    }
+    host.change(tier, ColdChange::Seal(id)).await.map(drop)
+}
+
+/// Indexes that are read at a time.
+const READS_MAX: usize = 16;
+
+/// The most entries that are spent to reach the id of a pack.
+const LEAD_MAX: u64 = 1 << 24;

@@ -1,0 +1,123 @@
+//! A new cluster takes the folder of another one: it calls that cluster, and then removes its marker.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use blockraft_catalog::Label;
+use blockraft_catalog::cold::{ColdChange, Epoch};
+use blockraft_packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
+use blockraft_packs::manifest;
+use bytes::Bytes;
+use futures::future::{BoxFuture, try_join_all};
+
+use crate::error::ColdError;
+use crate::folder::{CALL, Folder, PROBES, origin_of};
+
+/// How long a takeover waits for a sign of the original.
+#[derive(Clone, Copy, Debug)]
+pub struct Hearing {
+    /// The time for each call. Members look for a call every 300 [beats](crate::ColdPolicy::beat).
+    pub time: Duration,
+    /// Waits.
+    pub sleep: fn(Duration) -> BoxFuture<'static, ()>,
+}
+
+impl Folder {
+    /// Makes this folder's marker the only one, so that no other cluster writes or deletes here. From then on, the
+    /// folder keeps a copy of each block of the checkpoint or point `id`. Returns the change for the new catalog.
+    ///
+    /// # Errors
+    /// [`ColdError::InUse`] if another cluster shows a sign of life. That cluster keeps the folder.
+    /// [`ColdError::Outdated`] if the folder lacks the manifest of `id`.
+    pub async fn take_over(&self, id: &str, epoch: Epoch, hearing: Hearing) -> Result<ColdChange, ColdError> {
+        let in_use = || ColdError::InUse { folder: self.name.clone() };
+        if self.is_answered(&[CALL.to_owned()], hearing).await? {
+            return Err(in_use());
+        }
+        self.check_manifest(id).await?;
+        // The put precedes the listing: of two takeovers, at least one sees and removes the other's marker.
+        self.mark().await?;
+        let holders = self.names(HOLDERS).await?.into_iter().map(|name| format!("{HOLDERS}/{name}"));
+        for marker in holders.chain([CLUSTER_MARKER.to_owned()]).filter(|marker| *marker != self.marker) {
+            self.delete(&marker).await?;
+        }
+        // Release 0.2.0 knows no calls and no points. But a member that misses its marker replaces and deletes its probe.
+        let probes: Vec<String> = (1..=OLD_MEMBERS_MAX).map(|node| node.to_string()).collect();
+        if self.names(POINTS).await?.is_empty() && self.is_answered(&probes, hearing).await? {
+            Self { marker: CLUSTER_MARKER.to_owned(), ..self.clone() }.mark().await?;
+            self.delete(&self.marker).await?;
+            return Err(in_use());
+        }
+        // A manifest goes before its packs. So no DELETE that is still under way takes a block's last copy.
+        self.check_manifest(id).await?;
+        self.check_marker().await?;
+        self.succession(epoch).await
+    }
+
+    /// The change that begins `epoch` after all epochs and times in the folder.
+    async fn succession(&self, epoch: Epoch) -> Result<ColdChange, ColdError> {
+        let of_pack = |name: &str| {
+            let (epoch, id) = origin_of(PackId::parse(name.strip_suffix(".car")?)?);
+            (id.index().0 < ENTRIES_MAX).then_some(epoch)
+        };
+        // Chunks precede their manifest, which may still be under way.
+        let ids = self.list(CATALOGS, |name| manifest::parse_id(name.split('.').next()?)).await?;
+        let mut epochs: BTreeSet<Epoch> = self.list(PACKS, of_pack).await?.into_keys().collect();
+        epochs.extend(ids.keys().filter_map(|id| u32::from_str_radix(id.rsplit('-').next()?, 16).ok().map(Epoch)));
+        let label = |text: &str| Label::new(text).map_err(|error| ColdError::Local(error.to_string()));
+        Ok(ColdChange::TakeOver {
+            folder: label(&self.name)?,
+            holder: label(self.marker.rsplit('/').next().unwrap_or_default())?,
+            epoch,
+            former: epochs.into_iter().take(EPOCHS_MAX).collect(),
+            time: ids.last_key_value().map_or(0, |(id, _)| time_of(id)),
+        })
+    }
+
+    /// Leaves probes with these names, and tells whether a member deletes one in time.
+    async fn is_answered(&self, names: &[String], Hearing { time, sleep }: Hearing) -> Result<bool, ColdError> {
+        if time.is_zero() {
+            return Ok(false);
+        }
+        let keys: Vec<String> = names.iter().map(|name| format!("{PROBES}/{name}")).collect();
+        try_join_all(keys.iter().map(|key| self.put_unmarked(key, Bytes::from_static(b"\n")))).await?;
+        let (mut left, mut is_answered) = (time, false);
+        while !left.is_zero() && !is_answered {
+            sleep(left.min(LOOK_PAUSE)).await;
+            left = left.saturating_sub(LOOK_PAUSE);
+            let found = self.names(PROBES).await?;
+            is_answered = names.iter().any(|name| !found.contains(name));
+        }
+        try_join_all(keys.iter().map(|key| self.delete_unmarked(key))).await?;
+        Ok(is_answered)
+    }
+
+    async fn check_manifest(&self, id: &str) -> Result<(), ColdError> {
+        let is_there = self.read(&format!("{MANIFESTS}/{id}"), 0..1).await?.is_some()
+            || self.read(&format!("{POINTS}/{id}"), 0..1).await?.is_some();
+        if is_there { Ok(()) } else { Err(ColdError::Outdated) }
+    }
+
+    async fn names(&self, folder: &str) -> Result<BTreeSet<String>, ColdError> {
+        Ok(self.list(folder, |name| Some(name.to_owned())).await?.into_keys().collect())
+    }
+}
+
+/// The time in an id, found bit by bit: ids sort by time.
+fn time_of(id: &str) -> u64 {
+    let bits = (0..TIME_BITS).rev().map(|bit| 1 << bit);
+    bits.fold(0, |time, bit| if manifest::id(time | bit, 0).as_str() <= id { time | bit } else { time })
+}
+
+/// Seconds up to a year with four digits.
+const TIME_BITS: u32 = 37;
+
+const LOOK_PAUSE: Duration = Duration::from_secs(1);
+
+/// The greatest id of a member of release 0.2.0 whose answer is heard.
+const OLD_MEMBERS_MAX: u64 = 32;
+
+/// No log is so long. The random name of a backup's pack seldom passes for a smaller position.
+const ENTRIES_MAX: u64 = 1 << 40;
+
+const EPOCHS_MAX: usize = 1_024;

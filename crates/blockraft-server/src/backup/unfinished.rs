@@ -1,0 +1,95 @@
+//! The folder that a restore fills, across its attempts.
+//!
+//! One file names the folder, and another lists the packs that were read back. An object in the folder says that no attempt
+//! has ended: the directory may be a copy, whose original was completed and runs on the folder. No attempt removes a folder.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context, ensure};
+use blockraft_cold::Folder;
+use blockraft_objects::ObjectStore;
+use blockraft_types::ClusterId;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::durable_file;
+
+pub(super) struct Unfinished {
+    /// The attachment.
+    pub(super) id: u64,
+    pub(super) folder: Folder,
+    /// The keys of the packs that earlier attempts have read back.
+    pub(super) packs: BTreeSet<String>,
+    name: String,
+    journal: PathBuf,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Note {
+    folder: String,
+}
+
+impl Unfinished {
+    /// The folder of the last attempt in `dir`, if that is in this bucket and unfinished. Otherwise a new folder.
+    pub(super) async fn open(
+        dir: &Path,
+        cluster: ClusterId,
+        store: &Arc<dyn ObjectStore>,
+        address_of: impl Fn(&str) -> String,
+    ) -> Result<Self, anyhow::Error> {
+        let (last, journal) = (last_folder(dir)?.unwrap_or_default(), dir.join(JOURNAL));
+        if let Some(id) = last.rsplit('-').next().and_then(|digits| u64::from_str_radix(digits, 16).ok()) {
+            let name = Folder::name(cluster, id);
+            let folder = Folder::new(Arc::clone(store), name.clone(), None);
+            if address_of(&name) == last && folder.read(FLAG, 0..1).await?.is_some() {
+                // A lost line only costs the upload of its pack.
+                let lines = fs::read(&journal).unwrap_or_default();
+                let packs = String::from_utf8_lossy(&lines).lines().map(str::to_owned).collect();
+                return Ok(Self { id, folder, packs, name, journal });
+            }
+        }
+        let id = rand::random();
+        let name = Folder::name(cluster, id);
+        let folder = Folder::create(Arc::clone(store), name.clone()).await?;
+        durable_file::replace_toml(&dir.join(NOTE), &Note { folder: address_of(&name) })?;
+        store.put(&format!("{name}/{FLAG}"), Bytes::from_static(b"\n")).await?;
+        Ok(Self { id, folder, packs: BTreeSet::new(), name, journal })
+    }
+
+    /// The file that takes a line with the key of each pack that was read back.
+    pub(super) fn journal(&self) -> Result<File, anyhow::Error> {
+        let opened = File::options().create(true).append(true).open(&self.journal);
+        opened.with_context(|| format!("opening {}", self.journal.display()))
+    }
+
+    /// Keeps all later attempts out of the folder.
+    pub(super) async fn end(&self, store: &Arc<dyn ObjectStore>) -> Result<(), anyhow::Error> {
+        ensure!(self.folder.read(FLAG, 0..1).await?.is_some(), "a copy of this directory has completed the restore");
+        Ok(store.delete(&format!("{}/{FLAG}", self.name)).await?)
+    }
+}
+
+/// The address of the folder that an interrupted restore into `dir` has left in a bucket.
+pub(super) fn last_folder(dir: &Path) -> Result<Option<String>, anyhow::Error> {
+    let file = dir.join(NOTE);
+    let attempt = || format!("reading {}", file.display());
+    match fs::read_to_string(&file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        text => Ok(Some(toml::from_str::<Note>(&text.with_context(attempt)?).with_context(attempt)?.folder)),
+    }
+}
+
+/// Removes both files.
+pub(super) fn forget(dir: &Path) -> io::Result<()> {
+    [JOURNAL, NOTE].iter().try_for_each(|name| durable_file::remove(&dir.join(name)))
+}
+
+const NOTE: &str = "restoring-bucket.toml";
+
+const JOURNAL: &str = "restoring-packs";
+
+const FLAG: &str = "probes/restoring";
