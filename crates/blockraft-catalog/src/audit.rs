@@ -5,6 +5,8 @@
 
 mod digest;
 mod graph_check;
+mod index_check;
+mod lifetime_check;
 mod marks;
 pub(crate) mod names;
 mod recount;

@@ -50,7 +50,8 @@ pub struct ClientOptions {
     /// A batch that was put in part, or had no answer while disks were full, then gets up to 30 s to tell the outcome of
     /// each block.
     ///
-    /// A get or a pin goes on while its node receives bytes from a bucket, for at most an hour per request.
+    /// A get or a pin goes on while its node receives bytes from a bucket, and a put while its node waits for uploads,
+    /// for at most an hour per request.
     pub request_time_max: Duration,
     /// How long a node may be silent, during a request or before a write, until the client checks whether the node is
     /// alive. Default: 100 ms.

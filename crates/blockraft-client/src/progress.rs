@@ -1,4 +1,4 @@
-//! Progress behind a node, which moves a request's deadline: of a put to the peers, or of a read from the bucket.
+//! Progress behind a node, which moves a request's deadline: of a put to the peers, or of a transfer with the bucket.
 
 use std::future::pending;
 use std::pin::pin;
@@ -14,7 +14,7 @@ use crate::dial::Link;
 use crate::question::Question;
 
 /// Resolves when `overdue` has resolved and the deadline of `attempts` has passed. Meanwhile the deadline moves while
-/// blocks travel from the node to its peers, or from the bucket to the node.
+/// blocks travel from the node to its peers, or from the bucket to the node, and while a put waits for uploads.
 ///
 /// The node's count includes the blocks of other puts on the same lines, so the length of a put limits the delay.
 pub(crate) async fn until_stalled(
@@ -41,8 +41,8 @@ pub(crate) async fn until_stalled(
             () = until_step(link, blocks, deadline), if STEP_BYTES <= bytes => {
                 attempts.extend(Instant::now() + STEP_TIME_MAX, delay_max);
             }
-            () = until_bucket_step(link, deadline), if reads => {
-                attempts.extend(Instant::now() + STEP_TIME_MAX, READ_DELAY_MAX);
+            () = until_bucket_step(link, deadline, reads), if reads || !blocks.is_empty() => {
+                attempts.extend(Instant::now() + STEP_TIME_MAX, BUCKET_DELAY_MAX);
             }
         }
     }
@@ -73,8 +73,8 @@ async fn until_step(link: &dyn Link, blocks: &[UnverifiedBlock], deadline: Insta
     }
 }
 
-/// Resolves when the node has read [`STEP_BYTES`] from its bucket.
-async fn until_bucket_step(link: &dyn Link, deadline: Instant) {
+/// Resolves when the node has read [`STEP_BYTES`] from its bucket; for a put, when the node waits for uploads.
+async fn until_bucket_step(link: &dyn Link, deadline: Instant, reads: bool) {
     sleep_until(deadline.checked_sub(STEP_TIME_MAX).unwrap_or(deadline)).await;
     let mut first = None;
     loop {
@@ -83,6 +83,11 @@ async fn until_bucket_step(link: &dyn Link, deadline: Instant) {
         let (head, tail) = frame.into_parts();
         let Ok((head, tail)) = link.request(head, tail).await else { continue };
         let read_bytes = match InspectionAnswer::decode_parts(head, tail) {
+            Ok(InspectionAnswer::Bucket(status)) if !reads => match (status.paces_puts, status.local_bytes) {
+                (true, _) => return,
+                (false, Some(_)) => continue,
+                (false, None) => None,
+            },
             Ok(InspectionAnswer::Bucket(status)) if 0 < status.cold_blocks => Some(status.traffic.read_bytes),
             _ => None,
         };
@@ -94,7 +99,7 @@ async fn until_bucket_step(link: &dyn Link, deadline: Instant) {
 }
 
 /// The longest delay of one request for a bucket, whose bytes may be those of other readers.
-const READ_DELAY_MAX: Duration = Duration::from_secs(3_600);
+pub(crate) const BUCKET_DELAY_MAX: Duration = Duration::from_secs(3_600);
 
 /// The bytes that count as progress: far more than an idle connection sends. A shorter put gets no further time.
 const STEP_BYTES: u64 = 64 << 10;

@@ -61,7 +61,7 @@ impl Client {
 
     /// Sets, moves or deletes a reference, provided that the reference is as expected.
     ///
-    /// A reference holds no block: [pin](Self::pin_set) the graph as well.
+    /// Unless it [keeps versions](Self::keep_versions), a reference holds no block: [pin](Self::pin_set) the graph too.
     ///
     /// # Errors
     ///

@@ -8,13 +8,16 @@ use futures::future::{BoxFuture, FutureExt, join, join_all};
 use parking_lot::Mutex;
 use tracing::{info, warn};
 
+use crate::backlog::PACKING;
 use crate::checkpoint::Checkpointer;
 use crate::error::ColdError;
 use crate::eviction::Evictor;
 use crate::expiry::Expirer;
+use crate::fetch_back::Fetcher;
 use crate::gauge::Gauge;
 use crate::host::Member;
 use crate::queue::Packer;
+use crate::refill::Refiller;
 use crate::report::{self, Reporter};
 use crate::returning::store_offers;
 use crate::scrub::Scrubber;
@@ -22,7 +25,7 @@ use crate::sweep::Sweeper;
 use crate::tidy::Tidier;
 use crate::upload::Uploader;
 use crate::work::{IDLE, Pause, Round, Work};
-use crate::{checkpoint, fetch_back, purge};
+use crate::{checkpoint, purge};
 
 /// The work of one member on the cluster's bucket. Without a bucket, the chores only look at the catalog now and then.
 pub struct Chores(Work);
@@ -46,9 +49,13 @@ impl Chores {
         let copies = self.repeat(
             "keeping copies",
             &[Phase::Attached, Phase::Detaching],
-            |state: &mut Evictor, round| match round.tier.phase {
-                Phase::Detaching => fetch_back::round(round).boxed(),
-                _ => state.round(round).boxed(),
+            |(fetcher, refiller, evictor): &mut (Fetcher, Refiller, Evictor), round| match round.tier.phase {
+                Phase::Detaching => fetcher.round(round).boxed(),
+                _ if round.policy.local_bytes.is_none() => refiller.round(round).boxed(),
+                _ => {
+                    (*refiller, *round.work.gauge.lacking_bytes.lock()) = Default::default();
+                    evictor.round(round).boxed()
+                }
             },
         );
         join(reports, join(copies, store_offers(&self.0))).await;
@@ -64,7 +71,7 @@ impl Chores {
             member.sleep(member.policy().beat * IDLE).await;
         }
         join_all([
-            self.repeat("packing", attached, |state: &mut Packer, round| state.round(round).boxed()),
+            self.repeat(PACKING, attached, |state: &mut Packer, round| state.round(round).boxed()),
             self.repeat(checkpoint::CHORE, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),
             self.repeat("removing restore points", attached, |state: &mut Expirer, round| state.round(round).boxed()),
             self.repeat("tidying packs", attached, |state: &mut Tidier, round| state.round(round).boxed()),

@@ -10,7 +10,14 @@ use crate::folder::Folder;
 use crate::gather::spans;
 use crate::work::{IDLE, Pause, Round};
 
-pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
+#[derive(Debug, Default)]
+pub(crate) struct Fetcher {
+    /// A question, and the pack through which all blocks are back for it. A failed round goes on from there.
+    done: (Stamp, Stamp),
+}
+
+impl Fetcher {
+pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
     let since = round.tier.since;
     if *round.work.fetched_back.lock() == Some(since) {
         return Ok(IDLE);
@@ -22,7 +29,8 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
     if round.member.want_compaction(since.index()).await? < since.index() {
         return Ok(1);
     }
-    let (mut folder, mut after, mut lacking) = (None, Stamp::ZERO, None);
+    let mut after = if self.done.0 == since { self.done.1 } else { Stamp::ZERO };
+    let (mut folder, mut lacking) = (None, None);
     loop {
         let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         let Some(last) = packs.last() else { break };
@@ -30,6 +38,7 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
         for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
             round.tier_now()?;
             lacking = lacking.or(fetch_pack(round, &mut folder, pack.id).await?);
+if lacking.is_none() { self.done = (since, pack.id); }
         }
     }
     if let Some(name) = lacking {
@@ -38,9 +47,10 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
     *round.work.fetched_back.lock() = Some(since);
     Ok(IDLE)
 }
+}
 
 /// Returns a block without a good copy, if there is one. A member with all blocks doesn't need the bucket.
-async fn fetch_pack(round: &Round<'_>, folder: &mut Option<Folder>, id: Stamp) -> Result<Option<Multihash>, ColdError> {
+pub(crate) async fn fetch_pack(round: &Round<'_>, folder: &mut Option<Folder>, id: Stamp) -> Result<Option<Multihash>, ColdError> {
     let (mut after, mut lacking) = (None, None);
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;

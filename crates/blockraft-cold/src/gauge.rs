@@ -22,6 +22,8 @@ pub struct Gauge {
     /// When a pack last made room, in milliseconds since 1970.
     moved_at: AtomicU64,
     has_failed: AtomicBool,
+    pub(crate) lacking_bytes: Mutex<Option<u64>>,
+    pub(crate) oldest_check: Mutex<Option<u64>>,
     pub(crate) heat: Mutex<Heat>,
     pub(crate) offers: Offers,
     suspects: Mutex<BTreeSet<Stamp>>,
@@ -58,11 +60,29 @@ impl Gauge {
         self.evicted_bytes.load(Ordering::Relaxed)
     }
 
+    /// The bytes of the packed blocks without a local copy, at the last count. Only a member without a bound counts them.
+    #[must_use]
+    pub fn lacking_bytes(&self) -> Option<u64> {
+        *self.lacking_bytes.lock()
+    }
+
+    /// The oldest check of a pack in seconds since 1970, as this member last saw it while it led.
+    #[must_use]
+    pub fn oldest_check(&self) -> Option<u64> {
+        *self.oldest_check.lock()
+    }
+
+    /// Whether the local room is nearly used up.
+    #[must_use]
+    pub fn is_crowded(&self, policy: &ColdPolicy) -> bool {
+        policy.eighths(6).is_some_and(|bytes| bytes < self.local_bytes())
+    }
+
     /// Whether a put should wait a moment: the local room is nearly used up, and packs keep making room.
     #[must_use]
     pub fn is_tight(&self, policy: &ColdPolicy, now: Duration) -> bool {
         let since = now.abs_diff(Duration::from_millis(self.moved_at.load(Ordering::Relaxed)));
-        policy.eighths(6).is_some_and(|bytes| bytes < self.local_bytes()) && since < policy.beat * MOVING_BEATS
+        self.is_crowded(policy) && since < policy.beat * MOVING_BEATS
     }
 
     /// Notes a pack that was found missing or wrong. The next report marks the pack.

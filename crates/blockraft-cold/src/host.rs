@@ -66,6 +66,16 @@ pub trait Member: Host {
     /// The local copies, hashed; `None` for a missing or damaged copy.
     async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, ColdError>;
 
+    /// Whether each block has a local copy, which needn't be hashed.
+    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
+        Ok(self.copies(names).await?.iter().map(Option::is_some).collect())
+    }
+
+    /// The free bytes of the disk under the block store, if known.
+    async fn free_bytes(&self) -> Option<u64> {
+        None
+    }
+
     /// A page of the block store.
     async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError>;
 

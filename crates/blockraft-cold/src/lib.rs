@@ -9,7 +9,7 @@
 //!
 //! ```text
 //!   Chores::lead    on the leader:    queue  checkpoint (point)  expiry  tidy (repack, removal)  sweep (rescue)  purge  scrub
-//!   Chores::serve   on every member:  report  eviction  returning  fetch_back
+//!   Chores::serve   on every member:  report  eviction  returning  refill  fetch_back
 //!   read            a block that has no local copy
 //!   Uploader        one pack: reserve, upload, read back, locate, seal
 //! ```
@@ -20,6 +20,7 @@
 //!    moment. A deposed leader that goes on does no harm.
 //! 2. Count the bytes of each stored copy in the [`Gauge`].
 
+mod backlog;
 mod checkpoint;
 mod chores;
 mod copy_check;
@@ -41,6 +42,7 @@ mod policy;
 mod purge;
 mod queue;
 mod read;
+mod refill;
 mod report;
 mod returning;
 mod scrub;
@@ -50,6 +52,7 @@ mod tidy;
 mod upload;
 mod work;
 
+pub use backlog::is_draining;
 pub use chores::Chores;
 pub use error::ColdError;
 pub use folder::{Folder, checkpoint_id, pack_key};

@@ -8,7 +8,9 @@ use blockraft_catalog::cold::{Backfill, ColdChange, Placed};
 use futures::TryStreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::Mutex;
+use tracing::info;
 
+use crate::backlog::PACKING;
 use crate::error::ColdError;
 use crate::folder::Folder;
 use crate::gather::Batches;
@@ -95,6 +97,10 @@ async fn upload(round: &Round<'_>, batches: Vec<Vec<Placed>>) -> Result<(), Cold
         }
         if uploads.try_next().await?.is_none() {
             return Ok(());
+        }
+        // On a slow link, the end of the round is far away.
+        if round.work.gauge.note(PACKING, None) {
+            info!(chore = PACKING, "bucket_chore_works");
         }
     }
 }

@@ -14,7 +14,6 @@ use crate::active_denylist::ActiveDenylist;
 use crate::denylist::Denylist;
 use crate::gateway_url::GatewayUrl;
 use crate::hosts::Hosts;
-use crate::pin_census::PinCensus;
 use crate::pinning::filling::Filling;
 use crate::tls::Tls;
 use crate::traffic::Traffic;
@@ -73,7 +72,6 @@ pub(crate) struct Served {
     /// The number of answers with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
     pub(crate) traffic: Arc<Traffic>,
-    pub(crate) pin_census: PinCensus,
 }
 
 impl Served {

@@ -117,7 +117,6 @@ impl Server {
                 walk: Default::default(),
                 overloads: Arc::default(),
                 traffic: Arc::default(),
-                pin_census: Default::default(),
             }),
             buffers: Buffers::default(),
             api,
@@ -164,7 +163,6 @@ impl Server {
         };
         tokio::select! {
             _ = routing::announce(&self.served) => {}
-            _ = self.served.pin_census.run(&self.served.node) => {}
             _ = self.served.node.stopped() => {}
             () = serve(self.api, api) => {}
             () = serve(self.gateway, gateway) => {}
@@ -178,7 +176,7 @@ impl Server {
         let open = self.ready(health::routes().merge(page::routes()));
         let open = guarded(open, &self.served, reach, Audience::Everybody);
         let closed = self
-            .ready(carried(rpc::routes(), &self.served))
+            .ready(carried(rpc::routes().merge(crate::deploy::routes()), &self.served))
             .merge(self.ready(metrics::routes().merge(overview::routes()).merge(references::routes())));
         let pins =
             guarded(self.ready(carried(pinning::routes(), &self.served)), &self.served, reach, Audience::Holders);

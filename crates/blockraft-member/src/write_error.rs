@@ -83,7 +83,10 @@ pub enum Obstacle {
     #[error("no quorum took the block's bytes")]
     NoQuorum,
     /// The disk of a required node is full.
-    #[error("a member's disk is full; remove pins and collect garbage, or enlarge the disk")]
+    #[error(
+        "a member's disk is full; remove pins and collect garbage, or enlarge the disk. With a bucket, the backlog of \
+         uploads may fill the room: see `blockraft bucket status`"
+    )]
     DiskFull,
     /// A required block store has accepted no writes since a write failed.
     #[error("a block store that is needed takes no more writes")]

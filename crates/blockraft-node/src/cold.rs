@@ -6,5 +6,6 @@ pub(crate) mod cache;
 mod counted;
 pub(crate) mod host;
 mod last_point;
+mod pacing;
 mod serving;
 mod status;

@@ -6,12 +6,23 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog as catalog;
 use blockraft_node::{Consistency, Covering, PinInfo};
 use blockraft_types::Position;
-use blockraft_wire::client::GraphAnswer;
 use blockraft_wire::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, Note, PINS_MAX, Pin, PinId};
+use blockraft_wire::client::{GiveUpReason, GraphAnswer, PinRows, PinSearch, Refusal};
 
 use crate::operations::unread;
-use crate::pinning::{Done, told};
+use crate::owners::pin_set;
+use crate::pinning::{Done, refused, told};
 use crate::served::Served;
+
+pub(crate) async fn search(served: &Served, search: &PinSearch, owner: Option<&str>) -> Done {
+    let pins = match pin_set(served, owner) {
+        Ok(pins) => pins,
+        Err(error) => return refused(served, error),
+    };
+    let page = Box::pin(pins.rows(search, PinRows::MAX)).await.map_err(|error| unread(served, &error))?;
+    let page = page.ok_or(Refusal::GiveUp { reason: GiveUpReason::Malformed })?;
+    Ok((page.position, GraphAnswer::PinRows(page.value)))
+}
 
 /// A page of the pins that have a name or lack blocks.
 pub(crate) async fn named(served: &Served, after: Option<PinId>, seen: Position) -> Done {

@@ -276,7 +276,12 @@ fn watch(stage: &mut Stage, kit: &Kit, workspace: &Workspace, folder: &Path, row
     let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
     rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", place: cast.own, ended });
     stage.members.blockraft(["ref", "set", "www", "bafkqaaa"])?;
+    let note = folder.join("kept.txt");
+    std::fs::write(&note, "kept")?;
+    stage.members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
+    let token = stage.members.blockraft(["token", "add", "page", "--owner", "ann", "--scope", "pin", "--quota", "1MiB"])?;
     let mut command = kit.node("page.js");
+    command.env("OWNER_TOKEN", token.trim());
     command.arg(stage.api(cast.own)?).arg(chromium).arg(folder.join("page"));
     let ended = run_and_kill(stage, cast, command, 1)?;
     rows.push(Row { scenario: "web page, leader killed", client: "Chromium", place: cast.own, ended });

@@ -46,9 +46,18 @@ impl Notes {
         self.pin_in_word(3).filter(|_| self.replaced_pin() == Some(old))
     }
 
+    /// The time in the [`ORDER_NOTE`], in milliseconds since 1970.
+    #[must_use]
+    pub fn ordered_at(&self) -> Option<u64> {
+        self.order_word(0)?.parse().ok()
+    }
+
+    fn order_word(&self, word: usize) -> Option<&str> {
+        self.0.iter().find(|(key, _)| key.as_str() == ORDER_NOTE)?.1.as_str().split(' ').nth(word)
+    }
+
     fn pin_in_word(&self, word: usize) -> Option<PinId> {
-        let (_, note) = self.0.iter().find(|(key, _)| key.as_str() == ORDER_NOTE)?;
-        let (opened, number) = note.as_str().split(' ').nth(word)?.split_once('.')?;
+        let (opened, number) = self.order_word(word)?.split_once('.')?;
         Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
     }
 

@@ -23,6 +23,11 @@ impl Overlay {
         self.changed.get(key).cloned().flatten()
     }
 
+    /// The keys in a range whose records were set or removed.
+    pub(crate) fn changed_keys(&self, range: core::ops::Range<Vec<u8>>) -> impl Iterator<Item = &[u8]> {
+        self.changed.range(range).map(|(key, _)| key.as_slice())
+    }
+
     pub(crate) fn set(&mut self, key: Vec<u8>, value: Vec<u8>) {
         self.changed.insert(key, Some(value));
     }

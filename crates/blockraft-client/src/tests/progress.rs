@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, HashCode};
 use blockraft_wire::client::{Answer, Consistency, Found, PutOutcome, Refusal, Request, Response};
 use tokio::time::Instant;
 
-use crate::tests::scripted::{Cluster, Delivery, Reply, at};
+use crate::tests::scripted::{Cluster, Delivery, PACED, Reply, at};
 
 #[derive(Debug)]
 struct Ended {
@@ -57,6 +57,13 @@ async fn a_get_goes_on_only_while_its_node_reads_from_the_bucket() {
         assert!(seconds.contains(&begun.elapsed().as_secs()), "{:?}", begun.elapsed());
         assert_eq!(got.is_ok(), seconds.start == 200);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_goes_on_only_while_its_node_waits_for_uploads() {
+    assert!(put(Some(|_| PACED), vec![created_after(900)]).await.is_put);
+    let ended = put(Some(|second| PACED.filter(|_| second < 60)), vec![created_after(900)]).await;
+    assert!(!ended.is_put && (70..83).contains(&ended.seconds), "{ended:?}");
 }
 
 #[tokio::test(start_paused = true)]

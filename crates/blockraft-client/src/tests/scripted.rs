@@ -67,6 +67,9 @@ type Script = Box<dyn FnMut(&Request) -> Reply + Send>;
 /// The bytes that a node reports as delivered to its peers and as read from its bucket, by the seconds since the start.
 pub(super) type Delivery = fn(u64) -> Option<u64>;
 
+/// The [`Delivery`] of a node whose puts wait for uploads.
+pub(super) const PACED: Option<u64> = Some(u64::MAX);
+
 /// The answer of a node to a request about the bucket, and the seconds that it takes.
 pub(super) type BucketScript = fn(NodeId) -> (BucketAnswer, u64);
 
@@ -227,6 +230,7 @@ impl Link for Scripted {
         {
             let mut status = BucketStatus::default();
             status.cold_blocks = 1;
+            status.paces_puts = delivery(self.cluster.begun.elapsed().as_secs()) == PACED;
             status.traffic.read_bytes = delivery(self.cluster.begun.elapsed().as_secs()).unwrap_or(0);
             return Ok(InspectionAnswer::Bucket(Box::new(status)).encode().unwrap().into_parts());
         }

@@ -9,7 +9,7 @@ use thiserror::Error;
 ///
 /// Whether the site has the targets of the rules isn't checked.
 #[must_use]
-pub fn redirects_mistakes(file: &[u8]) -> Vec<String> {
+pub(crate) fn redirects_mistakes(file: &[u8]) -> Vec<String> {
     if REDIRECTS_BYTES_MAX < file.len() as u64 {
         return vec![format!("shorten the file to {REDIRECTS_BYTES_MAX} bytes")];
     }
@@ -206,7 +206,7 @@ fn placeholder(name: &str) -> Option<&str> {
 }
 
 /// The length of the longest `_redirects` file that the gateway uses.
-pub const REDIRECTS_BYTES_MAX: u64 = 64 << 10;
+pub(crate) const REDIRECTS_BYTES_MAX: u64 = 64 << 10;
 
 const ENCODING: &str = "save the file as UTF-8, not as UTF-16";
 const LINE_ENDS: &str = "end the lines with LF or CRLF, not with CR alone";

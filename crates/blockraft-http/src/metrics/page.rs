@@ -12,7 +12,7 @@ use blockraft_wire::client::{Histogram, PutTimes};
 
 use crate::metrics::text::{Kind, Page};
 use crate::overview::store_word;
-use crate::pin_census::PinCount;
+use crate::metrics::usage::PinCount;
 use crate::traffic::Traffic;
 
 /// What a node measures beside its state.

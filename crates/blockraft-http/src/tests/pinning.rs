@@ -255,8 +255,12 @@ async fn cids_come_back_as_they_were_and_pins_of_other_commands_are_listed() {
     let raw = Vertex::of(&site.add_block(Codec::RAW, "x").await).unwrap();
     let second = Duration::from_secs(1);
     site.access.node.pin_named(raw, PinMode::Recursive, Label::new("other").unwrap(), second).await.unwrap();
-    let listed = get(&site, "/pins").await["results"][2].clone();
-    assert_eq!(listed["pin"]["name"], "other");
+    assert_eq!(names(&site, "name=other&after=2020-01-01T00:00:00Z").await.1, 1);
+    // The command of earlier releases records no time.
+    let opened = site.access.node.open_pin(raw, PinMode::Recursive, Label::new("older").unwrap(), Notes::default());
+    site.access.node.pin_set().fill(opened.await.unwrap().pin).await.unwrap();
+    let listed = get(&site, "/pins").await["results"][3].clone();
+    assert_eq!(listed["pin"]["name"], "older");
     assert!(listed["created"].as_str().unwrap().starts_with("1970-01-01T"));
 }
 

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 
-use crate::redirects_mistakes;
+use crate::gateway::redirects::redirects_mistakes;
 use crate::tests::site::Site;
 
 async fn with_rules(site: &Site, rules: &str) -> Cid {

@@ -14,7 +14,7 @@ use blockraft_types::ClusterId;
 use blockraft_wire::client::BucketTraffic;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use crate::cold::counted::Counted;
 
@@ -110,18 +110,9 @@ impl Bucket {
         self.opened.lock().as_ref()?.folder.clone().err()
     }
 
-    /// See [`Gauge::is_tight`].
-    pub(crate) fn is_tight(&self) -> bool {
-        let policy = *self.policy.lock();
-        policy.local_bytes.is_some() && self.gauge.is_tight(&policy, now())
-    }
-
-    /// Slows a put to the pace of the uploads. The wait ends soon if the bucket stands still.
-    pub(crate) async fn wait_for_room(&self, patience: Duration) {
-        let end = Instant::now() + patience;
-        while self.is_tight() && Instant::now() < end {
-            sleep(ROOM_PAUSE).await;
-        }
+    /// See [`Gauge::is_crowded`].
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.gauge.is_crowded(&self.policy.lock())
     }
 
     fn known(&self, tier: u64) -> Option<Result<Folder, ColdError>> {
@@ -150,5 +141,3 @@ const REOPEN_BEATS: u32 = 5;
 const REPAIRS_MAX: usize = 64;
 
 const OPENER_PATIENCE: Duration = Duration::from_secs(5);
-
-const ROOM_PAUSE: Duration = Duration::from_millis(20);

@@ -173,6 +173,16 @@ impl Member for ColdHost {
         Ok(names.iter().zip(inlined.into_iter().zip(stored)).map(copy).collect())
     }
 
+    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
+        let inlined: Vec<_> = names.iter().map(|name| self.reader.inline.get(name).is_some()).collect();
+        let stored = self.reader.blocks.has_many(names).await.map_err(of_store)?;
+        Ok(inlined.into_iter().zip(stored).map(|(inlined, stored)| inlined || stored).collect())
+    }
+
+    async fn free_bytes(&self) -> Option<u64> {
+        self.reader.blocks.free_bytes().await
+    }
+
     async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError> {
         self.reader.blocks.list(after, LIST_LIMIT_MAX).await.map_err(of_store)
     }

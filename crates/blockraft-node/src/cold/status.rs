@@ -3,6 +3,7 @@
 use blockraft_catalog::cold::{Phase, Tier};
 use blockraft_wire::client::{BucketMember, BucketPhase, BucketStatus};
 
+use crate::cold::bucket::now;
 use crate::node::Node;
 
 impl Node {
@@ -22,6 +23,14 @@ impl Node {
             Phase::Detached => return status,
         };
         status.local_bytes = status.local_bytes_max.map(|_| bucket.gauge.local_bytes());
+        status.paces_puts = self.shared.reader.paces_puts();
+        status.scrub_period = bucket.policy.lock().scrub_interval.map(|period| period.as_secs());
+        if tier.phase == Phase::Attached {
+            status.lacking_bytes = bucket.gauge.lacking_bytes().map(|bytes| bytes.min(tier.packed.bytes));
+            let scrubs = status.scrub_period.is_some() && self.current_leader() == Some(self.shared.identity.node);
+            let oldest = bucket.gauge.oldest_check().filter(|_| scrubs);
+            status.scrub_age = oldest.map(|time| now().as_secs().saturating_sub(time));
+        }
         let member = |(node, _)| {
             let trouble = tier.report_of(node).and_then(|report| report.trouble.clone());
             BucketMember::new(node, tier.is_ready(node), trouble.map(String::from))

@@ -323,9 +323,9 @@ impl Writer {
             self.limits.blocks.check(length.into())?;
         }
         if let Some(Put { reader, .. }) = put
-            && reader.bucket.is_tight()
+            && reader.bucket.is_crowded()
         {
-            Box::pin(reader.bucket.wait_for_room(self.limits.request_timeout / 2)).await;
+            Box::pin(self.closing.run_until_cancelled(reader.wait_for_room())).await;
         }
         let _place = self.puts.acquire().await.map_err(|_| WriteError::Stopping)?;
         let _bytes = match length {

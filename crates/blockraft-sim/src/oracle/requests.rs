@@ -53,6 +53,7 @@ impl Oracle {
     ) -> Result<GraphOutcome, (Law, String)> {
         Ok(match command {
             RequestCommand::Enable => GraphOutcome::Enabled,
+            RequestCommand::IndexPins { .. } => GraphOutcome::Done,
             RequestCommand::OpenImport(holder) => {
                 let import = holder.import(position.index, number, turn);
                 let is_opened = self.dag.open(import) == Outcome::ImportOpened;

@@ -45,7 +45,7 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
         status.cold_bytes <= status.traffic.evicted_bytes
     });
     assert!(done(&["bucket", "status"]).text().contains(" of 1 B, 2.0 MiB evicted"));
-    (policy.local_bytes, policy.beat) = (None, Duration::from_millis(10));
+    (policy.local_bytes, policy.beat) = (Some(1 << 30), Duration::from_millis(10));
     server.node().set_cold_policy(policy);
     let local = Block::hash(HashCode::Blake3, vec![1; 10_000]);
     server.node().put(local.clone()).await.unwrap();

@@ -29,6 +29,7 @@ mod http_client;
 mod https;
 mod inlining;
 mod leader_copy;
+mod lifetimes;
 mod lost_keys;
 mod manual;
 mod members;

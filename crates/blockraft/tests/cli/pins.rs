@@ -42,6 +42,25 @@ fn a_pin_keeps_a_graph_until_the_pin_is_removed() {
 }
 
 #[test]
+fn the_long_list_has_sizes_times_and_filters() {
+    let node = LoneNode::start();
+    let (leaf, _) = graph(&node);
+    assert_eq!(node.run(&["owner", "set", "ann", "--quota", "1MiB"]).code, 0);
+    node.run(&["pin", "add", "--name", "Photos", &leaf]);
+    node.run(&["pin", "add", "--name", "notes", "--owner", "ann", &leaf]);
+    let listed = node.run(&["pin", "ls", "--long", "--json"]).objects();
+    let facts = listed.iter().map(|pin| json!([pin["name"], pin["owner"], pin["bytes"], pin["created"].is_u64()]));
+    assert_eq!(Vec::from_iter(facts), [json!(["notes", "ann", 4, true]), json!(["Photos", null, 4, true])]);
+    let table = node.run(&["pin", "ls", "--long", "--search", "pHOT"]);
+    let last_words = table.text().lines().filter_map(|line| line.split(' ').next_back());
+    assert_eq!(Vec::from_iter(last_words), ["NAME", "Photos"]);
+    assert_eq!(node.run(&["pin", "ls", "--owner", "ann"]).text(), format!("{leaf}  recursive  notes\n"));
+    let stuck = node.run(&["pin", "ls", "--stuck"]);
+    assert_eq!((stuck.code, stuck.text()), (0, ""));
+    assert_eq!(node.run(&["pin", "ls", "--long", &leaf]).code, 2);
+}
+
+#[test]
 fn added_files_are_pinned_unless_told_otherwise() {
     let node = LoneNode::start();
     fs::create_dir(node.folder().join("folder")).unwrap();

@@ -76,7 +76,7 @@ impl Writer {
     /// Room for all blocks, and the present length limit for inlining. `None` unless the blocks are new and small,
     /// go the same way, and need not wait.
     fn admit_group(&self, reader: &Reader, blocks: &[Block]) -> Option<(Room<'_>, u32)> {
-        if !(2..=SIDE_BY_SIDE_MAX).contains(&blocks.len()) || reader.bucket.is_tight() {
+        if !(2..=SIDE_BY_SIDE_MAX).contains(&blocks.len()) || reader.bucket.is_crowded() {
             return None;
         }
         let lengths = blocks.iter().map(|block| block.bytes().len());

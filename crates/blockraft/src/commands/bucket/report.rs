@@ -31,6 +31,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
     lines.extend(status.members.iter().map(|member| row(&format!("node {}", member.node), &readiness(status, member))));
     lines.push(format!("\nat node {node}, since its start:"));
     lines.push(row("local", &local(status)));
+    lines.extend(status.paces_puts.then(|| row("puts", "wait until uploads make room")));
     lines.push(row("reads", &reads(&status.traffic)));
     lines.push(row("requests", &requests(&status.traffic)));
     lines.join("\n")
@@ -76,6 +77,8 @@ pub(crate) fn object(node: NodeId, status: &BucketStatus) -> Value {
         "node": node.0,
         "local_bytes": status.local_bytes,
         "local_bytes_max": status.local_bytes_max,
+        "lacking_bytes": status.lacking_bytes,
+        "paces_puts": status.paces_puts,
         "traffic": {
             "reads": traffic.reads,
             "cold_reads": traffic.cold_reads,
@@ -143,7 +146,11 @@ fn readiness(status: &BucketStatus, member: &BucketMember) -> String {
 
 fn local(status: &BucketStatus) -> String {
     let Some(bound) = status.local_bytes_max else {
-        return "keeps all blocks that it has; after a join or a restore, it may lack packed ones".to_owned();
+        return match status.lacking_bytes {
+            None => "keeps all blocks that it has; after a join or a restore, it may lack packed ones".to_owned(),
+            Some(0) => "keeps all blocks".to_owned(),
+            Some(bytes) => format!("lacks {} of the {} in packs", human(bytes), human(status.cold_bytes)),
+        };
     };
     let used = status.local_bytes.map_or("an unknown part".to_owned(), human);
     format!("{used} of {}, {} evicted", human(bound), human(status.traffic.evicted_bytes))

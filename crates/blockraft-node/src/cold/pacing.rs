@@ -1,0 +1,49 @@
+//! Slows puts to the pace of the uploads.
+
+use core::time::Duration;
+
+use blockraft_cold::is_draining;
+use tokio::time::{Instant, sleep};
+
+use crate::cold::bucket::now;
+use crate::read::reader::Reader;
+
+impl Reader {
+    /// Whether the local room is nearly used up, and uploads will make room.
+    pub(crate) fn paces_puts(&self) -> bool {
+        let (policy, leader) = (*self.bucket.policy.lock(), self.driver.roles().borrow().leader);
+        let tier = || self.rows.tier().ok()?.value;
+        self.bucket.gauge.is_crowded(&policy)
+            && tier().zip(leader).is_some_and(|(tier, leader)| is_draining(&policy, &tier, leader))
+    }
+
+    /// Waits while uploads go on, and then a while for the eviction. The store decides whether the put fits.
+    pub(crate) async fn wait_for_room(&self) {
+        let (gauge, begun) = (&self.bucket.gauge, Instant::now());
+        let (enough, mut paced_at) = (gauge.local_bytes().saturating_sub(RELIEF_BYTES), begun);
+        while enough < gauge.local_bytes() && begun.elapsed() < WAIT_MAX {
+            let policy = *self.bucket.policy.lock();
+            if self.paces_puts() {
+                paced_at = Instant::now();
+            } else {
+                // The gauge hears of the last pack a moment after the catalog.
+                let is_fresh = begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_crowded(&policy);
+                let expects_room = is_fresh || gauge.is_tight(&policy, now());
+                if !expects_room || self.limits.request_timeout / 2 <= paced_at.elapsed() {
+                    return;
+                }
+            }
+            sleep((begun.elapsed() / 16).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        }
+    }
+}
+
+/// A put goes on once so much room was made: after an outage, the backlog may take hours.
+const RELIEF_BYTES: u64 = 64 << 20;
+
+/// For an object store that neither answers nor fails.
+const WAIT_MAX: Duration = Duration::from_secs(3_600);
+
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+
+const PAUSE_MAX: Duration = Duration::from_millis(200);
