@@ -37,3 +37,14 @@ tests:
     promql_expr_test:
       - { expr: &down 'count(ALERTS{alertstate="firing", alertname="BlockraftAllNodesDown"})', eval_time: 10m, exp_samples: [] }
       - { expr: *down, eval_time: 20m, exp_samples: [{ labels: '{}', value: 1 }] }
+
+  - interval: 5m
+    input_series:
+      - { series: 'blockraft_bucket_scrub_age_seconds{job="late"}', values: 2100+0x20 }
+      - { series: 'blockraft_bucket_scrub_period_seconds{job="late"}', values: 1000+0x20 }
+      - { series: 'blockraft_bucket_scrub_age_seconds{job="busy"}', values: 1500+0x20 }
+      - { series: 'blockraft_bucket_scrub_period_seconds{job="busy"}', values: 1000+0x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 90m
+        exp_samples: [{ labels: '{alertname="BlockraftBucketScrubLate", job="late"}', value: 1 }]

@@ -257,6 +257,14 @@ groups:
           summary: Node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its room for blocks, and will soon refuse puts.
           action: Let the uploads catch up; `blockraft bucket status` shows the backlog and failures. Otherwise raise `local_bytes`.
 
+      - alert: BlockraftBucketScrubLate
+        expr: max by (job) (blockraft_bucket_scrub_age_seconds > 2 * blockraft_bucket_scrub_period_seconds)
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: A pack in the bucket wasn't checked for {{ $value | humanizeDuration }}.
+          action: Look for the leader's failure in `blockraft bucket status`. Without one, raise or remove `bucket_scrub_bytes_per_second`, or lengthen `bucket_scrub_period_seconds`.
+
       - alert: BlockraftBucketPacksDamaged
         expr: max by (job) (blockraft_bucket_damaged_packs) > 0
         for: 15m

@@ -5,7 +5,6 @@ use blockraft_wire::EncodeError;
 use blockraft_wire::client::{DUMP_BYTES_MAX, DumpAnswer, DumpOperation, Response};
 use blockraft_wire::frame::Frame;
 use bytes::Bytes;
-use tokio::time::timeout;
 
 use crate::client::Client;
 use crate::pins::{GraphError, failure};
@@ -31,12 +30,9 @@ impl Client {
 
     /// As [`dump`](Self::dump), with a single attempt at one node. `None` if the node refuses or doesn't answer.
     pub async fn dump_at(&self, node: NodeId, operation: &DumpOperation) -> Option<DumpAnswer> {
-        let (slot, options) = (self.pool.roster.slot(node)?, &self.pool.options);
-        let (head, tail) = operation.encode().ok()?.into_parts();
-        let asking = async { slot.link(options.connect_time_max).await.ok()?.request(head, tail).await.ok() };
-        let (head, tail) = timeout(options.request_time_max, asking).await.ok()??;
-        let Reply::Answered { answer, .. } = operation.read(head, tail)? else { return None };
-        Some(answer)
+        let slot = self.pool.roster.slot(node)?;
+        slot.link(self.pool.options.connect_time_max).await.ok()?;
+        self.pool.attempt(&slot, operation, RequestKind::Read, self.pool.attempts().deadline()).await.ok()
     }
 }
 

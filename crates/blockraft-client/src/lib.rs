@@ -119,6 +119,7 @@ mod present;
 mod progress;
 pub mod put;
 mod question;
+mod read_ahead;
 mod read_failure;
 pub mod references;
 mod roster;

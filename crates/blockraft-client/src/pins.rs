@@ -219,6 +219,17 @@ impl Client {
             | GraphOperation::Sweep { .. }
             | GraphOperation::UnpinNamed { .. }
             | GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } => RequestKind::Write,
+            GraphOperation::Pins { .. }
+            | GraphOperation::NamedPins { .. }
+            | GraphOperation::SearchPins(..)
+            | GraphOperation::Reference { .. }
+            | GraphOperation::References { .. }
+            | GraphOperation::KeptVersions(_)
+            | GraphOperation::Owners { .. }
+            | GraphOperation::Imports
+            | GraphOperation::Cover { .. }
+            | GraphOperation::Survey { .. }
+            | GraphOperation::Collect { .. } => RequestKind::Read,
             _ => RequestKind::Repeatable,
         };
         answer(self.pool.ask(&operation, effect, &mut self.pool.attempts()).await)

@@ -14,8 +14,10 @@ use crate::batches::{self, Weight};
 use crate::client::Client;
 use crate::gathering::Kind;
 use crate::pool::{AskError, RequestKind};
+use crate::progress::BUCKET_DELAY_MAX;
 use crate::put::settlement::{SETTLEMENT_TIME, Settlement};
 use crate::question::SMALL_BYTES_MAX;
+use crate::unavailable::{Trouble, Unavailable};
 
 pub use error::PutError;
 
@@ -84,6 +86,13 @@ impl Client {
         putting.buffered(options.batches_max.max(1)).concat().await
     }
 
+    /// Whether a put has spent its time behind other puts, which wait for uploads to the bucket.
+    async fn is_behind_paced_puts(&self, why: &Unavailable, started: Instant) -> bool {
+        started.elapsed() < BUCKET_DELAY_MAX
+            && why.members.iter().all(|member| matches!(member.trouble, Trouble::Busy))
+            && self.bucket_status_of(self.pool.current()).await.is_ok_and(|status| status.paces_puts)
+    }
+
     async fn put_batch(
         &self,
         mut blocks: Vec<Block>,
@@ -131,6 +140,9 @@ impl Client {
                     }
                 }
                 Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+                Err(AskError::Unavailable(why)) if Box::pin(self.is_behind_paced_puts(&why, started)).await => {
+                    attempts = self.pool.attempts();
+                }
                 Err(error) => {
                     // After a refusal of one block, the others are put without it.
                     let named = match &error {

@@ -17,40 +17,46 @@ pub(crate) struct Fetcher {
 }
 
 impl Fetcher {
-pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
-    let since = round.tier.since;
-    if *round.work.fetched_back.lock() == Some(since) {
-        return Ok(IDLE);
-    }
-    if !round.policy.has_room_for(&round.host.rows().state()) {
-        return Err(ColdError::NoRoom);
-    }
-    // Otherwise a power cut could take the catalog back to a state that allows evictions.
-    if round.member.want_compaction(since.index()).await? < since.index() {
-        return Ok(1);
-    }
-    let mut after = if self.done.0 == since { self.done.1 } else { Stamp::ZERO };
-    let (mut folder, mut lacking) = (None, None);
-    loop {
-        let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
-        let Some(last) = packs.last() else { break };
-        after = last.id;
-        for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
-            round.tier_now()?;
-            lacking = lacking.or(fetch_pack(round, &mut folder, pack.id).await?);
-if lacking.is_none() { self.done = (since, pack.id); }
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let since = round.tier.since;
+        if *round.work.fetched_back.lock() == Some(since) {
+            return Ok(IDLE);
         }
+        if !round.policy.has_room_for(&round.host.rows().state()) {
+            return Err(ColdError::NoRoom);
+        }
+        // Otherwise a power cut could take the catalog back to a state that allows evictions.
+        if round.member.want_compaction(since.index()).await? < since.index() {
+            return Ok(1);
+        }
+        let mut after = if self.done.0 == since { self.done.1 } else { Stamp::ZERO };
+        let (mut folder, mut lacking) = (None, None);
+        loop {
+            let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+            let Some(last) = packs.last() else { break };
+            after = last.id;
+            for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
+                round.tier_now()?;
+                lacking = lacking.or(fetch_pack(round, &mut folder, pack.id).await?);
+                if lacking.is_none() {
+                    self.done = (since, pack.id);
+                }
+            }
+        }
+        if let Some(name) = lacking {
+            return Err(ColdError::NoCopy { name });
+        }
+        *round.work.fetched_back.lock() = Some(since);
+        Ok(IDLE)
     }
-    if let Some(name) = lacking {
-        return Err(ColdError::NoCopy { name });
-    }
-    *round.work.fetched_back.lock() = Some(since);
-    Ok(IDLE)
-}
 }
 
 /// Returns a block without a good copy, if there is one. A member with all blocks doesn't need the bucket.
-pub(crate) async fn fetch_pack(round: &Round<'_>, folder: &mut Option<Folder>, id: Stamp) -> Result<Option<Multihash>, ColdError> {
+pub(crate) async fn fetch_pack(
+    round: &Round<'_>,
+    folder: &mut Option<Folder>,
+    id: Stamp,
+) -> Result<Option<Multihash>, ColdError> {
     let (mut after, mut lacking) = (None, None);
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;

@@ -30,6 +30,8 @@ pub struct ColdPolicy {
     pub scrub_interval: Option<Duration>,
     /// The most bytes per second that the checks read; 4 MiB by default.
     pub scrub_bytes_per_second: u64,
+    /// Whether the default rate rises with the bytes in packs, so that a pass takes half of the interval; true by default.
+    pub scrub_follows_size: bool,
     /// The pause of a chore without work; 100 ms by default. All other pauses are multiples.
     pub beat: Duration,
 }
@@ -48,6 +50,7 @@ impl Default for ColdPolicy {
             removal_delay: Duration::from_secs(24 * 60 * 60),
             scrub_interval: Some(Duration::from_secs(30 * 24 * 60 * 60)),
             scrub_bytes_per_second: 4 << 20,
+            scrub_follows_size: true,
             beat: Duration::from_millis(100),
         }
     }
@@ -65,6 +68,13 @@ impl ColdPolicy {
         self.pack_bytes.min(self.local_bytes.unwrap_or(u64::MAX) / 8).clamp(1, PACK_BYTES_MAX)
     }
 
+    /// The bytes per second at which `pack_bytes` are checked.
+    pub(crate) fn scrub_rate(&self, pack_bytes: u64) -> u64 {
+        let follows = self.scrub_follows_size && self.scrub_bytes_per_second == Self::default().scrub_bytes_per_second;
+        let needed = self.scrub_interval.filter(|_| follows).and_then(|it| pack_bytes.checked_div(it.as_secs() / 2));
+        self.scrub_bytes_per_second.max(needed.unwrap_or(0)).max(1)
+    }
+
     /// So many eighths of the local room.
     pub(crate) fn eighths(&self, eighths: u64) -> Option<u64> {
         self.local_bytes.map(|bytes| bytes / 8 * eighths)
@@ -78,3 +88,17 @@ pub(crate) fn room_for(length: u32) -> u64 {
 
 /// A pack takes three requests, so a GiB takes about 80.
 const PACK_BYTES_MAX: u64 = 40 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::ColdPolicy;
+
+    #[test]
+    fn the_rate_of_the_scrub_follows_the_size_unless_it_is_set() {
+        let (policy, large) = (ColdPolicy::default(), 100 << 40);
+        assert_eq!(policy.scrub_rate(1 << 40), 4 << 20);
+        assert_eq!(large / policy.scrub_rate(large), 15 * 24 * 60 * 60);
+        assert_eq!(ColdPolicy { scrub_bytes_per_second: 5, ..policy }.scrub_rate(large), 5);
+        assert_eq!(ColdPolicy { scrub_follows_size: false, ..policy }.scrub_rate(large), 4 << 20);
+    }
+}

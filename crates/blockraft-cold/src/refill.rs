@@ -36,7 +36,9 @@ impl Refiller {
         }
         // Nothing would evict these copies from a full disk.
         if round.member.free_bytes().await.is_some_and(|free| free < self.wanted + self.wanted / 8 + SPARE_BYTES) {
-            return Err(ColdError::Local("no room for all packed blocks: enlarge the disk, or set `local_bytes`".into()));
+            return Err(ColdError::Local(
+                "no room for all packed blocks: enlarge the disk, or set `local_bytes`".into(),
+            ));
         }
         let after = self.after;
         let Some(pack) = round.host.scan(move |rows| rows.packs(after, 1)).await?.pop() else {

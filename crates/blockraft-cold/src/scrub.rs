@@ -17,6 +17,8 @@ pub(crate) struct Scrubber {
     /// The packs that have waited longest, by the time of their last check. That time is in the catalog, so a new leader
     /// goes on in the same order.
     due: BTreeSet<(u64, Stamp)>,
+    /// The oldest check that the walk has met.
+    oldest: Option<u64>,
 }
 
 impl Scrubber {
@@ -24,18 +26,21 @@ impl Scrubber {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         let Some(interval) = round.policy.scrub_interval else { return Ok(IDLE) };
         let is_old = |pack: &Pack| round.has_passed(Some(Duration::from_secs(pack.checked)), interval);
-        let is_due = |pack: &Pack| 0 < pack.live.blocks && !pack.is_damaged && is_old(pack);
+        let is_in_use = |pack: &Pack| 0 < pack.live.blocks && !pack.is_damaged;
+        let is_due = |pack: &Pack| is_in_use(pack) && is_old(pack);
         let after = self.after;
         if after != Stamp::ZERO || self.due.is_empty() {
             let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             self.after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map_or(Stamp::ZERO, |pack| pack.id);
             self.due.extend(page.iter().filter(|pack| is_due(pack)).map(|pack| (pack.checked, pack.id)));
+            self.oldest = page.iter().filter(|pack| is_in_use(pack)).map(|pack| pack.checked).chain(self.oldest).min();
             while DUE_MAX < self.due.len() {
                 self.due.pop_last();
             }
             if self.after != Stamp::ZERO {
                 return Ok(if self.due.is_empty() { IDLE } else { 1 });
             }
+            *round.work.gauge.oldest_check.lock() = self.oldest.take();
         }
         let Some((_, id)) = self.due.pop_first() else { return Ok(IDLE) };
         let Some(pack) = round.host.rows().pack(id)?.value.filter(is_due) else { return Ok(0) };
@@ -54,13 +59,15 @@ async fn is_whole(round: &Round<'_>, id: Stamp) -> Result<bool, ColdError> {
         let Some(last) = page.last() else { return Ok(true) };
         after = Some(*last);
         for span in spans(&page) {
+            let begun = round.host.now();
             if round.read_packed(&folder, span).await?.iter().any(Option::is_none) {
                 return Ok(false);
             }
             let bytes =
                 span.first().zip(span.last()).map_or(0, |(one, last)| last.at - one.at + u64::from(last.length));
-            let micros = bytes.saturating_mul(1_000_000) / round.policy.scrub_bytes_per_second.max(1);
-            round.member.sleep(Duration::from_micros(micros)).await;
+            let micros = bytes.saturating_mul(1_000_000) / round.policy.scrub_rate(round.tier.pack_bytes);
+            let spent = round.host.now().saturating_sub(begun);
+            round.member.sleep(Duration::from_micros(micros).saturating_sub(spent)).await;
         }
     }
 }

@@ -20,6 +20,8 @@ pub(crate) struct Tidier {
     healed_at: Option<Duration>,
     /// Whether the present walk tries to heal packs.
     heals: bool,
+    /// Whether a walk of this leader has reached the last pack.
+    has_walked: bool,
 }
 
 impl Tidier {
@@ -58,7 +60,10 @@ impl Tidier {
             repack_readable(round, &due).await?;
         }
         repacked?;
-        refusals.end().map(|()| IDLE)
+        // A new leader soon reaches the place of the old one, and a purge takes several walks.
+        self.has_walked |= self.after == Stamp::ZERO;
+        let hurries = !self.has_walked || round.tier.purged < round.tier.purge_wanted;
+        refusals.end().map(|()| if hurries && self.after != Stamp::ZERO { 0 } else { IDLE })
     }
 }
 

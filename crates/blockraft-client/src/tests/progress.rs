@@ -4,9 +4,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_wire::client::{Answer, Consistency, Found, PutOutcome, Refusal, Request, Response};
+use blockraft_files::BlockAccess;
+use blockraft_wire::client::{Answer, Consistency, Found, Operation, PutOutcome, Refusal, Request, Response};
 use tokio::time::Instant;
 
+use crate::access::ClientAccess;
+use crate::pins::GraphError;
 use crate::tests::scripted::{Cluster, Delivery, PACED, Reply, at};
 
 #[derive(Debug)]
@@ -64,6 +67,37 @@ async fn a_put_goes_on_only_while_its_node_waits_for_uploads() {
     assert!(put(Some(|_| PACED), vec![created_after(900)]).await.is_put);
     let ended = put(Some(|second| PACED.filter(|_| second < 60)), vec![created_after(900)]).await;
     assert!(!ended.is_put && (70..83).contains(&ended.seconds), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unanswered_read_of_a_reference_is_no_change_with_an_unknown_outcome() {
+    let mut nodes = Cluster::new([|_: &Request| created_after(0)]);
+    nodes.delivery = Some(|_| None);
+    let read = nodes.client().reference("a", Consistency::Confirmed).await;
+    assert!(matches!(read, Err(GraphError::Unavailable(_))), "{read:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn announced_blocks_come_early_only_from_a_node_with_cold_reads() {
+    let blocks = ["a", "b", "c"].map(|text| Block::hash(HashCode::Sha2_256, text));
+    let names = blocks.each_ref().map(|block| *block.multihash());
+    for (delivery, seconds) in [(Some(STEADY), 2), (None, 4)] {
+        let stored = blocks.clone();
+        let mut nodes = Cluster::new([move |request: &Request| {
+            let Operation::Get { multihashes, .. } = &request.operation else { return created_after(0) };
+            let asked = stored.iter().filter(|block| multihashes.contains(block.multihash()));
+            let answer = Answer::Get { blocks: asked.map(|block| Found::Present(block.bytes().clone())).collect() };
+            Reply::After(Duration::from_secs(2), Response::Answered { position: at(1), answer })
+        }]);
+        nodes.delivery = delivery;
+        let access = ClientAccess { client: nodes.client(), consistency: Consistency::Confirmed }.reading_ahead();
+        let (begun, _held) = (Instant::now(), access.read_ahead(&names[1..2]));
+        for block in &blocks[..2] {
+            assert_eq!(access.get_blocks(&[*block.multihash()]).await.unwrap(), [Some(block.clone())]);
+        }
+        assert_eq!(begun.elapsed().as_secs(), seconds);
+        assert_eq!(access.get_blocks(&names).await.unwrap(), blocks.clone().map(Some));
+    }
 }
 
 #[tokio::test(start_paused = true)]

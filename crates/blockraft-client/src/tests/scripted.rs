@@ -15,9 +15,9 @@ use blockraft_transport_quic::RequestError;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
 use blockraft_wire::client::swarm::{SwarmAnswer, SwarmOperation};
 use blockraft_wire::client::{
-    Answer, BucketAnswer, BucketOperation, BucketStatus, Connection, Found, GiveUpReason, GroupStatus, Inspection,
-    InspectionAnswer, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome, PutProgress, PutProgressRequest,
-    Refusal, Request, Response,
+    Answer, BucketAnswer, BucketOperation, BucketStatus, Connection, Found, GiveUpReason, GraphRequest, GroupStatus,
+    Inspection, InspectionAnswer, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome, PutProgress,
+    PutProgressRequest, Refusal, Request, Response,
 };
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
@@ -229,7 +229,7 @@ impl Link for Scripted {
             && matches!(Inspection::decode_parts(header.clone(), body.clone()), Ok(Inspection::Bucket))
         {
             let mut status = BucketStatus::default();
-            status.cold_blocks = 1;
+            (status.cold_blocks, status.traffic.cold_reads) = (1, 1);
             status.paces_puts = delivery(self.cluster.begun.elapsed().as_secs()) == PACED;
             status.traffic.read_bytes = delivery(self.cluster.begun.elapsed().as_secs()).unwrap_or(0);
             return Ok(InspectionAnswer::Bucket(Box::new(status)).encode().unwrap().into_parts());
@@ -250,6 +250,9 @@ impl Link for Scripted {
             if let Some(answer) = script(self.node.0, operation) {
                 return Ok(answer.encode(Position::ZERO).unwrap().into_parts());
             }
+        }
+        if self.cluster.delivery.is_some() && GraphRequest::decode_parts(header.clone(), body.clone()).is_ok() {
+            return Err(RequestError::Unknown);
         }
         let Ok(request) = Request::decode_parts(header, body) else {
             // A node of the first release knows no other requests.

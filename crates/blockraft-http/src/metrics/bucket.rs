@@ -37,6 +37,10 @@ impl Page {
         self.gauge("blockraft_bucket_pack_bytes", "Bytes of all packs, with deleted blocks.", status.pack_bytes);
         let help = "Packs that are missing or wrong, and still have blocks.";
         self.gauge("blockraft_bucket_damaged_packs", help, status.damaged_packs);
+        let help = "The time since the oldest check of a pack; only on a leader that scrubs.";
+        self.optional_gauge("blockraft_bucket_scrub_age_seconds", help, status.scrub_age);
+        let help = "The setting bucket_scrub_period_seconds; absent without checks.";
+        self.optional_gauge("blockraft_bucket_scrub_period_seconds", help, status.scrub_period);
     }
 
     fn checkpoints(&mut self, status: &BucketStatus) {
@@ -51,6 +55,8 @@ impl Page {
         self.optional_gauge("blockraft_bucket_local_bytes", help, status.local_bytes);
         let help = "The setting local_bytes; absent without a bound.";
         self.optional_gauge("blockraft_bucket_local_limit_bytes", help, status.local_bytes_max);
+        let help = "Bytes of the packed blocks without a copy on the node; absent with a bound.";
+        self.optional_gauge("blockraft_bucket_lacking_bytes", help, status.lacking_bytes);
     }
 
     /// `blockraft_gets_total` counts all reads.

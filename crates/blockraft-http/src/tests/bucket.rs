@@ -49,7 +49,9 @@ async fn metrics_and_overview_follow_packs_reads_and_an_outage() {
         assert_eq!(cold.rpc(&format!("block/get?arg={block}")).await.status, 200);
     }
 
+    cold.await_status(|status| status.scrub_age.is_some()).await;
     let (metrics, status) = (text(&cold, "/metrics").await, cold.node().bucket_status());
+    assert!(value(&metrics, "scrub_age_seconds").unwrap() < value(&metrics, "scrub_period_seconds").unwrap());
     for (name, expected) in [
         ("phase{phase=\"attached\"}", 1),
         ("phase{phase=\"detaching\"}", 0),

@@ -163,6 +163,7 @@ pub(super) fn cold(keys: &mut Keys, mut policy: ColdPolicy) -> ColdPolicy {
     policy.restore_period = keys.bucket_restore_period_seconds.map(Duration::from_secs).or(policy.restore_period);
     keys.bucket_restore_period_seconds = policy.restore_period.map(|period| period.as_secs());
     policy.scrub_interval = period_or(&mut keys.bucket_scrub_period_seconds, policy.scrub_interval);
+    policy.scrub_follows_size &= keys.bucket_scrub_bytes_per_second.is_none();
     policy.scrub_bytes_per_second = *keys.bucket_scrub_bytes_per_second.get_or_insert(policy.scrub_bytes_per_second);
     policy
 }

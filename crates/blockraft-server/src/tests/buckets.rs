@@ -64,7 +64,7 @@ async fn a_server_evicts_into_a_folder_and_reads_from_there_after_a_restart() {
     until(|| 1 << 20 < server.node().bucket_status().traffic.evicted_bytes).await;
     stop([server]).await;
 
-    let server = builder(dir.path()).start().await.unwrap();
+    let server = builder(dir.path()).set("local_bytes", "1GiB").start().await.unwrap();
     assert_has(&server, blocks(0..40)).await;
     assert!(0 < server.node().bucket_status().traffic.cold_reads);
     stop([server]).await;

@@ -38,7 +38,7 @@ pub(crate) async fn run(arguments: CatArguments, output: &mut Output) -> Result<
         return Err(Failure::usage("--json: objects and the file's bytes can't share one stream"));
     }
     let client = arguments.connection.connect().await?;
-    let access = arguments.consistency.access(&client);
+    let access = arguments.consistency.access(&client).reading_ahead();
     let attempt = format!("reading {}", escaped(&arguments.path));
     let root = resolve(&access, arguments.path).await.map_err(|error| file_failure(&attempt, &error))?;
     let end = arguments.length.map_or(u64::MAX, |length| arguments.offset.saturating_add(length));

@@ -489,6 +489,9 @@ fn told(outcome: &ChangeMembersOutcome, invited: Option<NodeId>, output: &mut Ou
         Some(node) => json!({ "outcome": word, "reason": reason, "node": node.0 }),
         None => json!({ "outcome": word, "reason": reason }),
     })?;
+    if matches!(outcome, ChangeMembersOutcome::NotYet { .. }) {
+        output.warn("the change isn't complete: repeat this command, perhaps with a longer --timeout");
+    }
     Ok(exit)
 }
 
@@ -534,8 +537,8 @@ Learners that were to be promoted stay learners. A change that is already commit
 result. If no change is under way, `revert` says `already so`. If it keeps saying `not yet`, too few voters answer, of those
 before the change or of those after it: bring them back.
 
-Only the client called `admin`, which `init` makes, may change members. A change that says `not yet` goes on by itself as
-far as it can: ask again. Ids are never given twice.
+Only the client called `admin`, which `init` makes, may change members. A change that says `not yet` may never end by
+itself: repeat the command. Ids are never given twice.
 Clients learn from the nodes that answer them who the members are; client.toml only says where a client starts. Every change
 of members updates client.toml in the client folder that it uses, `invite` only for a host name; `save` updates any other folder.
 

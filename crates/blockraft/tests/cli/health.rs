@@ -109,6 +109,7 @@ fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
     let (learner, _) = trio.invite();
     let promotion = trio.run(&["members", "promote", &learner.to_string(), "--timeout", "3"]);
     assert!(promotion.code != 0 && promotion.stderr.contains("node 3: its disk is full"), "{}", promotion.stderr);
+    assert!(!promotion.text().contains("not yet") || promotion.stderr.contains("repeat this command"));
 }
 
 #[test]

@@ -19,6 +19,7 @@ fn each_setting_changes_its_part_of_the_policy() {
     (expected.local_bytes, expected.checkpoints_kept, expected.scrub_bytes_per_second) = (Some(2 << 40), 100, 5);
     [expected.pack_delay, expected.checkpoint_interval, expected.removal_delay] = [1, 2, 3].map(Duration::from_secs);
     expected.scrub_interval = Some(Duration::from_secs(4));
+    expected.scrub_follows_size = false;
     expected.restore_period = Some(Duration::from_secs(6));
     let settings = [
         ("local_bytes", "\"2 TiB\""),

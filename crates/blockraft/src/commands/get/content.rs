@@ -20,7 +20,8 @@ use crate::size;
 pub(super) async fn print(access: &ClientAccess, path: ContentPath, output: &mut Output) -> Result<(), Failure> {
     let attempt = format!("getting {}", escaped(&path));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
-    let mut pieces = cat(access, root, 0..u64::MAX);
+    let access = access.clone().reading_ahead();
+    let mut pieces = cat(&access, root, 0..u64::MAX);
     while let Some(piece) = pieces.next().await {
         output.bytes(&piece.map_err(|error| file_failure(&attempt, &error))?)?;
     }
@@ -41,7 +42,8 @@ pub(super) async fn write(
     let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     let progress = Progress::new(None, output.format());
-    let restored = restore(access, root, to, existing, &|bytes| progress.advance(bytes)).await;
+    let access = access.clone().reading_ahead();
+    let restored = restore(&access, root, to, existing, &|bytes| progress.advance(bytes)).await;
     progress.finish();
     let Restored { files, bytes, has_skipped_metadata, .. } = restored.map_err(|error| failure(to, &name, &error))?;
     let to = to.display().to_string();

@@ -1,0 +1,90 @@
+//! Gets the announced blocks of a file early, so that the round trips to a bucket overlap.
+
+use std::sync::{Arc, Weak};
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Multihash, PutOutcome};
+use blockraft_files::{AccessError, BlockAccess};
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared};
+use parking_lot::Mutex;
+use tokio::sync::OnceCell;
+
+use crate::access::ClientAccess;
+
+impl ClientAccess {
+    /// An access for long files. If the node has cold blocks, up to four further requests are under way or in memory.
+    #[must_use]
+    pub fn reading_ahead(self) -> impl BlockAccess {
+        ReadAhead { access: self, is_cold: Arc::default(), groups: Mutex::default() }
+    }
+}
+
+#[derive(Debug)]
+struct ReadAhead {
+    access: ClientAccess,
+    /// Asked at the first announcement, so a short file costs no further request.
+    is_cold: Arc<OnceCell<bool>>,
+    groups: Mutex<Vec<Weak<Group>>>,
+}
+
+/// Announced blocks. Their request ends with the group.
+struct Group {
+    names: Vec<Multihash>,
+    /// Without the blocks that weren't found or read.
+    blocks: Shared<BoxFuture<'static, Arc<[Block]>>>,
+}
+
+#[async_trait]
+impl BlockAccess for ReadAhead {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        self.access.put_blocks(blocks).await
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        let groups: Vec<Arc<Group>> = self.groups.lock().iter().filter_map(Weak::upgrade).collect();
+        let (mut found, mut missing) = (Vec::new(), Vec::new());
+        for name in names {
+            let early = match groups.iter().find(|group| group.names.contains(name)) {
+                Some(group) => group.blocks.clone().await.iter().find(|block| block.multihash() == name).cloned(),
+                None => None,
+            };
+            missing.extend(early.is_none().then_some(*name));
+            found.push(early);
+        }
+        drop(groups);
+        let mut late = self.access.get_blocks(&missing).await?.into_iter();
+        Ok(found.into_iter().map(|early| early.or_else(|| late.next().flatten())).collect())
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        self.access.has_blocks(names).await
+    }
+
+    fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
+        let mut groups = self.groups.lock();
+        groups.retain(|group| 0 < group.strong_count());
+        if GROUPS_MAX <= groups.len() || self.is_cold.get() == Some(&false) {
+            return None;
+        }
+        let (task, blocks) = get_early(self.access.clone(), Arc::clone(&self.is_cold), names.to_vec()).remote_handle();
+        tokio::spawn(task);
+        let group = Arc::new(Group { names: names.to_vec(), blocks: blocks.boxed().shared() });
+        groups.push(Arc::downgrade(&group));
+        Some(Box::new(group))
+    }
+}
+
+async fn get_early(access: ClientAccess, is_cold: Arc<OnceCell<bool>>, names: Vec<Multihash>) -> Arc<[Block]> {
+    let ask = || async {
+        let status = access.client.bucket_status_of(access.client.pool.current()).await;
+        status.is_ok_and(|status| 0 < status.traffic.cold_reads)
+    };
+    if !*is_cold.get_or_init(ask).await {
+        return Arc::default();
+    }
+    // The reader's own request reports a failure.
+    access.get_blocks(&names).await.into_iter().flatten().flatten().collect()
+}
+
+const GROUPS_MAX: usize = 4;
