@@ -9,6 +9,7 @@ mod bucket;
 mod catch_up;
 mod collection;
 mod compare;
+mod far_bucket;
 mod floors;
 mod folders;
 mod growth;
@@ -19,6 +20,7 @@ mod kind;
 mod leader_kills;
 mod memory;
 mod pairs;
+mod pins;
 pub(crate) mod process_table;
 mod puts;
 mod rafts;
@@ -45,6 +47,7 @@ use xtask::workspace::Workspace;
 
 use crate::bench::bucket::BucketBench;
 use crate::bench::compare::Compare;
+use crate::bench::far_bucket::FarBucket;
 use crate::bench::imports::Imports;
 use crate::bench::jobs::Jobs;
 use crate::bench::row::{Row, table};
@@ -106,6 +109,10 @@ pub(crate) struct Bench {
     #[arg(long, default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(10_000..))]
     growth_blocks: u64,
 
+    /// How many pins the node of the part pins holds at the end
+    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(pins::FEW + 1..))]
+    many_pins: u64,
+
     /// Create the run's folder here instead of in the system's folder for temporary files; it takes up to 30 GB, and with
     /// --hosts all that the systems write in their rounds
     #[arg(long, value_name = "DIR")]
@@ -129,6 +136,9 @@ pub(crate) struct Bench {
 
     #[command(flatten)]
     bucket: BucketBench,
+
+    #[command(flatten)]
+    far_bucket: FarBucket,
 }
 
 /// A part of the benchmark.
@@ -156,8 +166,12 @@ enum Part {
     Http,
     /// A change in a mutable folder of 100,000 files, beside one of 1,000 (only if named)
     Folders,
+    /// Requests at /pins, memory and a restart among many pins, beside 2,000 (only if named)
+    Pins,
     /// Requests, cold reads, hot reads and memory with an S3 bucket (only if named; needs micromamba and curl)
     Bucket,
+    /// Traffic and memory of a lone node with a bucket behind 30 ms (only if named; needs micromamba and curl)
+    FarBucket,
     /// Adds, imports, pins and gets over Kubo's RPC; with --peers beside Kubo (only if named, or with --hosts)
     Jobs,
     /// The speed of puts while a node fills (only if named, or with --hosts)
@@ -215,6 +229,9 @@ impl Bench {
         if self.compare.hosts && !self.only.iter().all(|part| part.compares()) {
             bail!("--hosts works with the parts compare, jobs and growth: measure other parts without --hosts");
         }
+        if !self.far_bucket.cases.is_empty() && !self.wants(Part::FarBucket) {
+            bail!("--cases needs --only far-bucket");
+        }
         if self.plot.is_some() && !Part::value_variants().iter().any(|part| part.compares() && self.wants(*part)) {
             bail!("--plot draws the parts compare, jobs and growth: choose one with --only");
         }
@@ -243,7 +260,11 @@ impl Bench {
         }
         if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
             return !part.compares()
-                && !matches!(part, Part::Imports | Part::Collection | Part::Http | Part::Folders | Part::Bucket);
+                && part != Part::Pins
+                && !matches!(
+                    part,
+                    Part::Imports | Part::Collection | Part::Http | Part::Folders | Part::Bucket | Part::FarBucket
+                );
         }
         let lacks_part = self.compare.is_wanted() && !self.only.iter().any(|part| part.compares());
         let is_implied = part == Part::Compare && (self.only.is_empty() || lacks_part || self.compare.is_special());
@@ -275,9 +296,11 @@ impl Bench {
                 }
                 Ok(rows)
             }
+            Part::FarBucket => self.far_bucket.measure(stage, self.bucket.server, failed),
             Part::Collection => collection::measure(stage, self.seconds, self.repeats, self.collect_rate),
             Part::Http => http::measure(stage, self.seconds, self.repeats, self.connections),
             Part::Folders => folders::measure(stage),
+            Part::Pins => pins::measure(stage, self.many_pins),
             Part::Jobs => self.jobs.measure(stage, &self.compare, self.seconds, self.repeats),
             Part::Growth => growth::measure(stage, &self.compare.releases(&stage.programs)?, self.growth_blocks),
             Part::Stall => match disk::lacking() {
@@ -350,6 +373,7 @@ mod tests {
             "--goals --clients 1",
             "--goals --minutes 5",
             "--only peers",
+            "--cases site",
             "--hosts --only kills",
             "--hosts --goals",
             "--fill-blocks 5",

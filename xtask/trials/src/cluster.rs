@@ -23,7 +23,7 @@ mod features;
 pub(crate) mod files;
 mod key_value;
 mod links;
-mod model;
+pub(crate) mod model;
 mod nemesis;
 mod operator;
 mod outcome;
@@ -48,6 +48,7 @@ use xtask::live::members::Members;
 use xtask::live::node::Lifetime;
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
+use xtask::process;
 use xtask::workspace::Workspace;
 
 use crate::cluster::blocks::Blocks;
@@ -65,6 +66,7 @@ use crate::cluster::schedule::Schedule;
 use crate::cluster::stage::{Equipment, Stage};
 use crate::cluster::upgrade::Upgrade;
 use crate::cluster::workload::{LEVEL_TIME_MAX, Progress, Workload};
+use crate::s3::server::{Kind, Server};
 use crate::s3::tenant::Tenant;
 
 /// Cause faults in a cluster under load, heal them, and judge the answers to the clients
@@ -166,11 +168,12 @@ impl Cluster {
         if plan.load == Load::Model {
             println!("{}", plan.options());
         }
+        let server = s3_server(&plan, scratch.path())?;
         let mut members = self.form(programs, &folder, plan.load)?;
         if let Some(library) = preload {
             members.preload(library);
         }
-        let mut stage = Stage::new(members, self.equipment(&plan))?;
+        let mut stage = Stage::new(members, self.equipment(&plan, server.as_ref()))?;
         let mut outcome = Outcome::default();
         if let Err(error) = self.play(&plan, &mut stage, program, &mut outcome) {
             outcome.fallen.push(format!("{error:#}"));
@@ -183,7 +186,7 @@ impl Cluster {
             outcome.fallen.push("whoever joined needed no snapshot: fewer --log-entries would change that".to_owned());
         }
         // The disks may explain a failure, so their files stay; the mounts go.
-        drop(stage);
+        drop((stage, server));
         let verdict = self.conclude(&outcome);
         if verdict.is_err() {
             let history = if plan.load == Load::Model { "cases.txt" } else { "history.jsonl" };
@@ -226,7 +229,7 @@ impl Cluster {
         Ok(members)
     }
 
-    fn equipment(&self, plan: &Plan) -> Equipment {
+    fn equipment(&self, plan: &Plan, server: Option<&Server>) -> Equipment {
         let (mut settings, entries) = match plan.load {
             Load::Blocks => (String::new(), (plan.pattern == Pattern::Course).then_some(MEMBERS_LOG_ENTRIES)),
             Load::Files => (COLLECTION.to_owned(), None),
@@ -239,6 +242,7 @@ impl Cluster {
             disk: plan.cuts_power.then_some(journal),
             has_api: plan.load != Load::Blocks,
             has_relay: plan.faults.iter().any(|fault| fault.is_of_links()),
+            bucket: server.map(|server| server.proxy.address()),
         }
     }
 
@@ -294,7 +298,11 @@ impl Cluster {
                     features: plan.features.clone(),
                     control: self.selection.control,
                     folder: stage.members.folder().to_owned(),
-                    tenant: Tenant { program, client: stage.members.folder().join("client") },
+                    tenant: Tenant {
+                        program,
+                        client: stage.members.folder().join("client"),
+                        bucket: stage.equipment.bucket,
+                    },
                     apis: stage.apis.clone(),
                     has_faults: self.old.is_some() || !plan.faults.is_empty(),
                     is_upgrade: self.old.is_some(),
@@ -343,6 +351,18 @@ impl Cluster {
     fn clients(&self, plan: &Plan) -> u32 {
         self.clients.unwrap_or(if plan.load == Load::Model { 6 } else { 16 })
     }
+}
+
+/// The server for the feature `bucket`.
+fn s3_server(plan: &Plan, folder: &Path) -> Result<Option<Server>> {
+    if !plan.features.iter().any(|feature| feature.name == "bucket") {
+        return Ok(None);
+    }
+    if !process::exists("micromamba") {
+        println!("skipped: an S3 server needs micromamba, so a folder is the bucket");
+        return Ok(None);
+    }
+    Server::start(Kind::Garage, &folder.join("server")).map(Some)
 }
 
 /// A restart or a rebuild could hide these from the judge.

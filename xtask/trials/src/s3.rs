@@ -1,16 +1,19 @@
-//! `cargo xtask s3`: the adapter for buckets, and a backup, against a real S3 server on loopback.
+//! `cargo xtask s3`: the adapter for buckets, a backup, and bad links, against a real S3 server behind a proxy.
 
 mod backup;
+pub(crate) mod content;
 pub(crate) mod daemon;
+mod links;
+pub(crate) mod lone;
 pub(crate) mod objects;
 pub(crate) mod proxy;
 pub(crate) mod server;
 pub(crate) mod tenant;
 
-use std::io;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
+use std::{io, thread};
 
 use anyhow::{Context, Result};
 use clap::Args;
@@ -19,7 +22,7 @@ use xtask::live::scratch::Scratch;
 use xtask::process;
 use xtask::workspace::Workspace;
 
-use crate::s3::server::{BUCKET, Kind, Server};
+use crate::s3::server::{BUCKET, Kind, Server, variables};
 
 /// Check the adapter for buckets, backup and restore against a real S3 server on loopback
 #[derive(Debug, Args)]
@@ -42,7 +45,7 @@ impl S3 {
         let scratch = Scratch::claim(None, "s3")?;
         let server = Server::start(self.server, &scratch.path().join("server"))?;
         if self.serve {
-            for (name, value) in server.variables() {
+            for (name, value) in variables(server.address()) {
                 println!("export {name}={value}");
             }
             println!("# s3://{BUCKET} is ready. Enter stops the server and removes its data.");
@@ -59,8 +62,13 @@ impl S3 {
         if self.server == Kind::Seaweedfs {
             check.arg("--any-region");
         }
-        process::run(&mut check, CHECK_TIME_MAX)?;
-        backup::check(&programs.join("blockraft"), &server, scratch.path())
+        let program = programs.join("blockraft");
+        thread::scope(|scope| {
+            let links = scope.spawn(|| links::check(&program, &server, scratch.path()));
+            process::run(&mut check, CHECK_TIME_MAX)?;
+            backup::check(&program, &server, scratch.path())?;
+            links.join().ok().context("the cases with bad links panicked")?
+        })
     }
 }
 

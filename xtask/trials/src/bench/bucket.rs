@@ -2,15 +2,13 @@
 //! without a bucket.
 
 use std::fs::{self, File};
-use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, value_parser};
-use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 use xtask::live::event::value_of;
 use xtask::live::members::{Members, free_addresses};
 use xtask::live::node::Lifetime;
@@ -23,8 +21,9 @@ use crate::bench::process_table::{await_idle, resident_mib_max};
 use crate::bench::row::Row;
 use crate::bench::stage::{LOAD_TIME_MAX, PutLoad, START_TIME_MAX, Stage};
 use crate::bench::timed::seconds_and_mib;
+use crate::s3::content::{Content, blocks};
 use crate::s3::objects::{Objects, curl, ensure_curl};
-use crate::s3::proxy::Proxy;
+use crate::s3::proxy::DELAY;
 use crate::s3::server::{self, Server};
 use crate::s3::tenant::{Tenant, give_keys};
 
@@ -34,13 +33,13 @@ use crate::s3::tenant::{Tenant, give_keys};
 pub(crate) struct BucketBench {
     /// The S3 server, which micromamba installs from conda-forge
     #[arg(long, value_enum, default_value = "garage")]
-    server: server::Kind,
+    pub(crate) server: server::Kind,
 
     /// The size of the cold file, in MiB
     #[arg(long, default_value_t = 1_024, value_parser = value_parser!(u64).range(1..=4_096))]
     cold_mib: u64,
 
-    /// The setting `local_bytes` of the nodes, in MiB. As much is put after the file, so that the file is evicted
+    /// The setting `local_bytes` of the nodes, in MiB. A second file of this size pushes the cold file off the disks
     #[arg(long, default_value_t = 1_024, value_parser = value_parser!(u64).range(256..=1 << 20))]
     local_mib: u64,
 }
@@ -61,24 +60,24 @@ impl BucketBench {
         let folder = stage.folder().join("bucket");
         fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
         let server = Server::start(self.server, &folder.join("server"))?;
-        let proxy = Proxy::start(server.address())?;
+        let proxy = &server.proxy;
         let settings = format!("local_bytes = {}\nbucket_pack_delay_seconds = 5\n", self.local_mib << 20);
         let with = Side::open(stage, &folder.join("with"), &settings, proxy.address())?;
         with.tenant.attach()?;
         let mut sides = [with, Side::open(stage, &folder.join("without"), "", proxy.address())?];
 
-        eprintln!("a file of {} MiB, then {} MiB of puts", self.cold_mib, self.local_mib);
+        eprintln!("a file of {} MiB, then {} MiB of ballast", self.cold_mib, self.local_mib);
         let file = folder.join("file");
-        write_file(&file, self.cold_mib)?;
+        let (content, end, mut writer) = (Content::new(0), blocks(self.cold_mib), File::create(&file)?);
+        (0..end).try_for_each(|number| content.write(number, &mut writer))?;
         Objects(server.address()).upload(PLAIN, &file)?;
-        let (before, mut root) = (proxy.requests(), String::new());
-        let load = PutLoad { bytes_max: Some(self.local_mib << 20), ..LOAD };
+        let (before, mut root, mut ballast) = (proxy.counts(), String::new(), String::new());
         for side in &sides {
             root = process::capture(side.tenant.command("add --quiet").arg(&file))?.trim().to_owned();
-            side.run(stage, Kind::Put, load)?;
+            ballast = side.tenant.add(&content, end..end + blocks(self.local_mib))?;
         }
         let gib = sides[0].tenant.drain()?.cold_bytes as f64 / f64::from(1 << 30);
-        let requests = (proxy.requests() - before) as f64 / gib;
+        let requests = proxy.counts().since(before).requests as f64 / gib;
         rows.push(Row::new("requests of all members per GiB written", requests, "requests").within(REQUESTS_MAX));
 
         eprintln!("hot gets");
@@ -96,16 +95,13 @@ impl BucketBench {
         rows.extend(with_goal(gets.rows("hot gets of 256 KiB, 16 at once", ["bucket", "none"], "MB/s"), HOT_MIN));
 
         sides[0].tenant.drain()?;
-        proxy.delay(DELAY_MS);
-        for (endpoint, added) in
-            [(server.address(), String::new()), (proxy.address(), format!(", {DELAY_MS} ms added"))]
-        {
-            give_keys(&sides[0].members.data(0), endpoint)?;
+        for (delay, added) in [(Duration::ZERO, String::new()), (DELAY, format!(", {} ms added", DELAY.as_millis()))] {
+            proxy.delay(delay);
             for (reader, name) in [(0, "cat"), (1, "gateway")] {
                 let title = format!("cold file of {} MiB{added}", self.cold_mib);
                 eprintln!("{title}: {name}");
                 let read = |side: &Side| side.readers(&root).into_iter().nth(reader).expect("a side has two readers");
-                let pairs = self.read_cold(&mut sides[0], repeats, read, Objects(endpoint))?;
+                let pairs = self.read_cold(&mut sides[0], &ballast, repeats, read, Objects(proxy.address()))?;
                 rows.extend(with_goal(pairs.rows(&title, [name, &format!("plain beside {name}")], "MiB/s"), COLD_MIN));
             }
         }
@@ -127,22 +123,39 @@ impl BucketBench {
     fn read_cold(
         &self,
         side: &mut Side,
+        ballast: &str,
         repeats: u32,
         read: impl Fn(&Side) -> Command,
         plain: Objects,
     ) -> Result<Pairs> {
         let mut pairs = Pairs::default();
         for round in 0..repeats {
-            side.restart()?;
+            let before = self.cool(side, ballast)?;
             let (mut commands, mut pair) = ([read(side), plain.download(PLAIN)], [0.0; 2]);
             for place in order(round) {
                 pair[place] = self.pace(&mut commands[place])?;
             }
-            let fetched = side.tenant.status(0)?.traffic.read_bytes;
+            let fetched = side.tenant.status(0)?.traffic.read_bytes - before;
             ensure!(self.cold_mib << 20 <= fetched, "the file wasn't cold: the node fetched {fetched} bytes");
             pairs.0.push(pair);
         }
         Ok(pairs)
+    }
+
+    /// Evicts the blocks that a read has brought back: the first node forgets its reads, and then reads the ballast. Returns
+    /// the bytes that the node has fetched.
+    fn cool(&self, side: &mut Side, ballast: &str) -> Result<u64> {
+        side.restart()?;
+        for _ in 0..BALLAST_READS_MAX {
+            self.pace(&mut side.readers(ballast)[1])?;
+            await_idle(&side.ids(), side.members.folder())?;
+            let traffic = side.tenant.status(0)?.traffic;
+            // Returning blocks take less than 3/4 of the room. In older releases, none return.
+            if traffic.evicted_bytes == 0 || self.cold_mib.min(self.local_mib * 3 / 4) << 20 <= traffic.evicted_bytes {
+                return Ok(traffic.read_bytes);
+            }
+        }
+        bail!("reads of the ballast don't evict the file")
     }
 
     /// The MiB per second of a command that writes the file to standard output.
@@ -158,7 +171,7 @@ impl Side {
         members.settings(settings)?;
         fs::write(members.data(0).join("blockraft.toml"), format!("{settings}http_gateway = \"{gateway}\"\n"))?;
         (0..members.count()).try_for_each(|place| give_keys(&members.data(place), endpoint))?;
-        let tenant = Tenant { program: stage.programs.blockraft.clone(), client: folder.join("client") };
+        let tenant = Tenant { program: stage.programs.blockraft.clone(), client: folder.join("client"), bucket: None };
         let mut side = Self { members, tenant, gateway, peak: 0.0 };
         side.restart()?;
         Ok(side)
@@ -209,20 +222,11 @@ fn with_goal(mut rows: Vec<Row>, goal: f64) -> Vec<Row> {
     rows
 }
 
-fn write_file(path: &Path, mib: u64) -> Result<()> {
-    let (mut file, mut piece, mut random) = (File::create(path)?, vec![0; 1 << 20], SplitMix64::seed_from_u64(0));
-    for _ in 0..mib {
-        random.fill_bytes(&mut piece);
-        file.write_all(&piece).with_context(|| format!("can't write {}", path.display()))?;
-    }
-    Ok(())
-}
-
 const LOAD: PutLoad = PutLoad { block_bytes: 256 << 10, clients: 16, seconds: None, bytes_max: None };
 
 /// The key of the file as a single object.
 const PLAIN: &str = "plain";
-const DELAY_MS: u64 = 30;
+const BALLAST_READS_MAX: u32 = 8;
 const REQUESTS_MAX: f64 = 100.0;
 const COLD_MIN: f64 = 0.7;
 const HOT_MIN: f64 = 0.95;

@@ -19,11 +19,11 @@ use xtask::live::members::Members;
 use xtask::live::words;
 
 use crate::cluster::bucket::check::{BucketControl, Check};
-use crate::cluster::bucket::data::{BLOCK_BYTES, Data};
+use crate::cluster::bucket::data::Data;
 use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene, mib};
 use crate::cluster::dice::Dice;
+use crate::s3::content::{BLOCK_BYTES, blocks};
 use crate::s3::objects::{Objects, ensure_curl};
-use crate::s3::proxy::Proxy;
 use crate::s3::server::{Kind, Server};
 use crate::s3::tenant::Tenant;
 
@@ -33,7 +33,7 @@ use crate::s3::tenant::Tenant;
 pub(crate) struct BucketRun {
     /// Instead of histories, check a cluster with a bucket: more data than the nodes hold, under kills and an outage;
     /// then a join, a restore, and the return of space (needs micromamba and curl). With options for load or faults: the
-    /// features blocks, bucket and eviction, with a folder as the bucket
+    /// features blocks, bucket and eviction
     #[arg(long)]
     pub(crate) bucket: bool,
 
@@ -75,11 +75,15 @@ impl BucketRun {
     pub(crate) fn run(&self, members: &mut Members, program: &Path, seed: u64) -> Result<()> {
         ensure_curl()?;
         let server = Server::start(self.server, &members.folder().join("server"))?;
-        let tenant = Tenant { program: program.to_owned(), client: members.folder().join("client") };
+        let tenant = Tenant {
+            program: program.to_owned(),
+            client: members.folder().join("client"),
+            bucket: Some(server.proxy.address()),
+        };
         let mut scene = Scene {
             members,
             data: Data::new(tenant, seed),
-            proxy: Proxy::start(server.address())?,
+            proxy: &server.proxy,
             objects: Objects(server.address()),
             dice: Dice::new(seed),
             fresh: 0..,
@@ -131,7 +135,9 @@ impl BucketRun {
         scene.passed(&format!("deleted and purged all but {}, for the further stages", mib(scene.data.bytes())))?;
         restore::check(scene)?;
         space::check(scene)?;
-        scene.passed(&format!("{} requests to the bucket in all", words::count(scene.proxy.requests())))
+        let counts = scene.proxy.counts();
+        let (requests, up, down) = (words::count(counts.requests), mib(counts.up), mib(counts.down));
+        scene.passed(&format!("{requests} requests to the bucket in all, with {up} up and {down} down"))
     }
 }
 
@@ -161,10 +167,6 @@ fn print_warnings(logs: &Path) {
             println!("{}: {line}", entry.file_name().display());
         }
     }
-}
-
-const fn blocks(mib: u64) -> u64 {
-    (mib << 20) / BLOCK_BYTES
 }
 
 /// The options that the stages would ignore.

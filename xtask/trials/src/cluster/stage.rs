@@ -10,6 +10,7 @@ use xtask::live::disk::{Disk, Journal};
 use xtask::live::members::{Members, free_addresses};
 
 use crate::cluster::links::Links;
+use crate::s3::tenant::give_keys;
 
 pub(crate) struct Stage {
     /// Dropped before the disks.
@@ -17,7 +18,7 @@ pub(crate) struct Stage {
     pub(crate) disks: BTreeMap<usize, Disk>,
     pub(crate) links: Links,
     pub(crate) apis: Apis,
-    equipment: Equipment,
+    pub(crate) equipment: Equipment,
     taken: Vec<SocketAddr>,
 }
 
@@ -27,6 +28,8 @@ pub(crate) struct Equipment {
     pub(crate) disk: Option<Journal>,
     pub(crate) has_api: bool,
     pub(crate) has_relay: bool,
+    /// The S3 server whose keys the node has.
+    pub(crate) bucket: Option<SocketAddr>,
 }
 
 /// The `http_api` of each member, by place.
@@ -82,6 +85,9 @@ impl Stage {
         }
         if !settings.is_empty() {
             fs::write(data.join("blockraft.toml"), settings).context("can't write settings")?;
+        }
+        if let Some(endpoint) = self.equipment.bucket {
+            give_keys(&data, endpoint)?;
         }
         if let Some(journal) = self.equipment.disk {
             let image = self.members.folder().with_file_name(format!("disk-{}.img", place + 1));

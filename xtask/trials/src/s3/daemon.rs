@@ -6,7 +6,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use xtask::live::{signal, wait};
+use xtask::live::signal::{self, Signal};
+use xtask::live::wait;
 
 /// A command in `folder` without the caller's variables, which may name other servers and clusters.
 pub(crate) fn isolated(program: &Path, folder: &Path) -> Command {
@@ -27,6 +28,16 @@ impl Daemon {
         let file = File::create(&log).with_context(|| format!("can't create {}", log.display()))?;
         command.stdout(file.try_clone()?).stderr(file);
         Ok(Self { child: command.spawn().with_context(|| format!("can't start {command:?}"))?, log })
+    }
+
+    pub(crate) fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Sends SIGTERM, and waits for the end.
+    pub(crate) fn stop(mut self) -> Result<()> {
+        signal::send(Signal::Terminate, self.id())?;
+        wait::until(PATIENCE, || self.child.try_wait().ok()?).map(drop).context("a process doesn't stop")
     }
 
     /// Waits until `ready`, which gets the output so far, has a result. Fails at once if the process ends.

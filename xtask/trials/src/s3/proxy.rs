@@ -1,11 +1,11 @@
-//! A TCP proxy in front of an S3 server, to count, delay and cut requests.
+//! A TCP proxy in front of an S3 server: it delays, slows and fails requests, and counts them and their bytes.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use xtask::live::wait;
@@ -13,27 +13,60 @@ use xtask::live::wait;
 /// Takes no more connections when dropped.
 pub(crate) struct Proxy {
     address: SocketAddr,
-    state: Arc<State>,
+    link: Arc<Link>,
 }
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Direction {
+    /// To the server.
+    Up,
+    Down,
+}
+
+/// In each outage, transfers break with their next bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outage {
+    /// New requests get no answer.
+    Cut,
+    /// New requests get status 503.
+    Busy,
+}
+
+/// The traffic of all connections. Bytes include the headers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Counts {
+    /// In HTTP/1.1, a request begins with the client's first bytes after an answer.
+    pub(crate) requests: u64,
+    /// Requests that met an outage.
+    pub(crate) failed: u64,
+    pub(crate) up: u64,
+    pub(crate) down: u64,
+}
+
+struct Link(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    requests: AtomicU64,
-    delay_ms: AtomicU64,
-    is_cut: AtomicBool,
-    is_over: AtomicBool,
+    counts: Counts,
+    delay: Duration,
+    /// By direction: the bytes per second, and the time until which the line is taken.
+    rates: [Option<(u64, Instant)>; 2],
+    /// With the count of downloaded bytes at which it begins.
+    outage: Option<(Outage, u64)>,
+    is_over: bool,
 }
 
 impl Proxy {
+    /// Begins with [`DELAY`].
     pub(crate) fn start(server: SocketAddr) -> Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let proxy = Self { address: listener.local_addr()?, state: Arc::default() };
-        let state = Arc::clone(&proxy.state);
+        let link = Arc::new(Link(Mutex::new(State { delay: DELAY, ..State::default() })));
+        let proxy = Self { address: listener.local_addr()?, link: Arc::clone(&link) };
         thread::spawn(move || {
-            for near in listener.incoming().take_while(|_| !state.is_over.load(SeqCst)).flatten() {
-                let state = Arc::clone(&state);
+            for near in listener.incoming().take_while(|_| !link.state().is_over).flatten() {
+                let link = Arc::clone(&link);
                 // The client reports a broken connection.
-                thread::spawn(move || state.serve(&near, &TcpStream::connect(server)?));
+                thread::spawn(move || link.serve(&near, &TcpStream::connect(server)?));
             }
         });
         Ok(proxy)
@@ -43,60 +76,118 @@ impl Proxy {
         self.address
     }
 
-    /// The requests so far. In HTTP/1.1, a request begins with the client's first bytes after an answer.
-    pub(crate) fn requests(&self) -> u64 {
-        self.state.requests.load(SeqCst)
+    pub(crate) fn counts(&self) -> Counts {
+        self.link.state().counts
     }
 
     /// Holds back the first bytes of every further request.
-    pub(crate) fn delay(&self, milliseconds: u64) {
-        self.state.delay_ms.store(milliseconds, SeqCst);
+    pub(crate) fn delay(&self, delay: Duration) {
+        self.link.state().delay = delay;
     }
 
-    /// From now on, a connection breaks with its next bytes.
-    pub(crate) fn cut(&self) {
-        self.state.is_cut.store(true, SeqCst);
+    /// All connections share the rate.
+    pub(crate) fn limit(&self, direction: Direction, bytes_per_second: u64) {
+        self.link.state().rates[direction as usize] = Some((bytes_per_second, Instant::now()));
+    }
+
+    /// Begins an outage once the server has sent so many further `bytes`.
+    pub(crate) fn fail_after(&self, bytes: u64, outage: Outage) {
+        let mut state = self.link.state();
+        state.outage = Some((outage, state.counts.down + bytes));
     }
 
     pub(crate) fn mend(&self) {
-        self.state.is_cut.store(false, SeqCst);
+        self.link.state().outage = None;
     }
 }
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        self.state.is_over.store(true, SeqCst);
+        self.link.state().is_over = true;
         let _wakes_listener = TcpStream::connect(self.address);
     }
 }
 
-impl State {
+impl Counts {
+    pub(crate) const fn since(self, before: Self) -> Self {
+        Self {
+            requests: self.requests - before.requests,
+            failed: self.failed - before.failed,
+            up: self.up - before.up,
+            down: self.down - before.down,
+        }
+    }
+}
+
+impl Link {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn serve(&self, near: &TcpStream, far: &TcpStream) -> io::Result<()> {
         near.set_nodelay(true)?;
         far.set_nodelay(true)?;
         let is_answered = AtomicBool::new(true);
+        let carry = |direction, from, to: &TcpStream| {
+            self.carry(direction, [from, to], &is_answered).and(to.shutdown(Shutdown::Both))
+        };
         thread::scope(|scope| {
-            scope.spawn(|| self.carry(far, near, || is_answered.store(true, SeqCst)));
-            self.carry(near, far, || {
-                if is_answered.swap(false, SeqCst) {
-                    self.requests.fetch_add(1, SeqCst);
-                    wait::pause(Duration::from_millis(self.delay_ms.load(SeqCst)));
-                }
-            })
+            scope.spawn(|| carry(Direction::Down, far, near));
+            carry(Direction::Up, near, far)
         })
     }
 
-    fn carry(&self, mut from: &TcpStream, mut to: &TcpStream, before_bytes: impl Fn()) -> io::Result<()> {
-        let mut piece = vec![0; 256 << 10];
-        while let Ok(bytes @ 1..) = from.read(&mut piece) {
-            before_bytes();
-            if self.is_cut.load(SeqCst) || to.write_all(&piece[..bytes]).is_err() {
-                break;
+    fn carry(&self, direction: Direction, ends: [&TcpStream; 2], is_answered: &AtomicBool) -> io::Result<()> {
+        let ([mut from, mut to], mut buffer) = (ends, vec![0; 256 << 10]);
+        while let bytes @ 1.. = from.read(&mut buffer)? {
+            let mut is_request = is_answered.swap(direction == Direction::Down, SeqCst) && direction == Direction::Up;
+            let piece_bytes = self.state().rates[direction as usize].map_or(bytes, |_| SLOW_PIECE_BYTES);
+            for piece in buffer[..bytes].chunks(piece_bytes) {
+                let admitted = self.state().admit(direction, piece.len() as u64, is_request);
+                match admitted {
+                    Ok(time) => wait::pause(time),
+                    Err(Outage::Busy) if is_request => {
+                        from.write_all(BUSY)?;
+                        // Unread bytes would reset the connection before the client has the answer.
+                        return io::copy(&mut from, &mut io::sink()).map(drop);
+                    }
+                    Err(Outage::Busy | Outage::Cut) => return Ok(()),
+                }
+                to.write_all(piece)?;
+                is_request = false;
             }
         }
-        to.shutdown(Shutdown::Both)
+        Ok(())
     }
 }
+
+impl State {
+    /// Counts a piece, and returns how long it has to wait.
+    fn admit(&mut self, direction: Direction, bytes: u64, is_request: bool) -> Result<Duration, Outage> {
+        self.counts.requests += u64::from(is_request);
+        if let Some((outage, _)) = self.outage.filter(|(_, begin)| *begin <= self.counts.down) {
+            self.counts.failed += 1;
+            return Err(outage);
+        }
+        match direction {
+            Direction::Up => self.counts.up += bytes,
+            Direction::Down => self.counts.down += bytes,
+        }
+        let (now, mut time) = (Instant::now(), self.delay * u32::from(is_request));
+        if let Some((rate, taken)) = &mut self.rates[direction as usize] {
+            *taken = now.max(*taken) + Duration::from_secs_f64(bytes as f64 / *rate as f64);
+            time += *taken - now;
+        }
+        Ok(time)
+    }
+}
+
+/// The round trip to a provider.
+pub(crate) const DELAY: Duration = Duration::from_millis(30);
+
+const SLOW_PIECE_BYTES: usize = 8 << 10;
+const BUSY: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 36\r\nConnection: close\r\n\r\n\
+                      <Error><Code>SlowDown</Code></Error>";
 
 #[cfg(test)]
 mod tests {
@@ -105,28 +196,46 @@ mod tests {
     use std::thread;
     use std::time::{Duration, Instant};
 
-    use super::Proxy;
+    use super::{Counts, DELAY, Direction, Outage, Proxy};
 
-    fn ask(mut stream: &TcpStream) -> io::Result<()> {
-        stream.write_all(b"a")?;
-        stream.read_exact(&mut [0])
+    fn before_echo(connections: usize) -> Proxy {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let proxy = Proxy::start(server.local_addr().unwrap()).unwrap();
+        thread::spawn(move || {
+            server.incoming().flatten().take(connections).for_each(|echo| drop(io::copy(&mut &echo, &mut &echo)));
+        });
+        proxy
+    }
+
+    fn ask(mut stream: &TcpStream) -> io::Result<[u8; 12]> {
+        let mut answer = [0; 12];
+        stream.write_all(b"twelve bytes")?;
+        stream.read_exact(&mut answer).map(|()| answer)
     }
 
     #[test]
     fn requests_are_counted_delayed_and_cut() {
-        let server = TcpListener::bind("127.0.0.1:0").unwrap();
-        let proxy = Proxy::start(server.local_addr().unwrap()).unwrap();
-        thread::spawn(move || {
-            server.incoming().flatten().take(2).for_each(|echo| drop(io::copy(&mut &echo, &mut &echo)));
-        });
+        let proxy = before_echo(2);
         let (stream, begun) = (TcpStream::connect(proxy.address()).unwrap(), Instant::now());
-        proxy.delay(20);
-        (0..3).for_each(|_| ask(&stream).unwrap());
-        assert_eq!(proxy.requests(), 3);
-        assert!(Duration::from_millis(60) <= begun.elapsed());
-        proxy.cut();
+        proxy.fail_after(36, Outage::Cut);
+        (0..3).for_each(|_| assert_eq!(&ask(&stream).unwrap(), b"twelve bytes"));
+        assert!(3 * DELAY <= begun.elapsed());
         assert!(ask(&stream).is_err());
+        assert_eq!(proxy.counts(), Counts { requests: 4, failed: 1, up: 36, down: 36 });
         proxy.mend();
         ask(&TcpStream::connect(proxy.address()).unwrap()).unwrap();
+    }
+
+    #[test]
+    fn each_direction_has_its_rate_and_a_busy_server_answers_503() {
+        for direction in [Direction::Up, Direction::Down] {
+            let proxy = before_echo(1);
+            let (stream, begun) = (TcpStream::connect(proxy.address()).unwrap(), Instant::now());
+            proxy.limit(direction, 120);
+            ask(&stream).unwrap();
+            assert!(Duration::from_millis(100) <= begun.elapsed());
+            proxy.fail_after(0, Outage::Busy);
+            assert_eq!(&ask(&stream).unwrap(), b"HTTP/1.1 503");
+        }
     }
 }

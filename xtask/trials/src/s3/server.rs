@@ -14,6 +14,7 @@ use xtask::{cache, process, tool};
 
 use crate::reply::Reply;
 use crate::s3::daemon::{Daemon, isolated};
+use crate::s3::proxy::Proxy;
 
 /// An implementation of S3. Garage is the smallest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -25,7 +26,9 @@ pub(crate) enum Kind {
 
 /// Killed when dropped.
 pub(crate) struct Server {
-    daemon: Daemon,
+    /// The way of nodes and commands to the server.
+    pub(crate) proxy: Proxy,
+    _daemon: Daemon,
     address: SocketAddr,
 }
 
@@ -33,20 +36,21 @@ impl Server {
     /// Installs the program once per machine, and serves from the new `folder`.
     pub(crate) fn start(kind: Kind, folder: &Path) -> Result<Self> {
         fs::create_dir(folder).with_context(|| format!("can't create {}", folder.display()))?;
-        let mut server = match kind {
+        let (mut daemon, address) = match kind {
             Kind::Garage => garage(&install("garage", "2.2.0", "garage")?, folder),
             Kind::Seaweedfs => seaweedfs(&install("seaweedfs", "4.18", "weed")?, folder),
             Kind::Minio => minio(&install("minio-server", "2025.01.20.14.49.07", "minio")?, folder),
         }?;
-        server.daemon.until(|_| demands_keys(server.address))?;
-        Ok(server)
+        daemon.until(|_| demands_keys(address))?;
+        Ok(Self { proxy: Proxy::start(address)?, _daemon: daemon, address })
     }
 
-    /// The settings for clients.
+    /// The settings for clients, which lead through the proxy.
     pub(crate) fn variables(&self) -> [(&'static str, String); 4] {
-        variables(self.address)
+        variables(self.proxy.address())
     }
 
+    /// Without the proxy.
     pub(crate) const fn address(&self) -> SocketAddr {
         self.address
     }
@@ -73,7 +77,7 @@ fn install(package: &str, version: &str, program: &str) -> Result<PathBuf> {
     Ok(program)
 }
 
-fn garage(program: &Path, folder: &Path) -> Result<Server> {
+fn garage(program: &Path, folder: &Path) -> Result<(Daemon, SocketAddr)> {
     let addresses = free_addresses(2)?;
     let (address, rpc) = (addresses[0], addresses[1]);
     let settings = format!(
@@ -100,10 +104,10 @@ fn garage(program: &Path, folder: &Path) -> Result<Server> {
     ] {
         process::capture(&mut garage(&line))?;
     }
-    Ok(Server { daemon, address })
+    Ok((daemon, address))
 }
 
-fn seaweedfs(program: &Path, folder: &Path) -> Result<Server> {
+fn seaweedfs(program: &Path, folder: &Path) -> Result<(Daemon, SocketAddr)> {
     let credentials = json!([{ "accessKey": KEY, "secretKey": SECRET }]);
     let identity = json!({ "name": "test", "credentials": credentials, "actions": ["Read", "Write", "List"] });
     fs::write(folder.join("s3.json"), json!({ "identities": [identity] }).to_string())?;
@@ -122,17 +126,17 @@ fn seaweedfs(program: &Path, folder: &Path) -> Result<Server> {
     shell.args(["-logtostderr", "shell"]).stdin(File::open(folder.join("script"))?);
     shell.arg(format!("-master={}.{}", addresses[2], addresses[3].port()));
     process::run(shell.arg(format!("-filer={}.{}", addresses[6], addresses[7].port())), PATIENCE)?;
-    Ok(Server { daemon, address: addresses[0] })
+    Ok((daemon, addresses[0]))
 }
 
-fn minio(program: &Path, folder: &Path) -> Result<Server> {
+fn minio(program: &Path, folder: &Path) -> Result<(Daemon, SocketAddr)> {
     let address = free_addresses(1)?[0];
     fs::create_dir_all(folder.join("data").join(BUCKET)).context("can't create the bucket's folder")?;
     let mut minio = isolated(program, folder);
     minio.args(["server", "--quiet", "--address", &address.to_string(), "data"]);
     minio.envs([("MINIO_ROOT_USER", KEY), ("MINIO_ROOT_PASSWORD", SECRET), ("MINIO_SITE_REGION", REGION)]);
     minio.envs(["MINIO_UPDATE", "MINIO_CALLHOME_ENABLE", "MINIO_BROWSER"].map(|name| (name, "off")));
-    Ok(Server { daemon: Daemon::start(&mut minio, folder.join(LOG))?, address })
+    Ok((Daemon::start(&mut minio, folder.join(LOG))?, address))
 }
 
 /// A ready server refuses a request without a signature; a starting server answers 503 or nothing.

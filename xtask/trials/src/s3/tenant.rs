@@ -1,16 +1,18 @@
 //! The commands of a user whose cluster has a bucket.
 
-use std::fs;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
+use std::{fs, io, thread};
 
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use xtask::live::wait;
 use xtask::process;
 
+use crate::s3::content::Content;
 use crate::s3::daemon::isolated;
 use crate::s3::server::{BUCKET, variables};
 
@@ -20,6 +22,8 @@ pub(crate) struct Tenant {
     pub(crate) program: PathBuf,
     /// The client folder. Commands run inside.
     pub(crate) client: PathBuf,
+    /// The S3 server whose keys all commands get.
+    pub(crate) bucket: Option<SocketAddr>,
 }
 
 /// A part of `bucket status --json`.
@@ -40,6 +44,7 @@ pub(crate) struct Traffic {
     pub(crate) cold_reads: u64,
     pub(crate) failed_reads: u64,
     pub(crate) read_bytes: u64,
+    pub(crate) evicted_bytes: u64,
 }
 
 impl Tenant {
@@ -47,6 +52,7 @@ impl Tenant {
     pub(crate) fn command(&self, line: &str) -> Command {
         let mut command = isolated(&self.program, &self.client);
         command.env("BLOCKRAFT_CLIENT", &self.client).args(line.split(' '));
+        command.envs(self.bucket.into_iter().flat_map(variables));
         command
     }
 
@@ -56,6 +62,17 @@ impl Tenant {
         let status = process::wait(command.stdout(Stdio::null()).spawn()?, WORK_TIME_MAX);
         ensure!(status.with_context(|| format!("`blockraft {line}`"))?.success(), "`blockraft {line}` failed");
         Ok(())
+    }
+
+    /// Adds these blocks as one file, through a pipe. Returns the root.
+    pub(crate) fn add(&self, content: &Content, mut blocks: Range<u64>) -> Result<String> {
+        let mut child = self.command("add --quiet").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let (mut input, output) = child.stdin.take().zip(child.stdout.take()).context("no pipes")?;
+        let waiter = thread::spawn(|| process::wait(child, ADD_TIME_MAX));
+        let written = blocks.try_for_each(|number| content.write(number, &mut input));
+        drop(input);
+        ensure!(waiter.join().ok().context("lost track of blockraft")??.success(), "`blockraft add` failed");
+        Ok(written.and_then(|()| io::read_to_string(output))?.trim().to_owned())
     }
 
     pub(crate) fn attach(&self) -> Result<()> {
@@ -102,4 +119,5 @@ pub(crate) fn give_keys(data: &Path, endpoint: SocketAddr) -> Result<()> {
     fs::write(data.join("bucket.env"), lines.concat()).context("can't write bucket.env")
 }
 
+const ADD_TIME_MAX: Duration = Duration::from_secs(3_600);
 const WORK_TIME_MAX: Duration = Duration::from_secs(300);

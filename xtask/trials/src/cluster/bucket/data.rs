@@ -2,19 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, Read as _, Write};
+use std::io::Read as _;
 use std::process::{Child, ExitStatus, Stdio};
-use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 use serde::Deserialize;
 use xtask::process;
 
 use crate::cluster::dice::Dice;
+use crate::s3::content::{BLOCK_BYTES, Content};
 use crate::s3::tenant::Tenant;
 
 /// The blocks of a cluster, as its user knows them.
@@ -23,8 +21,7 @@ pub(crate) struct Data {
     pub(crate) tenant: Tenant,
     /// The CIDs of the acknowledged blocks, by number.
     pub(crate) live: BTreeMap<u64, String>,
-    /// Blocks are overlapping parts of these random bytes.
-    pool: Arc<[u8]>,
+    content: Content,
 }
 
 /// A line of `put --json`.
@@ -44,20 +41,11 @@ pub(crate) enum Got {
 
 impl Data {
     pub(crate) fn new(tenant: Tenant, seed: u64) -> Self {
-        let mut pool = vec![0; POOL_BYTES];
-        SplitMix64::seed_from_u64(seed).fill_bytes(&mut pool);
-        Self { tenant, live: BTreeMap::new(), pool: pool.into() }
+        Self { tenant, live: BTreeMap::new(), content: Content::new(seed) }
     }
 
     pub(crate) fn bytes(&self) -> u64 {
         self.live.len() as u64 * BLOCK_BYTES
-    }
-
-    /// Writes the bytes of a block. Neighbours don't overlap, so a server can't compress a pack.
-    pub(crate) fn write(&self, number: u64, to: &mut impl Write) -> io::Result<()> {
-        let begin = (number * (BLOCK_BYTES + 4_099) % (POOL_BYTES as u64 - BLOCK_BYTES)) as usize;
-        to.write_all(&number.to_le_bytes())?;
-        to.write_all(&self.pool[begin + 8..begin + BLOCK_BYTES as usize])
     }
 
     /// Puts the blocks with a single command, and fails unless all are acknowledged.
@@ -74,7 +62,7 @@ impl Data {
         let mut child = command.spawn().context("can't start blockraft")?;
         let mut input = child.stdin.take().expect("standard input was piped above");
         let (status, sent) = beside(child, || {
-            let sent: Vec<u64> = numbers.take_while(|number| self.write(*number, &mut input).is_ok()).collect();
+            let sent: Vec<u64> = numbers.take_while(|number| self.content.write(*number, &mut input).is_ok()).collect();
             drop(input);
             sent
         })?;
@@ -105,7 +93,7 @@ impl Data {
                 while output.read_exact(&mut got).is_ok() {
                     let number = *numbers.get(count).context("`get` wrote too many bytes")?;
                     wanted.clear();
-                    self.write(number, &mut wanted)?;
+                    self.content.write(number, &mut wanted)?;
                     ensure!(got == wanted, "wrong bytes for {}", self.live[&number]);
                     count += 1;
                 }
@@ -183,8 +171,5 @@ fn gist(complaints: &str) -> String {
     complaints.lines().take(3).collect::<Vec<_>>().join("; ")
 }
 
-pub(crate) const BLOCK_BYTES: u64 = 256 << 10;
-
-const POOL_BYTES: usize = 16 << 20;
 const CIDS_PER_COMMAND: usize = 4_096;
 const COMMAND_TIME_MAX: Duration = Duration::from_secs(1_200);

@@ -9,8 +9,10 @@ use anyhow::{Context, Result, bail, ensure};
 use xtask::live::{wait, words};
 
 use crate::cluster::bucket::check::{BucketControl, Check};
-use crate::cluster::bucket::data::{BLOCK_BYTES, Data, Got};
+use crate::cluster::bucket::data::{Data, Got};
 use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene, mib};
+use crate::s3::content::BLOCK_BYTES;
+use crate::s3::proxy::Outage;
 
 /// Kills the leader in the middle of a command, several times. No put may fail.
 pub(crate) fn under_kills(scene: &mut Scene<'_>, blocks: u64) -> Result<()> {
@@ -58,8 +60,8 @@ pub(crate) fn through_outage(scene: &mut Scene<'_>, blocks: u64, time: Duration)
     if scene.control == Some(BucketControl::DeletedBlock) {
         scene.data.delete(&[0])?;
     }
-    let (proxy, end) = (&scene.proxy, Instant::now() + time);
-    proxy.cut();
+    let (proxy, end) = (scene.proxy, Instant::now() + time);
+    proxy.fail_after(0, Outage::Cut);
     let (errors, reads) = thread::scope(|scope| {
         let reader = scope.spawn(|| {
             let reads = read_without_bucket(&known, end);

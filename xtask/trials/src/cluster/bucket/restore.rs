@@ -11,7 +11,6 @@ use xtask::process;
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene, mib};
 use crate::s3::daemon::Daemon;
-use crate::s3::server::variables;
 use crate::s3::tenant::{give_keys, target};
 
 /// Restores a checkpoint into the same prefix. The new cluster returns all blocks, replaces half, and purges.
@@ -21,7 +20,7 @@ pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
     let (before, begun) = (scene.rest()?, Instant::now());
     let (folder, address) = (scene.members.folder().join("restored"), free_addresses(1)?[0]);
     let mut restore = original.command(&format!("backup restore {0} --bucket {0} --listen {address}", target()));
-    process::capture(restore.arg("--data").arg(&folder).envs(variables(scene.proxy.address())))?;
+    process::capture(restore.arg("--data").arg(&folder))?;
     let took = words::time(begun.elapsed());
 
     let mut copy = scene.data.clone();

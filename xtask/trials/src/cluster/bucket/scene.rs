@@ -19,7 +19,7 @@ pub(crate) struct Scene<'a> {
     pub(crate) members: &'a mut Members,
     pub(crate) data: Data,
     /// Between the nodes and the server.
-    pub(crate) proxy: Proxy,
+    pub(crate) proxy: &'a Proxy,
     /// Straight at the server.
     pub(crate) objects: Objects,
     pub(crate) dice: Dice,

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, anyhow};
 
 use crate::cluster::bucket::check::Check;
-use crate::cluster::bucket::data::BLOCK_BYTES;
 use crate::cluster::bucket::scene::{Scene, mib};
+use crate::s3::content::BLOCK_BYTES;
 
 /// Replaces a random half of the blocks in every round, and makes a checkpoint. In the end, all objects of the cluster's
 /// folder count against the blocks that are live or in a checkpoint with a manifest. A block counts once.

@@ -1,15 +1,20 @@
-//! A folder as the cluster's bucket: packs, purges and checkpoints.
+//! The cluster's bucket: packs, purges and checkpoints; at the end clean stops, a restore point and a takeover.
 
-use std::fs;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
+use xtask::live::members::Members;
+use xtask::live::signal::Signal;
+use xtask::live::wait;
 
-use crate::cluster::model::endpoint::first;
+use crate::cluster::control::Control;
+use crate::cluster::model::endpoint::{first, text, unless};
 use crate::cluster::model::graph::Graph;
 use crate::cluster::model::history::Facts;
-use crate::cluster::model::judge;
 use crate::cluster::model::world::{Case, Feature, World};
+use crate::cluster::model::{judge, pin};
+use crate::s3::tenant;
 
 pub(crate) const FEATURE: Feature = Feature {
     name: "bucket",
@@ -18,13 +23,16 @@ pub(crate) const FEATURE: Feature = Feature {
     scripts: &[|case| request(case, "bucket checkpoint --no-wait"), |case| request(case, "bucket purge --no-wait")],
     pause: Some(Duration::from_secs(3)),
     check,
+    finish,
     ..Feature::EMPTY
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    let (folder, graph) = (folder(case.world), Graph::oldest());
-    fs::create_dir(&folder)?;
-    case.ask("bucket attach", |at| at.run("bucket attach", &[&folder]))?;
+    let (target, graph) = (target(case.world), Graph::oldest());
+    if case.world.tenant.bucket.is_none() {
+        fs::create_dir(&target)?;
+    }
+    case.ask("bucket attach", |at| at.run("bucket attach", &[&target]))?;
     let pinned = case.pin(&graph, "");
     case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &graph.car())).map(drop)
 }
@@ -43,9 +51,103 @@ fn check(world: &World, facts: &Facts) -> Result<()> {
     // A purge under way would remove the checkpoint during the restore.
     world.any()?.cli("bucket purge")?;
     world.any()?.cli("bucket checkpoint")?;
-    judge::restored(world, "restored-checkpoint", &[&folder(world)], |at| judge::node(world, at, facts))
+    judge::restored(world, "restored-checkpoint", &[&target(world)], |at| judge::node(world, at, facts))
 }
 
-fn folder(world: &World) -> String {
-    world.folder.join("bucket").to_string_lossy().into_owned()
+/// Ends the cluster, and judges what the bucket has: an earlier state, and the last one.
+fn finish(world: &World, members: &mut Members) -> Result<()> {
+    // Older releases don't know the setting.
+    world.any()?.cli("config set bucket_restore_period_seconds 3600")?;
+    let mut point = None;
+    world.play("the last stops", |case| last_stops(case, members).map(|found| point = Some(found)));
+    // A failed case is a violation already.
+    let Some((moment, mut time)) = point else { return Ok(()) };
+    if world.control == Some(Control::LatePoint) {
+        time = newest_point(world)?;
+    }
+    let target = target(world);
+    judge::restored(world, "restored-point", &[&target, "--at", &time], |at| {
+        judge::read(world, at, &judge::facts(world, at, Some(&(moment..moment)))?)
+    })?;
+    judge::restored(world, "taken-over", &[&target, "--take-over", "--wait", "1"], |at| {
+        judge::node(world, at, &judge::facts(world, at, None)?)
+    })
 }
+
+/// Sets a pin right before each of two stops, and deletes the first in between. Returns the moment of the first stop, and
+/// the time of its point.
+fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, String)> {
+    let (world, places) = (case.world, members.present());
+    let [undone, last] = ["undone", "last before the stop"].map(Graph::leaf);
+    let pinned = case.pin(&undone, "");
+    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &undone.car()))?;
+    stop(members, &places)?;
+    let point = (Instant::now(), newest_point(world)?);
+
+    refuse_takeover(world, members)?;
+    for at in world.endpoints() {
+        wait::until(TIME_MAX, || at.ready().ok()).with_context(|| format!("node {} isn't ready", at.node))?;
+    }
+    case.change("pin/rm", &[], |at| pin::remove(at, &pinned.0))?;
+    case.ask("block/rm", |at| at.rpc(&format!("block/rm?force=true&arg={}", undone.root)))?;
+    // Afterwards only the point holds the block's pack.
+    for _ in 0..CHECKPOINTS_KEPT {
+        case.ask("bucket checkpoint", |at| at.cli("bucket checkpoint"))?;
+    }
+
+    let pinned = case.pin(&last, "");
+    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &last.car()))?;
+    for place in places {
+        if world.control == Some(Control::UncleanStop) {
+            members.kill(place);
+        } else {
+            stop(members, &[place])?;
+        }
+    }
+    Ok(point)
+}
+
+/// Starts the members during a takeover. They look for its call at their start, and otherwise only twice a minute.
+fn refuse_takeover(world: &World, members: &mut Members) -> Result<()> {
+    let wait = if world.control == Some(Control::UnheardOriginal) { 0 } else { TIME_MAX.as_secs() };
+    let (at, target) = (world.any()?, target(world));
+    let line = format!("backup restore --data ../refused --address 127.0.0.1:0 --take-over --wait {wait}");
+    let takeover = thread::spawn(move || at.run(&line, &[&target]));
+    wait::pause(CALL_TIME.min(Duration::from_secs(wait)));
+    members.start_all()?;
+    let answer = takeover.join().ok().context("lost track of the takeover")?;
+    ensure!(unless(&["a running cluster"], answer)?.is_none(), "a takeover took the folder of a living cluster");
+    Ok(())
+}
+
+/// Stops the members at `places` together.
+fn stop(members: &mut Members, places: &[usize]) -> Result<()> {
+    for place in places {
+        members.node(*place).context("a member doesn't run")?.signal(Signal::Terminate)?;
+    }
+    for place in places {
+        let (status, said) = members.end(*place, TIME_MAX)?;
+        ensure!(status.success(), "node {} stopped with {status}: {said}", place + 1);
+    }
+    Ok(())
+}
+
+/// The time in the newest id, such as `20300131T120000Z-00000000`, as a user types it.
+fn newest_point(world: &World) -> Result<String> {
+    let points = world.any()?.run("backup ls --points", &[&target(world)])?;
+    let id = points.iter().map(|point| text(&point["id"])).max().context("the bucket has no restore point")?;
+    let mut digits = id.chars().filter(char::is_ascii_digit);
+    Ok("####-##-## ##:##:##".chars().filter_map(|sign| if sign == '#' { digits.next() } else { Some(sign) }).collect())
+}
+
+fn target(world: &World) -> String {
+    match world.tenant.bucket {
+        Some(_) => tenant::target(),
+        None => world.folder.join("bucket").to_string_lossy().into_owned(),
+    }
+}
+
+const CHECKPOINTS_KEPT: usize = 2;
+/// A takeover mostly leaves its call within this time. A later call only makes the run longer.
+const CALL_TIME: Duration = Duration::from_secs(2);
+const TIME_MAX: Duration = Duration::from_secs(90);

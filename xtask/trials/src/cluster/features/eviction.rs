@@ -21,6 +21,9 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
+    let graph = Graph::above("unread", &(0..UNREAD_LEAVES).map(unread).collect::<Vec<_>>());
+    let pinned = case.pin(&graph, "");
+    case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &graph.car()))?;
     let mut arguments = String::new();
     for numbers in (0..BALLAST_MIB).collect::<Vec<u8>>().chunks(PUTS_AT_ONCE) {
         let puts = case.ask("put ballast", |at| {
@@ -41,10 +44,17 @@ fn prepare(case: &mut Case<'_>) -> Result<()> {
 }
 
 fn read_cold(case: &mut Case<'_>) -> Result<()> {
-    if 0 < case.ask("dag/export", |at| at.export(&Graph::oldest().root).and_then(|_| traffic(at, "cold_reads")))? {
+    case.ask("dag/export", |at| at.export(&Graph::oldest().root))?;
+    let leaf = unread(case.dice.below(UNREAD_LEAVES));
+    if 0 < case.ask("dag/export", |at| at.export(&leaf.root).and_then(|_| traffic(at, "cold_reads")))? {
         case.took_effect();
     }
     Ok(())
+}
+
+/// A read block returns to the disk, so further cold reads need other blocks.
+fn unread(number: u64) -> Graph {
+    Graph::leaf(format!("unread {number}"))
 }
 
 fn traffic(at: &Endpoint, counter: &str) -> Result<u64> {
@@ -53,5 +63,6 @@ fn traffic(at: &Endpoint, counter: &str) -> Result<u64> {
 
 /// Just above 5/8 of the smallest room.
 const BALLAST_MIB: u8 = 162;
+const UNREAD_LEAVES: u64 = 32;
 const PUTS_AT_ONCE: usize = 6;
 const EVICTION_TIME_MAX: Duration = Duration::from_secs(120);

@@ -73,7 +73,7 @@ impl Workload for Clients {
         if Instant::now() < self.end + overtime { Progress::Working } else { Progress::Enough }
     }
 
-    fn judge(mut self: Box<Self>, _: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+    fn judge(mut self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
         self.world.records().is_under_load = false;
         for thread in self.threads.drain(..) {
             ensure!(thread.join().is_ok(), "a client panicked");
@@ -86,7 +86,11 @@ impl Workload for Clients {
                 Ok(())
             })?;
             world.play("the end", last_change);
-            judge::cluster(world)
+            let summary = judge::cluster(world)?;
+            for feature in &world.features {
+                (feature.finish)(world, &mut stage.members).context(feature.name)?;
+            }
+            Ok(summary)
         });
         outcome.violations.extend(self.idle().iter().map(|name| format!("the feature `{name}` never took effect")));
         let records = world.records();

@@ -1,0 +1,129 @@
+//! The cases that read cold blocks through the gateway.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::process::Stdio;
+use std::time::Instant;
+use std::{fs, thread};
+
+use anyhow::{Context, Result, ensure};
+use xtask::process;
+
+use crate::bench::far_bucket::rig::{Rig, checkpoint};
+use crate::bench::process_table::resident_mib_max;
+use crate::bench::row::Row;
+use crate::cluster::dice::Dice;
+use crate::s3::content::{BLOCK_BYTES, blocks, covering};
+use crate::s3::lone::Lone;
+use crate::s3::objects::curl;
+
+pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
+    let (folder, files) = (rig.stage.folder().join("site"), 2 * mib);
+    let path = |file: u64| format!("{}/{file}.bin", file / 64);
+    for file in 0..files {
+        fs::create_dir_all(folder.join(path(file)).with_file_name(""))?;
+        fs::write(folder.join(path(file)), rig.content.bytes(&offsets(file)))?;
+    }
+    let node = rig.attached()?;
+    let root = process::capture(rig.lone.tenant.command("add --quiet").arg(&folder))?;
+    fs::remove_dir_all(folder)?;
+    let _node = rig.cool(node, mib)?;
+
+    let mut dice = Dice::new(0);
+    let reads: Vec<u64> = (0..READS_PER_FILE * files).map(|_| skewed(&mut dice, files)).collect();
+    let (before, begun) = (rig.settled()?, Instant::now());
+    at_once(|reader| {
+        reads.iter().skip(reader as usize).step_by(READERS as usize).try_for_each(|file| {
+            rig.lone.read(&format!("{}/{}", root.trim(), path(*file)), &rig.content.bytes(&offsets(*file)))
+        })
+    })?;
+    let (seconds, traffic) = (begun.elapsed().as_secs_f64(), rig.settled()?.since(before));
+    let length = |file: &u64| (offsets(*file).end - offsets(*file).start) as f64;
+    let distinct: f64 = BTreeSet::from_iter(&reads).into_iter().map(length).sum();
+    let (title, ratio) = (format!("site of {mib} MiB, {} reads", reads.len()), traffic.down as f64 / distinct);
+    rows.extend([
+        Row::new(format!("{title}: served"), reads.iter().map(length).sum::<f64>() / MIB, "MiB"),
+        Row::new(format!("{title}: distinct"), distinct / MIB, "MiB"),
+        Row::new(format!("{title}: time"), seconds, "s"),
+        Row::new(format!("{title}: requests to the bucket"), traffic.requests as f64, "requests"),
+        Row::new(format!("{title}: fetched / distinct"), ratio, "times").within(1.2),
+    ]);
+    ensure!(1.0 <= ratio, "a part of the site wasn't cold");
+    Ok(())
+}
+
+pub(crate) fn ranges(rig: &Rig, count: u64, rows: &mut Vec<Row>) -> Result<()> {
+    let (node, mib) = (rig.attached()?, count * SLOT_MIB);
+    let root = rig.lone.tenant.add(&rig.content, 0..blocks(mib))?;
+    let _node = rig.cool(node, mib)?;
+    let (mut dice, mut worst, mut before) = (Dice::new(0), [0.0_f64; RANGE_BYTES.len()], rig.settled()?);
+    for (slot, kind) in (0..count).zip((0..RANGE_BYTES.len()).cycle()) {
+        // The gateway may read the first block for the file's type.
+        let start = ((slot * SLOT_MIB + 1) << 20) + dice.below(1 << 20);
+        let range = start..start + RANGE_BYTES[kind];
+        rig.lone.read_range(&root, &rig.content, &range)?;
+        let (after, needed) = (rig.settled()?, covering(&range).count() as u64 * BLOCK_BYTES);
+        let fetched = after.since(before).down;
+        ensure!(needed <= fetched, "the range {range:?} wasn't cold: the node fetched {fetched} bytes");
+        (worst[kind], before) = (worst[kind].max(fetched as f64 / needed as f64), after);
+    }
+    rows.extend(RANGE_BYTES.iter().zip(worst).map(|(bytes, ratio)| {
+        Row::new(format!("range of {bytes} B: fetched / its blocks, at worst"), ratio, "times").within(1.5)
+    }));
+    Ok(())
+}
+
+pub(crate) fn memory(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
+    let work = |lone: &Lone| {
+        let (root, share) = (lone.tenant.add(&rig.content, 0..blocks(mib))?, (mib << 20) / READERS);
+        at_once(|reader| {
+            let mut download = curl(&format!("http://{}/ipfs/{root}", lone.gateway()));
+            download.arg("--range").arg(format!("{}-{}", reader * share, (reader + 1) * share - 1));
+            process::capture(download.stdout(Stdio::null())).map(drop)
+        })
+    };
+    let node = rig.attached()?;
+    work(&rig.lone)?;
+    checkpoint(&rig.lone)?;
+    ensure!(0 < rig.lone.tenant.status(0)?.traffic.cold_reads, "no download needed the bucket");
+    let with = resident_mib_max(node.id())?;
+    drop(node);
+    let plain = rig.second()?;
+    plain.init()?;
+    let node = plain.serve(None)?;
+    work(&plain)?;
+    let (title, without) = (format!("peak memory, {mib} MiB up and down"), resident_mib_max(node.id())?);
+    rows.extend([
+        Row::new(format!("{title}: bucket"), with, "MiB"),
+        Row::new(format!("{title}: none"), without, "MiB"),
+        Row::new(format!("{title}: bucket - none"), with - without, "MiB").within(256.0),
+    ]);
+    Ok(())
+}
+
+/// The part of the content that a file of the site has.
+fn offsets(file: u64) -> Range<u64> {
+    file << 21..(file << 21) + (FILE_KIB[file as usize % FILE_KIB.len()] << 10)
+}
+
+/// A file, about by Zipf's law. A prime scatters the popular files over the packs.
+fn skewed(dice: &mut Dice, files: u64) -> u64 {
+    let rank = ((files + 1) as f64).powf(dice.below(1 << 20) as f64 / MIB) as u64;
+    rank * 1_000_003 % files
+}
+
+fn at_once(read: impl Fn(u64) -> Result<()> + Sync) -> Result<()> {
+    let read = &read;
+    thread::scope(|scope| {
+        let threads: Vec<_> = (0..READERS).map(|reader| scope.spawn(move || read(reader))).collect();
+        threads.into_iter().try_for_each(|thread| thread.join().ok().context("a reader panicked")?)
+    })
+}
+
+/// Half a MiB on average.
+const FILE_KIB: [u64; 4] = [32, 96, 384, 1_536];
+const READS_PER_FILE: u64 = 4;
+const READERS: u64 = 12;
+const RANGE_BYTES: [u64; 4] = [5 << 20, 1 << 20, 100 << 10, 1];
+const SLOT_MIB: u64 = 8;
+const MIB: f64 = (1 << 20) as f64;
