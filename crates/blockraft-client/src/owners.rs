@@ -31,9 +31,7 @@ impl Client {
         }
     }
 
-    /// Removes an owner that has neither pins nor uploads. Returns whether the owner existed.
-    ///
-    /// Remove its tokens first: they would still read blocks, and act for a later owner of that name.
+    /// Removes an owner that has no tokens, pins or uploads. Returns whether the owner existed.
     ///
     /// # Errors
     ///

@@ -118,6 +118,7 @@ async fn replace(
     let pins = caller.pins(&served.node).expiring(expires);
     let Entry { id: old, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned(), cid.to_string()]);
+    record.affects(&pin.owner);
     let id = pins.place_instead(old, order).await.map_err(|error| refusal_of(error, &cid))?;
     answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
 }
@@ -131,6 +132,7 @@ async fn remove(
     let pins = caller.pins(&served.node);
     let Entry { id, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
+    record.affects(&pin.owner);
     pins.cancel(id).await?;
     Ok(StatusCode::ACCEPTED.into_response())
 }

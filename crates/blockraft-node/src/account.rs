@@ -97,7 +97,8 @@ pub enum ChargeError {
     Stopping,
     /// The quota of the owner has no room for the blocks.
     #[error(
-        "the owner's quota has no room for the blocks: remove pins, or have the quota raised; `ipfs repo stat` shows the usage"
+        "the owner's quota has no room for the blocks: remove pins, or ask the operator to raise the quota or to collect \
+         unpinned uploads, which count even if they failed; `ipfs repo stat` shows the usage"
     )]
     OverQuota,
     /// The owner doesn't exist.

@@ -10,6 +10,7 @@ use thiserror::Error;
 use crate::answer::Answer;
 use crate::node::Node;
 use crate::read::read_error::ReadError;
+use crate::token::{TOKENS, Token};
 use crate::write::once::foreign_outcome;
 
 /// Why an owner wasn't changed.
@@ -21,6 +22,9 @@ pub enum OwnerError {
         "the owner still has pins or unpinned uploads: see `blockraft pin ls --owner`, and run `blockraft pin rm --owner` and `blockraft gc --remove`"
     )]
     InUse,
+    /// The token with this name would act for a later owner of the same name.
+    #[error("a token still names this owner: run `blockraft token rm {0}`")]
+    HasToken(String),
     /// The rights break a rule.
     #[error(
         "an owner has at most {GRANTS_MAX} references, none below blockraft/, and keeps the right to share until its pins with names that begin with public/ are removed"
@@ -71,6 +75,13 @@ impl Node {
         if GRANTS_MAX < update.grant.len().max(update.revoke.len()) {
             return Err(OwnerError::Rights);
         }
+        // A token may have been made during the removal of an earlier owner, or by a call that has just made this one.
+        if self.is_new(&owner).await?
+            && let Some(name) = self.token_of(&owner).await?
+            && self.is_new(&owner).await?
+        {
+            return Err(OwnerError::HasToken(name));
+        }
         match self.request(turn, RequestCommand::Owner(owner, OwnerChange::Set(update))).await? {
             (GraphOutcome::Done, position) => Ok(position),
             (GraphOutcome::NotAllowed, _) => Err(OwnerError::Rights),
@@ -78,16 +89,39 @@ impl Node {
         }
     }
 
-    /// Removes an owner that has neither pins nor uploads, and tells whether it existed. Its tokens stay.
+    /// Removes an owner that has no tokens, pins or uploads, and tells whether it existed.
     ///
     /// # Errors
     /// See [`OwnerError`].
     pub async fn remove_owner(&self, turn: Option<Turn>, owner: Owner) -> Result<Answer<bool>, OwnerError> {
+        if let Some(name) = self.token_of(&owner).await? {
+            return Err(OwnerError::HasToken(name));
+        }
         match self.request(turn, RequestCommand::Owner(owner, OwnerChange::Remove)).await? {
             (GraphOutcome::Done, position) => Ok(Answer { value: true, position }),
             (GraphOutcome::OwnerAbsent, position) => Ok(Answer { value: false, position }),
             (GraphOutcome::NotAllowed, _) => Err(OwnerError::InUse),
             _ => Err(foreign_outcome().into()),
+        }
+    }
+
+    async fn is_new(&self, owner: &Owner) -> Result<bool, WriteError> {
+        Ok(self.owner(owner, Consistency::Linearizable).await.map_err(|error| self.unread(&error))?.value.is_none())
+    }
+
+    /// The name of the owner's first token.
+    async fn token_of(&self, owner: &Owner) -> Result<Option<String>, WriteError> {
+        let mut after = None;
+        loop {
+            let page = self.references(TOKENS.to_owned(), after, usize::MAX, Consistency::Linearizable).await;
+            let page = page.map_err(|error| self.unread(&error))?.value;
+            let found = page.references.iter().find(|(_, reference)| {
+                Token::from_target(&reference.target).is_ok_and(|token| token.owner() == Some(owner))
+            });
+            after = page.next;
+            if found.is_some() || after.is_none() {
+                return Ok(found.map(|(name, _)| name.as_str().trim_start_matches(TOKENS).to_owned()));
+            }
         }
     }
 }

@@ -1,8 +1,10 @@
 //! The lines of the audit log and of the request log. Public only for the node's front ends; may change in any release.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use blockraft_catalog::Owner;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::{Level, debug, enabled, field, info};
@@ -35,6 +37,7 @@ struct Facts {
     /// The outcomes of the first objects. The others have `outcome`.
     outcomes: Vec<String>,
     outcome: Option<String>,
+    owners: BTreeSet<String>,
 }
 
 impl RequestRecord {
@@ -54,6 +57,7 @@ impl RequestRecord {
                 objects: Vec::new(),
                 outcomes: Vec::new(),
                 outcome: None,
+                owners: BTreeSet::new(),
             }))
         }))
     }
@@ -74,6 +78,16 @@ impl RequestRecord {
         self.change(|facts| {
             let most = if facts.log == Some(Log::Audit) { usize::MAX } else { LINE_OBJECTS_MAX };
             facts.objects = objects().into_iter().take(most).map(|object| shown(object.as_ref())).collect();
+        });
+    }
+
+    /// Adds the owners of pins that the request removes or replaces.
+    pub fn affects<'a>(&self, owners: impl IntoIterator<Item = &'a Owner>) {
+        self.change(|facts| {
+            for owner in owners.into_iter().map(Owner::as_str) {
+                let fits = facts.owners.len() < LINE_OBJECTS_MAX || facts.owners.contains(owner);
+                facts.owners.insert(if fits { owner } else { "…" }.to_owned());
+            }
         });
     }
 
@@ -104,7 +118,10 @@ impl Facts {
     fn write(&self, objects: &[&str], outcome: &str) {
         let (who, action, from) = (&self.who, &self.action, self.from.map(field::display));
         match self.log {
-            Some(Log::Audit) => info!(target: AUDIT_TARGET, ?who, ?action, ?objects, ?outcome, from, "audited"),
+            Some(Log::Audit) => {
+                let owners = (!self.owners.is_empty()).then(|| field::debug(Vec::from_iter(&self.owners)));
+                info!(target: AUDIT_TARGET, ?who, ?action, ?objects, ?outcome, owners, from, "audited");
+            }
             Some(Log::Requests) => {
                 let ms = self.begun.elapsed().as_millis();
                 debug!(target: REQUESTS_TARGET, ?who, ?action, ?objects, ?outcome, from, ms, "requested");

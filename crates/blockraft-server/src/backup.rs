@@ -10,7 +10,8 @@ mod unfinished;
 
 pub use new_bucket::Takeover;
 pub use restore::{RestoreOptions, Restored, restore};
-pub use root::{RootRestore, RootRestoreError};
+pub use root::{RestoredPin, RootRestore, RootRestoreError};
 pub use source::ClusterSource;
 
 pub use crate::bucket::key_file::s3_settings;
+pub use crate::bucket::opener::s3_opener;

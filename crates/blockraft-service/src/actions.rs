@@ -4,6 +4,8 @@
 #![warn(clippy::wildcard_enum_match_arm)]
 
 use blockraft_blocks::{Cid, Multihash};
+use blockraft_catalog::Target;
+use blockraft_node::settings_gate::{Head, SETTINGS};
 use blockraft_types::MembershipChange;
 use blockraft_wire::client::graph::{CollectPurpose, Vertex};
 use blockraft_wire::client::swarm::SwarmOperation;
@@ -12,7 +14,7 @@ use blockraft_wire::client::{
     OwnerUpdate, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
 };
 
-/// A request as the logs describe it. Making one allocates nothing.
+/// A request as the logs describe it.
 pub(crate) struct Action<'a>(pub(crate) &'static str, pub(crate) Audited, pub(crate) Object<'a>);
 
 /// Whether a request gets a line in the audit log.
@@ -20,7 +22,7 @@ pub(crate) struct Action<'a>(pub(crate) &'static str, pub(crate) Audited, pub(cr
 pub(crate) enum Audited {
     Yes,
     No,
-    /// Unless this page of a collection removes nothing.
+    /// Unless this page of a collection removes nothing, or this step leaves the value of a setting alone.
     UnlessIdle,
 }
 
@@ -135,6 +137,17 @@ fn in_session(change: &GraphChange) -> Action<'_> {
 }
 
 fn reference(change: &ReferenceChange) -> Action<'_> {
+    if let Some(key) = change.name.strip_prefix(SETTINGS) {
+        let [before, after] = [&change.expected, &change.target].map(|head| match head {
+            Some(head) => Target(head.clone()).record::<Head>().ok().map(|head| head.value),
+            None => Some(None),
+        });
+        return match after {
+            Some(_) if before == after => Action("config/begin", Audited::UnlessIdle, Object::Name(key)),
+            Some(None) => audited("config/unset", Object::Name(key)),
+            _ => audited("config/set", Object::Name(key)),
+        };
+    }
     let audited = if change.name.starts_with(SETTING_PARTS) { Audited::No } else { Audited::Yes };
     Action(if change.target.is_some() { "ref/set" } else { "ref/rm" }, audited, Object::Reference(change))
 }

@@ -3,9 +3,10 @@
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_node::request_record::{Log, RequestRecord};
 use blockraft_transport_quic::ClientName;
-use blockraft_wire::client::swarm::SwarmAnswer;
+use blockraft_types::MembershipChange;
+use blockraft_wire::client::swarm::{SwarmAnswer, SwarmFault};
 use blockraft_wire::client::{
-    Answer, AnyRequest, BucketAnswer, ChangeMembersOutcome, DeleteOutcome, GraphAnswer, GraphResponse,
+    Answer, AnyRequest, AuditScope, BucketAnswer, ChangeMembersOutcome, DeleteOutcome, GraphAnswer, GraphResponse,
     InspectionAnswer, Refusal, Response,
 };
 use bytes::Bytes;
@@ -15,7 +16,7 @@ use crate::references::OWN_NAMES;
 
 /// The records of a request under way.
 pub(crate) struct Records {
-    audit: RequestRecord,
+    pub(crate) audit: RequestRecord,
     request: RequestRecord,
     audited: Audited,
 }
@@ -41,16 +42,23 @@ impl Records {
             match response {
                 Response::Answered { answer, .. } => self.of_basic(answer),
                 Response::Refused(Refusal::OutcomeUnknown) => return,
-                Response::Refused(Refusal::GiveUp { reason }) => format!("refused: {reason:?}"),
-                Response::Refused(Refusal::RetryLater { reason }) => format!("error: {reason:?}"),
-                Response::Refused(Refusal::RetryElsewhere { reason, .. }) => format!("error: {reason:?}"),
+                Response::Refused(Refusal::GiveUp { reason }) => format!("refused: {reason}"),
+                Response::Refused(Refusal::RetryLater { reason }) => format!("error: {reason}"),
+                Response::Refused(Refusal::RetryElsewhere { reason, .. }) => format!("error: {reason}"),
             }
         } else if let Ok(GraphResponse::Answered { answer, .. }) =
             GraphResponse::decode_parts(head.clone(), tail.clone())
         {
             self.of_graph(answer)
         } else if let Ok((_, SwarmAnswer::Failed(fault, _))) = SwarmAnswer::decode_parts(head.clone(), tail.clone()) {
-            format!("error: {fault:?}")
+            match fault {
+                SwarmFault::Absent => "absent",
+                SwarmFault::Invalid => "refused: the request is invalid",
+                SwarmFault::Off => "refused: the feature is off",
+                SwarmFault::Unreachable => "error: unreachable",
+                _ => "error",
+            }
+            .to_owned()
         } else if let Ok(InspectionAnswer::Failed(cause)) = InspectionAnswer::decode_parts(head.clone(), tail.clone()) {
             format!("error: {cause}")
         } else {
@@ -114,10 +122,14 @@ impl Records {
             GraphAnswer::PinIncomplete { .. } => "error: blocks are missing",
             GraphAnswer::PinRefused { reason } => return format!("refused: {reason}"),
             GraphAnswer::HeldByImport => "refused: collection is paused",
-            GraphAnswer::ImportsFull
-            | GraphAnswer::ImportExpired
-            | GraphAnswer::ReferenceDiffers
-            | GraphAnswer::MemberTooOld { .. } => return format!("refused: {answer:?}"),
+            GraphAnswer::ImportsFull => "refused: too many imports are open",
+            GraphAnswer::ImportExpired => "refused: the import has expired",
+            GraphAnswer::ReferenceDiffers => "refused: the reference isn't as expected",
+            GraphAnswer::MemberTooOld { .. } => "refused: a member runs an older release",
+            GraphAnswer::ReferenceChanged if self.audited == Audited::UnlessIdle => {
+                self.audit.discard();
+                DONE
+            }
             GraphAnswer::Unpinned { .. } | GraphAnswer::PinsRemoved { .. } | GraphAnswer::ReferenceChanged => DONE,
             GraphAnswer::ImportOpened { .. } | GraphAnswer::ImportFound | GraphAnswer::Imports(_) => DONE,
             GraphAnswer::Pinned { .. } | GraphAnswer::Pins { .. } | GraphAnswer::NamedPins { .. } => DONE,
@@ -164,8 +176,18 @@ fn texts(object: &Object<'_>) -> Vec<String> {
             let text = |cid: Option<&Cid>| cid.map(Cid::to_string).unwrap_or_default();
             vec![change.name.clone(), text(change.expected.as_ref()), text(change.target.as_ref())]
         }
-        Object::Members(change) => vec![format!("{change:?}")],
-        Object::Scope(scope) => vec![format!("{scope:?}")],
+        Object::Members(MembershipChange::AddLearner { node, address, .. }) => {
+            [format!("add:{}", node.0)].into_iter().chain(address.clone()).collect()
+        }
+        Object::Members(MembershipChange::Reconfigure { promote, remove }) => {
+            let promoted = promote.iter().map(|node| format!("promote:{}", node.0));
+            promoted.chain(remove.iter().map(|node| format!("remove:{}", node.0))).collect()
+        }
+        Object::Members(MembershipChange::Revert) => vec!["revert".to_owned()],
+        Object::Scope(AuditScope::Digests) => vec!["digests".to_owned()],
+        Object::Scope(AuditScope::Holds) => vec!["holds".to_owned()],
+        Object::Scope(AuditScope::AcceptCounts) => vec!["accept-counts".to_owned()],
+        Object::Scope(_) => vec!["unknown".to_owned()],
     }
 }
 

@@ -2,6 +2,7 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::PinRoot;
+use blockraft_node::request_record::RequestRecord;
 use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError, UnpinNames};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{ImportId, Position, Turn};
@@ -17,13 +18,18 @@ use crate::references;
 use crate::served::Served;
 
 /// Performs a request.
-pub(crate) async fn perform(served: &Served, client: &ClientName, request: GraphRequest) -> GraphResponse {
+pub(crate) async fn perform(
+    served: &Served,
+    client: &ClientName,
+    request: GraphRequest,
+    audit: &RequestRecord,
+) -> GraphResponse {
     let GraphRequest { position, operation } = request;
     let done = match operation {
         _ if needs_administrator(&operation) && client.as_str() != ADMINISTRATOR => {
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
         }
-        GraphOperation::InSession { turn, change } => in_session(served, turn, *change).await,
+        GraphOperation::InSession { turn, change } => in_session(served, turn, *change, audit).await,
         GraphOperation::KeptVersions(name) => lifetimes::kept(served, name).await,
         GraphOperation::Imports => imports(served).await,
         GraphOperation::Sweep { after } => match served.node.sweep(after, SWEEP_PAGE).await {
@@ -82,7 +88,7 @@ fn needs_administrator(operation: &GraphOperation) -> bool {
     reference.name.starts_with(references::OWN_NAMES)
 }
 
-async fn in_session(served: &Served, turn: Turn, change: GraphChange) -> Done {
+async fn in_session(served: &Served, turn: Turn, change: GraphChange, audit: &RequestRecord) -> Done {
     match change {
         GraphChange::SetExpiry(cid, pin, terms) => lifetimes::set_expiry(served, turn, &cid, &pin, &terms).await,
         GraphChange::KeepVersions(name, versions) => lifetimes::keep(served, turn, name, versions).await,
@@ -92,7 +98,9 @@ async fn in_session(served: &Served, turn: Turn, change: GraphChange) -> Done {
             Ok(root) => pinning::add(served, Some(turn), root, &options).await,
             Err(error) => undone(served, &error),
         },
-        GraphChange::RemovePins(cid, options) => pinning::remove(served, turn, PinRoot::for_cid(&cid), &options).await,
+        GraphChange::RemovePins(cid, options) => {
+            pinning::remove(served, turn, PinRoot::for_cid(&cid), &options, audit).await
+        }
         GraphChange::AddPinWith(cid, options, terms) => owners::add_pin(served, turn, &cid, &options, &terms).await,
         GraphChange::RemovePinsOf(cid, options, owner) => {
             owners::remove_pins(served, turn, &cid, &options, owner.as_deref()).await

@@ -72,11 +72,15 @@ pub(super) async fn remove(
     let id = parse_id(&id)?;
     let pin = pins.get(id, Consistency::Linearizable).await?.ok_or_else(absent)?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
-    if let Some(reference) = pin.name.kept_reference() {
+    record.affects(&pin.owner);
+    pins.cancel(id).await?;
+    // The pin of an interrupted deploy has such a name too, but is no version.
+    if let Some(reference) = pin.name.kept_reference()
+        && pins.get(id, Consistency::Linearizable).await?.is_some()
+    {
         let refusal = format!("the pin keeps a version of the reference {reference:?}; see `blockraft ref keep`");
         return Err(Refusal::new(StatusCode::CONFLICT, refusal));
     }
-    pins.cancel(id).await?;
     Ok(StatusCode::ACCEPTED)
 }
 

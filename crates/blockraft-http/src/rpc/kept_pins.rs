@@ -1,10 +1,10 @@
 //! The complete pins as Kubo lists them: each CID once for each type, with the newest name.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_catalog::PinQuery;
+use blockraft_catalog::{PinPlace, PinQuery, Vertex};
 use blockraft_node::{Consistency, PinExtent, PinInfo, PinSet};
 
 use crate::rpc::failure::Failure;
@@ -13,6 +13,10 @@ use crate::rpc::failure::Failure;
 pub(crate) struct KeptPins {
     pins: PinSet,
     after: Option<Multihash>,
+    /// The place in the index of an owner.
+    place: Option<PinPlace>,
+    /// The listed roots that have pins on other pages of that index. Beyond [`ROOTS_MAX`], a root is listed again.
+    listed: BTreeSet<Vertex>,
     is_over: bool,
 }
 
@@ -21,7 +25,7 @@ pub(crate) type Names = BTreeMap<(Cid, PinExtent), String>;
 
 impl KeptPins {
     pub(crate) fn new(pins: &PinSet) -> Self {
-        Self { pins: pins.clone(), after: None, is_over: false }
+        Self { pins: pins.clone(), after: None, place: None, listed: BTreeSet::new(), is_over: false }
     }
 
     /// The next page, which may be empty; `None` behind the last.
@@ -30,33 +34,25 @@ impl KeptPins {
             return Ok(None);
         }
         let key = |pin: &PinInfo| (pin.cid.clone(), pin.extent);
-        if self.after.is_none()
-            && self.pins.owner().is_some()
-            && let Some(all) = self.all_if_few().await?
-        {
-            self.is_over = true;
-            return Ok(Some(newest_names(all, key)));
+        if self.pins.owner().is_some() {
+            return Ok(Some(newest_names(self.next_of_owner(LIST_LIMIT_MAX).await?, key)));
         }
         let page = self.pins.list(self.after, Consistency::default()).await?.value;
         (self.after, self.is_over) = (page.next, page.next.is_none());
         Ok(Some(newest_names(page.items, key)))
     }
 
-    /// The pins of an owner, the oldest first, unless they are too many to remember. The listing by root reads the pins of
-    /// all owners.
-    async fn all_if_few(&self) -> Result<Option<Vec<PinInfo>>, Failure> {
-        let (mut all, mut after) = (Vec::new(), None);
-        while all.len() < FEW {
-            let page =
-                self.pins.search(&PinQuery::default(), after, LIST_LIMIT_MAX, Consistency::default()).await?.value;
-            all.extend(page.items);
-            after = page.next;
-            if after.is_none() {
-                all.sort_by_key(|pin| pin.id);
-                return Ok(Some(all));
-            }
+    /// All pins of the next roots in the owner's index. The listing by root would read the pins of all owners.
+    async fn next_of_owner(&mut self, limit: usize) -> Result<Vec<PinInfo>, Failure> {
+        let page =
+            self.pins.search(&PinQuery::default(), self.place.take(), limit, Consistency::default()).await?.value;
+        (self.is_over, self.place) = (page.next.is_none(), page.next);
+        let (ids, roots): (BTreeSet<_>, BTreeSet<_>) = page.items.iter().map(|pin| (pin.id, pin.root.vertex())).unzip();
+        let pins = self.pins.of_roots(&roots - &self.listed).await?;
+        if self.listed.len() < ROOTS_MAX {
+            self.listed.extend(pins.iter().filter(|pin| !ids.contains(&pin.id)).map(|pin| pin.root.vertex()));
         }
-        Ok(None)
+        Ok(pins)
     }
 }
 
@@ -84,8 +80,31 @@ pub(crate) async fn recursive_roots(pins: &PinSet) -> Result<Vec<Cid>, Failure> 
     Ok(roots)
 }
 
-/// The most pins of an owner that make one page.
-const FEW: usize = 10_000;
-
 /// The most roots that a listing remembers.
 const ROOTS_MAX: usize = 1 << 18;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::Codec;
+    use blockraft_node::{Owner, OwnerUpdate, PinOptions};
+
+    use super::KeptPins;
+    use crate::tests::site::Site;
+
+    #[tokio::test]
+    async fn the_pins_of_a_root_come_together_and_once_from_the_pages_of_an_owner() {
+        let (site, alice) = (Site::new().await, "alice".parse::<Owner>().unwrap());
+        site.access.node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
+        let (all, own) = (site.access.node.pin_set(), site.access.node.pin_set().of_owner(alice));
+        for (set, bytes, name) in [(&own, "1", "a"), (&own, "2", "b"), (&own, "1", "c"), (&all, "1", "d")] {
+            set.add(&site.add_block(Codec::RAW, bytes).await, &PinOptions::default().named(name)).await.unwrap();
+        }
+        let (mut listing, mut pages) = (KeptPins::new(&own), Vec::<String>::new());
+        while !listing.is_over {
+            let page = listing.next_of_owner(1).await.unwrap();
+            pages.push(page.iter().map(|pin| pin.name.as_str()).collect());
+        }
+        pages.retain(|names| !names.is_empty());
+        assert_eq!(pages, ["ac", "b"]);
+    }
+}

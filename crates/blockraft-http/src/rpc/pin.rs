@@ -71,7 +71,9 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     let mut removed = Vec::new();
     for path in call.query.some_arguments()? {
         let cid = block_at(&access, &path).await?;
-        match set.remove(&cid, &UnpinOptions::new(extents).exact_cid()).await.map(|answer| answer.value) {
+        let options = UnpinOptions::new(extents).exact_cid();
+        match set.remove_audited(None, PinRoot::for_cid(&cid), &options, &call.record).await.map(|answer| answer.value)
+        {
             Ok(Some(_)) => removed.push(text.text(&cid)),
             Ok(None) => return Err(Failure::new(format!("{cid}: not pinned or pinned indirectly"))),
             Err(PinError::PinnedRecursively) => return Err(Failure::new(format!("{cid} is pinned recursively"))),

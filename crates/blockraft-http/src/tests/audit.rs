@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Codec;
 use blockraft_node::request_record::{Log, RequestRecord};
+use blockraft_node::{Owner, OwnerUpdate, PinOptions};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -63,6 +64,19 @@ async fn a_removed_order_is_logged_with_its_root_and_name() {
     let path = format!("/pins/{}", placed["requestid"].as_str().unwrap());
     assert_eq!(ask(site.api, "DELETE", &path, &[]).await.status, 202);
     let line = format!(r#"who="local" action="DELETE {path}" objects=["{cid}", "photos"] outcome="done""#);
+    assert_eq!(trace.lines("audited"), [line]);
+}
+
+#[tokio::test]
+async fn a_removal_names_the_owners_that_lost_pins() {
+    let (trace, _traced) = Trace::at(Level::INFO);
+    let site = Site::new().await;
+    let (node, cid) = (&site.access.node, site.add_block(Codec::RAW, "kept").await);
+    let alice: Owner = "alice".parse().unwrap();
+    node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
+    node.pin_set().of_owner(alice).add(&cid, &PinOptions::default()).await.unwrap();
+    assert_eq!(ask(site.api, "POST", &format!("/api/v0/pin/rm?arg={cid}"), &[]).await.status, 200);
+    let line = format!(r#"who="local" action="pin/rm" objects=["{cid}"] outcome="done" owners=["alice"]"#);
     assert_eq!(trace.lines("audited"), [line]);
 }
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use blockraft_blocks::Codec;
-use blockraft_catalog::ReferenceChange;
-use blockraft_node::{Node, Owner, OwnerUpdate};
+use blockraft_catalog::{Label, ReferenceChange};
+use blockraft_node::{Node, Owner, OwnerError, OwnerUpdate};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -117,6 +117,38 @@ async fn each_owner_pays_for_its_own_fetch() {
     assert!(refused.text().contains("quota has no room for the blocks"), "{}", refused.text());
     read(&bob.call(&command, b"").await, 200);
     assert_eq!([alice.used().await, bob.used().await], [0, 5]);
+}
+
+#[tokio::test]
+async fn no_token_passes_to_a_later_owner_of_the_same_name() {
+    let site = Site::new().await;
+    let (node, alice) = (&site.access.node, || "alice".parse::<Owner>().unwrap());
+    let name: TokenName = "old".parse().unwrap();
+    let target = Some(Token::issue_for(alice(), &name, [7; 32], Scope::Pin, None).0.to_target());
+    let change =
+        |expected, target| node.change_reference(ReferenceChange { name: name.token_label(), expected, target });
+    change(None, target.clone()).await.unwrap();
+    assert_eq!(node.set_owner(None, alice(), quota(1)).await, Err(OwnerError::HasToken("old".to_owned())));
+    change(target, None).await.unwrap();
+    owned_token(node, "new", "alice", quota(1)).await;
+    assert_eq!(node.remove_owner(None, alice()).await.unwrap_err(), OwnerError::HasToken("new".to_owned()));
+}
+
+#[tokio::test]
+async fn a_pin_with_the_name_of_a_version_can_be_removed_on_the_page_unless_it_is_one() {
+    let site = Site::new().await;
+    let (node, www) = (&site.access.node, Label::new("www").unwrap());
+    let (staged, served) = (site.add_block(Codec::RAW, "staged").await, site.add_block(Codec::RAW, "served").await);
+    let mut update = OwnerUpdate::default();
+    update.grant.push(www.clone());
+    let (alice, pins) = (User::new(&site, "alice", update).await, node.pin_set().of_owner("alice".parse().unwrap()));
+    node.keep_versions_in(None, www.clone(), 1).await.unwrap();
+    Box::pin(pins.deploy(&www, &served, |_| true)).await.unwrap();
+    read(&alice.call(&format!("pin/add?arg={staged}&name=blockraft/ref/www"), b"").await, 200);
+    for (cid, status) in [(staged, 202), (served, 409)] {
+        let target = format!("/page/pins/{}", pins.of(&cid).await.unwrap()[0].id.unwrap());
+        assert_eq!(alice.send("DELETE", &target, &Value::Null).await.status, status);
+    }
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Listings of pins: by root, by age, and by a block that they cover.
 
 use core::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
@@ -37,6 +38,22 @@ impl PinSet {
     /// See [`ReadError`].
     pub async fn of(&self, root: &Cid) -> Result<Vec<PinInfo>, ReadError> {
         let mut pins = self.pins_named(PinRoot::for_cid(root), PinNames::All).await?.value;
+        self.restore_cids(&mut pins).await?;
+        Ok(pins)
+    }
+
+    /// The pins of these roots in this node's replica, for each root the oldest first. Only for the node's front ends.
+    #[doc(hidden)]
+    pub async fn of_roots(&self, roots: BTreeSet<Vertex>) -> Result<Vec<PinInfo>, ReadError> {
+        let owner = self.owner.clone();
+        let look = move |rows: &CatalogReader<_>| {
+            let mut pins = Vec::new();
+            for root in roots {
+                pins.extend(pins_of(rows, owner.as_ref(), PinRoot::any(root), &PinNames::All)?.value);
+            }
+            Ok(pins)
+        };
+        let mut pins: Vec<PinInfo> = self.node.shared.reader.read_aside(look).await?;
         self.restore_cids(&mut pins).await?;
         Ok(pins)
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Lack, Outcome, Owner, PinRoot, ReferenceChange, RequestCommand};
+use blockraft_catalog::{Lack, Outcome, Owner, PinId, PinRoot, ReferenceChange, RequestCommand};
 use blockraft_files::{Keeper, check_inline_root};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Position, Turn};
@@ -22,6 +22,7 @@ use crate::pins::linking::Pinning;
 use crate::pins::options::{extent_of, new_pin, selection};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::references::{PublishError, published};
+use crate::request_record::RequestRecord;
 
 /// The pins of the cluster, through one node. Pinned blocks can be neither deleted nor collected.
 ///
@@ -135,8 +136,22 @@ impl PinSet {
         root: PinRoot,
         options: &UnpinOptions,
     ) -> Result<Answer<Option<PinExtent>>, PinError> {
+        self.remove_audited(turn, root, options, &RequestRecord::default()).await
+    }
+
+    /// Likewise, and tells `record` which other owners have lost pins. Only for the node's front ends.
+    #[doc(hidden)]
+    pub async fn remove_audited(
+        &self,
+        turn: Option<Turn>,
+        root: PinRoot,
+        options: &UnpinOptions,
+        record: &RequestRecord,
+    ) -> Result<Answer<Option<PinExtent>>, PinError> {
         let selection = selection(root, options)?;
         let pins = self.pins_named(selection.root, selection.names.clone()).await?;
+        let foreign = pins.value.iter().filter(|pin| record.is_on() && !self.owns(pin));
+        let foreign: Vec<(PinId, Owner)> = foreign.filter_map(|pin| pin.id.zip(pin.owner.clone())).collect();
         let known = pins.value.iter().filter_map(|pin| pin.id).collect();
         let Answer { value, position } =
             match self.remove_pins(turn, RequestCommand::RemovePins(selection.clone()), known).await {
@@ -145,6 +160,11 @@ impl PinSet {
                 }
                 removed => removed?,
             };
+        if value.is_some() && !foreign.is_empty() {
+            let left = self.node.pins_of(PinRoot::any(root.vertex())).await.map(|left| left.value).unwrap_or_default();
+            let left: BTreeSet<PinId> = left.iter().filter_map(|pin| pin.id).collect();
+            record.affects(foreign.iter().filter(|(id, _)| !left.contains(id)).map(|(_, owner)| owner));
+        }
         Ok(Answer { value: value.map(extent_of), position })
     }
 

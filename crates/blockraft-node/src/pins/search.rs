@@ -105,7 +105,8 @@ fn row_of(pin: &PinInfo) -> PinRow {
     row.id = pin.id.map(|id| id.to_string());
     row.name = pin.ordered_name().to_owned();
     row.owner = pin.owner.as_ref().map(ToString::to_string);
-    row.reference = pin.name.kept_reference().map(str::to_owned);
+    // The pin of an interrupted deploy expires, and is no version.
+    row.reference = pin.name.kept_reference().filter(|_| pin.expires.is_none()).map(str::to_owned);
     row.bytes = pin.progress.filter(|_| pin.is_measured || !pin.is_complete).map(|held| held.bytes);
     row.created = pin.created.map(|milliseconds| milliseconds / 1_000);
     row.expires = pin.expires.map(|milliseconds| milliseconds / 1_000);

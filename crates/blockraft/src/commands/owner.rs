@@ -3,12 +3,10 @@
 use blockraft_catalog::Owner;
 use blockraft_client::{ListedOwner, OwnerUpdate};
 use blockraft_input::shown::escaped;
-use blockraft_server::http_tokens::{self, HttpTokenError};
 use clap::{Args, Subcommand};
-use futures::StreamExt;
 use serde_json::json;
 
-use crate::commands::{pin, reference, token};
+use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -121,19 +119,6 @@ fn show(owner: &ListedOwner, output: &mut Output) -> Result<(), Failure> {
 async fn remove(arguments: OwnerArguments, output: &mut Output) -> Result<Exit, Failure> {
     let OwnerArguments { owner, connection } = arguments;
     let client = connection.connect().await?;
-    let mut tokens = http_tokens::list(&client);
-    while let Some(listed) = tokens.next().await {
-        match listed {
-            // The token would act for a later owner of this name.
-            Ok(listed) if listed.token.owner() == Some(&owner) => {
-                let failure = Failure { exit: Exit::Failed, message: format!("{owner} still has a token"), hint: None };
-                return Err(failure.hint(format!("run `blockraft token rm {}`", listed.name)));
-            }
-            Ok(_) | Err(HttpTokenError::Foreign(_)) => {}
-            Err(error) => return Err(token::failure(error)),
-        }
-    }
-    drop(tokens);
     let existed = client.remove_owner(owner.as_str()).await.map_err(|error| pin::failure(&error))?;
     print_outcome(&owner, if existed { "removed" } else { "no such owner" }, output)?;
     client.close().await;

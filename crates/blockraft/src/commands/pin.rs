@@ -143,6 +143,7 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             let exit = interruptible(fetch::add(
                 &client,
                 &pins.pin_set(&client).expiring(expires),
+                pins.owner.as_ref(),
                 &roots,
                 &options,
                 &origins,

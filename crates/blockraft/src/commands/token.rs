@@ -155,7 +155,7 @@ async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Fai
     Ok(if existed { Exit::Done } else { Exit::Absent })
 }
 
-pub(crate) fn failure(error: HttpTokenError) -> Failure {
+fn failure(error: HttpTokenError) -> Failure {
     let failed = Failure { exit: Exit::Failed, message: error.to_string(), hint: None };
     match error {
         HttpTokenError::Cluster(error) => pin::failure(&error),

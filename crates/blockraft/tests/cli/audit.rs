@@ -25,13 +25,18 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
     node.done(&["gc", "--remove"]);
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     assert_ne!(node.run(&["token", "add", "own", "--scope", "admin", "--client", "guest"]).code, 0);
+    node.done(&["config", "set", "http_sites", "www.localhost=www"]);
+    node.done(&["config", "unset", "http_sites"]);
     let audited = lines(&log, "audited");
+    assert_eq!(audited.iter().filter(|line| line.contains("http_sites")).count(), 2, "{audited:#?}");
     for (action, object, outcome) in [
         ("block/rm", cid.as_str(), "refused: pinned"),
         ("pin/rm", &cid, "done"),
         ("block/rm", &cid, "done"),
         ("ref/set", "blockraft/token/ci", "done"),
         ("ref/rm", "blockraft/token/ci", "done"),
+        ("config/set", "http_sites", "done"),
+        ("config/unset", "http_sites", "done"),
         ("repo/gc", "0 blocks", "done"),
     ] {
         let line = format!("who=\"client:admin\" action={action:?} objects=[{object:?}] outcome={outcome:?}");
@@ -40,7 +45,9 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
     for objects in [r#""alice", "quota:5"] outcome="done""#, r#""owner:alice"] outcome="absent""#] {
         assert!(audited.iter().any(|line| line.ends_with(objects)), "{objects} in {audited:#?}");
     }
-    let refused = |line: &String| line.starts_with("who=\"client:guest\"") && line.ends_with("\"refused: Forbidden\"");
+    let refused = |line: &String| {
+        line.starts_with("who=\"client:guest\"") && line.ends_with("\"refused: the client may not ask this\"")
+    };
     assert!(audited.iter().any(refused), "{audited:#?}");
     assert_eq!(lines(&log, "requested"), [""; 0]);
 }

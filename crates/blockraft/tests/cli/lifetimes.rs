@@ -33,6 +33,27 @@ fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
 }
 
 #[test]
+fn a_restored_root_has_its_owners_and_expiries_and_a_plain_pin_for_a_removed_owner() {
+    let node = LoneNode::start();
+    let cid = node.put(b"five!");
+    for owner in ["alice", "bob"] {
+        node.done(&["owner", "set", owner]);
+        node.done(&["pin", "add", "--owner", owner, "--expires", "1d", &cid]);
+    }
+    let facts =
+        || Vec::from_iter(node.done(&["pin", "ls", "--long"]).iter().map(|pin| json!([pin["owner"], pin["expires"]])));
+    let of_bob = facts().remove(0);
+    node.done(&["backup", "create", "safe"]);
+    for owner in ["alice", "bob"] {
+        node.done(&["pin", "rm", "--owner", owner, &cid]);
+    }
+    node.done(&["owner", "rm", "alice"]);
+    let restored = node.run(&["backup", "restore", "safe", "--root", &cid]);
+    assert!(restored.code == 1 && restored.stderr.contains("of alice was refused"), "{}", restored.stderr);
+    assert_eq!(facts(), [json!([null, null]), of_bob]);
+}
+
+#[test]
 fn deploys_free_older_versions_and_a_site_keeps_the_current_one() {
     let node = LoneNode::start();
     let deploy = |text: &str, keep: &[&str]| {

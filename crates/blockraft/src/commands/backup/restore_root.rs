@@ -32,6 +32,8 @@ pub(super) async fn run(
         RootRestoreError::Import(error) => file_failure(&attempt, &error),
         RootRestoreError::Export(error) => file_failure(&attempt, &error)
             .hint("`blockraft backup ls TARGET --id ID` lists the roots of a backup; `backup verify` finds damage"),
+        RootRestoreError::Refused(..) => Failure::failed(&attempt, &error)
+            .hint("remove the cause and restore again; `blockraft pin rm` removes the plain pin"),
         error => Failure::failed(&attempt, &error),
     };
     let (repository, _) = target.open(output)?;
@@ -39,6 +41,9 @@ pub(super) async fn run(
     let plan = RootRestore::plan(&repository, id, root.clone()).await.map_err(failed)?;
     let plan = if is_recursive { plan.recursive() } else { plan };
     plan.skipped().iter().for_each(|error| output.warn(error));
+    if plan.pins().iter().any(|pin| pin.has_expired) {
+        output.warn("pins whose expiry has passed return without one; `blockraft pin expire` sets a new time");
+    }
     if plan.is_direct() && root.codec() != Codec::RAW {
         output.warn("the root had only direct pins, so only its own block is restored; --recursive restores the graph");
     }

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use blockraft_blocks::Cid;
+use blockraft_catalog::Owner;
 use blockraft_client::{
     Client, FetchOrder, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, PinSet, SwarmError,
 };
@@ -23,13 +24,14 @@ use crate::tally::Tally;
 pub(super) async fn add(
     client: &Client,
     pins: &PinSet,
+    owner: Option<&Owner>,
     roots: &[Cid],
     options: &PinOptions,
     origins: &[String],
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let (reach, mut placed, mut exit) = (Reach::default(), Vec::new(), Exit::Done);
-    let notice = Notice { options, unfinished: Cell::new(0), output: Output::new(output.format()) };
+    let notice = Notice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
     let mut cids = core::pin::pin!(reach.while_there(roots));
     while let Some(cid) = cids.next().await {
         // An order without an answer may have been placed.
@@ -105,6 +107,7 @@ impl Watch<'_> {
 /// Tells, when the command ends early, that its fetches go on.
 struct Notice<'a> {
     options: &'a PinOptions,
+    owner: Option<&'a Owner>,
     unfinished: Cell<usize>,
     /// For standard error alone.
     output: Output,
@@ -112,15 +115,21 @@ struct Notice<'a> {
 
 impl Drop for Notice<'_> {
     fn drop(&mut self) {
-        let direct = if self.options.extent == PinExtent::Direct { " --direct" } else { "" };
-        let name =
-            if self.options.name.is_empty() { String::new() } else { format!(" --name {:?}", self.options.name) };
         if 0 < self.unfinished.get() {
-            self.output.warn(format_args!(
-                "fetching goes on in the cluster: `blockraft pin ls CID` shows a fetch, and `blockraft pin rm{direct}{name} CID` ends it"
-            ));
+            self.output.warn(advice(self.options, self.owner));
         }
     }
+}
+
+fn advice(options: &PinOptions, owner: Option<&Owner>) -> String {
+    let direct = if options.extent == PinExtent::Direct { " --direct" } else { "" };
+    let name = if options.name.is_empty() { String::new() } else { format!(" --name {:?}", options.name) };
+    let list = if owner.is_some() { "--long" } else { "CID" };
+    let owner = owner.map(|owner| format!(" --owner {owner}")).unwrap_or_default();
+    format!(
+        "fetching goes on in the cluster: `blockraft pin ls {list}{owner}` shows a fetch, and \
+         `blockraft pin rm{direct}{name}{owner} CID` ends it"
+    )
 }
 
 /// The fetch of an incomplete pin, as a sentence and as JSON. `None` without a fetch, and if the node can't tell.
@@ -161,3 +170,14 @@ const FOLLOWED_MAX: usize = 32;
 
 /// After this time without progress, a fetch counts as stuck even if it has nobody to ask.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use super::{PinOptions, advice};
+
+    #[test]
+    fn the_advised_removal_selects_the_pin_of_the_fetch() {
+        assert!(advice(&PinOptions::default(), None).contains("pin rm CID"));
+        assert!(advice(&PinOptions::default(), Some(&"bob".parse().unwrap())).contains("pin rm --owner bob CID"));
+    }
+}
