@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_objects::ErrorKind;
-use blockraft_packs::layout::{CLUSTER_MARKER, MANIFESTS, list, read};
+use blockraft_packs::layout::{CLUSTER_MARKER, HOLDERS, MANIFESTS, list, read};
 use blockraft_packs::manifest;
 use futures::StreamExt;
 
@@ -18,6 +18,7 @@ impl Repository {
     pub async fn is_cluster_folder(&self) -> Result<bool, BackupError> {
         // The marker may have been lost.
         Ok(read(&*self.store, CLUSTER_MARKER, 0..1).await?.is_some()
+            || !list(&*self.store, HOLDERS, |_| Some(())).await?.is_empty()
             || self.list().await?.backups.iter().any(|backup| backup.is_checkpoint))
     }
 

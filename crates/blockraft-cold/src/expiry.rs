@@ -37,7 +37,7 @@ impl Expirer {
         let cleared = Some((history.oldest.base, round.tier.checkpoints.iter().map(|it| it.begun).collect()));
         if self.cleared != cleared {
             let folder = round.folder().await?;
-            remove(&folder, unused_chunks(&round.tier, &folder).await?).await?;
+            remove(&folder, unused_chunks(&round.tier, &folder).await?).await?.end()?;
             self.cleared = cleared;
         }
         Ok(IDLE)
@@ -51,18 +51,19 @@ pub(crate) async fn expire(round: &Round<'_>, period: Duration) -> Result<Option
     let mut points = folder.list(POINTS, |name| own_id(&round.tier, name).filter(|id| id == name)).await?;
     let next = points.split_off(&id(start_of(round, period).saturating_add(1))).into_keys().next();
     let mut candidates = points.clone().split_off(&id(history.oldest.time));
-    let mut oldest = history.oldest.time;
+    let mut oldest = history.oldest;
     while let Some((id, length)) = candidates.pop_last() {
         let Some(backup) = read_manifest(&folder, POINTS, &id, length).await? else { continue };
-        let point = Point::new(Stamp::end_of(backup.position.index), backup.time, backup.base());
-        if point != history.oldest {
-            point::change(round, HistoryChange::Expire(point)).await?;
-        }
-        oldest = point.time;
+        oldest = Point::new(Stamp::end_of(backup.position.index), backup.time, backup.base());
         break;
     }
-    let expired = points.range(..id(oldest)).map(|(id, _)| manifest::point_key(id)).collect();
-    remove(&folder, expired).await.map(|()| next)
+    // The manifests go before the hold on their packs ends: a takeover relies on each manifest that it finds.
+    let expired = points.range(..id(oldest.time)).map(|(id, _)| manifest::point_key(id)).collect();
+    let refusals = remove(&folder, expired).await?;
+    if oldest != history.oldest {
+        point::change(round, HistoryChange::Expire(oldest)).await?;
+    }
+    refusals.end().map(|()| next)
 }
 
 /// The time from which on points stay. The times of points may be ahead of the clock.
@@ -96,10 +97,10 @@ fn own_id(tier: &Tier, name: &str) -> Option<String> {
     manifest::parse_id(name.split('.').next()?).filter(|id| id.ends_with(&format!("-{:08x}", tier.epoch.0)))
 }
 
-async fn remove(folder: &Folder, keys: Vec<String>) -> Result<(), ColdError> {
+async fn remove(folder: &Folder, keys: Vec<String>) -> Result<Refusals, ColdError> {
     let mut refusals = Refusals::default();
     for key in keys {
         refusals.attempt(folder.delete(&key)).await?;
     }
-    refusals.end()
+    Ok(refusals)
 }

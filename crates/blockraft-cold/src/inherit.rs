@@ -1,7 +1,5 @@
 //! A restored catalog records packs that are in its folder already. Only their indexes are read.
 
-use core::cmp::Reverse;
-
 use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Place, Stamp, Tier};
 use blockraft_packs::index::Index;
 use blockraft_packs::layout::{INDEXES, PACKS, PackId};
@@ -28,8 +26,8 @@ pub async fn inherit(
     let indexes = folder.list(INDEXES, PackId::parse).await?;
     let indexed = packs.into_iter().filter_map(|(object, bytes)| Some((object, bytes, *indexes.get(&object)?)));
     let mut packs: Vec<_> = indexed.filter(|(object, ..)| accepts(&object.pack_key())).collect();
-    // Of several copies, the checkpoint most likely holds the last one before its state.
-    packs.sort_by_key(|(object, ..)| (state < origin_of(*object).1, Reverse(origin_of(*object).1)));
+    // Of several copies, the checkpoint most likely holds the last one before its state, or else the first after it.
+    packs.sort_by_key(|(object, ..)| (state < origin_of(*object).1, origin_of(*object).1.0.abs_diff(state.0)));
     let read = |(object, bytes, index_bytes): (PackId, u64, u64)| async move {
         let index = folder.read(&object.index_key(), 0..index_bytes).await?.unwrap_or_default();
         Ok::<_, ColdError>((object, Index::decode(&index).ok().filter(|index| index.pack_bytes == bytes)))

@@ -25,11 +25,7 @@ impl Parents {
     pub(crate) async fn of_checkpoint(&mut self, round: &Round<'_>) -> Result<Option<Backup>, ColdError> {
         let candidates = self.candidates(round).await?.map(|parent| parent.filter(|it| !is_outgrown(round, it)));
         let Some(parent) = first_in_journal(round, candidates).await? else { return Ok(None) };
-        let stored = round.folder().await?.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
-        let is_stored = |Layer { id, chunks, .. }: &Layer| {
-            chunks.iter().enumerate().all(|(number, (length, _))| stored.get(&chunk::key(id, number)) == Some(length))
-        };
-        Ok(parent.layers().iter().all(is_stored).then_some(parent))
+        Ok(is_sound(round, &parent).await?.then_some(parent))
     }
 
     /// `None` if a checkpoint has to come first.
@@ -69,6 +65,31 @@ async fn first_in_journal(round: &Round<'_>, candidates: [Option<&Backup>; 2]) -
     Ok(None)
 }
 
+/// Whether all chunks are there, and a sample has the right bytes. All later states would share a damaged chunk.
+async fn is_sound(round: &Round<'_>, parent: &Backup) -> Result<bool, ColdError> {
+    let (folder, mut all) = (round.folder().await?, Vec::new());
+    for Layer { id, chunks, .. } in parent.layers() {
+        all.extend((0..chunks.len()).map(|number| chunk::key(&id, number)).zip(chunks));
+    }
+    let stored = folder.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
+    if all.iter().any(|(key, (length, _))| stored.get(key) != Some(length)) {
+        return Ok(false);
+    }
+    let (first, mut sampled) = (round.host.random() as usize % all.len().max(1), 0);
+    all.rotate_left(first);
+    for (key, (length, digest)) in all {
+        let bytes = folder.read(&key, 0..length).await?.unwrap_or_default();
+        if round.host.aside(move || manifest::digest(&bytes)).await? != digest {
+            return Ok(false);
+        }
+        sampled += length;
+        if SAMPLE_BYTES <= sampled {
+            break;
+        }
+    }
+    Ok(true)
+}
+
 fn is_outgrown(round: &Round<'_>, parent: &Backup) -> bool {
     let layers = parent.layers();
     let Some((dump, increments)) = layers.split_first() else { return true };
@@ -94,6 +115,8 @@ pub(crate) async fn read_manifest(
 ) -> Result<Option<Backup>, ColdError> {
     Ok(folder.read(&format!("{subfolder}/{id}"), 0..length).await?.and_then(|bytes| Backup::decode(id, &bytes).ok()))
 }
+
+const SAMPLE_BYTES: u64 = 16 << 20;
 
 const CHECKPOINT_LAYERS_MAX: usize = 256;
 

@@ -71,7 +71,7 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
         after = last.id;
         for pack in &page {
             // A takeover may have chosen another copy of a block than the one that the original kept.
-            let has_spares = round.tier.borrows(pack) && pack.dead_since.is_some();
+            let has_spares = is_inherited(&round.tier, pack) && pack.dead_since.is_some();
             if has_spares || may_have_unplaced_blocks(&round.tier, pack) {
                 unfinished.extend(indexes.get_key_value(&object_of(pack)).map(|(object, length)| (*object, *length)));
             }
@@ -82,6 +82,11 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
         }
     }
     let is_recovering = !has_checkpoint(&round.tier) && 0 < round.tier.former.len() + round.tier.adopted.len();
+    if !is_recovering && round.tier.holder().is_some() {
+        for (object, length) in indexes.iter().filter(|(it, _)| round.tier.adopted.contains(&origin_of(**it).0)) {
+            check_chosen_copies(round, &folder, *object, *length).await?;
+        }
+    }
     if is_recovering || 0 < round.tier_now()?.0.damaged_packs {
         rescue(round, &folder, &unfinished).await?;
         rescue(round, &folder, &indexes).await?;
@@ -115,6 +120,41 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
     refusals.end()?;
     if !orphans.is_empty() {
         info!(objects = orphans.len(), "removed_orphans");
+    }
+    Ok(())
+}
+
+fn is_inherited(tier: &Tier, pack: &Pack) -> bool {
+    tier.holder().is_some() && pack.epoch != tier.epoch
+}
+
+/// Reads the copies that a takeover has preferred to those in `spare`, and marks their packs if they are damaged. The
+/// original may have made the spare to heal them.
+async fn check_chosen_copies(
+    round: &Round<'_>,
+    folder: &Folder,
+    spare: PackId,
+    index_bytes: u64,
+) -> Result<(), ColdError> {
+    let (index, tier) =
+        (folder.read(&spare.index_key(), 0..index_bytes).await?.unwrap_or_default(), round.tier.clone());
+    let chosen = round.host.scan(move |rows| {
+        let mut chosen = Vec::new();
+        for (name, ..) in Index::decode(&index).unwrap_or_default().blocks {
+            if let Some(at) = rows.located(&name)?.filter(|at| is_inherited(&tier, &at.pack) && !at.pack.is_damaged) {
+                let place = Place::Packed { pack: at.pack.id, offset: at.offset, needed: LogIndex::ZERO };
+                chosen.push(place.of(name, at.length));
+            }
+        }
+        chosen.sort_by_key(|block| (block.pack, block.at));
+        Ok(chosen)
+    });
+    let chosen = chosen.await?;
+    for span in spans(&chosen) {
+        let is_damaged = round.read_packed(folder, span).await?.iter().any(Option::is_none);
+        if is_damaged && let Some(pack) = span.first().and_then(|block| block.pack) {
+            round.change(ColdChange::MarkDamaged(pack)).await?;
+        }
     }
     Ok(())
 }

@@ -75,7 +75,10 @@ async fn no_writer_enters_the_folder_of_a_cluster() {
     checkpoint.is_checkpoint = true;
     unmarked.put(&manifest::key(&checkpoint.id), checkpoint.encode()).await.unwrap();
     unmarked.delete(CLUSTER_MARKER).await.unwrap();
-    for store in [folder().await.0, unmarked] {
+    let taken = folder().await.0;
+    taken.put("holders/heir", "mine".into()).await.unwrap();
+    taken.delete(CLUSTER_MARKER).await.unwrap();
+    for store in [folder().await.0, unmarked, taken] {
         let living = Living { store, doomed: Vec::new(), reads_left: Mutex::new(0) };
         let (repository, rule) = (Repository::new(Arc::new(living)), Retention::default().keep_last(1));
         for refused in [

@@ -7,7 +7,7 @@ use std::sync::{Arc, Once};
 use async_trait::async_trait;
 use blockraft_node::BucketOpener;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
-use blockraft_objects_s3::Target;
+use blockraft_objects_s3::{S3Settings, Target};
 use tracing::warn;
 
 use crate::bucket::aside::{Aside, AsideStore};
@@ -64,6 +64,22 @@ impl BucketOpener for DefaultOpener {
         let (opener, address) = (self.clone(), address.to_owned());
         let store = self.aside.run(async move { opener.open_here(&address, |name| std::env::var(name).ok()) }).await?;
         Ok(Arc::new(AsideStore { store, aside: self.aside.clone() }))
+    }
+}
+
+/// An opener for [a restore](crate::backup::RestoreOptions::bucket_opener) that uses only these settings.
+#[must_use]
+pub fn s3_opener(settings: S3Settings) -> Arc<dyn BucketOpener> {
+    Arc::new(SetOpener(settings))
+}
+
+#[derive(Debug)]
+struct SetOpener(S3Settings);
+
+#[async_trait]
+impl BucketOpener for SetOpener {
+    async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        address.parse::<Target>()?.open(&self.0)
     }
 }
 

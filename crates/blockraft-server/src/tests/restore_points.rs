@@ -2,15 +2,18 @@
 
 use core::time::Duration;
 use std::fs;
+use std::path::{Path, PathBuf};
 
 use blockraft_backup::{BackupError, Depth, Repository};
 use blockraft_node::{BucketOperation, ColdPolicy};
 use blockraft_objects_s3::{S3Settings, Target};
 use futures::future::join_all;
 
-use super::buckets::{attach, blocks, builder, checkpoint, put};
-use super::stored_cluster::{StoredCluster, stop, until};
+use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
+use super::stored_cluster::{StoredCluster, files, stop, until};
 use crate::Server;
+use crate::backup::{RestoreOptions, Takeover, restore};
+use crate::location::lasting_address;
 
 /// Only restore points keep old packs.
 fn tune(server: &Server) {
@@ -84,4 +87,66 @@ async fn a_point_outlasts_its_checkpoint_until_a_purge_and_a_stop_outlasts_the_b
     fs::rename(away, marker).unwrap();
     stop([server]).await;
     assert_eq!(repository.find(None).await.unwrap().blocks, 1);
+}
+
+/// A node whose newest checkpoint is an increment with 21 blocks, and its folder in the bucket.
+async fn with_increment(home: &Path) -> (Server, PathBuf) {
+    let server = builder(&home.join("old")).create_if_missing().start().await.unwrap();
+    tune(&server);
+    put(&server, blocks(0..20)).await;
+    fs::create_dir(home.join("bucket")).unwrap();
+    attach(&server, &home.join("bucket")).await;
+    checkpoint(&server).await;
+    put(&server, blocks(20..21)).await;
+    checkpoint(&server).await;
+    assert!(1 < repository(&server).find(None).await.unwrap().layers().len());
+    let folder = server.node().bucket_status().folder.into();
+    (server, folder)
+}
+
+fn damage(object: &Path) {
+    fs::write(object, vec![0xff; fs::read(object).unwrap().len()]).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_checkpoint_builds_on_a_damaged_chunk() {
+    let home = tempfile::tempdir().unwrap();
+    let (server, folder) = with_increment(home.path()).await;
+    let before = repository(&server).find(None).await.unwrap();
+    files(&folder.join("catalogs")).iter().for_each(|chunk| damage(chunk));
+    checkpoint(&server).await;
+    assert!(before.time < repository(&server).find(None).await.unwrap().base());
+    stop([server]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_heir_of_an_earlier_point_heals_its_packs_before_it_removes_their_spares() {
+    let home = tempfile::tempdir().unwrap();
+    let (server, folder) = with_increment(home.path()).await;
+    let (repository, time) = (repository(&server), server.node().bucket_status().last_checkpoint.unwrap());
+    server.node().delete_once(*blocks(20..21)[0].multihash()).await.unwrap();
+    checkpoint(&server).await;
+    stop([server]).await;
+    // As if the original had healed its first pack after that time.
+    let pack = files(&folder.join("packs")).into_iter().min().unwrap();
+    let (index, name) = (folder.join("indexes").join(pack.file_stem().unwrap()), format!("{:032x}", 1_u128 << 72));
+    let spare = folder.join(format!("packs/{name}.car"));
+    fs::copy(&index, index.with_file_name(name)).unwrap();
+    fs::copy(&pack, &spare).unwrap();
+    damage(&pack);
+
+    let takeover = Takeover::new(folder.file_name().unwrap().to_str().unwrap());
+    let options = RestoreOptions {
+        address: Some(lasting_address().into()),
+        bucket: Some(home.path().join("bucket").display().to_string()),
+        takeover: Some(Takeover { wait: Duration::ZERO, ..takeover }),
+        ..RestoreOptions::default()
+    };
+    restore(&repository, &repository.find_at(time).await.unwrap(), &home.path().join("heir"), &options).await.unwrap();
+    let heir = builder(&home.path().join("heir")).start().await.unwrap();
+    hurry(&heir);
+    heir.node().bucket(BucketOperation::Adopt).await.unwrap();
+    until(|| !spare.exists()).await;
+    assert_has(&heir, blocks(0..21)).await;
+    stop([heir]).await;
 }

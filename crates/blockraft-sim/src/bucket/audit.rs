@@ -25,6 +25,8 @@ pub(crate) struct Audit<'a> {
     pub(crate) objects: &'a Objects,
     /// The [`content`] of the dump after each entry that changed it, while there are restore points.
     pub(crate) states: &'a BTreeMap<LogIndex, Vec<DumpPage>>,
+    /// The times of all points that were ever published.
+    pub(crate) published: &'a BTreeSet<u64>,
 }
 
 impl Audit<'_> {
@@ -53,7 +55,7 @@ impl Audit<'_> {
         if let Some(history) = self.tier.history.filter(|history| 0 < history.newest.time) {
             let [oldest, newest] = [history.oldest, history.newest].map(|it| manifest::id(it.time, self.tier.epoch.0));
             let kept = self.own(POINTS).filter(|(id, _)| *oldest <= **id).filter(is_readable);
-            points.extend(kept.map(|(id, _)| id.to_owned()).chain([newest]));
+            points.extend(kept.map(|(id, _)| id.to_owned()).chain([newest]).chain(self.points().map(|it| it.id)));
         }
         let points = points.iter().map(|id| (id, manifest::point_key(id)));
         ids.iter().map(|id| (id, manifest::key(id))).chain(points).try_for_each(|(id, key)| {
@@ -61,6 +63,26 @@ impl Audit<'_> {
             let restored = backup.ok_or_else(|| "its manifest".to_owned()).and_then(|it| self.restore(&it, &packed));
             restored.map_err(|lacking| (Law::CheckpointsAreComplete, format!("{key} lacks {lacking}")))
         })
+    }
+
+    /// The published points that still have a manifest.
+    pub(crate) fn points(&self) -> impl Iterator<Item = Backup> {
+        let stored = self.own(POINTS).filter_map(|(id, object)| Backup::decode(id, &object.bytes).ok());
+        stored.filter(|point| self.published.contains(&point.time))
+    }
+
+    /// The merged layers. Fails with the first missing part.
+    pub(crate) fn dump(&self, backup: &Backup) -> Result<Vec<DumpPage>, String> {
+        let layers = backup.layers().into_iter().map(|layer| self.pages(&layer).map(Vec::into_iter));
+        let mut layers = layers.collect::<Result<Vec<_>, _>>()?;
+        let (mut merge, mut pages) = (Merge::new(layers.len()), Vec::new());
+        loop {
+            match merge.step().map_err(|error| error.to_string())? {
+                MergeStep::Needs(layer) => merge.feed(layers[layer].next()).map_err(|error| error.to_string())?,
+                MergeStep::Page(page) => pages.push(page),
+                MergeStep::End => return Ok(pages),
+            }
+        }
     }
 
     /// Whether the pack with this whole key has a record.
@@ -103,16 +125,7 @@ impl Audit<'_> {
 
     /// Fails with the first missing part.
     fn restore(&self, backup: &Backup, packed: &BTreeSet<&Multihash>) -> Result<(), String> {
-        let layers = backup.layers().into_iter().map(|layer| self.pages(&layer).map(Vec::into_iter));
-        let mut layers = layers.collect::<Result<Vec<_>, _>>()?;
-        let (mut merge, mut pages) = (Merge::new(layers.len()), Vec::new());
-        loop {
-            match merge.step().map_err(|error| error.to_string())? {
-                MergeStep::Needs(layer) => merge.feed(layers[layer].next()).map_err(|error| error.to_string())?,
-                MergeStep::Page(page) => pages.push(page),
-                MergeStep::End => break,
-            }
-        }
+        let pages = self.dump(backup)?;
         let rows = || pages.iter().flat_map(DumpPage::rows);
         if let Some(row) = rows().find(|row| !packed.contains(&row.multihash)) {
             return Err(row.multihash.to_string());

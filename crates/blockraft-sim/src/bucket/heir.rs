@@ -10,14 +10,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::cold::{Backfill, ColdChange, ColdCommand, Epoch, PackState, Stamp, Tier};
-use blockraft_catalog::dump::{DumpImporter, DumpPage};
+use blockraft_catalog::dump::DumpImporter;
 use blockraft_catalog::{
     AnyOutcome, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome, Label, MemoryTable, Names, Table,
 };
 use blockraft_cold::{ColdError, ColdPolicy, Folder, Hearing, Host, Rows, checkpoint_id, inherit, pack_key};
 use blockraft_objects::{MemoryObjects, ObjectStore};
-use blockraft_packs::chunk;
-use blockraft_packs::layout::{CLUSTER_MARKER, HOLDERS, PACKS};
+use blockraft_packs::index::Index;
+use blockraft_packs::layout::{CLUSTER_MARKER, HOLDERS, INDEXES, PACKS};
 use blockraft_packs::manifest::{self, Backup};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
 use bytes::Bytes;
@@ -33,6 +33,8 @@ use crate::place::GROUP;
 
 #[derive(Debug)]
 pub(crate) struct Heir {
+    /// The layers of the restored catalog.
+    pub(crate) layers: usize,
     folder: String,
     blocks: Vec<Multihash>,
     /// The keys of the packs that the group hadn't condemned at the takeover.
@@ -46,14 +48,13 @@ pub(crate) struct Heir {
 }
 
 impl Heir {
-    /// Takes over a copy of the objects, with the oldest checkpoint that is one dump. `None` without such a checkpoint.
+    /// Takes over a copy of the objects, with any checkpoint or restore point. `None` without one.
     pub(crate) fn restore(audit: &Audit<'_>) -> Result<Option<Self>, (Law, String)> {
         let object = |key: &str| Some(audit.objects.get(&format!("{}/{key}", audit.folder))?.bytes.clone());
         let backup = |id: String| Backup::decode(&id, &object(&manifest::key(&id))?).ok();
-        let mut backups = audit.tier.published().map(checkpoint_id).filter_map(backup);
-        let Some(backup) = backups.find(|backup| backup.layers().len() == 1) else { return Ok(None) };
-        let chunks = (0..backup.chunks.len()).filter_map(|number| object(&chunk::key(&backup.id, number))).collect();
-        let mut restoring = Box::pin(Self::take_over(audit, &backup, chunks));
+        let all: Vec<_> = audit.tier.published().map(checkpoint_id).filter_map(backup).chain(audit.points()).collect();
+        let Some(backup) = all.get(audit.objects.landings as usize % all.len().max(1)) else { return Ok(None) };
+        let mut restoring = Box::pin(Self::take_over(audit, backup));
         // Nothing waits, but a stream may yield.
         let restored = core::iter::repeat_with(|| restoring.as_mut().now_or_never()).flatten().next();
         restored.transpose().map_err(|error| (Law::HistoriesKeepApart, format!("a takeover: {error}")))
@@ -85,7 +86,7 @@ impl Heir {
         })
     }
 
-    async fn take_over(audit: &Audit<'_>, backup: &Backup, chunks: Vec<Bytes>) -> Result<Self, Box<dyn Error>> {
+    async fn take_over(audit: &Audit<'_>, backup: &Backup) -> Result<Self, Box<dyn Error>> {
         let (store, mut removed) = (MemoryObjects::new(), Vec::new());
         for (key, object) in audit.objects.below(&audit.folder) {
             let key = format!("{}/{key}", audit.folder);
@@ -95,12 +96,9 @@ impl Heir {
         let (table, chain): (Arc<dyn Table>, _) = (Arc::new(MemoryTable::new()), audit.rows.state().chain);
         let mut catalog = Catalog::open(table, GROUP, chain)?;
         let (mut importer, mut blocks) = (DumpImporter::new(catalog.importer()), Vec::new());
-        for mut pages in chunks {
-            while let Some(page) = chunk::take_page(&mut pages) {
-                let page = DumpPage::decode(&page)?;
-                blocks.extend(page.rows().iter().map(|row| row.multihash));
-                importer.put(&page)?;
-            }
+        for page in audit.dump(backup)? {
+            blocks.extend(page.rows().iter().map(|row| row.multihash));
+            importer.put(&page)?;
         }
         catalog.install(importer.seal(chain, &[])?.position, chain)?;
 
@@ -120,6 +118,11 @@ impl Heir {
         if let Some(pack) = packs(host.rows()).iter().find(|pack| tier.owns(pack.epoch) || end <= pack.id.index()) {
             return Err(format!("the heir may delete or replace {}", pack_key(pack)).into());
         }
+        // An index may have been stored wrongly, and the packs of a forced recovery may take the ids of the group's.
+        let mut indexes = audit.objects.below(&format!("{}/{INDEXES}", audit.folder));
+        if 0 < tier.queued.blocks && tier.former.len() == 1 && indexes.all(|(_, it)| Index::decode(&it.bytes).is_ok()) {
+            return Err(format!("the heir finds no pack for {} blocks of {}", tier.queued.blocks, backup.id).into());
+        }
         if tier.checkpoint_time < backup.time {
             return Err("the heir's checkpoints may sort before those of the group".into());
         }
@@ -130,7 +133,7 @@ impl Heir {
         let marker = store.get(&marker.key, 0..marker.len).await?;
         let kept = packs(audit.rows).into_iter().filter(|pack| !matches!(pack.state, PackState::Condemned { .. }));
         let (kept, since) = (kept.map(|it| pack_key(&it)).collect(), Stamp::end_of(audit.rows.state().position.index));
-        Ok(Self { folder: audit.folder.clone(), blocks, kept, since, removed, marker })
+        Ok(Self { layers: backup.layers().len(), folder: audit.folder.clone(), blocks, kept, since, removed, marker })
     }
 }
 

@@ -1,6 +1,6 @@
 //! The committed records of the bucket, from a catalog that applies every entry and suffers no fault.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
@@ -32,6 +32,8 @@ pub(crate) struct Truth {
     before_purge: (Vec<(String, u64)>, u64),
     /// See [`Audit::states`].
     states: BTreeMap<LogIndex, Vec<DumpPage>>,
+    /// See [`Audit::published`].
+    published: BTreeSet<u64>,
 }
 
 /// All records of a bucket in a catalog.
@@ -53,13 +55,15 @@ impl Truth {
             first_packed,
             before_purge: (Vec::new(), 0),
             states: BTreeMap::new(),
+            published: BTreeSet::new(),
         }
     }
 
     /// `None` unless a bucket is in use.
     pub(crate) fn audit<'a>(&'a self, objects: &'a Objects) -> Option<Audit<'a>> {
         let tier = self.tier.as_ref().filter(|tier| tier.is_in_use())?;
-        Some(Audit { rows: &self.rows, tier, folder: Folder::name(CLUSTER, tier.id), objects, states: &self.states })
+        let Self { rows, states, published, .. } = self;
+        Some(Audit { rows, tier, folder: Folder::name(CLUSTER, tier.id), objects, states, published })
     }
 
     /// Applies and judges the next committed entry, which the oracle has already.
@@ -100,9 +104,11 @@ impl Truth {
     }
 
     fn note_state(&mut self, index: LogIndex) {
-        if self.tier.as_ref().is_none_or(|tier| tier.history.is_none()) {
+        let Some(history) = self.tier.as_ref().and_then(|tier| tier.history) else {
+            self.published.clear();
             return self.states.clear();
-        }
+        };
+        self.published.insert(history.newest.time);
         let state = content(self.rows.export().and_then(|export| export.dump().collect()).unwrap_or_default());
         if self.states.values().next_back() != Some(&state) {
             self.states.insert(index, state);

@@ -76,6 +76,9 @@ impl Stage {
             None => truth.audit(objects).map_or(Ok(None), |audit| Heir::restore(&audit)).and_then(|restored| {
                 let Some(restored) = restored else { return Ok(()) };
                 marks.meet(Mark::TakenOver);
+                if 1 < restored.layers {
+                    marks.meet(Mark::TakenOverFromIncrement);
+                }
                 heir.insert(restored).arrive(objects)
             }),
         };

@@ -63,6 +63,7 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
     assert!(take("safe").stderr.contains("restore a backup by copying"));
     let taken = take(&first);
     assert!(taken.code == 0 && taken.text().contains(&first), "{}", taken.stderr);
+    assert!(!taken.stderr.contains("a later state"));
     assert!(["IPNS keys", "Local settings", "no tokens"].iter().all(|lost| taken.stderr.contains(lost)));
 }
 
@@ -92,19 +93,28 @@ fn a_root_returns_with_its_pin_from_the_point_of_a_clean_stop() {
     node.done(&["bucket", "attach", &bucket]);
     node.done(&["bucket", "checkpoint"]);
     let cid = node.put(b"precious");
-    node.done(&["pin", "add", &cid, "--name", "treasure"]);
+    node.done(&["owner", "set", "ann", "--quota", "1MiB"]);
+    node.done(&["pin", "add", &cid, "--name", "treasure", "--owner", "ann", "--expires", "1d"]);
+    let pinned = node.done(&["pin", "ls", "--long"]).remove(0);
     assert!(node.terminate().success());
     let point = node.done(&["backup", "ls", &bucket, "--points"]).pop().unwrap();
     let id = point["id"].as_str().unwrap();
     let time = format!("{}-{}-{}:{}:{}", &id[..4], &id[4..6], &id[6..11], &id[11..13], &id[13..16]);
     node.start_again();
-    node.done(&["pin", "rm", &cid, "--name", "treasure"]);
+    node.done(&["pin", "rm", &cid, "--name", "treasure", "--owner", "ann"]);
     node.done(&["bucket", "checkpoint"]);
-    let is_pinned = || node.run(&["pin", "ls"]).text().contains("treasure");
+    let is_pinned = || node.run(&["pin", "ls", "--long"]).text().contains("treasure");
     let early = node.run(&["backup", "restore", &bucket, "--at", "2001-01-01", "--root", &cid]);
     assert!(early.code == 1 && early.stderr.contains("the oldest is") && !is_pinned(), "{}", early.stderr);
     node.done(&["backup", "restore", &bucket, "--at", &time, "--root", &cid]);
     assert!(is_pinned());
+    let restored = node.done(&["pin", "ls", "--long"]).remove(0);
+    assert!(restored["owner"] == "ann" && restored["expires"] == pinned["expires"], "{restored}");
+
+    node.kill();
+    let heir = ["--data", "heir", "--address", "127.0.0.1:0", "--take-over", "--wait", "0"];
+    let taken = node.run(&[&["backup", "restore", &bucket, "--at", &time][..], &heir].concat());
+    assert!(taken.code == 0 && taken.text().contains(id) && taken.stderr.contains("a later state"), "{}", taken.stderr);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use blockraft::address;
 use blockraft_backup::{BackupError, Depth, OnLack};
 use blockraft_blocks::Cid;
-use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore};
+use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;
 use blockraft_transport::PeerAddress;
@@ -117,6 +117,7 @@ async fn new_node(
         takeover.wait = arguments.wait.map_or(takeover.wait, Duration::from_secs);
         output.remark(format_args!("A running original has {} s to answer each call.", takeover.wait.as_secs()));
         (options.bucket, options.takeover) = (Some(bucket), Some(takeover));
+        options.bucket_opener = Some(s3_opener(target.settings()?.clone()));
     }
     options.with_tokens = arguments.with_tokens;
     options.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
@@ -143,6 +144,17 @@ async fn new_node(
         output.warn(format_args!(
             "lost blocks: {}; once the node runs, `blockraft scrub` lists them, and the cure",
             lack.blocks
+        ));
+    }
+    // The original may have stored a point, and stopped, while the restore read the catalog.
+    if arguments.take_over
+        && let Ok(newest) = repository.find(None).await
+        && newest.id != backup.id
+    {
+        output.warn(format_args!(
+            "the folder has a later state, which `bucket adopt` removes: to keep its writes, repeat the takeover into \
+             another folder with --id {}",
+            newest.id
         ));
     }
     if let Some(folder) = abandoned_folder {

@@ -91,7 +91,7 @@ impl TargetArgument {
         Ok(Repository::new(store).with_patience(patience))
     }
 
-    fn settings(&self) -> Result<&S3Settings, Failure> {
+    pub(super) fn settings(&self) -> Result<&S3Settings, Failure> {
         let settings = match (self.settings.get(), &self.keys) {
             (Some(known), _) => return Ok(known),
             (None, None) => S3Settings::from_variables(|name| std::env::var(name).ok()),
