@@ -105,11 +105,11 @@ impl Order {
 }
 
 impl PinInfo {
-    /// The id, if a pinning service knows the pin: a recursive pin that was ordered or has a name.
+    /// The id, if a pinning service knows the pin: a recursive pin that was ordered, or named by a user.
     #[must_use]
     pub fn order_id(&self) -> Option<PinId> {
         let is_known = !self.name.as_str().is_empty() || self.ordered_at().is_some();
-        self.id.filter(|_| is_known && self.extent == PinExtent::Recursive)
+        self.id.filter(|_| is_known && self.extent == PinExtent::Recursive && self.name.kept_reference().is_none())
     }
 
     /// The name as the client gave it; empty without a name.
