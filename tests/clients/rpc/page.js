@@ -2,6 +2,7 @@
 //
 // FOLDER must not exist yet. Another member is killed after the first step, and the page has to say so.
 // PINS is the number of pins for the list, at least 120. OWNER_TOKEN is a token of the owner "ann" with a quota of 1 MiB.
+// PICTURE names a file for a picture of the page.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -81,6 +82,11 @@ const steps = {
   async 'the page shows all members' () {
     await page.goto(url)
     await page.getByText('All 3 members answer').waitFor()
+    if (process.env.PICTURE) {
+      await rows.first().waitFor()
+      await page.locator('#references').getByRole('link', { name: 'www', exact: true }).waitFor()
+      await page.screenshot({ path: process.env.PICTURE, fullPage: true })
+    }
   },
 
   async 'a dropped folder is stored' () {

@@ -21,6 +21,7 @@ pub(crate) mod kubo;
 mod manual;
 mod nginx;
 mod options;
+mod page;
 mod relay;
 mod row;
 pub(crate) mod rpc;
@@ -53,6 +54,7 @@ use crate::clients::compare::Comparison;
 use crate::clients::folders::Folders;
 use crate::clients::kit::{Kit, WRONG_CID};
 use crate::clients::kubo::{Kubo, LACKING};
+use crate::clients::page::Page;
 use crate::clients::row::{Row, table};
 use crate::clients::sample::Sample;
 use crate::clients::script::Ended;
@@ -75,7 +77,7 @@ pub(crate) struct Clients {
     compare: bool,
 
     /// Play only the table's paragraphs with this text in a line or in the file's name; or only one part of the swarm:
-    /// pins, privacy, names, roots, load, compliance or bench
+    /// pins, privacy, names, owners, roots, load, compliance or bench
     #[arg(long, value_name = "TEXT", requires = "has_parts")]
     only: Option<String>,
 
@@ -106,12 +108,15 @@ pub(crate) struct Clients {
     swarm: Swarm,
 
     #[command(flatten)]
+    page: Page,
+
+    #[command(flatten)]
     choice: Choice,
 }
 
 impl Clients {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        let has_scripts = self.checks_all();
+        let has_scripts = self.checks_all() || self.page.is_chosen;
         if has_scripts && let Some(lacking) = lacking() {
             bail!("{lacking}");
         }
@@ -125,7 +130,10 @@ impl Clients {
         let programs = Programs::find_or_build(workspace, &self.choice, profile)?;
         let scratch = Scratch::claim(self.dir.as_deref(), "clients")?;
         let mut rows = Vec::new();
-        let mut ends = vec![self.run_kubo(workspace, &programs, scratch.path(), &mut rows)];
+        let mut ends = Vec::new();
+        if !self.page.is_chosen {
+            ends.push(self.run_kubo(workspace, &programs, scratch.path(), &mut rows));
+        }
         if has_scripts {
             ends.push(self.run_scripts(workspace, &programs, scratch.path(), &mut rows));
         }
@@ -137,7 +145,7 @@ impl Clients {
     }
 
     const fn checks_all(&self) -> bool {
-        !self.kubo && !self.compare && !self.folders.alone && !self.swarm.swarm
+        !self.kubo && !self.compare && !self.folders.alone && !self.swarm.swarm && !self.page.is_chosen
     }
 
     fn run_scripts(
@@ -152,8 +160,13 @@ impl Clients {
             kit.expect_a_wrong_cid()?;
         }
         let mut stage = Stage::open(programs, &folder.join("cluster"), "")?;
-        let played =
-            play(&mut stage, &kit, folder, rows).and_then(|()| watch(&mut stage, &kit, workspace, folder, rows));
+        let played = if self.page.is_chosen {
+            let chromium = tools::chromium().context(NO_CHROMIUM)?;
+            use_page(&mut stage, &kit, &self.page, &chromium, folder).map(|row| rows.push(row))
+        } else {
+            play(&mut stage, &kit, folder, rows)
+                .and_then(|()| watch(&mut stage, &kit, &self.page, workspace, folder, rows))
+        };
         let mut failures = stage.members.fallen();
         failures.extend(played.err().map(|error| format!("{error:#}")));
         ensure!(failures.is_empty(), "{}", failures.join("\n"));
@@ -236,7 +249,7 @@ fn play(stage: &mut Stage, kit: &Kit, folder: &Path, rows: &mut Vec<Row>) -> Res
         let cast = stage.cast()?;
         let mut command = client.command(kit, Task::UseAll);
         command.arg(stage.api(cast.own)?);
-        let ended = run_and_kill(stage, cast, command, 1)?;
+        let ended = run_and_kill(stage, cast, command, 1, SCRIPT_TIME_MAX)?;
         rows.push(Row { scenario: "all calls, leader killed", client: client.name(), place: cast.own, ended });
         stage.gather()?;
 
@@ -244,7 +257,7 @@ fn play(stage: &mut Stage, kit: &Kit, folder: &Path, rows: &mut Vec<Row>) -> Res
         let list = folder.join(format!("{}.jsonl", client.name()));
         let mut command = client.command(kit, Task::Store);
         command.arg(stage.api(cast.own)?).arg(&list);
-        let ended = run_and_kill(stage, cast, command, ROUNDS_BEFORE)?;
+        let ended = run_and_kill(stage, cast, command, ROUNDS_BEFORE, SCRIPT_TIME_MAX)?;
         rows.push(Row { scenario: "storing, leader killed", client: client.name(), place: cast.own, ended });
         let command = client::read_back(kit, &stage.gateway(cast.other)?, &list);
         let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
@@ -255,7 +268,14 @@ fn play(stage: &mut Stage, kit: &Kit, folder: &Path, rows: &mut Vec<Row>) -> Res
 }
 
 /// Lets Prometheus judge metrics and alerts. A browser visits sites, and uses the web page while the leader is killed.
-fn watch(stage: &mut Stage, kit: &Kit, workspace: &Workspace, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
+fn watch(
+    stage: &mut Stage,
+    kit: &Kit,
+    page: &Page,
+    workspace: &Workspace,
+    folder: &Path,
+    rows: &mut Vec<Row>,
+) -> Result<()> {
     let cast = stage.cast()?;
     if let Some(promtool) = tools::promtool()? {
         let mut command = kit.node("promtool.js");
@@ -266,32 +286,28 @@ fn watch(stage: &mut Stage, kit: &Kit, workspace: &Workspace, folder: &Path, row
         println!("skipped: promtool is missing (on Debian: apt-get install prometheus)");
     }
     let Some(chromium) = tools::chromium() else {
-        println!(
-            "skipped: Chromium is missing (on Debian: apt-get install chromium), or name it in BLOCKRAFT_CHROMIUM"
-        );
+        println!("skipped: {NO_CHROMIUM}");
         return Ok(());
     };
     let mut command = kit.node("site.js");
     command.arg(stage.api(cast.own)?).arg(stage.gateway(cast.other)?).arg(&chromium).arg(folder.join("site"));
     let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
     rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", place: cast.own, ended });
-    stage.members.blockraft(["ref", "set", "www", "bafkqaaa"])?;
-    let note = folder.join("kept.txt");
-    std::fs::write(&note, "kept")?;
-    stage.members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
-    let token = stage.members.blockraft(["token", "add", "page", "--owner", "ann", "--scope", "pin", "--quota", "1MiB"])?;
-    let mut command = kit.node("page.js");
-    command.env("OWNER_TOKEN", token.trim());
-    command.arg(stage.api(cast.own)?).arg(chromium).arg(folder.join("page"));
-    let ended = run_and_kill(stage, cast, command, 1)?;
-    rows.push(Row { scenario: "web page, leader killed", client: "Chromium", place: cast.own, ended });
+    rows.push(use_page(stage, kit, page, &chromium, folder)?);
     Ok(())
 }
 
+fn use_page(stage: &mut Stage, kit: &Kit, page: &Page, chromium: &Path, folder: &Path) -> Result<Row> {
+    let (mut command, cast) = (page.script(stage, kit, folder)?, stage.cast()?);
+    command.arg(stage.api(cast.own)?).arg(chromium).arg(folder.join("page"));
+    let ended = run_and_kill(stage, cast, command, 1, SCRIPT_TIME_MAX + page.filling_time_max())?;
+    Ok(Row { scenario: "web page, leader killed", client: "Chromium", place: cast.own, ended })
+}
+
 /// Runs a script, and kills the leader after `before` steps of the script.
-fn run_and_kill(stage: &mut Stage, cast: Cast, command: Command, before: usize) -> Result<Ended> {
+fn run_and_kill(stage: &mut Stage, cast: Cast, command: Command, before: usize, limit: Duration) -> Result<Ended> {
     let mut done = 0;
-    let mut ended = script::run(command, SCRIPT_TIME_MAX, |line| {
+    let mut ended = script::run(command, limit, |line| {
         done += usize::from(line.starts_with(STEP_DONE));
         if done == before {
             stage.members.kill(cast.leader);
@@ -305,6 +321,8 @@ fn run_and_kill(stage: &mut Stage, cast: Cast, command: Command, before: usize) 
 
 /// The file for Kubo in a run with all clients.
 const SMALL_FILE_MIB: u32 = 40;
+
+const NO_CHROMIUM: &str = "Chromium is missing (on Debian: apt-get install chromium), or name it in BLOCKRAFT_CHROMIUM";
 
 const ALERTS: &str = "deploy/monitoring/alerts.yml";
 

@@ -44,6 +44,14 @@ impl Reply {
         Ok(reply)
     }
 
+    /// Reads a reply from a connection that stays open.
+    pub(crate) fn next(from: &mut impl BufRead) -> Result<Self> {
+        let mut reply = Self::head(from)?;
+        let length = reply.header("content-length").parse().unwrap_or(BYTES_MAX);
+        reply.read_body(&mut from.take(length))?;
+        Ok(reply)
+    }
+
     /// Reads the body behind the head, from a connection that ends with the reply.
     fn read_body(&mut self, from: &mut impl BufRead) -> Result<()> {
         if self.header("transfer-encoding") == "chunked" {

@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use blockraft_blocks::Cid;
+use blockraft_catalog::PinQuery;
 use blockraft_node::{BucketOpener, Consistency};
 use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_server::objects::{ObjectError, ObjectStore};
@@ -19,6 +21,7 @@ use blockraft_server::{ClusterPlan, ClusterSecret, Server, ServerBuilder};
 use blockraft_swarm::Libp2p;
 use blockraft_transport::Network;
 use futures::future::try_join_all;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
@@ -34,6 +37,7 @@ fn the_volumes_of_4f7a993_keep_their_state_token_keys_and_bucket() {
     for server in &servers {
         assert_eq!(archive.state(server, "client"), archive.text("state.txt"), "node {}", server.id());
         archive.assert_token_lists_its_order(server);
+        archive.assert_index_has_the_pins(server, "client");
     }
     assert_eq!(archive.run("key ls --client client").text(), archive.text("keys.txt"));
 
@@ -41,6 +45,7 @@ fn the_volumes_of_4f7a993_keep_their_state_token_keys_and_bucket() {
     assert_ne!(archive.state(&servers[0], "client"), archive.text("state.txt"), "the comparison notices a change");
     archive.run("bucket checkpoint --client client");
     archive.run("backup create backups --client client");
+    archive.assert_token_keeps_scope_and_quota(&servers[0], "client");
     archive.run("scrub --holds --client client");
     archive.stop(servers);
     for source in SOURCES {
@@ -61,6 +66,8 @@ fn the_backups_and_checkpoints_of_4f7a993_restore_its_state_and_token() {
         let server = archive.runtime.block_on(archive.builder("restored").start()).unwrap();
         assert_eq!(archive.state(&server, "restored/client"), archive.text("state.txt"), "{source}");
         archive.assert_token_lists_its_order(&server);
+        archive.assert_index_has_the_pins(&server, "restored/client");
+        archive.assert_token_keeps_scope_and_quota(&server, "restored/client");
         archive.run("scrub --holds --client restored/client");
         archive.stop(vec![server]);
     }
@@ -125,6 +132,56 @@ impl Archive {
         assert_eq!(http.request("GET /pins", None).status, 401);
         let orders = http.with_token(self.text("token.txt").trim()).request("GET /pins?name=ordered", None).done();
         assert!(orders[0]["count"] == 1 && orders[0]["results"][0]["status"] == "pinned", "{orders:?}");
+    }
+
+    /// The ids and times are those that the release answers.
+    fn assert_index_has_the_pins(&self, server: &Server, client: &str) {
+        let pins = server.node().pin_set();
+        let count = || self.runtime.block_on(pins.count(&PinQuery::default(), Consistency::Linearizable)).unwrap();
+        wait_until("the index of pins", PATIENCE, || count().is_some());
+        assert_eq!(count(), Some(6));
+        let listed = |command: &str| {
+            let lines = self.run(&format!("{command} --json --client {client} --node {}", server.id().0)).objects();
+            // Only the long list spells a CID as it was pinned.
+            let root =
+                |pin: &Value| pin["cid"].as_str().unwrap().parse::<Cid>().unwrap().multihash().unwrap().to_string();
+            let fields = |pin: &Value| json!([root(pin), pin["type"], pin["name"], pin["owner"], pin["expires"]]);
+            let mut pins: Vec<_> = lines.iter().map(|pin| fields(pin).to_string()).collect();
+            pins.sort_unstable();
+            pins
+        };
+        assert_eq!(listed("pin ls --long"), listed("pin ls"));
+
+        let http = self.with_token(server);
+        let ordered = json!(["109.0", "2026-12-30T23:43:06.924109Z"]);
+        let named = json!(["89.0", "1970-01-01T00:00:00.089Z"]);
+        for (query, expected) in [
+            ("limit=10", json!([2, [ordered, named]])),
+            ("limit=1", json!([2, [ordered]])),
+            ("before=2026-01-01T00:00:00Z", json!([1, [named]])),
+            ("name=ordered", json!([1, [ordered]])),
+            ("name=SITE&match=ipartial", json!([1, [named]])),
+            ("name=site", json!([0, []])),
+        ] {
+            let page = http.request(&format!("GET /pins?{query}"), None).done().remove(0);
+            let found = page["results"].as_array().unwrap().iter().map(|pin| json!([pin["requestid"], pin["created"]]));
+            assert_eq!(json!([page["count"], found.collect::<Value>()]), expected, "{query}");
+        }
+    }
+
+    /// The quota of a token without an owner counts all bytes ever stored: 14 in the archive, and 5 here.
+    fn assert_token_keeps_scope_and_quota(&self, server: &Server, client: &str) {
+        let http = self.with_token(server);
+        let put = http.upload("block/put?pin=true", b"five!").done();
+        let cid = put[0]["Key"].as_str().unwrap();
+        http.rpc(&format!("pin/rm?arg={cid}")).done();
+        assert_eq!(http.rpc(&format!("block/rm?arg={cid}")).status, 403);
+        let token = json!({ "name": "ci", "owner": null, "scope": "pin", "quota": 1 << 30, "used": 19, "end": null });
+        assert_eq!(self.run(&format!("token ls --json --client {client}")).objects(), [token]);
+    }
+
+    fn with_token(&self, server: &Server) -> HttpClient {
+        HttpClient::at(server.http_api().unwrap()).with_token(self.text("token.txt").trim())
     }
 
     /// Runs the program, which must succeed.

@@ -8,6 +8,7 @@ mod content;
 mod load;
 mod names;
 mod orders;
+mod owners;
 mod peer;
 mod pins;
 mod privacy;
@@ -79,7 +80,7 @@ impl Swarm {
             (None, Some(parts), _) => parts.to_vec(),
             (None, None, Round::Small) => return self.small_round(plan, rows),
             (None, None, Round::Whole) => {
-                vec![Part::Pins, Part::Privacy, Part::Names, Part::Roots, Part::Load, Part::Compliance]
+                vec![Part::Pins, Part::Privacy, Part::Names, Part::Owners, Part::Roots, Part::Load, Part::Compliance]
             }
         };
         self.run(plan, &parts, rows)
@@ -89,7 +90,7 @@ impl Swarm {
     fn small_round(&self, plan: &Plan<'_>, rows: &mut Vec<Row>) -> Result<()> {
         let (beside, mut later) = (Plan { folder: plan.folder.with_extension("2"), ..*plan }, Vec::new());
         let ends = thread::scope(|scope| {
-            let second = scope.spawn(|| self.run(&beside, &[Part::Privacy, Part::Names], &mut later));
+            let second = scope.spawn(|| self.run(&beside, &[Part::Privacy, Part::Names, Part::Owners], &mut later));
             self.run(plan, &[Part::Pins], rows).and(second.join().ok().context("a part panicked")?)
         });
         rows.append(&mut later);
@@ -104,6 +105,7 @@ impl Swarm {
                 Part::Pins => pins::check(plan, &mut steps),
                 Part::Privacy => privacy::check(plan, &mut steps),
                 Part::Names => names::check(plan, &mut steps),
+                Part::Owners => owners::check(plan, &mut steps),
                 Part::Roots => roots::check(plan, &mut steps),
                 Part::Load => load::check(plan, &mut steps),
                 Part::Compliance => compliance::check(plan, self.specification.as_deref(), &mut steps),

@@ -16,8 +16,16 @@ pub(crate) enum Control {
     KeptGarbage,
     /// The restored backup lacks the last change
     StaleBackup,
+    /// `restore --at` gets a time after the unpin that it should undo
+    LatePoint,
+    /// The members are killed instead of stopped, so the bucket lacks the last pin
+    UncleanStop,
+    /// A takeover doesn't wait for the answer of the original
+    UnheardOriginal,
     /// The cluster's denylist is removed
     LostDenial,
+    /// An owner is charged for a pin that no client asked for
+    WrongUsage,
 }
 
 impl Control {
@@ -29,6 +37,10 @@ impl Control {
             Self::LostFile => Some(("folders", "found {}, expected one of [{\"file /a/oldest")),
             Self::KeptGarbage => Some(("blocks", "garbage stays: 1 blocks")),
             Self::LostDenial => Some(("settings", "the gateway goes by another denylist")),
+            Self::LatePoint => Some(("bucket", "restored-point: wrong facts")),
+            Self::UncleanStop => Some(("bucket", "taken-over: wrong facts")),
+            Self::UnheardOriginal => Some(("bucket", "took the folder of a living cluster")),
+            Self::WrongUsage => Some(("owners", "the usage differs from a recount: 0 pins of 0 bytes")),
             Self::StaleBackup => Some(("backups", "restored-backup: wrong facts")),
         }
     }

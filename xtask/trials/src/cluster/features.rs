@@ -7,6 +7,7 @@ mod collection;
 mod eviction;
 mod folders;
 mod orders;
+mod owners;
 mod pins;
 mod references;
 mod settings;
@@ -22,6 +23,7 @@ pub(crate) const ALL: &[&Feature] = &[
     &references::FEATURE,
     &folders::FEATURE,
     &tokens::FEATURE,
+    &owners::FEATURE,
     &bucket::FEATURE,
     &eviction::FEATURE,
     &backups::FEATURE,

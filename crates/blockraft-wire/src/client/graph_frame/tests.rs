@@ -10,8 +10,9 @@ use crate::client::graph::{
 use crate::client::open_import::IMPORTS_MAX;
 use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::{
-    Consistency, GiveUpReason, GraphChange, ListedReference, OpenImport, PinOptions, Reference, ReferenceChange,
-    Refusal, Request, Response, Setting, UnpinExtents, UnpinOptions,
+    Consistency, GiveUpReason, GraphChange, KeptVersions, ListedOwner, ListedReference, OpenImport, OwnRemoval,
+    OwnerUpdate, PinOptions, PinRow, PinRows, PinSearch, PinTerms, Reference, ReferenceChange, Refusal, Request,
+    Response, Setting, UnpinExtents, UnpinOptions,
 };
 
 fn vertex(seed: u16) -> Vertex {
@@ -75,13 +76,34 @@ fn changes_in_a_session_are_written_as_ever() {
     let deletion = ReferenceChange { target: None, ..change("r") };
     let pin = PinOptions::default().named("n").with_meta("k", "v").exclusive();
     let unpin = UnpinOptions::new(UnpinExtents::Both).named("n").exact_cid().if_pinned(root.clone());
-    let golden: [(GraphChange, &[u8]); 6] = [
+    let terms = PinTerms { owner: Some("o".into()), expires: Some(9) };
+    let update =
+        OwnerUpdate { quota: Some(Some(9)), may_share: Some(false), grant: vec!["g".into()], revoke: vec!["r".into()] };
+    let golden: [(GraphChange, &[u8]); 12] = [
         (GraphChange::OpenImport, &[0]),
         (GraphChange::EndImport(import), &[1, 7, 2]),
         (GraphChange::AddPin(root.clone(), pin), &[2, 4, 1, 0x55, 0, 0, 1, 1, b'n', 1, 1, b'k', 1, b'v', 0, 1]),
-        (GraphChange::RemovePins(root, unpin), &[3, 4, 1, 0x55, 0, 0, 2, 2, 1, b'n', 1, 1, 4, 1, 0x55, 0, 0]),
+        (
+            GraphChange::RemovePins(root.clone(), unpin.clone()),
+            &[3, 4, 1, 0x55, 0, 0, 2, 2, 1, b'n', 1, 1, 4, 1, 0x55, 0, 0],
+        ),
         (GraphChange::ChangeReference(deletion.clone()), &[4, 1, b'r', 0, 0]),
         (GraphChange::Publish(import, deletion), &[5, 7, 2, 1, b'r', 0, 0]),
+        (
+            GraphChange::AddPinWith(root.clone(), PinOptions::default(), terms),
+            &[6, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o', 1, 9],
+        ),
+        (
+            GraphChange::RemovePinsOf(root.clone(), unpin, Some("o".into())),
+            &[7, 4, 1, 0x55, 0, 0, 2, 2, 1, b'n', 1, 1, 4, 1, 0x55, 0, 0, 1, 1, b'o'],
+        ),
+        (GraphChange::SetOwner("o".into(), update), &[8, 1, b'o', 1, 1, 9, 1, 0, 1, 1, b'g', 1, 1, b'r']),
+        (GraphChange::RemoveOwner("o".into()), &[9, 1, b'o']),
+        (
+            GraphChange::SetExpiry(root, PinOptions::default(), PinTerms::default()),
+            &[10, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 0, 0],
+        ),
+        (GraphChange::KeepVersions("r".into(), 3), &[11, 1, b'r', 3]),
     ];
     let turn = Turns::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
     for (change, bytes) in golden {
@@ -90,6 +112,63 @@ fn changes_in_a_session_are_written_as_ever() {
         let request = GraphRequest { position: AT, operation };
         let (head, tail) = request.encode().unwrap().into_parts();
         assert_eq!(GraphRequest::decode_parts(head, tail).unwrap(), request);
+    }
+}
+
+#[test]
+fn requests_about_owners_searches_and_versions_have_golden_bytes() {
+    let search = PinSearch { text: "t".into(), is_stuck: true, after: Some("a".into()) };
+    for (operation, golden) in [
+        (GraphOperation::Owners { after: Some("o".into()) }, &[20, 1, 1, b'o'][..]),
+        (GraphOperation::SearchPins(search, Some("o".into())), &[21, 1, b't', 1, 1, 1, b'a', 1, 1, b'o']),
+        (GraphOperation::KeptVersions("r".into()), &[22, 1, b'r']),
+    ] {
+        assert_eq!(postcard::to_allocvec(&operation).unwrap(), golden);
+        let request = GraphRequest { position: AT, operation };
+        let (head, tail) = request.encode().unwrap().into_parts();
+        assert_eq!(GraphRequest::decode_parts(head, tail).unwrap(), request);
+    }
+}
+
+#[test]
+fn answers_about_owners_searches_and_versions_have_golden_bytes() {
+    let owner = ListedOwner {
+        name: "o".into(),
+        quota: Some(9),
+        may_share: true,
+        references: vec!["r".into()],
+        pins: 2,
+        pinned_bytes: 3,
+        uploaded_bytes: 4,
+    };
+    let row = PinRow {
+        id: Some("i".into()),
+        name: "n".into(),
+        owner: Some("o".into()),
+        reference: Some("r".into()),
+        bytes: Some(5),
+        created: Some(6),
+        expires: Some(7),
+        is_complete: false,
+        obstacle: Some("x".into()),
+        ..PinRow::new(Cid::from_bytes(&[1, 0x55, 0, 0]).unwrap(), PinExtent::Recursive)
+    };
+    let row_bytes = [4, 1, 0x55, 0, 0, 1, 1, 1, b'i', 1, b'n', 1, 1, b'o', 1, 1, b'r', 1, 5, 1, 6, 1, 7, 0, 1, 1, b'x'];
+    let page = [&[27, 1][..], &row_bytes, &[1, 1, b'a']].concat();
+    let removal = OwnRemoval { widest: Some(PinExtent::Direct), spared: vec!["o".into()] };
+    for (answer, golden) in [
+        (GraphAnswer::Owners(vec![owner]), &[23, 1, 1, b'o', 1, 9, 1, 1, 1, b'r', 2, 3, 4][..]),
+        (GraphAnswer::OwnerChanged, &[24]),
+        (GraphAnswer::OwnerAbsent, &[25]),
+        (GraphAnswer::OwnPinsRemoved(removal), &[26, 1, 0, 1, 1, b'o']),
+        (GraphAnswer::PinRows(PinRows { pins: vec![row], next: Some("a".into()) }), page.as_slice()),
+        (GraphAnswer::KeptVersions(KeptVersions { asked: 2, in_force: 3, is_site: true }), &[28, 2, 3, 1]),
+        (GraphAnswer::ExpirySet { existed: true }, &[29, 1]),
+    ] {
+        assert_eq!(postcard::to_allocvec(&answer).unwrap(), golden);
+        let response = GraphResponse::Answered { position: AT, answer };
+        let (head, tail) = response.encode().unwrap().into_parts();
+        assert_eq!(GraphResponse::decode_parts(head, tail).unwrap(), response);
     }
 }
 

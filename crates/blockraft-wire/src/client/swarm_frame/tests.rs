@@ -5,6 +5,7 @@ use blockraft_frames::frame::PRELUDE_BYTES;
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 
 use crate::client::graph::{PinId, PinProgress};
+use crate::client::owner::PinTerms;
 use crate::client::pin_options::PinOptions;
 use crate::client::swarm::{
     FetchPhase, FetchStatus, IpnsKey, ORIGINS_MAX, PRIVATE_KEY_BYTES_MAX, PrivateKey, SwarmAnswer, SwarmFault,
@@ -42,6 +43,15 @@ fn requests_have_golden_bytes() {
         ),
         (SwarmOperation::Unpublish("a".into()), &[8, 1, b'a']),
         (SwarmOperation::Resolve { name: "k".into(), may_be_cached: true }, &[9, 1, b'k', 1]),
+        (
+            SwarmOperation::OrderFetchWith {
+                root: root(),
+                options: PinOptions::default(),
+                origins: vec!["o".into()],
+                terms: PinTerms { owner: Some("a".into()), expires: Some(9) },
+            },
+            &[10, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o', 1, 1, b'a', 1, 9],
+        ),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [&[0, 0, 16], golden].concat());

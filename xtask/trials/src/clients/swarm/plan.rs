@@ -40,6 +40,7 @@ pub(crate) enum Part {
     Pins,
     Privacy,
     Names,
+    Owners,
     Roots,
     Load,
     Compliance,
@@ -72,6 +73,8 @@ pub(crate) enum Control {
     NoMemory,
     /// The compliance suite gets a wrong token
     WrongToken,
+    /// The tokens of two users have no owners
+    NoOwners,
 }
 
 impl Plan<'_> {
@@ -105,6 +108,7 @@ impl Control {
             Self::AllowAll | Self::Listening => &[Part::Privacy],
             Self::Unpublished => &[Part::Names],
             Self::SlowPin | Self::Election | Self::NoMemory => &[Part::Load],
+            Self::NoOwners => &[Part::Owners],
             Self::WrongToken => &[Part::Compliance],
         }
     }

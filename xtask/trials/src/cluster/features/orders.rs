@@ -9,11 +9,12 @@ use xtask::live::wait;
 
 use crate::cluster::model::endpoint::text;
 use crate::cluster::model::graph::{Graph, raw};
+use crate::cluster::model::history::Facts;
 use crate::cluster::model::pin;
-use crate::cluster::model::world::{Case, Fact, Feature};
+use crate::cluster::model::world::{Case, Fact, Feature, World};
 
 pub(crate) const FEATURE: Feature =
-    Feature { name: "orders", scripts: &[replaced, failing, pinned_again], ..Feature::EMPTY };
+    Feature { name: "orders", scripts: &[replaced, failing, pinned_again], check, ..Feature::EMPTY };
 
 fn replaced(case: &mut Case<'_>) -> Result<()> {
     let (old, before) = pinned(case)?;
@@ -64,6 +65,27 @@ fn pinned_again(case: &mut Case<'_>) -> Result<()> {
     delete(case, &new, &[&before])
 }
 
+/// Each node's index counts the named recursive pins and finds them by name, also those from before an upgrade.
+fn check(world: &World, facts: &Facts) -> Result<()> {
+    let mut counts = BTreeMap::from([(String::new(), 0_usize)]);
+    for [_, kind, name] in facts.keys().filter_map(|key| pin::parts(key)) {
+        let name = name.split(' ').next().unwrap_or_default();
+        if kind == "recursive" && !name.is_empty() && !name.starts_with("blockraft/") {
+            *counts.entry(String::new()).or_default() += 1;
+            *counts.entry(format!("&name={name}")).or_default() += 1;
+        }
+    }
+    for at in world.endpoints() {
+        let get = |request: &str| anyhow::Ok(serde_json::from_slice::<Value>(&at.expect(200, request, &[])?)?);
+        poll("the index of pins stays incomplete", || Ok(get("GET /page/pins")?["total"].is_u64()))?;
+        for (filter, count) in &counts {
+            let told = get(&format!("GET /pins?limit=1{filter}"))?;
+            ensure!(told["count"] == *count, "node {} doesn't count {count} pins for `{filter}`: {told}", at.node);
+        }
+    }
+    Ok(())
+}
+
 /// The path and the fact of a new, complete order.
 fn pinned(case: &mut Case<'_>) -> Result<(String, Fact)> {
     let graph = case.graph("old");
@@ -109,7 +131,7 @@ fn delete(case: &mut Case<'_>, path: &str, state: &[&Fact]) -> Result<()> {
     case.change(&request, state, |at| at.expect(202, &request, &[])).map(drop)
 }
 
-fn poll(complaint: &str, mut is_done: impl FnMut() -> Result<bool>) -> Result<()> {
+pub(super) fn poll(complaint: &str, mut is_done: impl FnMut() -> Result<bool>) -> Result<()> {
     let end = Instant::now() + Duration::from_secs(90);
     while !is_done()? {
         ensure!(Instant::now() < end, "{complaint}");

@@ -29,6 +29,6 @@ fn used(case: &mut Case<'_>) -> Result<()> {
 }
 
 fn observe(at: &Endpoint, _: &Keys) -> Result<Facts> {
-    let all = at.cli("token ls")?.into_iter();
+    let all = at.cli("token ls")?.into_iter().filter(|line| line["owner"].is_null());
     Ok(all.map(|line| (format!("token {}", text(&line["name"])), text(&line["scope"]).to_owned())).collect())
 }

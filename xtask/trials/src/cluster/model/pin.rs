@@ -3,9 +3,9 @@
 use std::fmt::Display;
 
 use anyhow::{Context, Result};
+use serde_json::Value;
 
 use crate::cluster::model::endpoint::{Endpoint, text};
-use crate::cluster::model::history::Facts;
 
 pub(crate) fn fact(root: &impl Display, kind: &str, name: &str) -> (String, String) {
     (format!("pin {root} {kind} {name}"), COMPLETE.to_owned())
@@ -16,18 +16,20 @@ pub(crate) fn parts(key: &str) -> Option<[&str; 3]> {
     key.strip_prefix("pin ")?.splitn(3, ' ').collect::<Vec<_>>().try_into().ok()
 }
 
-/// An incomplete pin promises nothing, and is no fact.
-pub(crate) fn observe(at: &Endpoint) -> Result<Facts> {
-    let complete = list(at)?.into_iter().filter(|(_, is_complete)| *is_complete);
-    Ok(complete.map(|(key, _)| (key, COMPLETE.to_owned())).collect())
+/// The name in the key of an owner's pin.
+pub(crate) fn owned(name: &str, owner: &str) -> String {
+    format!("{name}{OF}{owner}")
 }
 
-/// The key of each pin, and whether the pin is complete.
-pub(crate) fn list(at: &Endpoint) -> Result<Vec<(String, bool)>> {
-    let pins = at.cli("pin ls")?.into_iter();
-    Ok(pins
-        .map(|pin| (fact(&text(&pin["cid"]), text(&pin["type"]), text(&pin["name"])).0, pin["complete"] == true))
-        .collect())
+pub(crate) fn owner(key: &str) -> Option<&str> {
+    key.split_once(OF).map(|(_, owner)| owner)
+}
+
+/// The fact of a line of `pin ls`, and whether the pin is complete. Otherwise it promises nothing, and is no fact.
+pub(crate) fn listed(line: &Value) -> ((String, String), bool) {
+    let name = text(&line["name"]);
+    let name = line["owner"].as_str().map_or_else(|| name.to_owned(), |owner| owned(name, owner));
+    (fact(&text(&line["cid"]), text(&line["type"]), &name), line["complete"] == true)
 }
 
 pub(crate) fn add(at: &Endpoint, key: &str) -> Result<()> {
@@ -41,7 +43,13 @@ pub(crate) fn remove(at: &Endpoint, key: &str) -> Result<()> {
 fn arguments(key: &str) -> Result<String> {
     let [root, kind, name] = parts(key).context("no key of a pin")?;
     let direct = if kind == "direct" { " --direct" } else { "" };
-    Ok(format!("{root}{direct}{}{name}", if name.is_empty() { "" } else { " --name " }))
+    let (name, owner) = name.split_once(OF).unwrap_or((name, ""));
+    let option = |flag: &str, value: &str| if value.is_empty() { String::new() } else { format!(" --{flag} {value}") };
+    Ok(format!("{root}{direct}{}{}", option("name", name), option("owner", owner)))
 }
 
+/// How the unpin of a reference's version is refused.
+pub(crate) const KEPT: &[&str] = &["a reference keeps this version"];
+
+const OF: &str = " of ";
 const COMPLETE: &str = "complete";

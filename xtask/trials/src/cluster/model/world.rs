@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
 use cid::Cid;
+use xtask::live::members::Members;
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
@@ -42,6 +43,8 @@ pub(crate) struct Feature {
     pub(crate) keeps: fn(&Endpoint) -> Result<BTreeSet<Cid>>,
     /// A further check, after the cluster has passed the judge with these facts.
     pub(crate) check: fn(&World, &Facts) -> Result<()>,
+    /// Runs after all checks, and may end the cluster.
+    pub(crate) finish: fn(&World, &mut Members) -> Result<()>,
 }
 
 /// The requests of a case.
@@ -68,6 +71,10 @@ pub(crate) struct Records {
     pub(crate) histories: Vec<History>,
     /// The raw names of the blocks below each root.
     pub(crate) graphs: BTreeMap<Cid, BTreeSet<Cid>>,
+    /// The bytes of those blocks.
+    pub(crate) sizes: BTreeMap<String, usize>,
+    /// The owners, each with the length of its upload without an answer.
+    pub(crate) owners: BTreeMap<String, usize>,
     /// The beginnings of the requests under way, by case.
     pub(crate) requests: BTreeMap<u64, Instant>,
     /// The effects under load, by feature.
@@ -110,6 +117,7 @@ impl Feature {
         observe: |_, _| Ok(Facts::new()),
         keeps: |_| Ok(BTreeSet::new()),
         check: |_, _| Ok(()),
+        finish: |_, _| Ok(()),
     };
 }
 
@@ -136,15 +144,22 @@ impl World {
     /// All facts of the kinds of `keys`.
     pub(crate) fn observe(&self, at: &Endpoint, keys: &Keys) -> Result<Facts> {
         let has = |kind: &str| keys.iter().any(|key| key.split(' ').next() == Some(kind));
-        let mut facts = if has("pin") { pin::observe(at)? } else { Facts::new() };
+        let pins = if has("pin") { self.pins(at)? } else { Vec::new() };
+        let mut facts: Facts = pins.into_iter().filter_map(|(fact, is_complete)| is_complete.then_some(fact)).collect();
         for feature in self.features.iter().filter(|feature| has(feature.key)) {
             facts.extend((feature.observe)(at, keys)?);
         }
         Ok(facts)
     }
 
+    /// Only the long list names owners, and older releases lack it.
+    fn pins(&self, at: &Endpoint) -> Result<Vec<(Fact, bool)>> {
+        let line = if self.records().owners.is_empty() { "pin ls" } else { "pin ls --long" };
+        Ok(at.cli(line)?.iter().map(pin::listed).collect())
+    }
+
     /// Runs a script as a new case, and records the end.
-    pub(crate) fn play(&self, feature: &'static str, script: Script) {
+    pub(crate) fn play(&self, feature: &'static str, script: impl FnOnce(&mut Case<'_>) -> Result<()>) {
         let mut records = self.records();
         records.cases += 1;
         let (number, is_under_load) = (records.cases, records.is_under_load);
@@ -168,11 +183,12 @@ impl World {
     /// Removes the incomplete pins that cases have left open, and returns the keys of all other incomplete pins.
     pub(crate) fn remove_open_pins(&self, at: &Endpoint) -> Result<Vec<String>> {
         let mut others = Vec::new();
-        for (key, _) in pin::list(at)?.into_iter().filter(|(_, is_complete)| !is_complete) {
+        for ((key, _), _) in self.pins(at)?.into_iter().filter(|(_, is_complete)| !is_complete) {
             let owns = |history: &&mut History| history.is_open && history.keys().contains(&key);
             let owner = self.records().histories.iter_mut().find(owns).map(|history| history.allow_without(&key));
             match owner {
-                Some(()) => pin::remove(at, &key)?,
+                // A broken deploy may have gone on since the listing.
+                Some(()) => unless(pin::KEPT, pin::remove(at, &key)).map(drop)?,
                 None => others.push(key),
             }
         }
@@ -280,7 +296,9 @@ impl Case<'_> {
 
     /// The fact of a complete recursive pin.
     pub(crate) fn pin(&self, graph: &Graph, name: &str) -> Fact {
-        self.world.records().graphs.insert(graph.root, graph.blocks.keys().map(raw).collect());
+        let lengths: BTreeMap<_, _> = graph.blocks.iter().map(|(cid, bytes)| (raw(cid), bytes.len())).collect();
+        self.world.records().sizes.insert(graph.root.to_string(), lengths.values().sum());
+        self.world.records().graphs.insert(graph.root, lengths.into_keys().collect());
         pin::fact(&graph.root, "recursive", name)
     }
 }

@@ -1,0 +1,59 @@
+//! The script that uses the web page, and the content that it expects.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::Args;
+
+use crate::clients::kit::Kit;
+use crate::clients::rpc::Rpc;
+use crate::clients::stage::Stage;
+
+#[derive(Debug, Args)]
+pub(crate) struct Page {
+    /// Only use the web page in Chromium
+    #[arg(long = "page", conflicts_with_all = ["kubo", "compare", "alone", "swarm", "control"])]
+    pub(crate) is_chosen: bool,
+
+    /// How many pins the page lists and searches
+    #[arg(long, value_name = "N", default_value_t = 120, requires = "is_chosen")]
+    #[arg(value_parser = clap::value_parser!(u32).range(120..))]
+    pins: u32,
+
+    /// Save a picture of the page with a few pins, such as docs/use/web-page.png
+    #[arg(long, value_name = "FILE", requires = "is_chosen")]
+    picture: Option<PathBuf>,
+}
+
+impl Page {
+    /// Prepares the cluster, and returns the script without its arguments.
+    pub(crate) fn script(&self, stage: &Stage, kit: &Kit, folder: &Path) -> Result<Command> {
+        let run = |line: &str| stage.members.blockraft(line.split(' '));
+        run("ref set www bafkqaaa")?;
+        let note = folder.join("kept.txt");
+        fs::write(&note, "kept")?;
+        stage.members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
+        let token = run("token add page --owner ann --scope pin --quota 1MiB")?;
+        let mut command = kit.node("page.js");
+        command.env("OWNER_TOKEN", token.trim()).env("PINS", self.pins.to_string());
+        if let Some(picture) = &self.picture {
+            for (owner, name, life, lines) in [("alice", "photos", "never", 400_000), ("ci", "nightly", "30d", 90_000)]
+            {
+                let bytes = (0..lines).flat_map(|line| format!("{name} {line}\n").into_bytes()).collect();
+                let cid = Rpc(stage.api_address(0)?).hash("add?cid-version=1&pin=false", &[(name.into(), bytes)])?;
+                run(&format!("owner set {owner} --quota 1GiB"))?;
+                run(&format!("pin add {cid} --owner {owner} --name {name} --expires {life}"))?;
+            }
+            command.env("PICTURE", picture);
+        }
+        Ok(command)
+    }
+
+    /// The time for setting the pins. Each step in the browser has a limit of its own, which doesn't grow.
+    pub(crate) fn filling_time_max(&self) -> Duration {
+        Duration::from_millis(60) * self.pins
+    }
+}

@@ -1,0 +1,226 @@
+//! Owners over HTTP: shared content, foreign pins, quotas, expiry and kept versions.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+
+use crate::cluster::control::Control;
+use crate::cluster::features::orders::poll;
+use crate::cluster::model::endpoint::{Endpoint, first, text, unless};
+use crate::cluster::model::graph::Graph;
+use crate::cluster::model::history::{Facts, Keys};
+use crate::cluster::model::pin;
+use crate::cluster::model::world::{Case, Fact, Feature, Script, World};
+
+/// Each case has owners of its own, and leaves pins for the recount.
+pub(crate) const FEATURE: Feature = Feature {
+    name: "owners",
+    scripts: &[
+        |case| upgraded(case, apart),
+        |case| upgraded(case, expiring),
+        |case| upgraded(case, limited),
+        |case| upgraded(case, deployed),
+    ],
+    key: "owner",
+    observe,
+    check,
+    ..Feature::EMPTY
+};
+
+/// Older members refuse owners, so the scripts have their turn after the upgrade.
+fn upgraded(case: &mut Case<'_>, script: Script) -> Result<()> {
+    if case.world.is_upgrade && case.is_under_load {
+        case.took_effect();
+        return case.ask("wait for the upgrade", |_| Ok(()));
+    }
+    script(case)
+}
+
+/// Two owners pin one root under one name, and neither reaches the other's pins.
+fn apart(case: &mut Case<'_>) -> Result<()> {
+    let (ann, bob) = (User::new(case, "ann", " --quota 1GiB")?, User::new(case, "bob", "")?);
+    let (graph, name) = (case.graph("common"), case.name.clone());
+    let (plain, ordered, twin) =
+        (ann.pin(case, &graph, ""), ann.pin(case, &graph, &name), bob.pin(case, &graph, &name));
+    ann.add(case, "dag/import", &graph.car(), &[&plain])?;
+    case.allow(&[&plain, &ordered]);
+    let order = json!({ "cid": graph.root.to_string(), "name": name }).to_string();
+    let path = format!("/pins/{}", text(&ann.send(case, 202, "POST /pins", &order)?["requestid"]));
+    poll("the order stays incomplete", || Ok(ann.send(case, 200, &format!("GET {path}"), "")?["status"] == "pinned"))?;
+
+    for (method, body) in [("GET", ""), ("DELETE", ""), ("POST", order.as_str())] {
+        bob.send(case, 404, &format!("{method} {path}"), body)?;
+    }
+    let unpin = format!("pin/rm?arg={}", graph.root);
+    ensure!(unless(&["not pinned"], bob.call(case, &unpin))?.is_none(), "a foreign pin was removed");
+    ensure!(bob.send(case, 200, "GET /pins", "")?["count"] == 0 && !bob.has_pins(case)?, "foreign pins are listed");
+    // Collection has to end this charge.
+    bob.add(case, "block/put", name.as_bytes(), &[&plain, &ordered])?;
+    bob.change(case, &format!("pin/add?arg={}&name={name}", graph.root), &[&plain, &ordered, &twin])?;
+    ann.change(case, &unpin, &[&twin])?;
+    case.ask("dag/export", |at| at.export(&graph.root)).map(drop)
+}
+
+/// A pin goes after its time, and another owner's pin of the root stays.
+fn expiring(case: &mut Case<'_>) -> Result<()> {
+    let (ann, bob) = (User::new(case, "ann", "")?, User::new(case, "bob", " --quota 1GiB")?);
+    let graph = case.graph("expiring");
+    let (lasting, brief) = (ann.pin(case, &graph, ""), bob.pin(case, &graph, ""));
+    ann.add(case, "dag/import?expire-at=2200-01-01T00:00:00Z", &graph.car(), &[&lasting])?;
+    bob.add(case, "dag/import", &graph.car(), &[&lasting, &brief])?;
+    case.allow(&[&lasting]);
+    let (begun, expire) =
+        (Instant::now(), format!("pin expire {}s {} --owner {}", LIFE.as_secs(), graph.root, bob.name));
+    case.ask(&expire, |at| at.cli(&expire))?;
+    poll("an expired pin stays", || Ok(!bob.has_pins(case)?))?;
+    ensure!(LIFE <= begun.elapsed(), "a pin expired early");
+    case.reach(&[&lasting])
+}
+
+/// Room comes with a higher quota, and returns after an unpin.
+fn limited(case: &mut Case<'_>) -> Result<()> {
+    let ann = User::new(case, "ann", "")?;
+    let files = [0, 1, 2].map(|number| Graph::leaf(format!("{number}{:999}", case.name)));
+    let [one, two, three] = files.each_ref().map(|file| ann.pin(case, file, ""));
+    let [low, high] = ["1999", "2000"].map(|bytes| (format!("owner {} quota", ann.name), bytes.to_owned()));
+    let set = |at: &Endpoint, quota: &Fact| at.cli(&format!("owner set {} --quota {}", ann.name, quota.1));
+    case.change("owner set", &[&low], |at| set(at, &low))?;
+    ann.add(case, ADD, files[0].bytes(), &[&low, &one])?;
+    ensure!(unless(&["status 507"], ann.upload(case, ADD, files[1].bytes()))?.is_none(), "the quota doesn't hold");
+    case.change("owner set", &[&high, &one], |at| set(at, &high))?;
+    ann.add(case, ADD, files[1].bytes(), &[&high, &one, &two])?;
+    ann.change(case, &format!("pin/rm?arg={}", files[0].root), &[&high, &two])?;
+    ann.add(case, ADD, files[2].bytes(), &[&high, &two, &three])
+}
+
+/// A move of the reference and the release of the oldest version are one step.
+fn deployed(case: &mut Case<'_>) -> Result<()> {
+    let site = format!("site-{}", case.name);
+    let ann = User::new(case, "ann", &format!(" --quota 1GiB --ref {site}"))?;
+    case.ask("ref keep", |at| at.cli(&format!("ref keep {site} 2")))?;
+    // The reference, and then its versions from the newest on.
+    let mut state: Vec<Fact> = Vec::new();
+    for label in ["first", "second", "third"] {
+        let graph = case.graph(label);
+        let (root, version) = (graph.root, ann.pin(case, &graph, &format!("blockraft/ref/{site}")));
+        case.allow(&state.iter().chain([&version]).collect::<Vec<_>>());
+        let before = state.first().map_or("none", |(_, target)| target.as_str());
+        let deploy = format!("PUT /references/{site}?cid={root}&expect={before}");
+        state =
+            [(format!("owner {site}"), root.to_string()), version].into_iter().chain(state.get(1).cloned()).collect();
+        case.change_with(&graph, &deploy, &Vec::from_iter(&state), |at| at.expect(200, &ann.signed(&deploy), &[]))?;
+        let removed = ann.call(case, &format!("pin/rm?arg={root}"));
+        ensure!(unless(pin::KEPT, removed)?.is_none(), "an unpin took a version");
+        ensure!(
+            ann.send(case, 200, &format!("GET /pins?cid={root}"), "")?["count"] == 0,
+            "a version counts as an order"
+        );
+        ann.send(case, 403, &format!("PUT /references/{site}-foreign?cid={root}"), "")?;
+    }
+    Ok(())
+}
+
+/// The sites, and the quotas that cases have changed.
+fn observe(at: &Endpoint, keys: &Keys) -> Result<Facts> {
+    let owners = at.cli("owner ls")?.into_iter().filter(|line| !line["quota"].is_null());
+    let quotas = owners.map(|line| (format!("owner {} quota", text(&line["name"])), line["quota"].to_string()));
+    let sites = at.cli("ref ls site- --consistency linearizable")?.into_iter();
+    let sites = sites.map(|line| (format!("owner {}", text(&line["name"])), text(&line["cid"]).to_owned()));
+    Ok(quotas.filter(|(key, _)| keys.contains(key)).chain(sites).collect())
+}
+
+fn check(world: &World, facts: &Facts) -> Result<()> {
+    let at = world.any()?;
+    if world.control == Some(Control::WrongUsage) {
+        let [root, ..] = facts.keys().find_map(|key| pin::parts(key)).context("no pin is left")?;
+        at.cli("owner set control")?;
+        at.cli(&format!("pin add {root} --direct --owner control"))?;
+    }
+    poll("the size of an owner's pin stays unknown", || {
+        Ok(at.cli("pin ls --long")?.iter().all(|pin| pin["owner"].is_null() || pin["bytes"].is_u64()))
+    })?;
+    world.endpoints().iter().try_for_each(|at| recount(world, at, facts).with_context(|| format!("node {}", at.node)))
+}
+
+/// Compares each usage with the sizes of the clients' own graphs. All garbage is collected, so only a broken upload may
+/// still be charged.
+fn recount(world: &World, at: &Endpoint, facts: &Facts) -> Result<()> {
+    let (owners, records) = (at.cli("owner ls")?, world.records());
+    for name in records.owners.keys() {
+        ensure!(owners.iter().any(|owner| text(&owner["name"]) == name), "the owner {name} is lost");
+    }
+    for owner in &owners {
+        let (name, mut pins, mut bytes) = (text(&owner["name"]), 0_usize, 0_usize);
+        for [root, ..] in facts.keys().filter(|key| pin::owner(key) == Some(name)).filter_map(|key| pin::parts(key)) {
+            pins += 1;
+            bytes += records.sizes.get(root).with_context(|| format!("no client made {root}"))?;
+        }
+        let broken = records.owners.get(name).copied().unwrap_or_default();
+        let is_settled = owner["uploaded_bytes"].as_u64().is_some_and(|charged| charged <= broken as u64);
+        ensure!(
+            owner["pins"] == pins && owner["pinned_bytes"] == bytes && is_settled,
+            "the usage differs from a recount: {pins} pins of {bytes} bytes and uploads up to {broken}, not {owner}"
+        );
+    }
+    Ok(())
+}
+
+/// An owner with a token.
+struct User {
+    name: String,
+    token: String,
+}
+
+impl User {
+    /// `options` continue the line of `token add`.
+    fn new(case: &mut Case<'_>, role: &str, options: &str) -> Result<Self> {
+        let name = format!("{role}-{}", case.name);
+        let line = format!("token add {name} --owner {name}{options}");
+        let made = first(case.ask(&line, |at| at.cli(&line))?);
+        case.world.records().owners.insert(name.clone(), 0);
+        Ok(Self { name, token: text(&made["token"]).to_owned() })
+    }
+
+    fn pin(&self, case: &Case<'_>, graph: &Graph, name: &str) -> Fact {
+        case.pin(graph, &pin::owned(name, &self.name))
+    }
+
+    fn has_pins(&self, case: &mut Case<'_>) -> Result<bool> {
+        Ok(self.call(case, "pin/ls?type=recursive")?["Keys"] != json!({}))
+    }
+
+    fn change(&self, case: &mut Case<'_>, command: &str, state: &[&Fact]) -> Result<()> {
+        case.allow(state);
+        self.call(case, command)?;
+        case.reach(state)
+    }
+
+    fn add(&self, case: &mut Case<'_>, command: &str, file: &[u8], state: &[&Fact]) -> Result<()> {
+        case.allow(state);
+        case.world.records().owners.insert(self.name.clone(), file.len());
+        self.upload(case, command, file)?;
+        case.world.records().owners.insert(self.name.clone(), 0);
+        case.reach(state)
+    }
+
+    fn upload(&self, case: &mut Case<'_>, command: &str, file: &[u8]) -> Result<Vec<Value>> {
+        case.ask(&format!("{}: {command}", self.name), |at| at.upload(&self.signed(command), file))
+    }
+
+    fn call(&self, case: &mut Case<'_>, command: &str) -> Result<Value> {
+        case.ask(&format!("{}: {command}", self.name), |at| at.rpc(&self.signed(command))).map(first)
+    }
+
+    fn send(&self, case: &mut Case<'_>, status: u16, request: &str, body: &str) -> Result<Value> {
+        let send = |at: &Endpoint| at.expect(status, &self.signed(request), body.as_bytes());
+        Ok(serde_json::from_slice(&case.ask(&format!("{}: {request}", self.name), send)?).unwrap_or_default())
+    }
+
+    fn signed(&self, request: &str) -> String {
+        format!("{request} | Authorization: Bearer {}", self.token)
+    }
+}
+
+const ADD: &str = "add?cid-version=1";
+const LIFE: Duration = Duration::from_secs(3);
