@@ -19,7 +19,8 @@ use crate::write::once::foreign_outcome;
 pub enum OwnerError {
     /// The owner has pins or uploads.
     #[error(
-        "the owner still has pins or unpinned uploads: see `blockraft pin ls --owner`, and run `blockraft pin rm --owner` and `blockraft gc --remove`"
+        "the owner still has pins or unpinned uploads: see `blockraft pin ls --owner`, and run `blockraft pin rm --owner` \
+         and `blockraft gc --remove`; a pin blockraft/ref/NAME goes with newer versions, or with `blockraft ref rm NAME`"
     )]
     InUse,
     /// The token with this name would act for a later owner of the same name.

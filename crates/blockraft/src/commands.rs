@@ -30,6 +30,7 @@ pub(crate) mod ls;
 pub(crate) mod members;
 pub(crate) mod name;
 pub(crate) mod owner;
+mod owner_lookup;
 pub(crate) mod pin;
 pub(crate) mod put;
 pub(crate) mod recover;

@@ -40,7 +40,7 @@ export async function showReferences (known = [], after = null) {
     renew(place,
       all.length
         ? element('ul', { className: 'pins' }, ...all.map(reference))
-        : element('p', { className: 'quiet' }, 'There is none yet. Try blockraft add FOLDER --ref NAME.'),
+        : element('p', { className: 'quiet' }, 'There is none yet.', element('span', { className: 'common' }, ' Try blockraft add FOLDER --ref NAME.')),
       next === null ? null : button('Show more references', () => showReferences(all, next)))
   } catch (error) {
     renew(place, failure(error, () => showReferences()))

@@ -55,13 +55,18 @@ impl Entry {
         if !self.pin.ordered_name().is_empty() {
             pin["name"] = json!(self.pin.ordered_name());
         }
+        let mut info = self.info(offer);
+        // `meta` keeps the ordered time, which later requests may have changed.
+        if let Some(expires) = self.pin.expires.and_then(|time| when::text_of(i128::from(time) * 1_000_000)) {
+            info["expires"] = expires.into();
+        }
         json!({
             "requestid": self.id.to_string(),
             "status": self.status.name(),
             "created": self.created().text(),
             "pin": pin,
             "delegates": offer.delegates,
-            "info": self.info(offer),
+            "info": info,
         })
     }
 

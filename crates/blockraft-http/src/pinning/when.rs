@@ -29,9 +29,13 @@ impl When {
     }
 
     pub(crate) fn text(self) -> String {
-        let moment = OffsetDateTime::from_unix_timestamp_nanos(self.0.into()).ok();
-        moment.and_then(|moment| moment.format(&Rfc3339).ok()).unwrap_or_else(|| "1970-01-01T00:00:00Z".to_owned())
+        text_of(self.0.into()).unwrap_or_else(|| "1970-01-01T00:00:00Z".to_owned())
     }
+}
+
+/// A time in the form of RFC 3339, which ends with the year 9999.
+pub(crate) fn text_of(nanoseconds: i128) -> Option<String> {
+    OffsetDateTime::from_unix_timestamp_nanos(nanoseconds).ok()?.format(&Rfc3339).ok()
 }
 
 /// The time for a new order: a millisecond that no other order of this process has, unless the clock is far behind.

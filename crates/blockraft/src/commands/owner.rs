@@ -6,6 +6,7 @@ use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
+use crate::commands::owner_lookup::find_owner;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
@@ -80,12 +81,25 @@ async fn set(arguments: SetArguments, output: &mut Output) -> Result<Exit, Failu
     let mut update = OwnerUpdate::default();
     update.quota = (no_quota || quota.is_some()).then_some(quota);
     update.may_share = (share || no_share).then_some(share);
-    (update.grant, update.revoke) = (grant, revoke);
+    (update.grant, update.revoke) = (grant, revoke.clone());
     let client = of.connection.connect().await?;
+    let before = find_owner(&client, &of.owner).await.map_err(|error| pin::failure(&error))?;
     client.set_owner(of.owner.as_str(), update).await.map_err(|error| pin::failure(&error))?;
+    if before.is_none() {
+        remark_on_new(&of.owner, quota, output);
+    }
+    let granted = before.map(|owner| owner.references).unwrap_or_default();
+    for name in revoke.iter().filter(|name| !granted.contains(name)) {
+        output.warn(escaped(format_args!("{} had no reference {name}; see `blockraft owner ls`", of.owner)));
+    }
     print_outcome(&of.owner, "set", output)?;
     client.close().await;
     Ok(Exit::Done)
+}
+
+pub(crate) fn remark_on_new(owner: &Owner, quota: Option<u64>, output: &Output) {
+    let limit = if quota.is_some() { "" } else { ", and has no quota" };
+    output.remark(format_args!("The owner {owner} is new{limit}."));
 }
 
 async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failure> {

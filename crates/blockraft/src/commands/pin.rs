@@ -21,6 +21,7 @@ use futures::StreamExt;
 use serde_json::{Value, json};
 
 use crate::commands::bucket;
+use crate::commands::owner_lookup::find_owner;
 use crate::commands::pin::expiry::Expiry;
 use crate::commands::pin::outcome::{extent_name, print_outcome, word_of};
 use crate::connection::{ConnectionArguments, parse_path};
@@ -104,7 +105,7 @@ pub(crate) struct PinLsArguments {
     #[arg(long, value_name = "TEXT", value_parser = parse_name, conflicts_with = "cids")]
     search: Option<String>,
     /// List only the pins of this owner
-    #[arg(long, value_name = "OWNER", conflicts_with = "cids")]
+    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>, conflicts_with = "cids")]
     owner: Option<Owner>,
     /// List only pins that can't go on by themselves, as with --long and with the reason
     #[arg(long, conflicts_with = "cids")]
@@ -301,6 +302,12 @@ async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Fa
 async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
     let PinLsArguments { quiet, long, search: text, owner, stuck, name, connection, .. } = arguments;
     let client = connection.connect().await?;
+    if let Some(owner) = &owner
+        && find_owner(&client, owner).await.map_err(|error| failure(&error))?.is_none()
+    {
+        let absent = Failure { exit: Exit::Absent, message: format!("there is no owner {owner}"), hint: None };
+        return Err(absent.hint("`blockraft owner ls` lists the owners"));
+    }
     let pins = owner.iter().fold(client.pin_set(), |pins, owner| pins.of_owner(owner.as_str()));
     let (mut search, mut is_first) = (PinSearch::default(), true);
     (search.text, search.is_stuck) = (text.unwrap_or_default(), stuck);

@@ -11,6 +11,8 @@ use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::json;
 
+use crate::commands::owner::remark_on_new;
+use crate::commands::owner_lookup::find_owner;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
@@ -89,7 +91,12 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     let text = if let Some(owner) = &owner {
         let mut update = OwnerUpdate::default();
         (update.grant, update.may_share) = (references, share.then_some(true));
-        http_tokens::add_for(&client, &name, grant, owner.clone(), update).await.map_err(failure)?
+        let before = find_owner(&client, owner).await.map_err(|error| pin::failure(&error))?;
+        let text = http_tokens::add_for(&client, &name, grant, owner.clone(), update).await.map_err(failure)?;
+        if before.is_none() {
+            remark_on_new(owner, quota, output);
+        }
+        text
     } else {
         let text = http_tokens::add(&client, &name, grant).await.map_err(failure)?;
         let power = if scope < Scope::Pin { "list" } else { "list and remove" };

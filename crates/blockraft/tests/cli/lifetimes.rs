@@ -17,10 +17,13 @@ fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
     let [brief, called, ordered] = [&b"brief"[..], b"called", b"ordered"].map(|bytes| node.put(bytes));
     node.done(&["pin", "add", "--expires", "1d", &brief]);
     for (time, statuses) in [("2001-01-01", [400, 400]), ("soon", [400, 400]), ("2999-01-01", [200, 202])] {
-        let order = json!({ "cid": ordered, "meta": { "blockraft.expires": time } });
+        let order = json!({ "cid": ordered, "name": "order", "meta": { "blockraft.expires": time } });
         let call = http.rpc(&format!("pin/add?arg={called}&expire-at={time}"));
         assert_eq!([call.status, http.request("POST /pins", Some(&order)).status], statuses, "{time}");
     }
+    assert_eq!(http.rpc(&format!("pin/add?arg={ordered}&name=order&expire-at=3000-01-01")).status, 200);
+    let orders = String::from_utf8(http.request("GET /pins", None).body).unwrap();
+    assert!(orders.contains(r#""expires":"3000-01-01T00:00:00Z""#), "{orders}");
     assert_eq!(http.upload("block/put?expire-at=2999-01-01", b"without a pin").status, 400);
     let listed = node.done(&["pin", "ls", "--long"]);
     assert_eq!(listed.iter().filter(|pin| !pin["expires"].is_null()).count(), 3, "{listed:?}");

@@ -18,7 +18,11 @@ fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
     run("token ls", 0, "a  pin  owner alice  never ends");
     run("pin add CID --owner alice", 1, "quota has no room");
     run("pin add CID --owner bob", 1, "owner set");
-    run("owner set alice --quota 5", 0, "alice  set");
+    assert_eq!(run("owner set alice --quota 5", 0, ""), "alice  set\n");
+    run("pin ls --owner alic", 3, "no owner alic");
+    run("token add b --owner alic --ref www", 0, "alic is new, and has no quota");
+    run("owner set a --quota 1", 0, "a is new.");
+    assert!(!run("owner set alic --no-ref www --no-ref typo", 0, "had no reference typo").contains("www"));
     run("pin add CID --owner alice", 0, "  pinned");
     run("pin add CID", 0, "  pinned");
     run("pin rm CID", 0, "stays pinned for alice");

@@ -1,0 +1,17 @@
+//! Finds an owner by name, so that a mistyped name is noticed.
+
+use blockraft_catalog::Owner;
+use blockraft_client::{Client, GraphError, ListedOwner};
+
+pub(crate) async fn find_owner(client: &Client, owner: &Owner) -> Result<Option<ListedOwner>, GraphError> {
+    // The list begins after a name, and a prefix sorts before the whole name.
+    let mut after = owner.to_string();
+    after.pop();
+    loop {
+        let page = client.owners(Some(after.as_str()).filter(|name| !name.is_empty())).await?;
+        match page.last() {
+            Some(last) if last.name.as_str() < owner.as_str() => after.clone_from(&last.name),
+            _ => return Ok(page.into_iter().find(|listed| listed.name == owner.as_str())),
+        }
+    }
+}
