@@ -53,8 +53,8 @@ pub enum ColdError {
     Local(String),
     /// Another cluster has marked the folder as its own.
     #[error(
-        "another cluster has taken over the folder: stop one of the two for good. To keep this one, delete {key} and run \
-         `blockraft bucket attach`"
+        "another cluster has taken over the folder: stop one for good. To keep this one, unless the other ran \
+         `bucket adopt`, delete {key} and run `bucket attach`"
     )]
     TakenOver {
         /// The key of the other cluster's marker.

@@ -23,6 +23,7 @@ pub struct RootRestore<'a> {
     repository: &'a Repository,
     root: Cid,
     pins: Vec<RestoredPin>,
+    was_pinned: bool,
     skipped: Vec<BackupError>,
 }
 
@@ -85,8 +86,8 @@ impl<'a> RootRestore<'a> {
         let found = newest_pins(repository, &backups, &root).await?;
         // Only a move makes a version, and a failed move would remove a pin with such a name.
         let (versions, pins): (Vec<_>, Vec<_>) = found.iter().partition(|pin| pin.name.kept_reference().is_some());
-        let plan =
-            Self { repository, pins: pins.into_iter().map(|pin| request_of(pin, &root)).collect(), root, skipped };
+        let pins = pins.into_iter().map(|pin| request_of(pin, &root)).collect();
+        let plan = Self { repository, root, pins, was_pinned: !found.is_empty(), skipped };
         Ok(if plan.pins.is_empty() || !versions.is_empty() { plan.recursive() } else { plan })
     }
 
@@ -104,6 +105,12 @@ impl<'a> RootRestore<'a> {
     #[must_use]
     pub fn is_direct(&self) -> bool {
         self.pins.iter().all(|pin| pin.options.extent == PinExtent::Direct)
+    }
+
+    /// Whether a searched backup has a pin of the root.
+    #[must_use]
+    pub fn was_pinned(&self) -> bool {
+        self.was_pinned
     }
 
     /// The pins to set.

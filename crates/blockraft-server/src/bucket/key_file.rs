@@ -45,7 +45,9 @@ impl KeyFile {
     /// A refusal would cut a running node off from its evicted blocks.
     pub(crate) fn find(data_dir: &Path) -> (PathBuf, Option<String>) {
         let mut files = location::files(data_dir, KEY_FILE).into_iter();
-        let used = files.next().unwrap_or_else(|| data_dir.join(KEY_FILE));
+        // Errors advise this path, and a restore refuses a folder that has a data directory.
+        let outer = location::around(data_dir).filter(|_| !data_dir.exists());
+        let used = files.next().unwrap_or_else(|| outer.as_deref().unwrap_or(data_dir).join(KEY_FILE));
         let warning = files.next().map(|outer| {
             format!("{} is ignored, because {} comes first: remove one of the files", outer.display(), used.display())
         });

@@ -38,7 +38,7 @@ pub(crate) enum BucketCommand {
     /// Go on in a copy of the cluster's folder, once every member has found the copy complete
     #[command(after_help = MOVE_HELP)]
     Move {
-        /// The bucket and the prefix, or the folder, that the cluster's folder was copied into
+        /// The copy of the cluster's folder, or the address that it was copied into
         #[arg(value_parser = parse_target)]
         target: String,
         #[command(flatten)]
@@ -105,10 +105,7 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
             output.remark("the leader keeps all blocks in this folder; see `blockraft bucket status`");
             Ok(())
         }
-        BucketCommand::Move { target, .. } => {
-            let (_, status) = ask(client, "moving to the copy", &BucketOperation::Move(target)).await?;
-            output.line(escaped(&status.folder), || json!({ "folder": status.folder }))
-        }
+        BucketCommand::Move { target, .. } => move_to(client, target, output).await,
         BucketCommand::Status(_) => {
             let (node, status) = ask(client, "asking about the bucket", &BucketOperation::Status).await?;
             output.line(report::text(node, &status), || report::object(node, &status))
@@ -127,6 +124,28 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
             output.line(outcome, || json!({ "outcome": outcome, "folder": status.folder }))
         }
     }
+}
+
+async fn move_to(client: &Client, target: String, output: &mut Output) -> Result<(), Failure> {
+    let attempt = "moving to the copy";
+    let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
+    // The target may be the copy itself, as it was for the program that copied.
+    let name = before.folder.rsplit_once('/').map(|(_, name)| name);
+    let above = name.and_then(|name| target.strip_suffix(name)).filter(|above| above.ends_with('/'));
+    let target = above.and_then(|above| parse_target(above).ok()).unwrap_or(target);
+    let (_, status) = ask(client, attempt, &BucketOperation::Move(target)).await?;
+    if status.folder == before.folder {
+        output.warn(
+            "the cluster already uses this address, so nothing was moved or checked; a copy on another server needs \
+             another bucket name or prefix",
+        );
+    } else {
+        output.remark(format_args!(
+            "run `blockraft backup verify` on the copy before you delete {}",
+            escaped(&before.folder)
+        ));
+    }
+    output.line(escaped(&status.folder), || json!({ "folder": status.folder }))
 }
 
 /// Warns of the bucket's troubles, after a failure whose answer has no room for such a cause.
@@ -206,6 +225,7 @@ answered, \"local_bytes\" and \"local_bytes_max\": null without a bound, \"traff
 
 const PURGE_HELP: &str = "\
 When the purge is done, no object of the cluster's folder holds a block that was deleted before it began. A purge \
+that erases a block removes all earlier restore points. It \
 doesn't reach backups, other clusters' folders, or the old versions of a versioned bucket. On the members' disks, \
 deleted bytes stay until their segment and the log are compacted.";
 

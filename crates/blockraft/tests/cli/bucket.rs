@@ -59,6 +59,23 @@ fn a_bucket_is_attached_filled_purged_and_detached() {
 }
 
 #[test]
+fn a_move_takes_the_address_of_the_copy_and_tells_when_nothing_moved() {
+    let mut node = LoneNode::start();
+    let (bucket, other) = (new_bucket(node.folder()), node.folder().join("other").display().to_string());
+    let copy = node.run(&["bucket", "attach", &bucket]).text().trim().replace(&bucket, &other);
+    node.done(&["bucket", "checkpoint"]);
+    // The pause of the failed move keeps the copy complete.
+    assert_refused(&node.run(&["bucket", "move", &copy]), 1, "uploads pause");
+    node.kill();
+    assert!(Command::new("cp").args(["-R", &bucket, &other]).status().unwrap().success());
+    node.start_again();
+    for (target, told) in [(&copy, "before you delete"), (&other, "nothing was moved")] {
+        let moved = node.run(&["bucket", "move", target]);
+        assert!(moved.code == 0 && moved.text().trim() == copy && moved.stderr.contains(told), "{}", moved.stderr);
+    }
+}
+
+#[test]
 fn every_client_sees_the_status_and_only_the_administrator_changes_the_bucket() {
     let node = LoneNode::start();
     let bucket = new_bucket(node.folder());

@@ -12,6 +12,7 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
     fs::create_dir(&bucket).unwrap();
     let cid = node.put(&[7; 100_000]);
     node.done(&["backup", "create", "safe"]);
+    assert!(node.run(&["backup", "ls", "safe", "--points"]).stderr.contains("no restore point"));
     let restore = |node: &LoneNode, source: &str, dir: &str| {
         let arguments = ["backup", "restore", source, "--data", dir, "--address", "127.0.0.1:0", "--bucket", &bucket];
         let run = node.run(&arguments);
@@ -106,10 +107,15 @@ fn a_root_returns_with_its_pin_from_the_point_of_a_clean_stop() {
     let is_pinned = || node.run(&["pin", "ls", "--long"]).text().contains("treasure");
     let early = node.run(&["backup", "restore", &bucket, "--at", "2001-01-01", "--root", &cid]);
     assert!(early.code == 1 && early.stderr.contains("the oldest is") && !is_pinned(), "{}", early.stderr);
-    node.done(&["backup", "restore", &bucket, "--at", &time, "--root", &cid]);
+    let timely = node.run(&["backup", "restore", &bucket, "--at", &time, "--root", &cid]);
+    assert!(timely.code == 0 && !timely.stderr.contains("has no pin"), "{}", timely.stderr);
     assert!(is_pinned());
     let restored = node.done(&["pin", "ls", "--long"]).remove(0);
     assert!(restored["owner"] == "ann" && restored["expires"] == pinned["expires"], "{restored}");
+    let loose = node.put(b"never pinned");
+    node.done(&["bucket", "checkpoint"]);
+    let plain = node.run(&["backup", "restore", &bucket, "--at", "2999-01-01", "--root", &loose]);
+    assert!(plain.code == 0 && plain.stderr.contains("has no pin"), "{}", plain.stderr);
 
     node.kill();
     let heir = ["--data", "heir", "--address", "127.0.0.1:0", "--take-over", "--wait", "0"];

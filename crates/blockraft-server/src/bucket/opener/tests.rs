@@ -22,6 +22,13 @@ async fn only_buckets_and_absolute_folders_are_opened() {
 }
 
 #[test]
+fn a_restore_without_keys_names_the_file_around_the_data_directory() {
+    let folder = tempfile::tempdir().unwrap();
+    let error = DefaultOpener::new(&folder.path().join("new/node-1")).open_here("s3://bucket", |_| None).unwrap_err();
+    assert!(error.to_string().contains("new/bucket.env"), "{error}");
+}
+
+#[test]
 fn each_opening_reads_the_file_and_missing_variables_name_both_places() {
     let folder = tempfile::tempdir().unwrap();
     let (opener, file) = (DefaultOpener::new(folder.path()), folder.path().join(KEY_FILE));

@@ -46,6 +46,9 @@ pub(super) async fn run(Arguments { target, id, points }: Arguments, output: &mu
     }
     let ids = repository.points().await.map_err(failed)?;
     if points {
+        if ids.is_empty() {
+            output.remark("There is no restore point. Without --points, the command lists backups and checkpoints.");
+        }
         ids.iter().try_for_each(|id| output.line(id, || json!({ "id": id })))?;
         return Ok(Exit::Done);
     }

@@ -54,6 +54,12 @@ pub(super) async fn run(
     progress.finish();
     client.close().await;
     let (Written { created, present, bytes }, pins) = (written.map_err(failed)?, plan.pins());
+    if !plan.was_pinned() {
+        output.warn(format_args!(
+            "the root has no pin in {}, and got a plain one; for its former names and owners, choose a state with --at or --id",
+            id.unwrap_or("the backups and checkpoints")
+        ));
+    }
     let blocks = created + present;
     output.line(
         format_args!("{root}  restored"),
