@@ -31,7 +31,7 @@ pub(crate) struct Checkpointer {
 impl Checkpointer {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         // Copies of a wrong catalog mustn't displace the sound ones.
-        round.trust_catalog().inspect_err(|_| self.parents.are_suspect = true)?;
+        round.trust_catalog()?;
         if round.tier.history.is_none() && ClusterVersion::Upkeep <= round.host.rows().cluster_version()?.value {
             return point::change(round, HistoryChange::Keep).await.map(|_| 0);
         }
@@ -60,7 +60,6 @@ impl Checkpointer {
         }
         let (begun, backup) = self.create(round).await?;
         self.has_gaps.insert(begun, 0 < backup.lost_blocks);
-        self.parents.are_suspect = false;
         if round.tier.history.is_some() {
             point::share(round, begun, self.parents.checkpoint.insert(backup)).await?;
         }

@@ -1,6 +1,5 @@
 //! The leader gives up old restore points, and removes the chunks on which nothing builds.
 
-use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_catalog::cold::{CheckpointState, HistoryChange, Point, Stamp, Tier};
@@ -11,6 +10,7 @@ use crate::error::{ColdError, Refusals};
 use crate::folder::{Folder, checkpoint_id};
 use crate::parents::read_manifest;
 use crate::point;
+use crate::wary_clock::WaryClock;
 use crate::work::{IDLE, Pause, Round};
 
 #[derive(Debug, Default)]
@@ -19,19 +19,24 @@ pub(crate) struct Expirer {
     listed: Option<(Stamp, Option<String>)>,
     /// The oldest base and the checkpoints at the last removal of chunks.
     cleared: Option<(u64, Vec<Stamp>)>,
+    clock: Option<WaryClock>,
 }
 
 impl Expirer {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         let Some(history) = round.tier.history.filter(|it| it.oldest.time <= it.newest.time) else { return Ok(IDLE) };
         round.trust_catalog()?;
-        let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay);
-        let start = manifest::id(start_of(round, period), round.tier.epoch.0);
+        let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay).as_secs();
+        let clock = self.clock.get_or_insert(WaryClock::new(history.newest.time));
+        let now = clock.advance(round.host.seconds(), period);
+        // The times of points may be ahead of the clock.
+        let since = if period == 0 { u64::MAX } else { now.saturating_sub(period) };
+        let start = manifest::id(since.min(history.newest.time), round.tier.epoch.0);
         let is_settled = |(newest, next): &(Stamp, Option<String>)| {
             *newest == history.newest.stamp && next.as_ref().is_none_or(|next| start < *next)
         };
         if !self.listed.as_ref().is_some_and(is_settled) {
-            self.listed = Some((history.newest.stamp, expire(round, period).await?));
+            self.listed = Some((history.newest.stamp, expire(round, since).await?));
             return Ok(0);
         }
         let cleared = Some((history.oldest.base, round.tier.checkpoints.iter().map(|it| it.begun).collect()));
@@ -44,12 +49,12 @@ impl Expirer {
     }
 }
 
-/// Gives up the points that no time within `period` needs. Returns the id of the first point within the period.
-pub(crate) async fn expire(round: &Round<'_>, period: Duration) -> Result<Option<String>, ColdError> {
+/// Gives up the points that no time from `since` on needs. Returns the id of the first later point.
+pub(crate) async fn expire(round: &Round<'_>, since: u64) -> Result<Option<String>, ColdError> {
     let Some(history) = round.tier.history else { return Ok(None) };
     let (folder, id) = (round.folder().await?, |time| manifest::id(time, round.tier.epoch.0));
     let mut points = folder.list(POINTS, |name| own_id(&round.tier, name).filter(|id| id == name)).await?;
-    let next = points.split_off(&id(start_of(round, period).saturating_add(1))).into_keys().next();
+    let next = points.split_off(&id(since.min(history.newest.time).saturating_add(1))).into_keys().next();
     let mut candidates = points.clone().split_off(&id(history.oldest.time));
     let mut oldest = history.oldest;
     while let Some((id, length)) = candidates.pop_last() {
@@ -64,12 +69,6 @@ pub(crate) async fn expire(round: &Round<'_>, period: Duration) -> Result<Option
         point::change(round, HistoryChange::Expire(oldest)).await?;
     }
     refusals.end().map(|()| next)
-}
-
-/// The time from which on points stay. The times of points may be ahead of the clock.
-fn start_of(round: &Round<'_>, period: Duration) -> u64 {
-    let newest = round.tier.history.map_or(0, |history| history.newest.time);
-    if period.is_zero() { newest } else { round.host.seconds().saturating_sub(period.as_secs()).min(newest) }
 }
 
 /// The keys of this epoch's chunks that are older than the base of all points, and no layer of a checkpoint.

@@ -50,6 +50,7 @@ mod sweep;
 mod takeover;
 mod tidy;
 mod upload;
+mod wary_clock;
 mod work;
 
 pub use backlog::is_draining;

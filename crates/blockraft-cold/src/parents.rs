@@ -16,8 +16,6 @@ use crate::work::Round;
 pub(crate) struct Parents {
     pub(crate) checkpoint: Option<Backup>,
     pub(crate) point: Option<Backup>,
-    /// Whether stored states may be copies of a wrong catalog.
-    pub(crate) are_suspect: bool,
 }
 
 impl Parents {
@@ -38,7 +36,7 @@ impl Parents {
     /// The newest checkpoint of this epoch, and a later point with the same base.
     async fn candidates(&mut self, round: &Round<'_>) -> Result<[Option<&Backup>; 2], ColdError> {
         let tier = &round.tier;
-        let newest = tier.published().next_back().filter(|it| it.epoch == tier.epoch && !self.are_suspect);
+        let newest = tier.published().next_back().filter(|it| it.epoch == tier.epoch);
         let Some((newest, history)) = newest.zip(tier.history) else { return Ok([None, None]) };
         let folder = round.folder().await?;
         if self.checkpoint.as_ref().is_none_or(|it| it.time != newest.time) {

@@ -2,8 +2,6 @@
 //!
 //! The walk through the packs repacks and removes. This chore takes the checkpoints and restore points out of its way.
 
-use core::time::Duration;
-
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{ColdChange, PackState, Stamp};
 use tracing::info;
@@ -51,7 +49,7 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
         }
         if tier.history.is_some_and(|history| history.oldest.stamp < changed) {
             round.trust_catalog()?;
-            expire(round, Duration::ZERO).await?;
+            expire(round, u64::MAX).await?;
         }
     } else if tier.checkpoint_wanted < changed {
         round.change(ColdChange::WantCheckpoint).await?;

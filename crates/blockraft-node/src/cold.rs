@@ -9,3 +9,4 @@ mod last_point;
 mod pacing;
 mod serving;
 mod status;
+pub(crate) mod stop_notice;

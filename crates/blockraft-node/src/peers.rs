@@ -5,4 +5,5 @@ pub(crate) mod inbox;
 pub(crate) mod proposer;
 pub(crate) mod releases;
 pub(crate) mod replication_lag;
+pub(crate) mod stop_gate;
 pub(crate) mod upgrade;

@@ -33,6 +33,7 @@ use tokio::time::sleep;
 use crate::audit::task::audit;
 use crate::cold::bucket::Bucket;
 use crate::cold::host::ColdHost;
+use crate::cold::stop_notice::record_return;
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
 use crate::gc::collection::Collector;
@@ -345,6 +346,8 @@ impl Wiring {
             work_token: work_token.clone(),
         };
         tasks.spawn("bucket", cold.do_chores());
+        let returned = record_return(writer.clone(), reader.clone(), Arc::clone(&proposer));
+        tasks.spawn("return", work_token.clone().at(returned));
         tasks.spawn("inbox", inbox.run());
         let upgrade = finish_upgrade(Arc::clone(&releases), writer.clone());
         tasks.spawn_finite("upgrade", work_token.clone().at(upgrade));
@@ -406,7 +409,7 @@ impl Wiring {
     fn proposer(&self, releases: &Arc<Releases>) -> Arc<Proposer> {
         let (driver, guard) = (releases.driver.clone(), Arc::clone(&self.rollback_guard));
         let requests = Requests::new(driver, guard, self.limits.request_timeout, ASKER_STATE_SINCE);
-        Arc::new(Proposer { requests, decoded: Arc::clone(&self.decoded), releases: Arc::downgrade(releases) })
+        Arc::new(Proposer::new(requests, Arc::clone(&self.decoded), Arc::downgrade(releases)))
     }
 
     fn reader(

@@ -18,7 +18,7 @@ use reqwest::{Certificate, Client, ClientBuilder, StatusCode, Url};
 use tokio::time::{Instant, timeout};
 
 use crate::failure::{Server, element, refused, root_cause};
-use crate::upload;
+use crate::{short_body, upload};
 
 /// Two clients, since reqwest's limit on a pause in an answer also runs during an upload.
 #[derive(Clone, Debug)]
@@ -115,15 +115,17 @@ impl HttpService for Connection {
     }
 }
 
-/// The library goes by the status alone.
+/// The library goes by the status alone, and would read the body of an error to its end.
 async fn with_usual_status(response: HttpResponse) -> Result<HttpResponse, HttpError> {
     let (mut head, mut body) = response.into_parts();
     if head.status == StatusCode::OK && head.headers.contains_key(CONTENT_RANGE) {
         // As from `rclone serve s3`. Range and length are still checked.
         head.status = StatusCode::PARTIAL_CONTENT;
-    } else if head.status == StatusCode::BAD_REQUEST {
-        let text = body.bytes().await?;
-        if element(&String::from_utf8_lossy(&text), "Code") == Some("RequestTimeout") {
+    } else if !head.status.is_success() {
+        let text = short_body::read(body.bytes_stream()).await?;
+        if head.status == StatusCode::BAD_REQUEST
+            && element(&String::from_utf8_lossy(&text), "Code") == Some("RequestTimeout")
+        {
             head.status = StatusCode::REQUEST_TIMEOUT;
         }
         body = text.into();

@@ -22,6 +22,7 @@ mod objects;
 mod options;
 mod role;
 mod settings;
+mod short_body;
 mod target;
 mod upload;
 mod variables;

@@ -11,7 +11,9 @@ use reqwest::{Body, Client};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-/// The whole answer; `None` if the upload stood still for too long.
+use crate::short_body;
+
+/// The answer; `None` if the upload stood still for too long.
 pub(crate) async fn send(
     client: &Client,
     request: HttpRequest,
@@ -25,7 +27,7 @@ pub(crate) async fn send(
         let request = client.request(head.method, head.uri.to_string()).headers(head.headers).body(body);
         let answer = request.send().await.map_err(failure)?;
         let (status, headers) = (answer.status(), answer.headers().clone());
-        let mut response = HttpResponse::new(answer.bytes().await.map_err(failure)?.into());
+        let mut response = HttpResponse::new(short_body::read(answer.bytes_stream()).await.map_err(failure)?.into());
         (*response.status_mut(), *response.headers_mut()) = (status, headers);
         Ok(response)
     };

@@ -1,6 +1,7 @@
 //! Tests of servers through the public API.
 
 mod backups;
+mod bucket_writes;
 mod buckets;
 mod checkpoints;
 mod cluster_settings;

@@ -1,5 +1,6 @@
 //! The restore points of a cluster: states in the bucket between its checkpoints.
 
+use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::cold::pack::Pack;
@@ -20,6 +21,8 @@ pub struct History {
     pub begun: Point,
     /// The last request for a point.
     pub wanted: Stamp,
+    /// The voters that have announced their stop, newest first.
+    pub(crate) stopping: [Option<NodeId>; STOPPING_MAX],
 }
 
 /// A restore point.
@@ -51,6 +54,8 @@ pub enum HistoryChange {
     Publish(Stamp),
     /// Give up all points before this one.
     Expire(Point),
+    /// Record that the voter `.0` stops, or else that it runs again.
+    SetStopping(NodeId, bool),
 }
 
 impl Point {
@@ -67,4 +72,19 @@ impl History {
     pub fn holds(&self, pack: &Pack) -> bool {
         pack.is_verified && self.oldest.stamp < pack.changed
     }
+
+    /// Whether the member has announced its stop, and hasn't returned.
+    #[must_use]
+    pub fn is_stopping(&self, node: NodeId) -> bool {
+        self.stopping.contains(&Some(node))
+    }
+
+    pub(crate) fn set_stopping(&mut self, node: NodeId, is_stopping: bool) {
+        let others = self.stopping.into_iter().flatten().filter(|other| *other != node);
+        let mut all = is_stopping.then_some(node).into_iter().chain(others);
+        self.stopping = core::array::from_fn(|_| all.next());
+    }
 }
+
+/// Enough to end the quorum of twice as many voters.
+const STOPPING_MAX: usize = 16;

@@ -270,6 +270,7 @@ impl Tier {
         match change {
             HistoryChange::Keep => {}
             HistoryChange::Want => history.wanted = now,
+            HistoryChange::SetStopping(node, is_stopping) => history.set_stopping(node, is_stopping),
             HistoryChange::Begin(time, base) if history.begun.base <= base => {
                 self.checkpoint_time = time.max(next_time);
                 history.begun = Point::new(now, self.checkpoint_time, base);

@@ -178,7 +178,8 @@ impl BatchVersion {
                 | HistoryChange::Begin(..)
                 | HistoryChange::Share(..)
                 | HistoryChange::Publish(_)
-                | HistoryChange::Expire(_),
+                | HistoryChange::Expire(_)
+                | HistoryChange::SetStopping(..),
             ) => Self::Upkeep,
         }
     }

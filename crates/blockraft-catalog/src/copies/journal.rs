@@ -6,6 +6,7 @@
 use blockraft_table::table::{Change, Table, View};
 use blockraft_types::LogIndex;
 
+use crate::audit::names::AUDIT_ALARM;
 use crate::cold::tier::Tier;
 use crate::copies::pin_records::place;
 use crate::reader::CatalogReader;
@@ -81,12 +82,16 @@ fn start(applied: LogIndex, tier: Option<&Tier>) -> Option<LogIndex> {
     Some(newest.map_or(bound, |checkpoint| checkpoint.begun.index().max(bound)))
 }
 
-/// `None` if the changes don't name their records.
+/// `None` if the changes don't name their records, or concern an alarm: earlier states may be copies of a wrong catalog.
 fn record(keys: Keys, before: LogIndex, changes: &[Change]) -> Option<Vec<u8>> {
     let (letter_at, mut names) = (keys.first(Kind::Rows).len() - 1, Vec::new());
     let kinds = Kind::ALL.map(|kind| (keys.first(kind), kind));
+    let alarm = keys.reference(AUDIT_ALARM);
     for change in changes {
         let (Change::Set { key, .. } | Change::Remove { key } | Change::RemoveRange { first: key, .. }) = change;
+        if *key == alarm {
+            return None;
+        }
         let Some((_, kind)) = kinds.iter().find(|(first, _)| first.last() == key.get(letter_at)) else { continue };
         let rest = key.get(letter_at + 1..)?;
         // A dump has bonds and links within their rows.

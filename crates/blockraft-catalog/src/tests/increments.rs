@@ -7,6 +7,7 @@ use super::cold::cold;
 use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, delete, image, open, put};
 use super::snapshot::install_from;
+use crate::audit::AUDIT_ALARM;
 use crate::catalog::Catalog;
 use crate::cold::{ColdChange, HistoryChange, Merge, MergeStep, Point, Stamp};
 use crate::commands::graph_command::GraphCommand;
@@ -14,6 +15,7 @@ use crate::copies::dump::{DumpImporter, DumpPage};
 use crate::outcomes::graph_outcome::GraphOutcome;
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
+use crate::{ReferenceChange, Target};
 
 struct Bench {
     table: MemoryTable,
@@ -145,4 +147,18 @@ fn bases_and_the_oldest_point_never_go_back_and_the_newest_point_stays() {
     bench.history(Publish(point)).unwrap();
     bench.history(expire).unwrap();
     assert_eq!(bench.history(Expire(Point::new(checkpoint, 10, 10))), None);
+}
+
+#[test]
+fn no_increment_reaches_across_the_start_or_the_end_of_an_alarm() {
+    let (mut bench, set) = (Bench::new(0), Target::of_record(&()).ok());
+    for name in [AUDIT_ALARM, "other"] {
+        for (expected, target) in [(None, set.clone()), (set.clone(), None)] {
+            let (since, change) =
+                (bench.index(), ReferenceChange { name: Label::new(name).unwrap(), expected, target });
+            let outcome = graph(&mut bench.catalog, &mut bench.log, GraphCommand::MoveReference(change));
+            assert_eq!(outcome, GraphOutcome::ReferenceMoved);
+            assert_eq!(open(&bench.table).reader().knows_changes(since).unwrap(), name != AUDIT_ALARM);
+        }
+    }
 }

@@ -9,13 +9,15 @@ use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use crate::cold::host::commit;
+use crate::cold::stop_notice::record_stop;
 use crate::node::Node;
 
 impl Node {
     /// Waits up to `patience` until the cluster's bucket has all writes, and tells whether it has. True without a bucket,
     /// and in a cluster whose version has no restore points.
     ///
-    /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards.
+    /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards. So do all
+    /// members, for a while, if their quorum ends with this node.
     pub async fn save_to_bucket(&self, patience: Duration) -> bool {
         let has_points = self.shared.rows.cluster_version().is_ok_and(|it| ClusterVersion::Upkeep <= it.value);
         if !has_points || self.attached_tier().is_none() {
@@ -25,6 +27,7 @@ impl Node {
             // The node takes writes during the first point, which may have a long queue to pack.
             self.await_point().await;
             self.shared.writer.close_room();
+            record_stop(&self.shared.writer, &self.shared.reader).await;
             self.await_point().await;
             // For the writes that were under way.
             self.await_point().await;

@@ -14,6 +14,7 @@ use tracing::debug;
 
 use crate::driver::NodeRequests;
 use crate::peers::releases::{Feature, Releases};
+use crate::peers::stop_gate::{self, StopGate};
 
 /// Proposes the batches that all members can apply.
 #[derive(Debug)]
@@ -22,9 +23,20 @@ pub(crate) struct Proposer {
     pub(crate) decoded: Arc<DecodedBodies>,
     /// Gone with the node: tasks that end a moment later must not hold the catalog.
     pub(crate) releases: Weak<Releases>,
+    stop_gate: StopGate,
 }
 
 impl Proposer {
+    pub(crate) fn new(requests: NodeRequests, decoded: Arc<DecodedBodies>, releases: Weak<Releases>) -> Self {
+        Self { requests, decoded, releases, stop_gate: StopGate::default() }
+    }
+
+    /// The fate of writes while the [gate](StopGate) is closed.
+    pub(crate) fn refusal_before_stop(&self) -> Option<BatchFate> {
+        let is_closed = self.stop_gate.is_closed(&self.releases.upgrade()?.rows, self.requests.driver());
+        is_closed.then_some(BatchFate::NotProposed { reason: NotProposed::Stopping, leader: None })
+    }
+
     /// Proposes a batch here if this node leads, or else at the leader. Tries once. `place` is released when the batch
     /// no longer stands in the way of others. `inlined` are the blocks in the body, which this node has hashed.
     pub(crate) async fn commit(
@@ -69,6 +81,16 @@ impl Proposer {
                 leader: Some(self.requests.driver().node()),
             };
         }
-        BatchFate::of_proposal(self.requests.driver().propose_in(term, body).await)
+        let has_writes = !decoded.requests().unwrap_or_default().iter().all(stop_gate::passes);
+        if let Some(refusal) = self.refusal_before_stop().filter(|_| has_writes) {
+            return refusal;
+        }
+        match BatchFate::of_proposal(self.requests.driver().propose_in(term, body).await) {
+            // The entry may follow the one that closed the gate.
+            BatchFate::Committed { .. } if has_writes && self.refusal_before_stop().is_some() => {
+                BatchFate::Unknown { reason: "the cluster began to stop while it was under way" }
+            }
+            fate => fate,
+        }
     }
 }

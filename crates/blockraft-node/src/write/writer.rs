@@ -35,6 +35,7 @@ use tokio_util::sync::CancellationToken;
 use crate::answer::Written;
 use crate::driver::NodeDriver;
 use crate::peers::proposer::Proposer;
+use crate::peers::stop_gate;
 use crate::plane::exchange_frame::GROUPS_SINCE;
 use crate::plane::group_gate::Inputs;
 use crate::read::read_error::ReadError;
@@ -222,6 +223,10 @@ impl Writer {
     pub(crate) fn close_room(&self) {
         self.puts.close();
         self.put_bytes.close();
+    }
+
+    pub(crate) fn is_room_closed(&self) -> bool {
+        self.puts.is_closed()
     }
 
     /// Waits until writes are refused.
@@ -500,6 +505,13 @@ async fn propose_batches(
         }
         // Commands whose callers have given up are not carried out.
         gathered.retain(|submission| !submission.asker.fate.is_closed());
+        // The leader would refuse the commands of the last restore point along with the writes in their batch.
+        let passes = |submission: &Submission| stop_gate::passes(&submission.request);
+        if gathered.iter().any(passes)
+            && let Some(refusal) = proposer.refusal_before_stop()
+        {
+            tell(gathered.extract_if(.., |it| !passes(it)).map(|it| it.asker).collect(), &refusal);
+        }
         let before: usize = gathered.iter().map(writes).sum();
         let have_turns = gathered.iter().all(|submission| submission.request.turn.is_some());
         let repeat = if have_turns { Repeat::Safe } else { Repeat::Unsafe };

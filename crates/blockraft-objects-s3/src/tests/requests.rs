@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use blockraft_objects::ErrorKind;
 use futures::{StreamExt, future};
+use tokio::io::AsyncWriteExt;
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
+use crate::short_body::BYTES_MAX;
 use crate::target::Target;
 use crate::tests::mock::{Mock, open, skip};
 use crate::upload::{pieces, while_moving};
@@ -112,4 +114,19 @@ async fn an_open_store_takes_new_keys_if_they_are_complete_and_for_its_server() 
         skip(1).await;
         assert!(mock.put(&*store, 1).await.contains(used));
     }
+}
+
+#[tokio::test]
+async fn only_the_beginning_of_an_error_or_of_the_answer_to_an_upload_is_read() {
+    let mock = Mock::new().await;
+    let store = mock.store();
+    let begin_answer = async |status: &str| {
+        let (_, mut socket) = mock.take().await;
+        let head = format!("HTTP/1.1 {status}\r\nETag: 1\r\nContent-Length: 1000000000\r\n\r\n");
+        socket.write_all(&[head.into_bytes(), vec![b' '; BYTES_MAX]].concat()).await.unwrap();
+        socket
+    };
+    tokio::join!(store.put("x", "1".into()), begin_answer("200 OK")).0.unwrap();
+    let (put, _socket) = tokio::join!(store.put("x", Vec::new().into()), begin_answer("403 Forbidden"));
+    assert_eq!(put.unwrap_err().kind(), ErrorKind::Refused);
 }

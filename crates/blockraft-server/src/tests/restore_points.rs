@@ -8,6 +8,7 @@ use blockraft_backup::{BackupError, Depth, Repository};
 use blockraft_node::{BucketOperation, ColdPolicy};
 use blockraft_objects_s3::{S3Settings, Target};
 use futures::future::join_all;
+use tokio::time::timeout;
 
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{StoredCluster, files, stop, until};
@@ -48,10 +49,14 @@ async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments
 
     let mut servers = cluster.serve_all(&[1, 2, 3], &settings).await;
     servers.iter().for_each(tune);
-    for byte in [21, 22] {
-        put(&servers[0], blocks(byte..byte + 1)).await;
-        stop(servers.pop()).await;
-    }
+    put(&servers[0], blocks(21..22)).await;
+    stop(servers.pop()).await;
+    put(&servers[0], blocks(22..23)).await;
+    assert!(servers[1].node().save_to_bucket(Duration::from_secs(20)).await);
+    // No point would have this write: the quorum is about to end.
+    let late = timeout(Duration::from_millis(500), servers[0].node().put_many_once(blocks(23..24))).await;
+    assert!(!late.is_ok_and(|written| written[0].is_ok()));
+    stop(servers.pop()).await;
     stop(servers).await;
     let last = repository.find(None).await.unwrap();
     assert_eq!((last.blocks, last.base()), (23, first.base()));

@@ -1,0 +1,45 @@
+//! The time by which restore points expire.
+
+/// Follows a leap of the clock only after the restore period, when all points from before the leap are surely old.
+#[derive(Debug)]
+pub(crate) struct WaryClock {
+    /// The last reading, in seconds since 1970.
+    read: u64,
+    /// The time without the leaps that are still in doubt.
+    believed: u64,
+    /// The seconds since the first of those leaps.
+    doubted_for: u64,
+}
+
+impl WaryClock {
+    /// A new leader can't tell an idle time since the `newest` point from a leap.
+    pub(crate) const fn new(newest: u64) -> Self {
+        Self { read: newest, believed: newest, doubted_for: 0 }
+    }
+
+    /// Takes a reading, and returns a time that is no later.
+    pub(crate) fn advance(&mut self, now: u64, period: u64) -> u64 {
+        let step = now.saturating_sub(self.read).min(STEP_SECONDS_MAX);
+        (self.read, self.believed) = (now, self.believed.saturating_add(step));
+        self.doubted_for += step;
+        if now <= self.believed || period <= self.doubted_for {
+            (self.believed, self.doubted_for) = (now, 0);
+        }
+        self.believed
+    }
+}
+
+/// A longer time between two readings is a leap.
+const STEP_SECONDS_MAX: u64 = 60;
+
+#[cfg(test)]
+mod tests {
+    use super::WaryClock;
+
+    #[test]
+    fn a_leap_counts_only_after_the_period() {
+        let mut clock = WaryClock::new(1_000);
+        let times = [9_000, 1_010, 1_050, 9_000, 9_050, 9_100, 9_150].map(|now| clock.advance(now, 200));
+        assert_eq!(times, [1_060, 1_010, 1_050, 1_110, 1_160, 1_210, 9_150]);
+    }
+}

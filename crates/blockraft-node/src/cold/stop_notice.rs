@@ -1,0 +1,57 @@
+//! A voter records its stop and its return, by which the leader's gate for writes closes and opens.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, Stamp};
+use tokio::time::{sleep, timeout};
+
+use crate::cold::host::commit;
+use crate::peers::proposer::Proposer;
+use crate::peers::stop_gate::{ends_quorum, history};
+use crate::read::reader::Reader;
+use crate::write::writer::Writer;
+
+/// Ends once this node has applied its notice, or those of enough others to end the quorum.
+pub(super) async fn record_stop(writer: &Writer, reader: &Reader) {
+    let is_voter = reader.driver.memberships().borrow().membership.is_voter(reader.driver.node());
+    let needless = async {
+        while is_voter && history(&reader.rows).is_some_and(|it| !ends_quorum(&it, &reader.driver)) {
+            sleep(PAUSE).await;
+        }
+    };
+    let record = async {
+        while set_stopping(writer, reader, true).await.is_none() {
+            sleep(PAUSE).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = needless => {}
+        _ = timeout(NOTICE_TIMEOUT, record) => {}
+    }
+}
+
+/// Withdraws the notice of an earlier run, which the catalog may show only later. Never ends.
+pub(crate) async fn record_return(writer: Writer, reader: Reader, proposer: Arc<Proposer>) {
+    loop {
+        // A follower proposes nothing, and its gate would keep the time of an earlier stop.
+        drop(proposer.refusal_before_stop());
+        let history = history(&reader.rows);
+        if history.is_some_and(|it| it.is_stopping(reader.driver.node())) && !writer.is_room_closed() {
+            set_stopping(&writer, &reader, false).await;
+        }
+        sleep(if history.is_some() { 10 * PAUSE } else { 50 * PAUSE }).await;
+    }
+}
+
+async fn set_stopping(writer: &Writer, reader: &Reader, is_stopping: bool) -> Option<Stamp> {
+    let change = ColdChange::History(HistoryChange::SetStopping(reader.driver.node(), is_stopping));
+    let tier = reader.rows.tier().ok()?.value?.id;
+    commit(writer, reader, ColdCommand { tier, change }).await.ok()?
+}
+
+/// For a voter whose peers have crashed.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
+
+const PAUSE: Duration = Duration::from_millis(20);

@@ -1,0 +1,48 @@
+//! Refuses writes that no restore point could save: the voters that stop take the quorum with them.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use blockraft_catalog::cold::{History, Phase};
+use blockraft_catalog::{AnyCommand, AnyRequest, GraphCommand};
+use blockraft_cold::Rows;
+use blockraft_types::{Incarnation, NodeId};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::driver::NodeDriver;
+
+/// The time since which this node knows that the quorum ends.
+#[derive(Debug, Default)]
+pub(crate) struct StopGate(Mutex<Option<Instant>>);
+
+impl StopGate {
+    pub(crate) fn is_closed(&self, rows: &Rows, driver: &NodeDriver) -> bool {
+        let (ends, mut since) = (history(rows).is_some_and(|it| ends_quorum(&it, driver)), self.0.lock());
+        *since = ends.then(|| since.unwrap_or_else(Instant::now));
+        since.is_some_and(|since| since.elapsed() < CLOSED_MAX)
+    }
+}
+
+/// Whether the command passes a closed gate.
+pub(crate) const fn passes(request: &AnyRequest) -> bool {
+    matches!(request.command, AnyCommand::Graph(GraphCommand::Cold(_)))
+}
+
+/// `None` unless the cluster stores restore points now.
+pub(crate) fn history(rows: &Rows) -> Option<History> {
+    rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Attached && !tier.is_moving())?.history
+}
+
+/// Whether the voters that haven't announced their stop are too few.
+pub(crate) fn ends_quorum(history: &History, driver: &NodeDriver) -> bool {
+    let ends = |half: &BTreeMap<NodeId, Incarnation>| {
+        !half.is_empty() && half.len() <= 2 * half.keys().filter(|node| history.is_stopping(**node)).count()
+    };
+    let memberships = driver.memberships();
+    let in_force = memberships.borrow();
+    ends(&in_force.membership.voters) || ends(&in_force.membership.outgoing)
+}
+
+/// Longer than a stop. A voter may fail to record its return, as on a full disk.
+const CLOSED_MAX: Duration = Duration::from_secs(30);
