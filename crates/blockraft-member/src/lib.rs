@@ -74,6 +74,10 @@ pub mod import_watch;
 pub mod pacing;
 pub mod pin_course;
 pub mod read_course;
+#[doc(hidden)]
+pub mod settings_records;
+#[doc(hidden)]
+pub mod settings_store;
 pub mod write_batch;
 pub mod write_course;
 

@@ -7,6 +7,8 @@ use core::time::Duration;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{AsOf, Label, Reference};
 use blockraft_member::freshness::Moment;
+#[doc(hidden)]
+pub use blockraft_member::settings_records::Head;
 use blockraft_types::LogIndex;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout_at};
 
@@ -135,7 +137,7 @@ impl SettingsWatch {
 }
 
 /// The beginning of the references with the cluster's settings. The key follows.
-pub const SETTINGS: &str = "blockraft/config/";
+pub const SETTINGS: &str = blockraft_member::settings_records::SETTINGS;
 
 const TICK: Duration = Duration::from_millis(250);
 

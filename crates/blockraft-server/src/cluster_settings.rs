@@ -6,11 +6,13 @@
 mod differences;
 pub(crate) mod follower;
 mod operations;
-pub(crate) mod records;
+mod records;
 mod reporter;
 mod sites;
 
 pub use crate::settings::shared::{DENYLIST, KEYS};
 pub use differences::differences;
 pub use operations::{ClusterSettingError, deny, get, list, set, unset};
-pub use records::VALUE_BYTES_MAX;
+
+/// The longest value in bytes.
+pub const VALUE_BYTES_MAX: usize = blockraft_member::settings_records::VALUE_BYTES_MAX;

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use blockraft_catalog::Target;
 use blockraft_client::condition::Asked;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference};
+use blockraft_member::settings_records::Head;
 use blockraft_node::settings_gate::SETTINGS;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 
 use crate::cluster_settings::operations::listed;
-use crate::cluster_settings::records::{Head, STANCES, Stance};
+use crate::cluster_settings::records::{STANCES, Stance};
 use crate::settings::shared::{DENYLIST, KEYS};
 
 /// A sentence for each setting in which members differ. `nodes` is from [`Client::status_all`]. Needs no quorum.
@@ -20,10 +21,8 @@ use crate::settings::shared::{DENYLIST, KEYS};
 pub async fn differences(client: &Client, nodes: &[Asked]) -> Result<Vec<String>, GraphError> {
     let records = listed(client, STANCES, Consistency::Local).await?;
     let heads = listed(client, SETTINGS, Consistency::Local).await?;
-    let members = nodes.iter().filter_map(|(member, status)| {
-        let had_time = status.as_ref().is_ok_and(|status| REPORTED_WITHIN_MS <= status.uptime_ms);
-        Some((member.node, record(&records, &format!("{STANCES}{}", member.node.0)).or(had_time.then(Vec::new))?))
-    });
+    let stances = |node: NodeId| Some((node, record(&records, &format!("{STANCES}{}", node.0))?));
+    let members = nodes.iter().filter_map(|(member, _)| stances(member.node));
     let is_set =
         |key: &str| record::<Head>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some());
     Ok(compare(&members.collect(), is_set))
@@ -56,15 +55,13 @@ fn compare(members: &BTreeMap<NodeId, Vec<Stance>>, is_set: impl Fn(&str) -> boo
     sentences
 }
 
-/// How long after its start a member without a record counts as having the defaults.
-const REPORTED_WITHIN_MS: u64 = 5_000;
-
 #[cfg(test)]
 mod tests {
+    use blockraft_member::settings_records::cid_of;
     use blockraft_types::NodeId;
 
     use super::compare;
-    use crate::cluster_settings::records::{Stance, cid_of};
+    use crate::cluster_settings::records::Stance;
     use crate::settings::shared::KEYS;
 
     #[test]

@@ -10,6 +10,7 @@ use std::{fs, io};
 
 use blockraft_catalog::Target;
 use blockraft_http::{ActiveDenylist, Hosts};
+use blockraft_member::settings_records::{Head, PART_BYTES, Stored, VALUE_BYTES_MAX};
 use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
 use serde::{Deserialize, Serialize};
@@ -18,7 +19,6 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::cluster_settings::records::{Head, PART_BYTES, Stored, VALUE_BYTES_MAX};
 use crate::cluster_settings::reporter::Reporter;
 use crate::cluster_settings::sites::keep_sites;
 use crate::durable_file;
@@ -45,6 +45,12 @@ pub(crate) struct Follower {
     known: Known,
     /// The index of the last change that was read from the catalog.
     read: Option<u64>,
+    /// The runs from which the known values were read. A run never changes.
+    runs: BTreeMap<String, Vec<Stored>>,
+    /// Whether the known denylist is in force.
+    has_denylist: bool,
+    /// Whether a change was obeyed without reading the other values.
+    is_check_due: bool,
     in_force: Shared,
     denylist: ActiveDenylist,
     hosts: watch::Sender<Arc<Hosts>>,
@@ -77,6 +83,9 @@ impl Follower {
             node: node.clone(),
             watch: SettingsWatch::new(node.clone()),
             read: None,
+            runs: BTreeMap::new(),
+            has_denylist: false,
+            is_check_due: false,
             in_force: Shared { cold: known.cold(), collection: node.collection_policy(), ..Shared::default() },
             known,
             denylist,
@@ -125,12 +134,21 @@ impl Follower {
             found = self.watch.look()?;
         }
         if self.read != Some(found.changed.0) {
-            let (mut values, mut problems) = (Values::new(), BTreeMap::new());
+            let (mut values, mut problems, mut read) = (Values::new(), BTreeMap::new(), BTreeMap::new());
             for (name, reference) in &found.all {
                 let key = name.as_str().trim_start_matches(SETTINGS);
                 let text = match reference.target.record::<Head>().map(|head| head.value) {
                     Ok(None) => continue,
-                    Ok(Some(runs)) => self.text(key, runs).await?,
+                    Ok(Some(runs)) => {
+                        let text = if self.runs.get(key) == Some(&runs) {
+                            self.is_check_due = true;
+                            self.known.kept.values.get(key).cloned()
+                        } else {
+                            self.text(key, runs.clone()).await?
+                        };
+                        read.extend(text.is_some().then(|| (key.to_owned(), runs)));
+                        text
+                    }
                     Err(_) => None,
                 };
                 if text.is_none() {
@@ -144,7 +162,15 @@ impl Follower {
                 return Ok(());
             }
             self.obey(Arc::new(Kept { changed: found.changed.0, values }), problems).await;
-            self.read = Some(found.changed.0);
+            (self.read, self.runs) = (Some(found.changed.0), read);
+        } else if core::mem::take(&mut self.is_check_due) {
+            // No request waits now. The next look reports a damaged value, which a new member couldn't read.
+            for (key, runs) in core::mem::take(&mut self.runs) {
+                match self.text(&key, runs.clone()).await? {
+                    Some(_) => drop(self.runs.insert(key, runs)),
+                    None => self.read = None,
+                }
+            }
         }
         self.watch.obeyed(found.applied);
         Ok(())
@@ -177,15 +203,18 @@ impl Follower {
             info!(key, index = kept.changed, is_set = kept.values.contains_key(key), "cluster_setting_changed");
         }
         let (new, path, denylist) = (Arc::clone(&kept), self.known.path.clone(), self.denylist.clone());
+        let is_parsed = self.has_denylist && before.values.get(DENYLIST) == kept.values.get(DENYLIST);
         let parsed = spawn_blocking(move || {
             if new != before
                 && let Err(error) = durable_file::replace_toml(&path, &*new)
             {
                 warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
             }
-            new.values.get(DENYLIST).map_or("", String::as_str).parse().map(|list| denylist.replace_of_cluster(list))
+            let text = new.values.get(DENYLIST).map_or("", String::as_str);
+            is_parsed || text.parse().map(|list| denylist.replace_of_cluster(list)).is_ok()
         });
-        if !matches!(parsed.await, Ok(Ok(()))) {
+        self.has_denylist = parsed.await.unwrap_or(false);
+        if !self.has_denylist {
             problems.insert(DENYLIST.to_owned(), "has a line that is no rule for this release".to_owned());
         }
         let (shared, unusable) = self.known.own.under(&kept.values);

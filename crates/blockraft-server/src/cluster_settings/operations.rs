@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
-use blockraft_node::settings_gate::SETTINGS;
-use futures::{TryStreamExt, stream};
+use blockraft_member::settings_records::{PART_BYTES, VALUE_BYTES_MAX};
+use blockraft_member::settings_store::{self, Change, Failure, Found, Store};
+use blockraft_types::LogIndex;
 use thiserror::Error;
-use tracing::debug;
 
-use crate::cluster_settings::records::{Head, PART_BYTES, PARTS, RUNS_MAX, Stored, VALUE_BYTES_MAX, cid_of, reuse};
 use crate::settings::shared::{DENYLIST, KEYS, check_key, checked};
 
 /// Why a setting of the cluster wasn't read or changed.
@@ -47,7 +45,7 @@ pub async fn set(client: &Client, key: &str, value: &str) -> Result<(), ClusterS
 pub async fn deny(client: &Client, rules: &str) -> Result<(), ClusterSettingError> {
     valid(DENYLIST, rules)?;
     let found = read(client, DENYLIST).await?;
-    let mut list = found.text(DENYLIST)?;
+    let mut list = text(&found, DENYLIST)?;
     if !list.is_empty() && !list.ends_with('\n') {
         list.push('\n');
     }
@@ -61,11 +59,7 @@ pub async fn deny(client: &Client, rules: &str) -> Result<(), ClusterSettingErro
 /// See [`ClusterSettingError`]. The call may be repeated after any error.
 pub async fn unset(client: &Client, key: &str) -> Result<bool, ClusterSettingError> {
     check_key(key).map_err(ClusterSettingError::Invalid)?;
-    let Found { record, claim, .. } = read_head(client, key).await?;
-    if record.is_some() {
-        move_head(client, key, record, &Head { claimed: claim.claimed, value: None }).await?;
-    }
-    Ok(claim.value.is_some())
+    settings_store::unset(&References(client), key).await.map_err(failed)
 }
 
 /// The cluster's value of a setting, if any.
@@ -75,7 +69,7 @@ pub async fn unset(client: &Client, key: &str) -> Result<bool, ClusterSettingErr
 pub async fn get(client: &Client, key: &str) -> Result<Option<String>, ClusterSettingError> {
     check_key(key).map_err(ClusterSettingError::Invalid)?;
     let found = read(client, key).await?;
-    Ok(Some(found.text(key)?).filter(|_| found.claim.value.is_some()))
+    Ok(Some(text(&found, key)?).filter(|_| found.claim.value.is_some()))
 }
 
 /// All values of the cluster by key, each as from [`get`].
@@ -93,19 +87,8 @@ pub async fn list(client: &Client) -> Result<BTreeMap<&'static str, Result<Strin
     Ok(values)
 }
 
-/// A key at one moment.
-struct Found {
-    record: Option<Cid>,
-    /// The head that claims a new generation and keeps the value.
-    claim: Head,
-    /// The texts of the runs that were read; `None` if the head or a run is unreadable.
-    texts: Option<Vec<String>>,
-}
-
-impl Found {
-    fn text(&self, key: &str) -> Result<String, ClusterSettingError> {
-        Ok(self.texts.as_ref().ok_or_else(|| ClusterSettingError::Foreign(key.to_owned()))?.concat())
-    }
+fn text(found: &Found, key: &str) -> Result<String, ClusterSettingError> {
+    Ok(found.texts.as_ref().ok_or_else(|| ClusterSettingError::Foreign(key.to_owned()))?.concat())
 }
 
 fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSettingError> {
@@ -118,55 +101,22 @@ fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSettingError> 
 }
 
 async fn read(client: &Client, key: &str) -> Result<Found, ClusterSettingError> {
-    let mut tried = None;
-    for _ in 0..READS_MAX {
-        let mut found = read_head(client, key).await?;
-        let Some(runs) = found.claim.value.clone() else { return Ok(found) };
-        let mut texts = Vec::new();
-        for run in &runs {
-            let parts = listed(client, &run.prefix(key), Consistency::Linearizable).await?;
-            texts.push(run.join(parts.into_iter().map(|part| Target(part.current.target))));
-        }
-        found.texts = texts.into_iter().collect();
-        // A missing part means damage only if the head names it again.
-        if found.texts.is_some() || tried.as_ref() == Some(&runs) {
-            return Ok(found);
-        }
-        tried = Some(runs);
-    }
-    Err(ClusterSettingError::Overtaken(key.to_owned()))
-}
-
-async fn read_head(client: &Client, key: &str) -> Result<Found, GraphError> {
-    let found = client.reference(&format!("{SETTINGS}{key}"), Consistency::Linearizable).await?;
-    let Some(current) = found.map(|reference| reference.current) else {
-        return Ok(Found { record: None, claim: Head::default(), texts: Some(Vec::new()) });
-    };
-    let fits = |runs: &[Stored]| runs.len() <= RUNS_MAX && runs.iter().all(|run| run.bytes <= VALUE_BYTES_MAX);
-    let head =
-        Target(current.target.clone()).record::<Head>().ok().filter(|head| head.value.as_deref().is_none_or(fits));
-    let texts = head.is_some().then(Vec::new);
-    let claim = Head { claimed: current.set.index.0, value: head.and_then(|head| head.value) };
-    Ok(Found { record: Some(current.target), claim, texts })
+    settings_store::read(&References(client), key).await.map_err(failed)
 }
 
 /// Fails if the key has changed since it was `found`.
 async fn write(client: &Client, key: &str, found: Found, value: &str) -> Result<(), ClusterSettingError> {
-    let Found { record, claim, texts } = found;
-    if record.is_none() {
+    if found.record.is_none() {
         refuse_old_members(client).await?;
     }
-    move_head(client, key, record, &claim).await?;
-    let (kept, rest) = reuse(&texts.unwrap_or_default(), value);
-    let run = Stored { generation: claim.claimed, bytes: rest.len() };
-    let (prefix, mut parts) = (run.prefix(key), Vec::new());
-    for (number, part) in rest.as_bytes().chunks(PART_BYTES).enumerate() {
-        let name = format!("{prefix}{number:08x}");
-        parts.push(ReferenceChange { name, expected: None, target: Some(cid_of(&part)) });
+    settings_store::write(&References(client), key, found, value).await.map_err(failed)
+}
+
+fn failed(failure: Failure<GraphError>) -> ClusterSettingError {
+    match failure {
+        Failure::Overtaken(key) => ClusterSettingError::Overtaken(key),
+        Failure::Store(error) => error.into(),
     }
-    change_parts(client, parts).await?;
-    let runs = claim.value.iter().flatten().copied().take(kept).chain([run]).collect();
-    move_head(client, key, Some(cid_of(&claim)), &Head { claimed: claim.claimed, value: Some(runs) }).await
 }
 
 /// A node of this release checks the cluster version. An older one would store the value, and ignore it.
@@ -176,47 +126,26 @@ async fn refuse_old_members(client: &Client) -> Result<(), GraphError> {
     old.map_or(Ok(()), |status| Err(GraphError::TooOld { node: status.node }))
 }
 
-async fn move_head(client: &Client, key: &str, expected: Option<Cid>, head: &Head) -> Result<(), ClusterSettingError> {
-    let change = ReferenceChange { name: format!("{SETTINGS}{key}"), expected, target: Some(cid_of(head)) };
-    let moved = match client.change_reference(change).await {
-        Ok(()) => Ok(()),
-        Err(GraphError::ReferenceDiffers) => Err(ClusterSettingError::Overtaken(key.to_owned())),
-        Err(error) => return Err(error.into()),
-    };
-    // An overtaken writer thus removes its own parts. The next change removes what stays.
-    if let Err(error) = remove_old_parts(client, key).await {
-        debug!(key, %error, "old_setting_not_removed");
-    }
-    moved
-}
+struct References<'a>(&'a Client);
 
-async fn remove_old_parts(client: &Client, key: &str) -> Result<(), GraphError> {
-    let record = read_head(client, key).await?.record;
-    let Some(head) = record.and_then(|record| Target(record).record::<Head>().ok()) else { return Ok(()) };
-    let end = Stored { generation: head.claimed, bytes: 0 }.prefix(key);
-    let named: Vec<String> = head.value.iter().flatten().map(|run| run.prefix(key)).collect();
-    let mut removals = Vec::new();
-    for ListedReference { name, current } in
-        listed(client, &format!("{PARTS}{key}/"), Consistency::Linearizable).await?
-    {
-        if name < end && !named.iter().any(|named| name.starts_with(named)) {
-            removals.push(ReferenceChange { name, expected: Some(current.target), target: None });
+impl Store for References<'_> {
+    type Error = GraphError;
+
+    async fn get(&self, name: String) -> Result<Option<(Cid, LogIndex)>, GraphError> {
+        let found = self.0.reference(&name, Consistency::Linearizable).await?;
+        Ok(found.map(|reference| (reference.current.target, reference.current.set.index)))
+    }
+
+    async fn list(&self, prefix: String) -> Result<Vec<(String, Cid)>, GraphError> {
+        let all = listed(self.0, &prefix, Consistency::Linearizable).await?;
+        Ok(all.into_iter().map(|listed| (listed.name, listed.current.target)).collect())
+    }
+
+    async fn change(&self, Change { name, expected, target }: Change) -> Result<bool, GraphError> {
+        match self.0.change_reference(ReferenceChange { name, expected, target }).await {
+            Err(GraphError::ReferenceDiffers) => Ok(false),
+            changed => changed.map(|()| true),
         }
-    }
-    change_parts(client, removals).await
-}
-
-async fn change_parts(client: &Client, changes: Vec<ReferenceChange>) -> Result<(), GraphError> {
-    let changes = stream::iter(changes.into_iter().map(Ok));
-    changes.try_for_each_concurrent(REQUESTS_MAX, |change| change_part(client, change)).await
-}
-
-async fn change_part(client: &Client, change: ReferenceChange) -> Result<(), GraphError> {
-    let is_removal = change.target.is_none();
-    match client.change_reference(change).await {
-        // Another writer has removed the part.
-        Err(GraphError::ReferenceDiffers) if is_removal => Ok(()),
-        changed => changed,
     }
 }
 
@@ -239,8 +168,3 @@ pub(super) async fn listed(
 
 /// The parts of several longest values.
 const LISTED_MAX: usize = 4 * VALUE_BYTES_MAX / PART_BYTES;
-
-const REQUESTS_MAX: usize = 32;
-
-/// How often a value is read while changes overtake the reader.
-const READS_MAX: usize = 4;

@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_http::ActiveDenylist;
+use blockraft_member::settings_records::cid_of;
 use blockraft_node::{ClusterVersion, Consistency, Node};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::debug;
 
-use crate::cluster_settings::records::{STANCES, Stance, cid_of};
+use crate::cluster_settings::records::{STANCES, Stance};
 use crate::settings::shared::{DENYLIST, KEYS, Values};
 
 pub(super) struct Reporter {
@@ -44,7 +45,11 @@ impl Reporter {
         let name = Label::new(format!("{STANCES}{}", node.status().node().0))?;
         let expected = records.iter().find(|(other, _)| *other == name).map(|(_, record)| record.target.clone());
         let stances: Vec<Stance> = KEYS.iter().map(|key| self.stance(key)).collect();
-        let is_needed = stances.iter().any(|stance| stance.fails || stance.own.is_some() && 1 < members.len());
+        let others = records.iter().filter(|(other, _)| *other != name);
+        let is_needed = stances.iter().any(|stance| stance.fails || stance.own.is_some() && 1 < members.len())
+            || others
+                .flat_map(|(_, record)| record.target.record::<Vec<Stance>>().unwrap_or_default())
+                .any(|stance| stance.own.is_some());
         let target = is_needed.then(|| Target(cid_of(&stances)));
         if expected != target && members.iter().any(|member| member == name.as_str()) {
             // A member of an older release has no record, and would seem to differ.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
+use blockraft_member::settings_records::PARTS;
 use blockraft_node::swarm::Sharing;
 use blockraft_node::{CollectionMode, Consistency};
 use futures::FutureExt;
@@ -13,7 +14,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{interval, timeout};
 
-use crate::cluster_settings::records::PARTS;
 use crate::cluster_settings::{
     ClusterSettingError, DENYLIST, KEYS, VALUE_BYTES_MAX, deny, differences, get, set, unset,
 };

@@ -1,0 +1,104 @@
+//! The references that hold the cluster's settings.
+//!
+//! A value lies in the catalog itself, cut into records. Unlike a block, it can't be unpinned, collected, evicted to
+//! the bucket or read by its CID, and a replica has it as soon as the entry is applied.
+//!
+//! A writer claims a generation in the key's [`Head`], writes the parts, and then names them in the head. A later claim
+//! makes that last step fail. So nobody will ever name the unnamed parts of an earlier generation, and they may go.
+//!
+//! A value consists of a few runs of parts, each of one generation. A change keeps the runs that the new value begins with.
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::Target;
+use serde::{Deserialize, Serialize};
+
+/// The record of a key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Head {
+    /// The latest generation: the index of the entry that had set the head before the claim.
+    pub claimed: u64,
+    /// The runs, if the key has a value.
+    pub value: Option<Vec<Stored>>,
+}
+
+/// Where a run of a value lies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stored {
+    /// The generation of the writer.
+    pub generation: u64,
+    /// The length.
+    pub bytes: usize,
+}
+
+impl Stored {
+    /// The beginning of the names of the parts.
+    #[must_use]
+    pub fn prefix(self, key: &str) -> String {
+        format!("{PARTS}{key}/{:016x}/", self.generation)
+    }
+
+    /// The text; `None` if a part is missing, as after a later change.
+    #[must_use]
+    pub fn join(self, parts: impl IntoIterator<Item = Target>) -> Option<String> {
+        let parts: Option<Vec<Vec<u8>>> = parts.into_iter().map(|part| part.record().ok()).collect();
+        String::from_utf8(parts?.concat()).ok().filter(|text| text.len() == self.bytes)
+    }
+}
+
+/// How many of the old runs stay for `value`, and the rest to write.
+///
+/// Short runs are merged into the rest, so that lengths fall geometrically and a long run is seldom written again.
+pub(crate) fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
+    let (mut kept, mut rest) = (0, value);
+    for run in runs.iter().take(RUNS_MAX - 1) {
+        let Some(behind) = rest.strip_prefix(run.as_str()).filter(|behind| 4 * behind.len() < run.len()) else { break };
+        (kept, rest) = (kept + 1, behind);
+    }
+    (kept, rest)
+}
+
+/// The target with a record.
+///
+/// # Panics
+/// The record is too long.
+pub fn cid_of(record: &impl Serialize) -> Cid {
+    Target::of_record(record).expect("heads, parts and the stances of all keys fit into a record").0
+}
+
+/// The longest value in bytes.
+pub const VALUE_BYTES_MAX: usize = 4 << 20;
+
+/// So many fit into a head.
+pub(crate) const RUNS_MAX: usize = 8;
+
+/// With its length, a part fills a record.
+pub const PART_BYTES: usize = 125;
+
+/// The beginning of the names of parts.
+pub const PARTS: &str = "blockraft/config-part/";
+
+/// The beginning of the names of heads. The key follows.
+pub const SETTINGS: &str = "blockraft/config/";
+
+#[cfg(test)]
+mod tests {
+    use super::{Head, RUNS_MAX, Stored, VALUE_BYTES_MAX, cid_of, reuse};
+
+    #[test]
+    fn appended_lines_cost_a_few_lines_each_and_the_head_stays_a_record() {
+        let mut value = "#".repeat(100_000);
+        let (mut runs, mut written) = (vec![value.clone()], 0);
+        for number in 0..1_000 {
+            value.push_str(&format!("{number:63}\n"));
+            let (kept, rest) = reuse(&runs, &value);
+            written += rest.len();
+            runs.truncate(kept);
+            runs.push(rest.to_owned());
+            assert!(runs.len() <= RUNS_MAX && runs.concat() == value);
+        }
+        assert!(written < 1_000 * 64 * 32, "{written}");
+        assert_eq!(reuse(&runs, "other"), (0, "other"));
+        let longest = vec![Stored { generation: u64::MAX, bytes: VALUE_BYTES_MAX }; RUNS_MAX];
+        let _fits = cid_of(&Head { claimed: u64::MAX, value: Some(longest) });
+    }
+}
