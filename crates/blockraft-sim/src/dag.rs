@@ -11,6 +11,7 @@ use blockraft_catalog::{
 };
 use blockraft_types::{ImportId, LogIndex};
 
+use crate::accounts::Accounts;
 use crate::pins::Pins;
 
 /// The state that every catalog must have besides rows and sessions.
@@ -20,6 +21,7 @@ pub(crate) struct Dag {
     links: BTreeMap<Vertex, Links>,
     pins: BTreeSet<(Vertex, PinMode)>,
     pub(crate) gradual: Pins,
+    pub(crate) accounts: Accounts,
 }
 
 /// The present blocks.
@@ -27,7 +29,13 @@ type Rows = BTreeMap<Multihash, Row>;
 
 impl Dag {
     pub(crate) fn new(steps: StepLimits) -> Self {
-        Self { imports: BTreeMap::new(), links: BTreeMap::new(), pins: BTreeSet::new(), gradual: Pins::new(steps) }
+        Self {
+            imports: BTreeMap::new(),
+            links: BTreeMap::new(),
+            pins: BTreeSet::new(),
+            gradual: Pins::new(steps),
+            accounts: Accounts::default(),
+        }
     }
 
     /// The open imports, with the last entry that kept each.
@@ -101,8 +109,18 @@ impl Dag {
 
     /// Does a step of a gradual pin.
     pub(crate) fn advance(&mut self, rows: &Rows, id: PinId) -> GraphOutcome {
-        let Self { gradual, links, .. } = self;
-        gradual.advance(id, |vertex, mode| below(rows, links, vertex, mode))
+        let Self { gradual, links, accounts, .. } = self;
+        let mut payer = gradual.owner_of(id).and_then(|it| Some((it.clone(), accounts.room(it, gradual, rows)?)));
+        let pays = |Vertex { multihash, .. }| {
+            let Some((owner, room)) = &mut payer else { return true };
+            let price = u64::from(rows[&multihash].length) - accounts.paid(owner, &multihash);
+            room.checked_sub(price).map(|left| *room = left).is_some()
+        };
+        let outcome = gradual.advance(id, |vertex, mode| below(rows, links, vertex, mode), pays);
+        if !accounts.charges.is_empty() {
+            gradual.held().for_each(|name| drop(accounts.charges.remove(&name)));
+        }
+        outcome
     }
 
     /// Does a step of a pin's conversion to shared holds.
@@ -136,8 +154,9 @@ impl Dag {
         self.held().contains(name)
     }
 
-    /// Drops the links of a deleted block.
+    /// Drops the links and charges of a deleted block.
     pub(crate) fn forget(&mut self, name: &Multihash) {
+        self.accounts.charges.remove(name);
         self.links.retain(|vertex, _| vertex.multihash != *name);
     }
 

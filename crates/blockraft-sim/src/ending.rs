@@ -1,13 +1,15 @@
 //! The end of a healed world: the keeper has to finish its work, and the catalogs have to pass production's audit.
 
-use blockraft_catalog::{Command, GradualPin, PinId, PinPhase};
+use blockraft_catalog::{Command, GradualPin, GraphCommand, OwnerChange, OwnerUpdate, PinId, PinPhase, RequestCommand};
 use blockraft_keeper::Rows;
 
 use crate::law::{Breach, Law, demand};
 use crate::oracle::{Oracle, Presence};
+use crate::owner_audit::judge_owners;
 use crate::pins::Pin;
 use crate::place::place_of;
 use crate::upkeep::library::Library;
+use crate::upkeep::settings::judge_setting;
 use crate::wanted::Wanted;
 use crate::world::World;
 
@@ -28,9 +30,12 @@ pub(crate) fn finish_upkeep(world: &mut World, patience: u64) -> Result<(), Brea
         }
         // A real leader lets the imports of absent clients expire.
         if let Some(place) = life.map(|life| life.place) {
-            for import in oracle.catalog().imports.into_keys().take(IMPORTS_AT_ONCE) {
+            let imports = oracle.catalog().imports.into_keys().take(IMPORTS_AT_ONCE);
+            for wanted in
+                imports.map(|import| Wanted::Command(Command::EndImport { import })).chain(ample_quotas(oracle))
+            {
                 let (id, client) = world.clients.probe();
-                world.members[place].ask(&mut world.stage, id, client, Wanted::Command(Command::EndImport { import }));
+                world.members[place].ask(&mut world.stage, id, client, wanted);
             }
         }
         world.run(now + 3 * second, |_| false)?;
@@ -39,11 +44,24 @@ pub(crate) fn finish_upkeep(world: &mut World, patience: u64) -> Result<(), Brea
     Ok(())
 }
 
+/// The operator's commands after which every stopped pin has to go on.
+fn ample_quotas(oracle: &Oracle) -> Vec<Wanted> {
+    let mut update = OwnerUpdate::default();
+    update.quota = Some(Some(AMPLE_QUOTA));
+    let tight = oracle.accounts().rights.iter().filter(|(_, it)| it.quota.is_some_and(|quota| quota < AMPLE_QUOTA));
+    let commands = tight.map(|(owner, _)| RequestCommand::Owner(owner.clone(), OwnerChange::Set(update.clone())));
+    commands.map(|command| Wanted::Graph(GraphCommand::Request(command))).collect()
+}
+
 /// Demands that settled members have one digest, and the holds that their pins and links give.
 pub(crate) fn audit_catalogs(world: &World, places: &[usize]) -> Result<(), Breach> {
     let mut first = None;
     for life in places.iter().filter_map(|place| Some(&world.members[*place].awake.as_ref()?.life)) {
         let verdict = audit(&life.rows).map_err(|what| (Law::HoldsRecount, what)).and_then(|digest| {
+            if let Some(upkeep) = world.stage.upkeep.as_ref().filter(|upkeep| upkeep.clocks.is_some()) {
+                judge_owners(&world.stage.oracle, &life.rows)?;
+                judge_setting(&upkeep.library, &life.rows)?;
+            }
             let (place, expected) = *first.get_or_insert((life.place, digest));
             demand(digest == expected, Law::Convergence, || format!("node {} has another digest", place + 1))
         });
@@ -65,6 +83,12 @@ fn audit(rows: &Rows) -> Result<[u8; 16], String> {
 
 /// Some work that is left. `rows` has applied all entries.
 fn work(oracle: &Oracle, rows: &Rows, library: &Library) -> Option<String> {
+    if let Some(charge) = oracle.accounts().charges.first_key_value() {
+        return Some(format!("the charge {charge:?} stays"));
+    }
+    if !matches!(rows.next_index_step(), Ok(None)) {
+        return Some("the index stays incomplete".to_owned());
+    }
     let picture = oracle.catalog();
     for (id, pin) in oracle.pins().all() {
         let record = rows.gradual_pin(id).ok().and_then(|record| record.value);
@@ -82,13 +106,17 @@ fn work(oracle: &Oracle, rows: &Rows, library: &Library) -> Option<String> {
 fn is_finished(oracle: &Oracle, id: PinId, pin: &Pin, record: &GradualPin) -> bool {
     match pin.phase {
         _ if record.is_of_folders() => oracle.pins().of_folders == Some(id),
+        _ if pin.terms.expires.is_some() => false,
         PinPhase::Releasing => false,
         PinPhase::Filling => {
             let lacks_all = pin.wanted().all(|vertex| oracle.presence(&vertex.multihash) == Presence::Absent);
             record.waits_for_blocks() && 0 < pin.wanted().count() && lacks_all
         }
         PinPhase::Complete => {
-            let replaces = record.notes.replaced_pin().is_some_and(|old| oracle.pins().may_replace(old, id));
+            let replaces = record
+                .notes
+                .replaced_pin()
+                .is_some_and(|old| oracle.pins().may_replace(old, id) && !oracle.pins().is_version(old));
             !replaces && !record.needs_measuring() && !record.needs_converting()
         }
     }
@@ -98,3 +126,5 @@ fn is_finished(oracle: &Oracle, id: PinId, pin: &Pin, record: &GradualPin) -> bo
 const WAITS_SECONDS: u64 = 150;
 
 const IMPORTS_AT_ONCE: usize = 4;
+
+const AMPLE_QUOTA: u64 = 1 << 20;

@@ -83,6 +83,16 @@ pub enum Law {
     KeeperFinishes,
     /// A catalog's holds and totals follow from its pins, links and rows.
     HoldsRecount,
+    /// A pin's owner, phase and expiry, and a reference's versions, change only by commands that may change them.
+    PinsKeepTerms,
+    /// No pin expires before the true time, unless the clocks of a quorum are ahead.
+    NoEarlyExpiry,
+    /// An owner's usage equals a recount, and never grows beyond the quota.
+    UsageIsTrue,
+    /// A search and its count give the pins that a scan finds.
+    IndexEqualsScan,
+    /// A setting reads as the whole value of one committed change.
+    SettingsAreWhole,
 }
 
 /// A law was broken.

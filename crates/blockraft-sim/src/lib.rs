@@ -97,6 +97,9 @@
 //! collection and for the raise of the cluster version. Graphs are small and well-formed, so a collection pauses only
 //! for an unreadable block. A commit of the folders has one change. A request cancels a replacement only after the raise.
 //!
+//! Owners: an owner has a quota always or never, and shares no pin. No member serves a site. Charges are swept after
+//! seconds, and the backfill of the index has one step. The server's task that puts settings in force doesn't run.
+//!
 //! Rollbacks: a node with rolled-back or empty disks first meets only peers that remember more than its disks hold.
 //! Without a reachable peer of that kind, a real node would go on with the others, and no law could be demanded of it;
 //! worlds leave this case out. After the node has detected the rollback, it may meet any peer, whenever its supervisor
@@ -141,6 +144,7 @@ pub mod time;
 
 pub mod explore;
 
+mod accounts;
 mod admin;
 mod block_disk;
 mod bucket;
@@ -163,6 +167,7 @@ mod nemesis;
 mod network;
 mod operator;
 mod oracle;
+mod owner_audit;
 mod pin_audit;
 mod pin_rules;
 mod pinner;
@@ -176,6 +181,7 @@ mod shadow;
 mod shared_graph;
 mod stage;
 mod tasks;
+mod tenancy;
 mod testimony;
 mod upkeep;
 mod wanted;

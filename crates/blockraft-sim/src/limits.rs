@@ -19,12 +19,14 @@ pub struct Limits {
     pub bucket: bool,
     /// Whether every world has a keeper of pins, and not only one in seven.
     pub keeper: bool,
+    /// Whether every world has a keeper, and also owners, expiry, a kept reference and a setting of the cluster.
+    pub owners: bool,
 }
 
 impl fmt::Display for Limits {
     /// As command line arguments, with a space before every argument.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { nodes, clients, trouble, without, bucket, keeper } = self;
+        let Self { nodes, clients, trouble, without, bucket, keeper, owners } = self;
         if let Some(nodes) = nodes {
             write!(f, " --nodes {nodes}")?;
         }
@@ -39,6 +41,9 @@ impl fmt::Display for Limits {
         }
         if *keeper {
             write!(f, " --keeper")?;
+        }
+        if *owners {
+            write!(f, " --owners")?;
         }
         without.iter().try_for_each(|fault| write!(f, " --without {fault}"))
     }

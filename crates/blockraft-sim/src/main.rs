@@ -90,6 +90,10 @@ struct Cli {
     #[arg(long)]
     keeper: bool,
 
+    /// As --keeper, with owners, quotas, expiry under wrong clocks, a kept reference and changes of a setting
+    #[arg(long)]
+    owners: bool,
+
     /// Let a new node catch up on so many MiB of blocks, in virtual time and with production's bandwidth; the node
     /// loses its power at nine tenths
     #[arg(long, value_name = "MIB", conflicts_with = "seed")]
@@ -231,6 +235,7 @@ impl Cli {
             without,
             bucket: self.bucket,
             keeper: self.keeper,
+            owners: self.owners,
         })
     }
 
@@ -312,6 +317,7 @@ impl Cli {
                 limits: Limits {
                     bucket: limits.bucket || source.starts_with("bucket "),
                     keeper: limits.keeper || source.starts_with("keeper "),
+                    owners: limits.owners || source.starts_with("owner ") || source.starts_with("setting "),
                     ..limits
                 },
                 planted: Planted::default(),

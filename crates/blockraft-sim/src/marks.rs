@@ -251,6 +251,8 @@ marks! {
     WriteLandedLate = "a failed write reached the bucket later",
     /// A takeover removed the group's marker.
     TakenOver = "another cluster took over the folder of the living group",
+    /// A takeover restored a catalog with increments.
+    TakenOverFromIncrement = "a takeover restored a catalog with increments",
     /// A node stored a checkpoint after its forced recovery.
     ForkWrote = "a node stored a checkpoint after its forced recovery",
     /// The cluster version rose after pins were set.
@@ -285,9 +287,33 @@ marks! {
     FoldersRaced = "a change of the folders lost a race",
     /// One command could not pin the root of the folders.
     FoldersUnpinned = "one command could not pin the root of the folders",
+    /// A command exceeded the rights of its owner.
+    OwnerRefused = "a command exceeded the rights of its owner",
+    /// An upload exceeded a quota.
+    UploadOverQuota = "an upload exceeded a quota",
+    /// A pin stopped at a quota.
+    PinOverQuota = "a pin stopped at a quota",
+    /// The keeper swept charges.
+    Refunded = "the keeper swept charges",
+    /// A pin expired.
+    PinExpired = "a pin expired",
+    /// A version displaced another.
+    VersionDisplaced = "a version displaced another",
+    /// The keeper indexed older pins.
+    IndexFilled = "the keeper indexed older pins",
+    /// A setting was written.
+    SettingWritten = "a setting was written",
+    /// A change of a setting lost a race.
+    SettingOvertaken = "a change of a setting lost a race",
 }
 
 impl Mark {
+    /// Whether only worlds with [owners](crate::limits::Limits::owners) meet the situation.
+    #[must_use]
+    pub fn needs_owners(self) -> bool {
+        (Self::OwnerRefused..=Self::SettingOvertaken).contains(&self)
+    }
+
     /// The situation behind the outcome of a keeper's command.
     pub(crate) const fn of_chore(command: &GraphCommand, outcome: GraphOutcome) -> Option<Self> {
         Some(match (command, outcome) {

@@ -1,6 +1,8 @@
 //! The committed history that every replica must agree with, and the catalog derived from it.
 
 mod folders;
+mod lifetimes;
+mod owners;
 mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +23,7 @@ use crate::marks::Mark;
 use crate::pins::{Pin, PinPicture, PinRequest, Pins};
 use crate::promises::Promises;
 use crate::references::{Named, References};
+use crate::tenancy::Tenancy;
 use crate::time::Time;
 
 /// The committed entries, with all derived state.
@@ -36,6 +39,7 @@ pub(crate) struct Oracle {
     ledger: Ledger,
     dag: Dag,
     promises: Promises,
+    pub(crate) tenancy: Tenancy,
     pub(crate) references: References,
     /// The outcomes of graph commands, by the entry and the number in the entry.
     graph_outcomes: BTreeMap<(LogIndex, u32), GraphOutcome>,
@@ -117,6 +121,7 @@ impl Oracle {
             ledger: Ledger::new(sessions),
             dag: Dag::new(steps),
             promises: Promises::new(),
+            tenancy: Tenancy::new(),
             references: References::new(),
             graph_outcomes: BTreeMap::new(),
             marks: Vec::new(),
@@ -170,6 +175,7 @@ impl Oracle {
                 .map_err(|error| (Law::StateMachineSafety, format!("{position} is no batch: {error}")))?,
             EntryKind::Membership(membership) => {
                 self.membership = (**membership).clone();
+                self.tenancy.round = None;
                 Vec::new()
             }
             EntryKind::Blank => Vec::new(),
@@ -181,6 +187,7 @@ impl Oracle {
                 self.ledger.judge_claim(turn, position, *said)?;
             }
             let settled = self.settle(position, number, request)?;
+            self.end_command(PinId { opened: position.index, number })?;
             let was_done = is_refusal(settled.outcome) && said.is_some_and(|said| !is_refusal(said.outcome));
             demand(!was_done, Law::AtMostOnce, || {
                 format!("node {} finds {said:?} at {position}, which had to be refused as {settled:?}", node + 1)
@@ -220,8 +227,8 @@ impl Oracle {
     fn obey_graph(&mut self, position: Position, number: u32, command: &GraphCommand) -> Verdict {
         let outcome = match command {
             GraphCommand::OpenPin { root, mode, name, notes } => {
-                let request =
-                    PinRequest { root: PinRoot::any(*root), mode: *mode, name: name.clone(), notes: notes.clone() };
+                let (root, name, notes) = (PinRoot::any(*root), name.clone(), notes.clone());
+                let request = PinRequest { root, mode: *mode, name, notes, owner: None };
                 self.dag.gradual.open(PinId { opened: position.index, number }, request)
             }
             GraphCommand::AdvancePin { pin } => {

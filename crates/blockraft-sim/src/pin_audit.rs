@@ -80,6 +80,7 @@ impl PinAudit {
                 mode: pin.mode,
                 name: pin.name.clone(),
                 notes: pin.notes.clone(),
+                owner: pin.owner.clone(),
             },
             phase: pin.phase,
             held: self.holds.get(id).cloned().unwrap_or_default(),
@@ -113,6 +114,6 @@ impl PinAudit {
     }
 }
 
-fn unreadable(error: RowError) -> (Law, String) {
+pub(crate) fn unreadable(error: RowError) -> (Law, String) {
     (Law::NoAlarm, format!("the pins can't be read: {error}"))
 }

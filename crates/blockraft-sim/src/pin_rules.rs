@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    GraphOutcome, Label, Links, NewPin, Notes, Outcome, PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot,
-    PinSelection, Row,
+    Author, GraphOutcome, Label, Links, NewPin, Notes, Outcome, Owner, PinId, PinMode, PinModes, PinNames, PinPhase,
+    PinRoot, PinSelection, Row,
 };
 
 use crate::dag::Dag;
@@ -22,6 +22,7 @@ pub(crate) struct PinRules<'a> {
     pub(crate) rows: &'a BTreeMap<Multihash, Row>,
     pub(crate) promises: &'a mut Promises,
     pub(crate) marks: &'a mut Vec<Mark>,
+    pub(crate) author: &'a Author,
 }
 
 impl PinRules<'_> {
@@ -37,14 +38,21 @@ impl PinRules<'_> {
         }
         let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
             || (name == Label::default() && notes == Notes::default() && self.dag.has_pin(root.vertex(), mode));
+        let (owner, expires) = (self.author.owner.clone(), self.author.expires);
         let (id, outcome) = match self.joined(request) {
             Some(pin) => (pin, GraphOutcome::PinExists { pin }),
-            None => (new_id, self.dag.gradual.open(new_id, PinRequest { root, mode, name, notes })),
+            None => (new_id, self.dag.gradual.open(new_id, PinRequest { root, mode, name, notes, owner })),
         };
-        self.dag.gradual.share(new_id);
-        self.note_request(id, new_id, request.notes.replaced_pin());
+        if self.dag.accounts.quota(self.owner()).is_none() {
+            self.dag.gradual.share(new_id);
+        }
+        let replaced = request.notes.replaced_pin().filter(|old| self.dag.gradual.is_within(*old, self.owner()));
+        self.note_request(id, new_id, replaced);
         if let Some(terms) = self.dag.gradual.terms(id) {
             terms.waits |= waits;
+            if id == new_id || end(terms.expires) < end(expires) {
+                terms.expires = expires;
+            }
             if is_exclusive && mode == PinMode::Recursive {
                 terms.replaces_direct = Some(scope);
             }
@@ -60,8 +68,14 @@ impl PinRules<'_> {
         if let refusal @ (GraphOutcome::PinnedRecursively | GraphOutcome::OtherNotes) = self.add(new_id, request) {
             return refusal;
         }
-        let step = self.joined(request).map(|pin| self.advance(pin));
-        step.filter(|step| *step == GraphOutcome::PinComplete).unwrap_or(GraphOutcome::PinIncomplete)
+        match self.joined(request).map(|pin| (pin, self.advance(pin))) {
+            Some((_, GraphOutcome::PinComplete)) => GraphOutcome::PinComplete,
+            Some((pin, GraphOutcome::OverQuota)) => {
+                self.abandon(pin, &request.notes);
+                GraphOutcome::OverQuota
+            }
+            _ => GraphOutcome::PinIncomplete,
+        }
     }
 
     /// The existing pin that serves a request.
@@ -76,7 +90,7 @@ impl PinRules<'_> {
         if outcome == GraphOutcome::PinComplete
             && let Some(root) = self.dag.gradual.terms(id).and_then(|terms| terms.replaces_direct.take())
         {
-            self.remove_all(root, PinMode::Direct, &PinNames::Only(Label::default()));
+            self.remove_all(root, PinMode::Direct, &PinNames::Only(Label::default()), Reach::Own);
         }
         outcome
     }
@@ -156,13 +170,20 @@ impl PinRules<'_> {
         }
     }
 
-    pub(crate) fn remove(&mut self, selection: &PinSelection) -> GraphOutcome {
+    pub(crate) fn remove(&mut self, selection: &PinSelection, reach: Reach) -> GraphOutcome {
         let PinSelection { root, modes, ref names, successor, .. } = *selection;
         if successor.is_some_and(|successor| !self.outlasts(successor, selection)) {
             return GraphOutcome::PinIncomplete;
         }
+        let takes_all = self.owner().is_none() && *names == PinNames::All && successor.is_none();
+        let reach = if takes_all { reach } else { Reach::Own };
+        let is_version = |(id, _): &(PinId, &Pin)| self.dag.gradual.is_version(*id);
+        let is_kept = modes != PinModes::Only(PinMode::Direct)
+            && self.within(root, PinMode::Recursive, names, reach).iter().any(is_version);
         let mut taken = vec![PinMode::Recursive, PinMode::Direct];
-        taken.retain(|mode| self.has_immediate(root, *mode, names) || !self.gradual(root, *mode, names).is_empty());
+        taken.retain(|mode| {
+            self.has_immediate(root, *mode, names) || !self.within(root, *mode, names, reach).iter().all(is_version)
+        });
         match modes {
             PinModes::DirectUnlessRecursive if taken.contains(&PinMode::Recursive) => {
                 return GraphOutcome::PinnedRecursively;
@@ -171,8 +192,11 @@ impl PinRules<'_> {
             PinModes::Widest => taken.truncate(1),
             _ => {}
         }
+        if is_kept && taken.is_empty() {
+            return GraphOutcome::PinKept;
+        }
         for mode in &taken {
-            self.remove_all(root, *mode, names);
+            self.remove_all(root, *mode, names, reach);
             if !self.gradual(PinRoot::any(root.vertex()), *mode, names).is_empty() {
                 self.marks.push(Mark::OtherSpellingStayed);
             }
@@ -182,7 +206,8 @@ impl PinRules<'_> {
 
     pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> bool {
         let pins = self.gradual(root, PinMode::Recursive, &PinNames::All);
-        pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
+        pins.iter()
+            .any(|(_, pin)| pin.phase == PinPhase::Complete && end(self.author.expires) <= end(pin.terms.expires))
             || self.dag.has_pin(root.vertex(), PinMode::Recursive)
     }
 
@@ -195,8 +220,8 @@ impl PinRules<'_> {
                 && !selection.may_take_recursive(PinRoot::any(root.vertex()), &Label::default()))
     }
 
-    fn remove_all(&mut self, root: PinRoot, mode: PinMode, names: &PinNames) {
-        let ids: Vec<PinId> = self.gradual(root, mode, names).iter().map(|(id, _)| *id).collect();
+    fn remove_all(&mut self, root: PinRoot, mode: PinMode, names: &PinNames, reach: Reach) {
+        let ids: Vec<PinId> = self.within(root, mode, names, reach).iter().map(|(id, _)| *id).collect();
         for id in ids {
             self.remove_gradual(id);
             if mode == PinMode::Direct {
@@ -208,7 +233,7 @@ impl PinRules<'_> {
         }
     }
 
-    fn remove_gradual(&mut self, id: PinId) -> GraphOutcome {
+    pub(crate) fn remove_gradual(&mut self, id: PinId) -> GraphOutcome {
         if self.dag.gradual.phase(id) == Some(PinPhase::Complete) {
             self.marks.extend(self.promises.is_acknowledged(id).then_some(Mark::AcknowledgedPinRemoved));
             self.promises.remove(id);
@@ -221,9 +246,28 @@ impl PinRules<'_> {
     }
 
     /// The selected gradual pins, without those that are being released.
-    fn gradual(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Vec<(PinId, &Pin)> {
-        let fits = |pin: &PinRequest| pin.root.matches(&root) && pin.mode == mode && names.contains(&pin.name);
-        let pins = self.dag.gradual.all().iter().map(|(id, pin)| (*id, pin));
-        pins.filter(|(_, pin)| pin.phase != PinPhase::Releasing && fits(&pin.request)).collect()
+    pub(crate) fn gradual(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Vec<(PinId, &Pin)> {
+        self.within(root, mode, names, Reach::Own)
     }
+
+    fn within(&self, root: PinRoot, mode: PinMode, names: &PinNames, reach: Reach) -> Vec<(PinId, &Pin)> {
+        let fits = |pin: &PinRequest| pin.root.matches(&root) && pin.mode == mode && names.contains(&pin.name);
+        let pins = self.dag.gradual.visible_to(None).filter(|(_, pin)| fits(&pin.request));
+        pins.filter(|(_, pin)| reach == Reach::All || pin.request.owner == self.author.owner).collect()
+    }
+
+    const fn owner(&self) -> Option<&Owner> {
+        self.author.owner.as_ref()
+    }
+}
+
+/// Whose pins a removal without an owner may take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reach {
+    Own,
+    All,
+}
+
+fn end(expires: Option<u64>) -> u64 {
+    expires.unwrap_or(u64::MAX)
 }

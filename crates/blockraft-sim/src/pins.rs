@@ -8,7 +8,7 @@ mod sharing;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{GraphOutcome, Links, PinId, PinMode, PinPhase, Row, StepLimits, Vertex};
+use blockraft_catalog::{GraphOutcome, Label, Links, Owner, PinId, PinMode, PinPhase, Row, StepLimits, Vertex};
 
 use crate::pins::pin::Round;
 pub(crate) use crate::pins::pin::{Pin, PinPicture, PinRequest, Terms};
@@ -25,6 +25,8 @@ pub(crate) struct Pins {
     /// The pin of the folders' root, which no command releases.
     pub(crate) of_folders: Option<PinId>,
     pub(crate) knows_upkeep: bool,
+    /// For each kept reference, the number to keep and the versions, newest first. No command releases a version.
+    pub(crate) kept: BTreeMap<Label, (usize, Vec<PinId>)>,
 }
 
 impl Pins {
@@ -36,6 +38,7 @@ impl Pins {
             released: None,
             of_folders: None,
             knows_upkeep: false,
+            kept: BTreeMap::new(),
         }
     }
 
@@ -46,6 +49,30 @@ impl Pins {
     /// The pin that ended last.
     pub(crate) const fn released(&self) -> Option<PinId> {
         self.released
+    }
+
+    /// The pins of an owner, or all pins, without those that are being released.
+    pub(crate) fn visible_to(&self, owner: Option<&Owner>) -> impl Iterator<Item = (PinId, &Pin)> {
+        let pins = self.all.iter().map(|(id, pin)| (*id, pin));
+        pins.filter(move |(id, pin)| pin.phase != PinPhase::Releasing && self.is_within(*id, owner))
+    }
+
+    /// Whether a command of `owner` may name this id.
+    pub(crate) fn is_within(&self, id: PinId, owner: Option<&Owner>) -> bool {
+        owner.is_none() || self.owner_of(id) == owner
+    }
+
+    pub(crate) fn owner_of(&self, id: PinId) -> Option<&Owner> {
+        self.all.get(&id)?.request.owner.as_ref()
+    }
+
+    pub(crate) fn is_version(&self, id: PinId) -> bool {
+        self.kept.values().any(|(_, versions)| versions.contains(&id))
+    }
+
+    /// The size of a pin whose blocks have one codec each.
+    pub(crate) fn bytes(&self, id: PinId, rows: &BTreeMap<Multihash, Row>) -> u64 {
+        self.all[&id].held.union(&self.shares.of(id)).map(|vertex| u64::from(rows[&vertex.multihash].length)).sum()
     }
 
     pub(crate) fn phase(&self, id: PinId) -> Option<PinPhase> {
@@ -59,7 +86,7 @@ impl Pins {
     /// Whether `old` exists, and no request has cancelled its replacement by `new`.
     pub(crate) fn may_replace(&self, old: PinId, new: PinId) -> bool {
         let pin = self.all.get(&old).filter(|pin| pin.phase != PinPhase::Releasing);
-        pin.is_some_and(|pin| pin.terms.yields_to(new))
+        pin.is_some_and(|pin| pin.terms.yields_to(new)) && self.is_within(old, self.owner_of(new))
     }
 
     /// Whether a pin was ever opened.
@@ -74,8 +101,10 @@ impl Pins {
 
     pub(crate) fn open(&mut self, id: PinId, request: PinRequest) -> GraphOutcome {
         for (known, pin) in &self.all {
-            let PinRequest { root, mode, name, .. } = &pin.request;
-            if pin.phase != PinPhase::Releasing && (root, mode, name) == (&request.root, &request.mode, &request.name) {
+            let PinRequest { root, mode, name, owner, .. } = &pin.request;
+            if pin.phase != PinPhase::Releasing
+                && (root, mode, name, owner) == (&request.root, &request.mode, &request.name, &request.owner)
+            {
                 return GraphOutcome::PinExists { pin: *known };
             }
         }
@@ -113,7 +142,8 @@ impl Pins {
     }
 
     pub(crate) fn release(&mut self, id: PinId) -> GraphOutcome {
-        let Some(pin) = self.all.get_mut(&id).filter(|_| self.of_folders != Some(id)) else {
+        let stays = self.of_folders == Some(id) || self.is_version(id);
+        let Some(pin) = self.all.get_mut(&id).filter(|_| !stays) else {
             return GraphOutcome::PinAbsent;
         };
         pin.phase = PinPhase::Releasing;
@@ -124,12 +154,22 @@ impl Pins {
     }
 
     /// Does a step. `below` gives the links that a pin follows from a vertex, or `None` if block or links are missing.
-    pub(crate) fn advance(&mut self, id: PinId, below: impl Fn(Vertex, PinMode) -> Option<Links>) -> GraphOutcome {
+    pub(crate) fn advance(
+        &mut self,
+        id: PinId,
+        below: impl Fn(Vertex, PinMode) -> Option<Links>,
+        pays: impl FnMut(Vertex) -> bool,
+    ) -> GraphOutcome {
         let Some(pin) = self.all.get_mut(&id) else { return GraphOutcome::PinAbsent };
         match pin.phase {
             PinPhase::Complete => return GraphOutcome::PinComplete,
             _ if pin.is_shared => self.shares.step(id, pin, self.limits, &|vertex| below(vertex, PinMode::Recursive)),
-            _ => pin.step(self.limits, below),
+            _ => {
+                let has_stopped = pin.step(self.limits, below, pays);
+                if has_stopped {
+                    return GraphOutcome::OverQuota;
+                }
+            }
         }
         let wanted = pin.wanted().count() as u64;
         match (pin.phase, wanted) {

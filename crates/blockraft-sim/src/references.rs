@@ -26,7 +26,7 @@ impl References {
 
     /// The references of a replica.
     pub(crate) fn of<T: Table>(rows: &CatalogReader<T>) -> BTreeMap<Label, Named> {
-        let page = rows.references("", None, NAMES as usize + 2).map(|page| page.value.references).unwrap_or_default();
+        let page = rows.references("", None, usize::MAX).map(|page| page.value.references).unwrap_or_default();
         let all = |Reference { target, set, history, .. }: Reference| [vec![(target, set)], history].concat();
         page.into_iter().map(|(name, reference)| (name, all(reference))).collect()
     }

@@ -64,10 +64,12 @@ pub fn run(seed: u64, limits: &Limits, planted: Planted, lines: Lines) -> Report
         world.stage.add_bucket(climate, Chance::new(seed, 17));
     }
     let chance = &mut Chance::new(seed, 27);
-    if chance.permille(WORLDS_PERMILLE) && !world.clients.has_pinner() || limits.keeper {
+    if chance.permille(WORLDS_PERMILLE) && !world.clients.has_pinner() || limits.keeper || limits.owners {
         // That client releases any pin without a request.
         world.clients.dismiss_pinner();
-        world.stage.upkeep = Some(Upkeep::draw(chance, &world.stage.weather));
+        let upkeep = Upkeep::draw(chance, &world.stage.weather);
+        world.stage.upkeep =
+            Some(if limits.owners { upkeep.with_owners(chance, &world.stage.weather) } else { upkeep });
     }
     // A panic in a node is a breach like any other. Afterwards the world is only inspected, never run.
     let result = catch_unwind(AssertUnwindSafe(|| phases(&mut world, seed)));

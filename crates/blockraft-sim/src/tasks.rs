@@ -16,7 +16,7 @@ use crate::bucket::operation::Operation;
 use crate::call::Call;
 use crate::upkeep::host::KeeperHost;
 use crate::upkeep::plan::Upkeep;
-use crate::upkeep::{collector, user};
+use crate::upkeep::{collector, settings, tenant, user};
 
 /// Production's chores, cold reads, and the requests of users and of an operator.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub(crate) struct Tasks {
     chores: Arc<Chores>,
     futures: FuturesUnordered<BoxFuture<'static, ()>>,
     woken: Arc<Woken>,
-    keeper: Option<KeeperHost>,
+    pub(crate) keeper: Option<KeeperHost>,
     running: [Option<AbortHandle>; Duty::ALL.len()],
 }
 
@@ -39,11 +39,25 @@ pub(crate) enum Duty {
     Collect,
     RaiseVersion,
     ServeUsers,
+    ServeOwners,
+    ChangeSetting,
+    ReportClock,
+    ExpirePins,
 }
 
 impl Duty {
-    const ALL: [Self; 6] =
-        [Self::ServeBucket, Self::LeadBucket, Self::KeepPins, Self::Collect, Self::RaiseVersion, Self::ServeUsers];
+    const ALL: [Self; 10] = [
+        Self::ServeBucket,
+        Self::LeadBucket,
+        Self::KeepPins,
+        Self::Collect,
+        Self::RaiseVersion,
+        Self::ServeUsers,
+        Self::ServeOwners,
+        Self::ChangeSetting,
+        Self::ReportClock,
+        Self::ExpirePins,
+    ];
 }
 
 #[derive(Debug, Default)]
@@ -60,8 +74,7 @@ impl Tasks {
         let (host, gauge) = (Arc::new(host), Arc::<Gauge>::default());
         let chores = Arc::new(Chores::new(Arc::<SimHost>::clone(&host), Arc::clone(&gauge)));
         let (futures, woken) = (FuturesUnordered::new(), Arc::default());
-        let keeper =
-            upkeep.map(|it| KeeperHost { node: Arc::clone(&host), speed: it.speed, library: it.library.clone() });
+        let keeper = upkeep.map(|it| KeeperHost::new(Arc::clone(&host), it));
         Self { host, gauge, chores, futures, woken, keeper, running: Default::default() }
     }
 
@@ -83,8 +96,13 @@ impl Tasks {
             Duty::LeadBucket => self.spawn(async move { chores.lead().await }),
             Duty::KeepPins => self.spawn(blockraft_keeper::lead(Arc::new(keeper?))),
             Duty::Collect => self.spawn(collector::collect(keeper?)),
+            Duty::RaiseVersion if keeper.as_ref()?.is_crowded => self.spawn(tenant::raise_amid_crowd(keeper?)),
             Duty::RaiseVersion => self.spawn(keeper?.raise_version()),
             Duty::ServeUsers => self.spawn(user::serve(keeper?)),
+            Duty::ServeOwners => self.spawn(tenant::serve(keeper?)),
+            Duty::ChangeSetting => self.spawn(settings::serve(keeper?)),
+            Duty::ReportClock => self.spawn(blockraft_keeper::report_clock(Arc::new(keeper?))),
+            Duty::ExpirePins => self.spawn(blockraft_keeper::expire_pins(Arc::new(keeper?))),
         })
     }
 

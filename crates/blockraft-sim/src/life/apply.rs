@@ -11,9 +11,11 @@ use crate::law::Law;
 use crate::life::{Clockwork, Death, Job, Life, Said};
 use crate::marks::Mark;
 use crate::oracle::News;
+use crate::owner_audit::judge_owners;
 use crate::pin_audit::PinAudit;
 use crate::place::GROUP;
 use crate::stage::Stage;
+use crate::upkeep::settings::judge_setting;
 
 impl Life {
     pub(super) fn add_job(&mut self, stage: &mut Stage, job: Job) {
@@ -121,6 +123,8 @@ impl Life {
         if stage.upkeep.is_some() && outputs.iter().flatten().any(is_graph) {
             stage.judge(PinAudit::judge_folders(&self.rows));
         }
+        let is_first = (stage.oracle.len() as u64) < last.0;
+        let clocks = stage.upkeep.as_ref().and_then(|upkeep| upkeep.clocks);
         for (entry, output) in entries.iter().zip(&outputs) {
             let position = entry.head.position;
             let Position { term, index } = position;
@@ -138,6 +142,9 @@ impl Life {
                     }
                     stage.committed(self.place, self.role.term, entry.head.position, entry.head.chain);
                     stage.judge_folders();
+                    if let Some((clocks, expiry)) = clocks.zip(stage.oracle.tenancy.expired.take()) {
+                        stage.judge(clocks.judge(expiry, stage.now, stage.oracle.membership()));
+                    }
                 }
                 Ok(News::Known) => {}
                 Err((law, what)) => stage.breach(law, what),
@@ -147,6 +154,15 @@ impl Life {
             stage.judge_cold_entry(self.place, entry, output);
             for mark in stage.oracle.take_marks() {
                 stage.meet(mark);
+            }
+        }
+        if let Some(upkeep) = &stage.upkeep
+            && clocks.is_some()
+            && outputs.iter().flatten().any(is_graph)
+        {
+            stage.judge(judge_setting(&upkeep.library, &self.rows));
+            if is_first {
+                stage.judge(judge_owners(&stage.oracle, &self.rows));
             }
         }
         self.applied = last;

@@ -61,7 +61,8 @@ impl Life {
             let clients = if rest == Rest::Nothing { clients.as_ref() } else { &[] };
             let body = Bytes::from(encode_rows(&rows, clients));
             let header = BulkHeader::Chunk { export: remote, after, rest, digest: BodyDigest::of(&body) };
-            let bytes = body.len() as u64;
+            let is_free = stage.upkeep.as_ref().is_some_and(|upkeep| upkeep.records_are_free(stage.now));
+            let bytes = (body.len() - if is_free { clients.len() } else { 0 }) as u64;
             stage.bulk(self.place, to, Frame::Bulk { header, body }, bytes);
         }
         self.gate(stage, Input::ChunkSent { export });

@@ -18,6 +18,7 @@ use crate::marks::Mark;
 use crate::oracle::Presence;
 use crate::stage::Stage;
 use crate::tasks::{Duty, Tasks};
+use crate::upkeep::host::Readings;
 
 impl Life {
     /// Polls the tasks, and returns their calls; `None` if no task was due.
@@ -38,12 +39,16 @@ impl Life {
         let has_bucket = bucket.is_some_and(|bucket| !bucket.is_resting);
         let upkeep = upkeep.filter(|upkeep| !upkeep.is_resting && stage.forked() != Some(self.place));
         let (now, tasks) = (FIRST_DAY + Duration::from_secs(skew) + self.moment(stage).0, self.tasks.as_mut()?);
+        let clocks = upkeep.and_then(|upkeep| upkeep.clocks);
         tasks.take_on(|duty| match duty {
             Duty::ServeBucket => has_bucket,
             Duty::LeadBucket => has_bucket && leads,
             Duty::KeepPins | Duty::Collect => upkeep.is_some() && leads,
             Duty::RaiseVersion => upkeep.is_some_and(|upkeep| upkeep.raise_at <= stage.now) && leads,
             Duty::ServeUsers => upkeep.is_some() && stage.now.0 < stage.weather.trouble,
+            Duty::ServeOwners | Duty::ChangeSetting => clocks.is_some_and(|clocks| stage.now < clocks.healed),
+            Duty::ReportClock => clocks.is_some(),
+            Duty::ExpirePins => clocks.is_some() && leads,
         });
         if !tasks.is_woken() {
             return None;
@@ -51,6 +56,10 @@ impl Life {
         let mut state = tasks.host.state.lock();
         (state.now, state.members) = (now, self.introductions.members.members().map(|(node, _)| node).collect());
         drop(state);
+        if let Some((clocks, keeper)) = clocks.zip(tasks.keeper.as_ref()) {
+            let (truth, wall) = (clocks.truth(stage.now), clocks.of(self.place, stage.now));
+            *keeper.readings.lock() = Readings { truth, wall, members: Some(self.introductions.members.clone()) };
+        }
         Some(tasks.poll())
     }
 

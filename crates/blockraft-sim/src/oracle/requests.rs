@@ -8,7 +8,8 @@ use blockraft_types::{Position, Turn};
 use crate::law::{Law, Verdict};
 use crate::marks::Mark;
 use crate::oracle::Oracle;
-use crate::pin_rules::PinRules;
+use crate::pin_rules::{PinRules, Reach};
+use crate::tenancy::NO_AUTHOR;
 
 impl Oracle {
     /// Notes and judges the answer that a pin is set.
@@ -24,6 +25,8 @@ impl Oracle {
         turn: Option<&Turn>,
         command: &RequestCommand,
     ) -> Verdict {
+        let (author, command) = &command.clone().split_author();
+        self.tenancy.author = author.clone().unwrap_or(NO_AUTHOR);
         let outcome = if let Some(first) = turn.and_then(|turn| self.ledger.meet(turn, position)) {
             self.marks.extend((first.position.term < position.term).then_some(Mark::RequestRepeated));
             self.recall(turn, command, first)
@@ -41,7 +44,13 @@ impl Oracle {
     }
 
     pub(super) const fn rules(&mut self) -> PinRules<'_> {
-        PinRules { dag: &mut self.dag, rows: &self.catalog, promises: &mut self.promises, marks: &mut self.marks }
+        PinRules {
+            dag: &mut self.dag,
+            rows: &self.catalog,
+            promises: &mut self.promises,
+            marks: &mut self.marks,
+            author: &self.tenancy.author,
+        }
     }
 
     fn obey_request(
@@ -51,9 +60,22 @@ impl Oracle {
         turn: Option<&Turn>,
         command: &RequestCommand,
     ) -> Result<GraphOutcome, (Law, String)> {
+        if let Some(refusal) = self.refusal(command) {
+            self.marks.extend((refusal != GraphOutcome::OwnerAbsent).then_some(Mark::OwnerRefused));
+            return Ok(refusal);
+        }
         Ok(match command {
+            RequestCommand::Owner(owner, change) => self.change_owner(position, owner, change),
+            RequestCommand::Refund { names, through } => self.refund(names, *through),
+            RequestCommand::Lifetime(command) => self.obey_lifetime(position, command),
+            RequestCommand::SetExpiry(request) => self.set_expiry(request),
+            RequestCommand::ReleasePin(pin) => self.rules().remove_gradual(*pin),
+            RequestCommand::RemoveOwnPins(selection) => self.rules().remove(selection, Reach::Own),
             RequestCommand::Enable => GraphOutcome::Enabled,
-            RequestCommand::IndexPins { .. } => GraphOutcome::Done,
+            RequestCommand::IndexPins { .. } => {
+                self.marks.push(Mark::IndexFilled);
+                GraphOutcome::Done
+            }
             RequestCommand::OpenImport(holder) => {
                 let import = holder.import(position.index, number, turn);
                 let is_opened = self.dag.open(import) == Outcome::ImportOpened;
@@ -65,7 +87,7 @@ impl Oracle {
             }
             RequestCommand::ConvertPin(pin) => self.dag.convert(&self.catalog, *pin),
             RequestCommand::AbandonPin { pin, notes } => self.rules().abandon(*pin, notes),
-            RequestCommand::RemovePins(selection) => self.rules().remove(selection),
+            RequestCommand::RemovePins(selection) => self.rules().remove(selection, Reach::All),
             RequestCommand::ReplacePin { old, new } => self.rules().replace(*old, *new),
             RequestCommand::ChangeReference(change) => self.change_reference(position, change),
             RequestCommand::CommitFolders(commit) => {
@@ -100,6 +122,11 @@ impl Oracle {
     /// The outcome of a command for which the session has answered with `first`.
     fn recall(&mut self, turn: Option<&Turn>, command: &RequestCommand, first: Settled) -> GraphOutcome {
         let code = first.outcome;
+        if code == Outcome::Nothing
+            && matches!(command, RequestCommand::Owner(..) | RequestCommand::Lifetime(_) | RequestCommand::SetExpiry(_))
+        {
+            return GraphOutcome::Done;
+        }
         if let (RequestCommand::OpenImport(holder), Outcome::ImportOpened) = (command, code) {
             return GraphOutcome::ImportOpened { import: holder.import(first.position.index, 0, turn) };
         }
@@ -131,7 +158,11 @@ fn code_of(outcome: GraphOutcome) -> Outcome {
 }
 
 /// The codes in the table of sessions, which belong to the format.
-const CODES: [(Outcome, GraphOutcome); 15] = [
+const CODES: [(Outcome, GraphOutcome); 19] = [
+    (Outcome::ImportOpened, GraphOutcome::PinKept),
+    (Outcome::Deleted, GraphOutcome::OwnerAbsent),
+    (Outcome::AlreadyPresent, GraphOutcome::OverQuota),
+    (Outcome::SessionOpened, GraphOutcome::NotAllowed),
     (Outcome::ImportKept, GraphOutcome::PinComplete),
     (Outcome::ImportsFull, GraphOutcome::ImportsFull),
     (Outcome::Nothing, GraphOutcome::Enabled),

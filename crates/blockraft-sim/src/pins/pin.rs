@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Label, Links, Notes, PinId, PinMode, PinPhase, PinRoot, Row, StepLimits, Vertex};
+use blockraft_catalog::{Label, Links, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, Row, StepLimits, Vertex};
 
 /// A gradual pin.
 #[derive(Clone, Debug)]
@@ -32,6 +32,7 @@ pub(crate) struct PinRequest {
     pub(crate) mode: PinMode,
     pub(crate) name: Label,
     pub(crate) notes: Notes,
+    pub(crate) owner: Option<Owner>,
 }
 
 /// What the requests for a pin have added.
@@ -39,6 +40,7 @@ pub(crate) struct PinRequest {
 pub(crate) struct Terms {
     /// Whether the pin stays after a failed request.
     pub(crate) waits: bool,
+    pub(crate) expires: Option<u64>,
     /// The root whose direct pins without a name go when the pin is complete.
     pub(crate) replaces_direct: Option<PinRoot>,
     /// The place of the last request that joined the pin. Older pins don't replace it, except for `heir`.
@@ -96,16 +98,25 @@ impl Pin {
         (is_retry, if is_retry { self.lacking.in_turn() } else { self.ahead.in_turn() })
     }
 
-    pub(super) fn step(&mut self, limits: StepLimits, below: impl Fn(Vertex, PinMode) -> Option<Links>) {
+    /// Returns whether the step stopped before a vertex for which the owner can't pay.
+    pub(super) fn step(
+        &mut self,
+        limits: StepLimits,
+        below: impl Fn(Vertex, PinMode) -> Option<Links>,
+        mut pays: impl FnMut(Vertex) -> bool,
+    ) -> bool {
         let (is_retry, due) = self.begin_step();
         let mut followed = 0;
         for vertex in due.into_iter().take(limits.vertices_max) {
             if limits.links_max <= followed {
                 break;
             }
+            let links = below(vertex, self.request.mode);
+            if self.phase == PinPhase::Filling && links.is_some() && !pays(vertex) {
+                return true;
+            }
             let round = if is_retry { &mut self.lacking } else { &mut self.ahead };
             round.pass(vertex);
-            let links = below(vertex, self.request.mode);
             if self.phase == PinPhase::Releasing {
                 followed += self.give_back(vertex, links.unwrap_or_default().as_slice());
             } else if let Some(links) = links {
@@ -115,6 +126,7 @@ impl Pin {
                 self.lacking.vertices.insert(vertex);
             }
         }
+        false
     }
 
     /// Returns the number of followed links.

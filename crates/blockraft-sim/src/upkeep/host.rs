@@ -6,18 +6,20 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{
-    ClusterVersion, Command, GradualPin, GraphCommand, GraphOutcome, Lack, Links, ListedPin, NewPin, PinId,
-    RequestCommand, Row, Vertex,
+    Author, ClusterVersion, Command, GradualPin, GraphCommand, GraphOutcome, Lack, Links, ListedPin, NewPin,
+    OwnerChange, PinId, RequestCommand, Row, Uploads, Vertex,
 };
-use blockraft_keeper::{Filled, Host, KeeperError, Replica, Rows};
+use blockraft_keeper::{ClockHost, Filled, Host, KeeperError, Replica, Rows};
 use blockraft_member::write_course::Done;
-use blockraft_types::{SessionId, Turns};
+use blockraft_types::{Membership, NodeId, SessionId, Turns};
+use parking_lot::Mutex;
 
 use crate::bucket::host::SimHost;
 use crate::call::Call;
 use crate::marks::Mark;
 use crate::shared_graph::SharedGraph;
 use crate::upkeep::library::Library;
+use crate::upkeep::plan::Upkeep;
 use crate::wanted::Wanted;
 
 #[derive(Clone, Debug)]
@@ -25,9 +27,34 @@ pub(crate) struct KeeperHost {
     pub(crate) node: Arc<SimHost>,
     pub(crate) speed: u32,
     pub(crate) library: Library,
+    /// The author of requests, who pays for puts.
+    pub(crate) author: Option<Author>,
+    pub(crate) readings: Arc<Mutex<Readings>>,
+    pub(crate) is_crowded: bool,
+    pub(crate) sleep_max: Duration,
+}
+
+/// What a world with owners has told the node before its tasks run.
+#[derive(Debug, Default)]
+pub(crate) struct Readings {
+    pub(crate) truth: u64,
+    pub(crate) wall: u64,
+    pub(crate) members: Option<Membership>,
 }
 
 impl KeeperHost {
+    pub(crate) fn new(node: Arc<SimHost>, upkeep: &Upkeep) -> Self {
+        let Upkeep { speed, is_crowded, clocks, ref library, .. } = *upkeep;
+        let sleep_max = if clocks.is_some() { SWEEP_TIME } else { Duration::MAX };
+        Self { node, speed, library: library.clone(), author: None, readings: Arc::default(), is_crowded, sleep_max }
+    }
+
+    /// Waits for a drawn time, up to so many milliseconds for each member.
+    pub(crate) async fn pause(&self, millis_max: usize) {
+        let members = self.node.state.lock().members.len().max(1);
+        self.sleep(Duration::from_millis(100 + self.below(members * millis_max) as u64)).await;
+    }
+
     pub(crate) fn below(&self, end: usize) -> usize {
         self.node.state.lock().chance.below(end as u64) as usize
     }
@@ -62,12 +89,24 @@ impl KeeperHost {
         self.node.line.ask(|answer| Call::Ask(Box::new(wanted), answer)).await.map_err(KeeperError::new)
     }
 
+    pub(crate) async fn charge(&self, vertex: Vertex) -> Option<()> {
+        let Some(owner) = self.author.as_ref().and_then(|author| author.owner.clone()) else { return Some(()) };
+        let length = self.library.content(vertex)?.block.bytes().len() as u32;
+        let charge = OwnerChange::Charge(Uploads::try_from(vec![(vertex.multihash, length)]).ok()?);
+        (self.request(RequestCommand::Owner(owner, charge)).await? == GraphOutcome::Done).then_some(())
+    }
+
     pub(crate) async fn put(&self, vertex: Vertex) -> Option<()> {
+        self.charge(vertex).await?;
         self.ask(Wanted::Put(self.library.content(vertex)?.block, None)).await.ok().map(drop)
     }
 
     /// Carries a command out, sometimes in a session, where the node repeats it after an unknown outcome.
     pub(crate) async fn request(&self, command: RequestCommand) -> Option<GraphOutcome> {
+        let command = match self.author.clone() {
+            Some(author) => command.by(author),
+            None => command,
+        };
         let wanted = if self.permille(250) {
             let Done { settled, number, .. } = self.ask(Wanted::OpenSession).await.ok()??;
             let mut turns = Turns::new(SessionId { opened: settled.position.index, number });
@@ -112,6 +151,10 @@ impl KeeperHost {
             Some(GraphOutcome::PinComplete) => return Ok(Filled::Complete),
             Some(GraphOutcome::PinGoesOn { .. }) => return Ok(Filled::InPart),
             Some(GraphOutcome::PinStuck { lacking }) => lacking,
+            Some(GraphOutcome::OverQuota) => {
+                self.meet(Mark::PinOverQuota);
+                return Ok(Filled::Lacks);
+            }
             _ => return Ok(Filled::Gone),
         };
         while self.rows().state().position.index < done.settled.position.index {
@@ -162,7 +205,7 @@ impl Replica for KeeperHost {
 #[async_trait]
 impl Host for KeeperHost {
     async fn sleep(&self, time: Duration) {
-        blockraft_cold::Member::sleep(&*self.node, time / self.speed).await;
+        blockraft_cold::Member::sleep(&*self.node, time.min(self.sleep_max) / self.speed).await;
     }
 
     async fn commit(&self, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
@@ -183,6 +226,27 @@ impl Host for KeeperHost {
     }
 }
 
+impl ClockHost for KeeperHost {
+    fn id(&self) -> NodeId {
+        self.node.identity.node
+    }
+
+    fn membership(&self) -> Membership {
+        self.readings.lock().members.clone().expect("the world has owners")
+    }
+
+    fn wall_clock(&self) -> u64 {
+        self.readings.lock().wall
+    }
+
+    fn doubt_time(&self) -> Duration {
+        Duration::from_secs(5)
+    }
+}
+
 fn no_outcome() -> KeeperError {
     KeeperError::new("the answer has no outcome")
 }
+
+/// In place of the minutes between two sweeps of charges, so that sweeps meet faults and late puts.
+const SWEEP_TIME: Duration = Duration::from_secs(10);

@@ -14,6 +14,8 @@ use crate::law::{Law, Verdict, demand};
 pub(crate) struct Library {
     contents: Arc<Mutex<BTreeMap<Multihash, Content>>>,
     acknowledged: Arc<Mutex<Vec<Change>>>,
+    /// The values that the writers of the setting meant, by generation.
+    pub(crate) settings: Arc<Mutex<BTreeMap<u64, String>>>,
 }
 
 #[derive(Clone, Debug)]

@@ -2,6 +2,7 @@
 
 use crate::chance::Chance;
 use crate::time::Time;
+use crate::upkeep::clocks::WallClocks;
 use crate::upkeep::library::Library;
 use crate::weather::Weather;
 
@@ -16,6 +17,10 @@ pub(crate) struct Upkeep {
     pub(crate) library: Library,
     /// Whether the chores have stopped for the end of the world.
     pub(crate) is_resting: bool,
+    /// In a world with owners.
+    pub(crate) clocks: Option<WallClocks>,
+    /// Whether the version rises amid hundreds of pins.
+    pub(crate) is_crowded: bool,
 }
 
 impl Upkeep {
@@ -27,7 +32,21 @@ impl Upkeep {
             lingering: chance.pick(&[0, 0, 300_000, 2_000_000]).unwrap_or(0),
             library: Library::default(),
             is_resting: false,
+            clocks: None,
+            is_crowded: false,
         }
+    }
+
+    /// Whether the records of a snapshot take no time on the line. Unlike production, a world sends all in its last
+    /// chunk, and with owners they would outlast the receiver's patience.
+    pub(crate) fn records_are_free(&self, now: Time) -> bool {
+        self.is_crowded || self.clocks.is_some_and(|clocks| clocks.healed <= now)
+    }
+
+    /// Adds owners, expiry, a kept reference and a setting of the cluster.
+    pub(crate) fn with_owners(self, chance: &mut Chance, weather: &Weather) -> Self {
+        let clocks = Some(WallClocks { seed: chance.draw(), speed: self.speed, healed: Time(weather.trouble) });
+        Self { clocks, is_crowded: chance.permille(80), raise_at: Time(self.raise_at.0 / 4), ..self }
     }
 }
 

@@ -1,12 +1,9 @@
 //! The users of a node. They order, replace and remove pins, change the folders, and leave much of it half done.
 
-use core::time::Duration;
-
 use blockraft_catalog::{
     GraphCommand, Label, NewPin, Notes, ORDER_NOTE, PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot,
     PinSelection, RequestCommand, Vertex,
 };
-use blockraft_keeper::Host;
 
 use crate::call::Call;
 use crate::upkeep::folders;
@@ -16,8 +13,7 @@ use crate::wanted::Wanted;
 /// Makes one request after the other. Never ends.
 pub(crate) async fn serve(host: KeeperHost) {
     loop {
-        let members = host.node.state.lock().members.len().max(1);
-        host.sleep(Duration::from_millis(100 + host.below(members * PAUSE_MILLIS_MAX) as u64)).await;
+        host.pause(PAUSE_MILLIS_MAX).await;
         act(&host).await;
     }
 }
@@ -66,7 +62,7 @@ async fn act(host: &KeeperHost) -> Option<()> {
 }
 
 /// Puts a new graph, sometimes without its leaf.
-async fn upload(host: &KeeperHost, shared: Option<Vertex>) -> Option<Vertex> {
+pub(super) async fn upload(host: &KeeperHost, shared: Option<Vertex>) -> Option<Vertex> {
     let leaf = host.library.make(Vec::new(), Vec::new());
     let root = host.library.make([leaf].into_iter().chain(shared).collect(), Vec::new());
     if host.permille(800) {
@@ -76,7 +72,7 @@ async fn upload(host: &KeeperHost, shared: Option<Vertex>) -> Option<Vertex> {
 }
 
 /// Opens or joins a pin that waits for its blocks.
-async fn order(host: &KeeperHost, root: Vertex, replaced: Option<PinId>) -> Option<PinId> {
+pub(super) async fn order(host: &KeeperHost, root: Vertex, replaced: Option<PinId>) -> Option<PinId> {
     let note = replaced.map_or_else(|| "0 cid".to_owned(), |old| format!("0 cid {old}"));
     let notes = Notes::new([(Label::new(ORDER_NOTE).ok()?, Label::new(note).ok()?)].into()).ok()?;
     let mut pin = NewPin::new(PinRoot::any(root), PinMode::Recursive, name(), notes);
@@ -85,7 +81,7 @@ async fn order(host: &KeeperHost, root: Vertex, replaced: Option<PinId>) -> Opti
 }
 
 /// Completes and acknowledges a pin, or leaves the pin to the keeper.
-async fn finish(host: &KeeperHost, pin: PinId) -> Option<()> {
+pub(super) async fn finish(host: &KeeperHost, pin: PinId) -> Option<()> {
     if host.permille(600) {
         host.complete(pin).await?;
         host.node.line.tell(Call::Pinned(pin));
@@ -93,7 +89,7 @@ async fn finish(host: &KeeperHost, pin: PinId) -> Option<()> {
     Some(())
 }
 
-fn name() -> Label {
+pub(super) fn name() -> Label {
     Label::new("order").unwrap_or_default()
 }
 
@@ -104,4 +100,4 @@ const PAUSE_MILLIS_MAX: usize = 3_000;
 const PINS_MAX: usize = 5;
 
 /// Only graphs with fewer vertices become a part of others.
-const SHARED_MAX: usize = 4;
+pub(super) const SHARED_MAX: usize = 4;

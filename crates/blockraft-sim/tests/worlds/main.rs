@@ -65,6 +65,19 @@ fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() 
 }
 
 #[test]
+fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
+    let limits = Limits { owners: true, ..Limits::default() };
+    // A busy world, and one with a backlog for the index.
+    let sums = [13, 111].map(|seed| Campaign { limits, ..campaign(seed, seed + 1, Times::Twice) }.run(|_| {}));
+    for sum in &sums {
+        assert_eq!(sum.failures, []);
+    }
+    for mark in Mark::ALL.iter().filter(|mark| mark.needs_owners()) {
+        assert!(sums.iter().any(|sum| 0 < sum.marks.count(*mark)), "{mark:?}");
+    }
+}
+
+#[test]
 fn a_seed_takes_the_same_way_each_time() {
     let sum = campaign(200, 220, Times::Twice).run(|_| {});
     assert_eq!(sum.failures, []);
@@ -84,7 +97,7 @@ fn a_seed_takes_the_same_way_on_every_build() {
     let (small, large) = (hash(1), hash(12));
     assert_eq!(format!("{small:016x} {large:016x}"), "113545b085d7cc4a 1f66acdb6e7eca2a");
     let kept = run(3, &Limits { keeper: true, ..Limits::default() }, Planted::default(), Lines::Dropped);
-    assert_eq!(format!("{:016x}", kept.hash), "e1ceefc12be7f474", "with `--keeper --seed 3`");
+    assert_eq!(format!("{:016x}", kept.hash), "9b235b49f9f9d777", "with `--keeper --seed 3`");
 }
 
 #[test]

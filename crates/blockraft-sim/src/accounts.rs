@@ -1,0 +1,47 @@
+//! Owners and their charges as every replica must have them.
+//!
+//! The model keeps no usage: it adds up pins and charges each time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::{Label, Owner, Row};
+use blockraft_types::LogIndex;
+
+use crate::pins::Pins;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Accounts {
+    pub(crate) rights: BTreeMap<Owner, Rights>,
+    /// For each charged block, the entry with the last charge, and the payments.
+    pub(crate) charges: BTreeMap<Multihash, (LogIndex, BTreeMap<Owner, u64>)>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rights {
+    pub(crate) quota: Option<u64>,
+    pub(crate) references: BTreeSet<Label>,
+}
+
+impl Accounts {
+    pub(crate) fn quota(&self, owner: Option<&Owner>) -> Option<u64> {
+        self.rights.get(owner?)?.quota
+    }
+
+    pub(crate) fn paid(&self, owner: &Owner, name: &Multihash) -> u64 {
+        self.charges.get(name).and_then(|(_, payments)| payments.get(owner).copied()).unwrap_or(0)
+    }
+
+    pub(crate) fn uploaded(&self, owner: &Owner) -> u64 {
+        self.charges.keys().map(|name| self.paid(owner, name)).sum()
+    }
+
+    pub(crate) fn usage(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, Row>) -> u64 {
+        pins.visible_to(Some(owner)).map(|(id, _)| pins.bytes(id, rows)).sum::<u64>() + self.uploaded(owner)
+    }
+
+    /// `None` without a quota.
+    pub(crate) fn room(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, Row>) -> Option<u64> {
+        Some(self.quota(Some(owner))?.saturating_sub(self.usage(owner, pins, rows)))
+    }
+}

@@ -1,0 +1,121 @@
+//! Expiry and kept references in the committed history.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_catalog::{
+    GraphOutcome, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinNames, PinPhase, PinRoot,
+};
+use blockraft_types::Position;
+
+use crate::marks::Mark;
+use crate::oracle::Oracle;
+use crate::shadow::is_quorum;
+use crate::tenancy::NO_AUTHOR;
+
+impl Oracle {
+    pub(super) fn obey_lifetime(&mut self, position: Position, command: &LifetimeCommand) -> GraphOutcome {
+        self.tenancy.round.take_if(|(first, _)| first.term != position.term);
+        match command {
+            LifetimeCommand::ReportClock { node, time } => {
+                self.tenancy.round.get_or_insert((position, BTreeMap::new())).1.insert(*node, *time);
+            }
+            LifetimeCommand::ForgetClocks => self.tenancy.round = None,
+            LifetimeCommand::Expire { pin, round, .. } => {
+                return self.expire(*pin, *round).unwrap_or(GraphOutcome::PinAbsent);
+            }
+            LifetimeCommand::Keep { name, versions: 0 } => self.drop_versions(name),
+            LifetimeCommand::Keep { name, versions } => {
+                self.dag.gradual.kept.entry(name.clone()).or_default().0 = usize::from(*versions);
+            }
+            _ => return GraphOutcome::NotAllowed,
+        }
+        GraphOutcome::Done
+    }
+
+    /// Counts by the committed configuration, and not by the voters that the command names.
+    fn expire(&mut self, id: PinId, round: Position) -> Option<GraphOutcome> {
+        let expiry = self.pins().all().get(&id).filter(|pin| pin.phase != PinPhase::Releasing)?.terms.expires?;
+        let (_, times) = self.tenancy.round.as_ref().filter(|(first, _)| *first == round)?;
+        if !is_quorum(&self.membership, |node| Some(&expiry) <= times.get(&node)) {
+            return None;
+        }
+        self.marks.push(Mark::PinExpired);
+        self.tenancy.expired = self.tenancy.expired.max(Some(expiry));
+        Some(self.rules().remove_gradual(id))
+    }
+
+    pub(super) fn set_expiry(&mut self, request: &NewPin) -> GraphOutcome {
+        let pins = self.alike(request);
+        if pins.iter().any(|id| self.pins().is_version(*id)) {
+            return GraphOutcome::PinKept;
+        }
+        for id in &pins {
+            if let Some(terms) = self.dag.gradual.terms(*id) {
+                terms.expires = self.tenancy.author.expires;
+            }
+        }
+        if pins.is_empty() { GraphOutcome::PinAbsent } else { GraphOutcome::Done }
+    }
+
+    /// Looks at every kept reference after every command, where a catalog notes which one is due.
+    pub(super) fn keep_versions(&mut self, new_id: PinId) {
+        for (name, (most, mut versions)) in self.pins().kept.clone() {
+            let Some(targets) = self.references.named().get(&name) else {
+                if !versions.is_empty() {
+                    self.drop_versions(&name);
+                }
+                continue;
+            };
+            let root = PinRoot::for_cid(&targets[0].0.0);
+            if versions.first().is_none_or(|id| self.pins().all()[id].request.root != root) {
+                let id = self.take_version(new_id, &name, root);
+                versions.retain(|other| *other != id);
+                versions.insert(0, id);
+            }
+            let (mut kept, mut whole) = (Vec::new(), BTreeSet::new());
+            for id in &versions {
+                let pin = &self.pins().all()[id];
+                let stays = match pin.phase {
+                    PinPhase::Complete => whole.len() < most && whole.insert(pin.request.root.vertex()),
+                    PinPhase::Filling | PinPhase::Releasing => {
+                        kept.len() < most && !whole.contains(&pin.request.root.vertex())
+                    }
+                };
+                kept.extend(stays.then_some(*id));
+            }
+            versions.retain(|id| !kept.contains(id));
+            self.dag.gradual.kept.insert(name, (most, kept));
+            for id in versions {
+                self.marks.push(Mark::VersionDisplaced);
+                self.rules().remove_gradual(id);
+            }
+        }
+    }
+
+    /// The mover's complete pin, or else a pin without an owner.
+    fn take_version(&mut self, new_id: PinId, name: &Label, root: PinRoot) -> PinId {
+        let request = NewPin::new(root, PinMode::Recursive, name.version_pin().unwrap_or_default(), Notes::default());
+        let own = self.alike(&request).into_iter().find(|id| self.pins().phase(*id) == Some(PinPhase::Complete));
+        self.tenancy.author = NO_AUTHOR;
+        let id = own.or_else(|| self.alike(&request).pop()).unwrap_or_else(|| {
+            self.rules().add(new_id, &request);
+            self.rules().advance(new_id);
+            new_id
+        });
+        if let Some(terms) = self.dag.gradual.terms(id) {
+            (terms.expires, terms.waits) = (None, true);
+        }
+        id
+    }
+
+    fn drop_versions(&mut self, name: &Label) {
+        for id in self.dag.gradual.kept.remove(name).unwrap_or_default().1 {
+            self.rules().remove_gradual(id);
+        }
+    }
+
+    fn alike(&mut self, request: &NewPin) -> Vec<PinId> {
+        let names = PinNames::Only(request.name.clone());
+        self.rules().gradual(request.root, request.mode, &names).iter().map(|(id, _)| *id).collect()
+    }
+}

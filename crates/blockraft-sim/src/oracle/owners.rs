@@ -1,0 +1,93 @@
+//! The rights and charges of owners in the committed history.
+
+use blockraft_catalog::{GraphOutcome, Names, Owner, OwnerChange, PinId, PinRoot, RequestCommand};
+use blockraft_types::{LogIndex, Position};
+
+use crate::accounts::Accounts;
+use crate::law::{Law, Verdict, demand};
+use crate::marks::Mark;
+use crate::oracle::Oracle;
+use crate::tenancy::NO_AUTHOR;
+
+impl Oracle {
+    pub(crate) const fn accounts(&self) -> &Accounts {
+        &self.dag.accounts
+    }
+
+    /// Brings versions up to date, and demands that the command at `place` has raised no usage beyond its quota.
+    pub(super) fn end_command(&mut self, place: PinId) -> Verdict {
+        self.keep_versions(place);
+        self.tenancy.author = NO_AUTHOR;
+        for (owner, rights) in &self.dag.accounts.rights {
+            let Some(quota) = rights.quota else { continue };
+            let after = self.accounts().usage(owner, self.pins(), &self.catalog);
+            let before = self.tenancy.usage.insert(owner.clone(), after).unwrap_or(0);
+            demand(after <= before.max(quota), Law::UsageIsTrue, || {
+                format!("at {place}, {owner} grows from {before} to {after} bytes, with a quota of {quota}")
+            })?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn refusal(&mut self, command: &RequestCommand) -> Option<GraphOutcome> {
+        let owner = self.tenancy.author.owner.as_ref()?;
+        let Some(rights) = self.accounts().rights.get(owner) else { return Some(GraphOutcome::OwnerAbsent) };
+        let if_foreign = |id: &PinId, outcome| (self.pins().owner_of(*id) != Some(owner)).then_some(outcome);
+        match command {
+            RequestCommand::AbandonPin { pin, .. } | RequestCommand::ReleasePin(pin) => {
+                if_foreign(pin, GraphOutcome::PinAbsent)
+            }
+            RequestCommand::ReplacePin { old, new } | RequestCommand::FinishReplacement { old, new } => {
+                if_foreign(new, GraphOutcome::PinIncomplete).or_else(|| if_foreign(old, GraphOutcome::PinAbsent))
+            }
+            RequestCommand::ChangeReference(change) if rights.references.contains(&change.name) => {
+                let root = PinRoot::for_cid(&change.target.as_ref()?.0);
+                (!self.rules().is_pinned_recursively(root)).then_some(GraphOutcome::PinIncomplete)
+            }
+            RequestCommand::ChangeReference(_) | RequestCommand::Lifetime(_) => Some(GraphOutcome::NotAllowed),
+            _ => None,
+        }
+    }
+
+    pub(super) fn change_owner(&mut self, position: Position, owner: &Owner, change: &OwnerChange) -> GraphOutcome {
+        match change {
+            OwnerChange::Set(update) => {
+                let rights = self.dag.accounts.rights.entry(owner.clone()).or_default();
+                rights.quota = update.quota.unwrap_or(rights.quota);
+                rights.references.retain(|name| !update.revoke.contains(name));
+                rights.references.extend(update.grant.iter().cloned());
+            }
+            _ if !self.accounts().rights.contains_key(owner) => return GraphOutcome::OwnerAbsent,
+            OwnerChange::Charge(uploads) => {
+                let due = Vec::from_iter(uploads.as_slice().iter().filter(|(name, _)| !self.dag.holds(name)));
+                let bill: u64 =
+                    due.iter().map(|(name, length)| u64::from(*length) - self.accounts().paid(owner, name)).sum();
+                if self.accounts().room(owner, self.pins(), &self.catalog).is_some_and(|room| room < bill) {
+                    self.marks.push(Mark::UploadOverQuota);
+                    return GraphOutcome::OverQuota;
+                }
+                for (name, length) in due {
+                    self.renew(name, position);
+                    let mut payments = self.dag.accounts.charges.remove(name).map(|it| it.1).unwrap_or_default();
+                    payments.insert(owner.clone(), u64::from(*length));
+                    self.dag.accounts.charges.insert(*name, (position.index, payments));
+                }
+            }
+            OwnerChange::Remove
+                if self.pins().visible_to(Some(owner)).count() == 0 && self.accounts().uploaded(owner) == 0 =>
+            {
+                self.dag.accounts.rights.remove(owner);
+            }
+            _ => return GraphOutcome::NotAllowed,
+        }
+        GraphOutcome::Done
+    }
+
+    pub(super) fn refund(&mut self, names: &Names, through: LogIndex) -> GraphOutcome {
+        self.marks.push(Mark::Refunded);
+        self.dag.accounts.charges.retain(|name, (announced, _)| {
+            !names.as_slice().contains(name) || through < *announced || self.catalog.contains_key(name)
+        });
+        GraphOutcome::Done
+    }
+}

@@ -1,0 +1,46 @@
+//! The true time of a world with owners, and the wall clocks of its nodes.
+
+use blockraft_types::Membership;
+
+use crate::chance::Chance;
+use crate::law::{Law, Verdict, demand};
+use crate::place::place_of;
+use crate::shadow::is_quorum;
+use crate::time::Time;
+
+/// Times are milliseconds since 1970, and pass as fast as the keeper's.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WallClocks {
+    pub(crate) seed: u64,
+    pub(crate) speed: u32,
+    /// From when on all clocks are right.
+    pub(crate) healed: Time,
+}
+
+impl WallClocks {
+    pub(crate) fn truth(self, now: Time) -> u64 {
+        FIRST_DAY + now.0 * u64::from(self.speed) / 1_000
+    }
+
+    pub(crate) fn of(self, place: usize, now: Time) -> u64 {
+        let (since, error) = self.error(place);
+        self.truth(now).saturating_add_signed(if (since..self.healed).contains(&now) { error } else { 0 })
+    }
+
+    /// Judges an expiry that takes effect now. It may be early only if the clocks of a whole quorum are ahead.
+    pub(crate) fn judge(self, expiry: u64, now: Time, members: &Membership) -> Verdict {
+        let is_excused = is_quorum(members, |node| 0 < self.error(place_of(node)).1);
+        demand(is_excused || expiry <= self.truth(now), Law::NoEarlyExpiry, || {
+            format!("a pin expires {} ms early", expiry - self.truth(now))
+        })
+    }
+
+    /// Since when a node's clock is wrong, and by how much.
+    fn error(self, place: usize) -> (Time, i64) {
+        let mut chance = Chance::new(self.seed, place as u64);
+        (Time(chance.below(self.healed.0 / 3)), chance.pick(&[0, 0, 0, 0, 20_000, DAY, -DAY]).unwrap_or(0))
+    }
+}
+
+const FIRST_DAY: u64 = 1_800_000_000_000;
+const DAY: i64 = 86_400_000;
