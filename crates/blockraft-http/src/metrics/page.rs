@@ -11,8 +11,8 @@ use blockraft_types::Role;
 use blockraft_wire::client::{Histogram, PutTimes};
 
 use crate::metrics::text::{Kind, Page};
-use crate::overview::store_word;
 use crate::metrics::usage::PinCount;
+use crate::overview::store_word;
 use crate::traffic::Traffic;
 
 /// What a node measures beside its state.
