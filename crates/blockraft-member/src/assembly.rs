@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::BlockStore;
-use blockraft_catalog::cold::{is_left_in_bucket, is_safe_in_bucket};
+use blockraft_catalog::cold::is_safe_in_bucket;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter};
 use blockraft_driver::{Reconciled, reconcile};
@@ -23,6 +23,7 @@ use crate::gate::NodeGate;
 use crate::inline_pending::InlinePending;
 use crate::lost_tail;
 use crate::machine::CatalogMachine;
+use crate::marker_row::needs_no_payload;
 use crate::payload::{BlockPayload, MemberPayload};
 use crate::replay::{Replay, Spoken, Unstored};
 use crate::start_error::StartError;
@@ -142,7 +143,7 @@ impl<P: MemberPayload> Assembly<P> {
         }
         let in_force = state.memberships.last().map_or(&membership.1, |(_, newest)| newest);
         exchange.step(Input::Membership { membership: in_force.clone() });
-        exchange.leave_out_payloads(is_left_in_bucket, is_safe_in_bucket);
+        exchange.leave_out_payloads(needs_no_payload, is_safe_in_bucket);
         if let Some(lost) = state.lost_tail.filter(|lost| !lost.is_made_good_by(state.last.position.term)) {
             exchange.await_lost_tail(lost);
         }

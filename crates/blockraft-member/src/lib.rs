@@ -85,5 +85,6 @@ pub mod forced_recovery;
 pub mod lost_tail;
 
 mod chunk_extras;
+mod marker_row;
 
 pub use blockraft_driver::{high_water, high_water_format, rollback_check};

@@ -18,6 +18,7 @@ use thiserror::Error;
 use tracing::warn;
 
 use crate::chunk_extras::ChunkExtras;
+use crate::marker_row::{is_marker, names_marker};
 use crate::payload::BlockPayload;
 
 /// The first rows of `page` that fit into a chunk.
@@ -43,6 +44,11 @@ pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u
 /// The table is damaged or can't be read.
 pub fn clients_of(held: &Export<'_>) -> Result<Bytes, RowError> {
     held.clients().map(|clients| if clients.is_empty() { Bytes::new() } else { clients.encode().into() })
+}
+
+/// The rows of `chunk` that name blocks. Another row only marks a place among the records of gradual pins.
+pub fn block_rows(chunk: &Chunk) -> impl Iterator<Item = &ManifestRow> {
+    chunk.rows.iter().filter(|row| !is_marker(row))
 }
 
 /// A request of the data plane about the snapshot that is being imported.
@@ -88,8 +94,11 @@ fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &Chunk) -> Res
     if chunk.after.is_none() {
         importer.restart();
     }
-    let rows: Vec<ExportRow> = chunk.rows.iter().map(export_row).collect();
-    importer.put(&rows, chunk.rest == Rest::Nothing)?;
+    // The first marker ends the blocks.
+    if !chunk.after.is_some_and(names_marker) {
+        let rows: Vec<ExportRow> = block_rows(chunk).map(export_row).collect();
+        importer.put(&rows, chunk.rest == Rest::Nothing || chunk.rows.last().is_some_and(is_marker))?;
+    }
     let ChunkExtras { clients, records } =
         ChunkExtras::decode(&chunk.clients).map_err(|source| SnapshotImportError::Clients { source })?;
     if !records.is_empty() {
@@ -167,10 +176,11 @@ pub enum ChunkError {
 pub fn received_chunk(after: Option<Multihash>, rest: Rest, body: &Bytes) -> Result<Chunk, ChunkError> {
     let (rows, clients) = decode_rows(body)?;
     ChunkExtras::decode(&clients)?;
-    for row in &rows {
+    let chunk = Chunk { after, rows: rows.into_iter().map(received_row).collect(), rest, clients };
+    for row in block_rows(&chunk) {
         Some(without_place(&row.bond)?).filter(|bond| !bond.is_empty()).map(CarriedBond::decode).transpose()?;
     }
-    Ok(Chunk { after, rows: rows.into_iter().map(received_row).collect(), rest, clients })
+    Ok(chunk)
 }
 
 /// Converts a received row.

@@ -13,6 +13,7 @@ use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, Grou
 use blockraft_wire::snapshot::encode_rows;
 
 use super::*;
+use crate::marker_row::needs_no_payload;
 use crate::snapshot::{Job, manifest_of, perform, received_chunk, sent_row};
 
 const GENESIS: ChainDigest = ChainDigest::from_bytes([7; 16]);
@@ -63,10 +64,11 @@ fn carry(
     source: &Catalog<Arc<dyn Table>>,
     importer: &mut SnapshotImporter<Arc<dyn Table>>,
     rows_max: usize,
+    version: ClusterVersion,
 ) -> (Vec<(usize, usize)>, Sealed) {
     let reader = source.reader();
     let export = reader.export().unwrap();
-    let mut chunks = ExportReader::new(&export).unwrap();
+    let mut chunks = ExportReader::for_version(&export, version).unwrap();
     let (mut after, mut sizes) = (None, Vec::new());
     loop {
         let chunk = chunks.chunk(after, rows_max, u64::MAX).unwrap().unwrap();
@@ -74,6 +76,10 @@ fn carry(
         let rows: Vec<_> = chunk.rows.iter().map(sent_row).collect();
         let received = received_chunk(after, chunk.rest, &encode_rows(&rows, &chunk.clients).into()).unwrap();
         assert_eq!(received, chunk);
+        // The data plane drops any other chunk.
+        assert!(after.iter().chain(rows.iter().map(|row| &row.multihash)).is_sorted_by(|name, next| name < next));
+        assert!(chunk.rest == Rest::Nothing || !rows.is_empty());
+        assert!(version < ClusterVersion::Upkeep || chunk.clients.len() < 2 * RECORD_BYTES_MAX);
         sizes.push((rows.len(), ChunkExtras::decode(&chunk.clients).unwrap().records.len()));
         after = chunk.rows.last().map(|row| row.named.name).or(after);
         let rest = chunk.rest;
@@ -93,7 +99,7 @@ fn carry(
 fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
     let source = filled(20, 5);
     let mut target = open();
-    let (sizes, sealed) = carry(&source, &mut target.importer(), 6);
+    let (sizes, sealed) = carry(&source, &mut target.importer(), 6, ClusterVersion::Upkeep);
     // A pin has three records when it is complete, a reference has one, and so have the totals.
     assert_eq!((sizes, sealed), (vec![(6, 20), (6, 20), (6, 20), (2, 6)], Sealed::Whole));
     let state = source.state();
@@ -110,11 +116,48 @@ fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
 fn references_without_any_block_come_with_the_only_chunk() {
     let source = filled(0, 3);
     let mut target = open();
-    assert_eq!(carry(&source, &mut target.importer(), 6), (vec![(0, 4)], Sealed::Whole));
+    assert_eq!(carry(&source, &mut target.importer(), 6, ClusterVersion::Upkeep), (vec![(0, 4)], Sealed::Whole));
     target.install(source.state().position, source.state().chain).unwrap();
     let name = Label::new("1").unwrap();
     let found: Option<Reference> = target.reader().reference(&name).unwrap().value;
     assert_eq!(found, source.reader().reference(&name).unwrap().value);
+}
+
+#[test]
+fn many_records_over_few_blocks_come_in_bounded_chunks_once_all_members_read_markers() {
+    for blocks in 0..3 {
+        let mut source = filled(blocks, 0);
+        let reference = |number: u32| {
+            let target = Some(Target(Cid::v1(Codec::RAW, leaf(number).multihash)));
+            let name = Label::new(format!("{number:0250}")).unwrap();
+            GraphCommand::MoveReference(ReferenceChange { name, expected: None, target }).into()
+        };
+        (0..50).for_each(|batch| apply(&mut source, (batch * 100..(batch + 1) * 100).map(reference)));
+        for version in [ClusterVersion::Requests, ClusterVersion::Upkeep] {
+            let mut target = open();
+            let (sizes, sealed) = carry(&source, &mut target.importer(), 6, version);
+            assert_eq!(sealed, Sealed::Whole);
+            let markers = sizes.iter().map(|(rows, _)| rows).sum::<usize>() - blocks as usize;
+            assert_eq!(0 < markers, version == ClusterVersion::Upkeep, "{sizes:?}");
+            target.install(source.state().position, source.state().chain).unwrap();
+            let readers = [source.reader(), target.reader()];
+            let [sent, installed] = readers.each_ref().map(|rows| rows.export().unwrap().digest(&|| true).unwrap());
+            assert_eq!(sent, installed);
+        }
+    }
+}
+
+#[test]
+fn a_marker_sorts_behind_all_blocks_needs_no_payload_and_lends_its_bond_to_no_block() {
+    let mut row = marker(0);
+    for hash in HashCode::ALL {
+        assert!(Multihash::of(hash, b"block") < row.named.name, "{hash}");
+    }
+    assert!(needs_no_payload(&row.bond) && !needs_no_payload(&[]));
+    let received = |row| received_chunk(None, Rest::More, &encode_rows(&[row], &[]).into());
+    received(sent_row(&row)).unwrap();
+    row.named.name = leaf(0).multihash;
+    received(sent_row(&row)).unwrap_err();
 }
 
 #[test]

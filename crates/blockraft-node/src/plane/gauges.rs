@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use blockraft_member::snapshot::Job;
+use blockraft_member::snapshot::{Job, block_rows};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 
@@ -22,7 +22,7 @@ impl Gauges {
     /// Counts the rows of a job; for the one task that imports snapshots.
     pub(crate) fn count(&self, job: &Job) {
         let blocks = match job {
-            Job::Import(chunk) => chunk.after.map_or(0, |_| self.snapshot_blocks()) + chunk.rows.len() as u64,
+            Job::Import(chunk) => chunk.after.map_or(0, |_| self.snapshot_blocks()) + block_rows(chunk).count() as u64,
             Job::Seal(manifest) => manifest.blocks,
             Job::Clear => 0,
         };

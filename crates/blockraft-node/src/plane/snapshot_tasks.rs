@@ -101,13 +101,15 @@ impl Held {
     /// Holds the state and answers requests for rows until no sender is left. Blocks the thread.
     fn run(self, driver: &NodeDriver, _at_work: WorkToken) {
         let Self { export, rows, genesis, asked } = self;
+        // The version never falls, so the export has at least the version from before it.
+        let version = rows.cluster_version();
         let held = rows.export();
         let manifest = held.as_ref().map(|held| manifest_of(held.manifest(), &genesis)).ok();
         // A stopped driver sends no requests: the loop below ends at once.
         let _ = driver.gate(Input::ExportReady { export, manifest }.into());
         let answered = held.and_then(|held| {
             info!(position = %held.manifest().state.position, "gives_snapshot");
-            let mut chunks = ExportReader::new(&held)?;
+            let mut chunks = ExportReader::for_version(&held, version?.value)?;
             while let Ok(question) = asked.recv() {
                 question.answer_from(&mut chunks)?;
             }
