@@ -1,7 +1,8 @@
-//! The identifiers of gradual pins.
+//! The identifiers of gradual pins, and places in their order.
 
 use core::fmt;
 
+use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +26,15 @@ impl PinId {
         let rest = if milliseconds.is_some() { entry % 1_000 * 1_000 + number % 1_000 } else { number % 1_000_000 };
         milliseconds.unwrap_or(entry).saturating_mul(1_000_000).saturating_add(rest)
     }
+}
+
+/// A place in the listing of all pins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum PinCursor {
+    /// After this gradual pin.
+    Gradual(PinId),
+    /// After all gradual pins, and after the immediate pins of this root.
+    Immediate(Option<Multihash>),
 }
 
 impl fmt::Display for PinId {

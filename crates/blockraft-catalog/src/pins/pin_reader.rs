@@ -3,7 +3,6 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::LogIndex;
-use serde::{Deserialize, Serialize};
 
 use crate::commands::cluster_version::ClusterVersion;
 use crate::graph::reach::{Lack, Missing, Sight};
@@ -13,6 +12,7 @@ use crate::pins::gradual::StepLimits;
 use crate::pins::gradual_pin::{GradualPin, Part, PinPhase};
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
+pub use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::totals::version_in;
@@ -51,15 +51,6 @@ impl ListedPin {
             Self::Immediate { root, .. } => PinCursor::Immediate(Some(root.multihash)),
         }
     }
-}
-
-/// A place in the listing of all pins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum PinCursor {
-    /// After this gradual pin.
-    Gradual(PinId),
-    /// After all gradual pins, and after the immediate pins of this root.
-    Immediate(Option<Multihash>),
 }
 
 /// A gradual pin that holds a block, and the codec under which the pin met the block.
