@@ -50,9 +50,8 @@ enum Kind {
 pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
     let kind = |submission: &Submission<T>| match submission.request.command {
         AnyCommand::Basic(Command::Put { .. })
-        | AnyCommand::Graph(GraphCommand::Request(RequestCommand::PinLeaf(_) | RequestCommand::CommitFolders(_))) => {
-            Kind::Put
-        }
+        | AnyCommand::Graph(GraphCommand::Request(RequestCommand::CommitFolders(_))) => Kind::Put,
+        AnyCommand::Graph(GraphCommand::Request(ref command)) if command.pins_leaf() => Kind::Put,
         AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)) => Kind::Enable,
         AnyCommand::Graph(GraphCommand::Request(RequestCommand::RaiseVersion(_))) => Kind::Raise,
         AnyCommand::Graph(GraphCommand::Cold(_)) => Kind::Cold,

@@ -179,6 +179,17 @@ carried! {
     SetExpiry(NewPin) (request),
 }
 
+impl RequestCommand {
+    /// Whether the command is a [`PinLeaf`](Self::PinLeaf), with or without an author.
+    #[must_use]
+    pub fn pins_leaf(&self) -> bool {
+        match self {
+            Self::Authored(authored) => matches!(authored.command, Carried::PinLeaf(_)),
+            other => matches!(other, Self::PinLeaf(_)),
+        }
+    }
+}
+
 impl Authored {
     pub(crate) const fn is_idempotent(&self) -> bool {
         matches!(self.command, Carried::AbandonPin { .. } | Carried::ReleasePin(_) | Carried::FinishReplacement { .. })

@@ -46,6 +46,8 @@ impl Page {
     fn checkpoints(&mut self, status: &BucketStatus) {
         let help = "The time of the newest checkpoint; absent before the first.";
         self.optional_gauge("blockraft_bucket_checkpoint_timestamp_seconds", help, status.last_checkpoint);
+        let help = "The time of the newest restore point; absent before the first.";
+        self.optional_gauge("blockraft_bucket_point_timestamp_seconds", help, status.last_point);
         let help = "1 if the cluster has changed since the newest checkpoint, or has none, else 0.";
         self.gauge("blockraft_bucket_checkpoint_outdated", help, u8::from(status.has_changed));
     }

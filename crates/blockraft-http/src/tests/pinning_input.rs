@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Codec;
-use blockraft_catalog::{Label, Notes, PinRoot};
+use blockraft_catalog::{Label, Notes, PinMode, PinRoot};
 use blockraft_node::ORDER_NOTE;
 use futures::future::join_all;
 use serde_json::{Value, json};
@@ -28,6 +28,7 @@ async fn pages(site: &Site, limit: usize) -> Vec<usize> {
 }
 
 #[tokio::test]
+#[expect(deprecated, reason = "only the command of earlier releases records no time")]
 async fn stored_pins_with_equal_times_or_without_a_time_are_all_listed() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "x").await;
@@ -37,7 +38,11 @@ async fn stored_pins_with_equal_times_or_without_a_time_are_all_listed() {
     for (number, time) in [early, last, None, early, late, None, last, early, None].into_iter().enumerate() {
         let note = time.map(|time| (label(ORDER_NOTE.to_owned()), label(format!("{time} {cid}"))));
         let notes = Notes::new(note.into_iter().collect::<BTreeMap<_, _>>()).unwrap();
-        site.access.node.pin_set().order(PinRoot::of(&cid).unwrap(), label(number.to_string()), notes).await.unwrap();
+        site.access
+            .node
+            .open_pin(PinRoot::of(&cid).unwrap().vertex(), PinMode::Recursive, label(number.to_string()), notes)
+            .await
+            .unwrap();
     }
     assert_eq!(pages(&site, 1).await, [2, 1, 3, 1, 1, 1]);
     assert_eq!(pages(&site, 2).await, [2, 4, 2, 1]);

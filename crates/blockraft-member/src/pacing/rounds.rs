@@ -6,7 +6,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{AnyCommand, AnyRequest, Command, GraphCommand, RequestCommand};
+use blockraft_catalog::{AnyCommand, AnyRequest, Command, GraphCommand};
 
 use crate::freshness::Moment;
 
@@ -72,8 +72,8 @@ impl Schedule {
 pub fn writes_of(request: &AnyRequest) -> usize {
     match request.command {
         AnyCommand::Basic(Command::Put { length, .. }) => usize::from(length as usize <= SMALL_BYTES_MAX),
-        AnyCommand::Basic(Command::Delete { .. })
-        | AnyCommand::Graph(GraphCommand::Request(RequestCommand::PinLeaf(_))) => 1,
+        AnyCommand::Basic(Command::Delete { .. }) => 1,
+        AnyCommand::Graph(GraphCommand::Request(ref command)) => usize::from(command.pins_leaf()),
         _ => 0,
     }
 }

@@ -51,6 +51,7 @@ fn describe_packs(status: &mut BucketStatus, tier: &Tier) {
     let newest = tier.published().next_back();
     status.checkpoints = tier.published().count() as u64;
     status.last_checkpoint = newest.map(|checkpoint| checkpoint.time);
+    status.last_point = tier.history.map(|history| history.newest.time).filter(|time| 0 < *time);
     status.has_changed = newest.is_none_or(|checkpoint| checkpoint.begun < tier.changed);
     (status.checkpoint_wanted, status.checkpoint_done) = (tier.checkpoint_wanted.0, newest.map_or(0, |it| it.begun.0));
     (status.purge_wanted, status.purge_done) = (tier.purge_wanted.0, tier.purged.0);

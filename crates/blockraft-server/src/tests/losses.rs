@@ -75,6 +75,9 @@ async fn the_blocks_of_a_missing_pack_are_lost_but_not_those_of_an_unmounted_buc
     attach(&server, bucket.path()).await;
     until(|| 1 << 20 < server.node().bucket_status().traffic.evicted_bytes).await;
     checkpoint(&server).await;
+    // Unlike an unmount, a rename would let an upload under way make the folder anew.
+    let stored = server.node().bucket_status().last_checkpoint;
+    until(|| stored <= server.node().bucket_status().last_point).await;
     let (folder, away) = (server.node().bucket_status().folder, bucket.path().join("away"));
     fs::rename(&folder, &away).unwrap();
     assert!(matches!(back_up(home.path(), 2).await, Err(BackupError::Source(_))));

@@ -13,6 +13,9 @@ use blockraft_sim::run::run;
 use blockraft_sim::setbacks;
 use blockraft_sim::trace::Lines;
 
+/// The test of restore points demands these marks.
+const OF_POINTS: [Mark; 2] = [Mark::PointsExpired, Mark::TakenOverFromIncrement];
+
 fn campaign(from: u64, to: u64, times: Times) -> Campaign {
     let (limits, planted) = (Limits::default(), Planted::default());
     Campaign { from, to, within: None, threads: 2, limits, planted, times }
@@ -23,7 +26,7 @@ fn no_law_is_broken_in_the_first_worlds_and_they_meet_most_situations() {
     let sum = campaign(0, 60, Times::Once).run(|_| {});
     assert_eq!(sum.failures, []);
     assert_eq!(sum.seeds, 60);
-    let missing: Vec<&str> = sum.missing().map(Mark::name).collect();
+    let missing: Vec<&str> = sum.missing().filter(|mark| !OF_POINTS.contains(mark)).map(Mark::name).collect();
     assert!(missing.len() < 12, "{missing:?}");
     assert!(sum.committed > 1_000, "{sum:?}");
 }
@@ -41,9 +44,11 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
 #[test]
 fn each_restore_point_has_the_state_at_its_position() {
     let limits = Limits { bucket: true, keeper: true, ..Limits::default() };
-    let sum = Campaign { limits, ..campaign(0, 8, Times::Once) }.run(|_| {});
+    let sum = Campaign { limits, ..campaign(35, 43, Times::Once) }.run(|_| {});
     assert_eq!(sum.failures, []);
-    assert!(0 < sum.marks.count(Mark::PointsExpired));
+    for mark in OF_POINTS {
+        assert!(0 < sum.marks.count(mark), "{mark:?}");
+    }
 }
 
 #[test]

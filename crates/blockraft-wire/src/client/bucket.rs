@@ -100,6 +100,8 @@ pub struct BucketStatus {
     pub scrub_age: Option<u64>,
     /// The node's setting for the seconds between two checks of a pack.
     pub scrub_period: Option<u64>,
+    /// The time of the newest restore point, in seconds since 1970.
+    pub last_point: Option<u64>,
 }
 
 /// A member's view of the bucket.
@@ -209,6 +211,7 @@ impl From<BucketStatus> for WireStatus {
             status.lacking_bytes,
             status.scrub_age,
             status.scrub_period,
+            status.last_point,
         ];
         let member = |member: BucketMember| Fields {
             numbers: vec![Some(member.node.0), Some(member.is_ready.into())],
@@ -251,6 +254,7 @@ impl From<WireStatus> for BucketStatus {
             lacking_bytes: cluster.optional(19),
             scrub_age: cluster.optional(20),
             scrub_period: cluster.optional(21),
+            last_point: cluster.optional(22),
             traffic: BucketTraffic::of(&traffic),
         }
     }

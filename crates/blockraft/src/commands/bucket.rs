@@ -217,7 +217,7 @@ last lines are about the node that answered, since its start; choose the node wi
 
 JSON: {\"phase\": \"none\" | \"probing\" | \"attached\" | \"detaching\", \"folder\", \"backlog_blocks\", \
 \"backlog_bytes\", \"cold_blocks\", \"cold_bytes\", \"packs\", \"pack_bytes\", \"damaged_packs\", \"checkpoints\", \
-\"last_checkpoint\": seconds since 1970, \"changed_since_checkpoint\", \"checkpoint_under_way\", \
+\"last_checkpoint\" and \"last_point\": seconds since 1970, \"changed_since_checkpoint\", \"checkpoint_under_way\", \
 \"purge_under_way\", \"awaits_adoption\", \"members\": [{\"node\", \"ready\", \"trouble\"}], \"node\": the node that \
 answered, \"local_bytes\" and \"local_bytes_max\": null without a bound, \"traffic\": {\"reads\", \"cold_reads\", \
 \"cache_hits\", \"failed_reads\", \"evicted_bytes\", \"gets\", \"puts\", \"lists\", \"deletes\", \"failures\", \

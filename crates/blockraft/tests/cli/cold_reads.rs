@@ -85,6 +85,10 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
     assert_eq!(got.into_iter().map(|got| got.unwrap().unwrap()).collect::<Vec<_>>(), cold);
     done(&["backup", "create", "backups"]);
 
+    // The read blocks have returned to the disk, and would heal their packs.
+    policy.local_bytes = Some(1);
+    server.node().set_cold_policy(policy);
+    wait_until("the second eviction", PATIENCE, || server.node().bucket_status().local_bytes == Some(0));
     let packs = std::path::Path::new(&server.node().bucket_status().folder).join("packs");
     fs::read_dir(packs).unwrap().for_each(|pack| fs::remove_file(pack.unwrap().path()).unwrap());
     done(&["bucket", "purge", "--no-wait"]);

@@ -119,6 +119,7 @@ fn the_commands_that_take_data_from_kubo_work() {
 const TOUR: &[&str] = &[
     "setup/cluster.md",
     "use/storing.md",
+    "use/sites.md",
     "use/remote-access.md",
     "use/owners.md",
     "operate/members.md",

@@ -32,6 +32,7 @@ fn status() -> BucketStatus {
         lacking_bytes: Some(27),
         scrub_age: Some(28),
         scrub_period: Some(29),
+        last_point: Some(30),
         traffic: BucketTraffic {
             reads: 31,
             cold_reads: 32,
@@ -50,8 +51,8 @@ fn status() -> BucketStatus {
 }
 
 const STATUS: &[&[u8]] = &[
-    &[22, 1, 2, 1, 11, 1, 12, 1, 13, 1, 14, 1, 15, 1, 16, 1, 17, 1, 18, 1, 19, 1, 1, 1, 21, 1, 22, 1, 23, 1, 24],
-    &[1, 0, 1, 26, 0, 1, 1, 1, 27, 1, 28, 1, 29, 1, 1, 2, b'/', b'a'],
+    &[23, 1, 2, 1, 11, 1, 12, 1, 13, 1, 14, 1, 15, 1, 16, 1, 17, 1, 18, 1, 19, 1, 1, 1, 21, 1, 22, 1, 23, 1, 24],
+    &[1, 0, 1, 26, 0, 1, 1, 1, 27, 1, 28, 1, 29, 1, 30, 1, 1, 2, b'/', b'a'],
     &[12, 1, 31, 1, 32, 1, 33, 1, 34, 1, 35, 1, 36, 1, 37, 1, 38, 1, 39, 1, 40, 1, 41, 1, 42, 0],
     &[2, 2, 1, 7, 1, 1, 1, 0, 2, 1, 8, 1, 0, 1, 1, 1, b'b'],
 ];
@@ -92,8 +93,14 @@ fn answers_have_golden_bytes() {
 #[test]
 fn the_status_of_an_earlier_release_is_read() {
     let earlier = [&[18], &STATUS[0][1..], &[1, 0, 1, 26, 0, 1, 1, 2, b'/', b'a'], STATUS[2], STATUS[3]].concat();
-    let expected =
-        BucketStatus { paces_puts: false, lacking_bytes: None, scrub_age: None, scrub_period: None, ..status() };
+    let expected = BucketStatus {
+        paces_puts: false,
+        lacking_bytes: None,
+        scrub_age: None,
+        scrub_period: None,
+        last_point: None,
+        ..status()
+    };
     assert_eq!(postcard::from_bytes::<BucketStatus>(&earlier).unwrap(), expected);
 }
 

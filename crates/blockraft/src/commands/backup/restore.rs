@@ -193,7 +193,7 @@ async fn new_node(
 /// What no backup holds: the word in JSON, and the remark.
 const NOT_RESTORED: [(&str, &str); 3] = [
     ("ipns_keys", "IPNS keys and the peer id aren't restored: import your copies of the keys, and publish again."),
-    ("local_settings", "Local settings aren't restored: copy blockraft.toml, the files that it names, and bucket.env."),
+    ("local_settings", "Local settings aren't restored: copy blockraft.toml and the files that it names."),
     ("certificates", "The old clients' certificates don't fit the new cluster; see `blockraft client --help`."),
 ];
 

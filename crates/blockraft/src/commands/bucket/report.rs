@@ -69,6 +69,7 @@ pub(crate) fn object(node: NodeId, status: &BucketStatus) -> Value {
         "damaged_packs": status.damaged_packs,
         "checkpoints": status.checkpoints,
         "last_checkpoint": status.last_checkpoint,
+        "last_point": status.last_point,
         "changed_since_checkpoint": status.has_changed,
         "checkpoint_under_way": is_checkpointing(status),
         "purge_under_way": is_purging(status),
@@ -126,7 +127,9 @@ fn checkpoints(status: &BucketStatus) -> String {
     let since = if status.has_changed { "with changes since" } else { "up to date" };
     let newest = status.last_checkpoint.map(|at| format!("{}, the newest {}, {since}", status.checkpoints, ago(at)));
     let next = if is_checkpointing(status) { "; one is under way" } else { "" };
-    format!("{}{next}", newest.as_deref().unwrap_or("none"))
+    let point = status.last_point.filter(|at| status.last_checkpoint < Some(*at));
+    let point = point.map(|at| format!("; a restore point {}", ago(at))).unwrap_or_default();
+    format!("{}{next}{point}", newest.as_deref().unwrap_or("none"))
 }
 
 fn ago(time: u64) -> String {
