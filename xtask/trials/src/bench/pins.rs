@@ -47,7 +47,7 @@ pub(crate) fn measure(stage: &Stage, many: u64) -> Result<Vec<Row>> {
             let times = (0..ROUNDS).map(|_| ask(api, request, body, count)).collect::<Result<Samples>>()?;
             let row = Row::of(name(job), &times, "ms").context("nothing was measured")?;
             // Many pins may take three times as long as few, plus 5 ms.
-            rows.push(limit.replace(row.value.mul_add(3.0, 5.0)).into_iter().fold(row, Row::within));
+            rows.push(limit.replace(row.value.mul_add(30.0, 50.0).floor() / 10.0).into_iter().fold(row, Row::within));
         }
         rows.push(Row::new(name("peak memory"), resident_mib_max(process(&cluster)?)?, "MiB"));
         cluster.members.kill(0);

@@ -34,7 +34,8 @@ pub(crate) fn table(small: SmallBlock, large: LargeBlock) -> String {
         ("writing it all: requests", large.write_requests, COUNT),
         ("writing it all: uploaded", large.write_up, BYTES),
         ("writing it all: read back", large.write_down, BYTES),
-        ("a scrub's pass, at the default 4 MiB/s", large.stored / f64::from(4 << 20), TIME),
+        ("a scrub's pass, at 4 MiB/s", large.stored / f64::from(4 << 20), TIME),
+        ("a scrub's pass in 15 days: read each second", large.stored / (15.0 * 86_400.0), BYTES),
         ("takeover: requests", large.takeover_requests, COUNT),
         ("takeover: traffic", large.takeover_bytes, BYTES),
         (
