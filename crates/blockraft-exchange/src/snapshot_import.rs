@@ -53,10 +53,18 @@ struct Setbacks {
     /// The bytes of a snapshot that didn't fit even so.
     unfit_bytes: Option<u64>,
     pauses: u32,
+    /// The attempts that ended because a chunk didn't come in time.
+    silences: u32,
 }
 
 impl Setbacks {
-    const NONE: Self = Self { lost: LostBlocks::new(), has_shed: false, unfit_bytes: None, pauses: 0 };
+    const NONE: Self = Self { lost: LostBlocks::new(), has_shed: false, unfit_bytes: None, pauses: 0, silences: 0 };
+
+    /// The ticks that a request for a chunk gets. One silence may be a dead peer; further ones suggest a slow line.
+    fn chunk_patience(&self, config: &Config) -> u64 {
+        let doubled = config.fetch_ticks_max.saturating_mul(1 << self.silences.saturating_sub(1).min(16));
+        doubled.min(config.export_ticks_max / 2).max(config.fetch_ticks_max)
+    }
 
     /// The ticks before the next attempt. Each attempt reads all names, so a large state gets longer pauses.
     fn pause(&self, manifest: &Manifest, config: &Config) -> u64 {
@@ -427,10 +435,12 @@ impl SnapshotImport {
             Stage::Asking { asked_at, .. } if asked_at.saturating_add(patience) <= round.now => self.ask(round),
             Stage::Resting { until } if *until <= round.now => self.ask(round),
             Stage::Pulling(pull) => {
+                let patience = self.setbacks.chunk_patience(round.config);
                 if matches!(pull.names, Names::Asked { at } if at.saturating_add(patience) <= round.now) {
                     // On a slow line, the chunk may wait behind a long block, which a new beginning would discard.
                     let awaits_blocks = pull.chunks.iter().any(|filling| !filling.missing.is_empty());
                     if CHUNK_QUESTIONS_MAX <= pull.questions && !awaits_blocks {
+                        self.setbacks.silences = self.setbacks.silences.saturating_add(1);
                         return self.ask(round);
                     }
                     pull.names = Names::Next;

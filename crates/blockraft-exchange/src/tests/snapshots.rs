@@ -263,6 +263,22 @@ fn a_chunk_that_is_lost_is_asked_for_again_and_in_the_end_another_snapshot() {
 }
 
 #[test]
+fn attempts_get_longer_while_no_chunk_comes_but_keep_the_export_open() {
+    let mut desk = pulling(&blocks(0..1), Config { fetch_ticks_max: 3, export_ticks_max: 24, ..config() });
+    let mut ends = Vec::new();
+    for tick in 1..=144 {
+        desk.step(Input::Tick);
+        for (_, message) in said(&desk.effects()) {
+            if let Message::SnapshotWanted(wanted) = message {
+                ends.push(tick);
+                desk.opened(B, wanted.ticket, 1 + tick, manifest(9, &blocks(0..1)));
+            }
+        }
+    }
+    assert_eq!(ends, [12, 24, 48, 96, 144]);
+}
+
+#[test]
 fn a_chunk_that_waits_behind_a_slow_block_ends_no_import() {
     let blocks = blocks(0..2);
     let mut desk = pulling(&blocks, config());
