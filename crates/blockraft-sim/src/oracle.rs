@@ -229,7 +229,7 @@ impl Oracle {
             GraphCommand::OpenPin { root, mode, name, notes } => {
                 let (root, name, notes) = (PinRoot::any(*root), name.clone(), notes.clone());
                 let request = PinRequest { root, mode: *mode, name, notes, owner: None };
-                self.dag.gradual.open(PinId { opened: position.index, number }, request)
+                self.rules().open(PinId { opened: position.index, number }, request)
             }
             GraphCommand::AdvancePin { pin } => {
                 let before = self.dag.held();

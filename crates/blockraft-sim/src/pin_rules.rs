@@ -147,6 +147,16 @@ impl PinRules<'_> {
         if is_given_up { self.remove_gradual(id) } else { self.dag.gradual.release(id) }
     }
 
+    /// The command of earlier releases. Like a request, it cancels the replacements of a pin that exists.
+    pub(crate) fn open(&mut self, place: PinId, request: PinRequest) -> GraphOutcome {
+        let replaced = request.notes.replaced_pin();
+        let outcome = self.dag.gradual.open(place, request);
+        if let GraphOutcome::PinExists { pin } = outcome {
+            self.note_request(pin, place, replaced);
+        }
+        outcome
+    }
+
     /// Notes that the request at `place` has opened or joined the pin `id`.
     fn note_request(&mut self, id: PinId, place: PinId, replaced: Option<PinId>) {
         let pins = &mut self.dag.gradual;
