@@ -89,7 +89,7 @@ fn run_whole(trial: &mut Command) -> Result<()> {
     Ok(())
 }
 
-const LIMIT: Duration = Duration::from_secs(20 * 60);
+const LIMIT: Duration = Duration::from_secs(15 * 60);
 
 #[cfg(test)]
 mod tests {
