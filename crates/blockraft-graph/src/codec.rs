@@ -6,13 +6,13 @@ use thiserror::Error;
 
 use crate::dag_pb::{DecodePbError, PbLink, PbNode};
 use crate::value::{self, DecodeValueError, EncodeValueError, Map, Value};
-use crate::{dag_cbor, dag_json};
+use crate::{dag_cbor, dag_jose, dag_json};
 
 /// A block that can't be shown as a value.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeBlockError {
-    /// A codec outside of raw, dag-pb, dag-cbor, dag-json, cbor and json.
+    /// A codec outside of raw, dag-pb, dag-cbor, dag-json, dag-jose, cbor and json.
     #[error("blocks of codec {codec} can't be read as values; read the block as bytes")]
     UnknownCodec {
         /// The codec.
@@ -35,13 +35,19 @@ pub enum DecodeBlockError {
         /// Why.
         source: DecodeValueError,
     },
+    /// Neither a JWS nor a JWE.
+    #[error("the block is no valid dag-jose: the field {field:?} is missing, unknown or malformed")]
+    DagJose {
+        /// The name of the field that doesn't fit.
+        field: String,
+    },
 }
 
 /// A value that no block of the codec can hold.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum EncodeBlockError {
-    /// A codec outside of raw, dag-pb, dag-cbor and dag-json.
+    /// A codec outside of raw, dag-pb, dag-cbor, dag-json and dag-jose.
     #[error("values can't be written as {codec}; use dag-cbor or dag-json")]
     UnknownCodec {
         /// The codec.
@@ -59,6 +65,12 @@ pub enum EncodeBlockError {
     /// A number or map without a form.
     #[error("the value has no form in the codec")]
     Value(#[from] EncodeValueError),
+    /// Neither a JWS nor a JWE.
+    #[error("a dag-jose block is a JWE, or a JWS whose payload is a CID: the field {field:?} doesn't fit")]
+    DagJose {
+        /// The name of the field that doesn't fit.
+        field: String,
+    },
 }
 
 /// Reads a block of `codec`. Raw blocks are bytes, and dag-pb nodes have the form that the specification of dag-pb gives.
@@ -82,6 +94,10 @@ pub fn decode(codec: Codec, bytes: &[u8]) -> Result<Value, DecodeBlockError> {
         Codec::DAG_PB => return from_node(PbNode::decode(bytes).map_err(DecodeBlockError::DagPb)?),
         Codec::DAG_CBOR => dag_cbor::decode(bytes),
         Codec::DAG_JSON => dag_json::decode(bytes),
+        dag_jose::CODEC => {
+            let stored = decode(Codec::DAG_CBOR, bytes)?;
+            return dag_jose::shown(&stored).map_err(|field| DecodeBlockError::DagJose { field });
+        }
         Codec::CBOR => value::build(dag_cbor::Reader::plain(bytes)),
         Codec::JSON => value::build(dag_json::Reader::plain(bytes)),
         codec => return Err(DecodeBlockError::UnknownCodec { codec }),
@@ -101,6 +117,9 @@ pub fn encode(codec: Codec, value: &Value) -> Result<Vec<u8>, EncodeBlockError> 
         (Codec::DAG_PB, value) => Ok(to_node(value)?.encode()),
         (Codec::DAG_CBOR, value) => Ok(dag_cbor::encode(value)?),
         (Codec::DAG_JSON, value) => Ok(dag_json::encode(value)?),
+        (dag_jose::CODEC, value) => {
+            Ok(dag_cbor::encode(&dag_jose::stored(value).map_err(|field| EncodeBlockError::DagJose { field })?)?)
+        }
         (codec, _) => Err(EncodeBlockError::UnknownCodec { codec }),
     }
 }

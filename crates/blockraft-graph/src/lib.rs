@@ -10,6 +10,7 @@ pub mod chunker;
 pub mod codec;
 pub mod convert;
 pub mod dag_cbor;
+pub mod dag_jose;
 pub mod dag_json;
 pub mod dag_pb;
 pub mod directory;

@@ -9,7 +9,7 @@ use thiserror::Error;
 use crate::dag_pb::{DecodePbError, PbNode};
 use crate::foreign::{ForeignCid, Target};
 use crate::value::{DecodeValueError, Event, Events};
-use crate::{dag_cbor, dag_json};
+use crate::{dag_cbor, dag_jose, dag_json};
 
 /// How much one block may link to. Repeated links count once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,13 +59,16 @@ pub enum LinksError {
         /// The limit.
         bytes_max: usize,
     },
+    /// A dag-jose block that is no dag-cbor value.
+    #[error("the block is no valid dag-jose")]
+    DagJose(#[source] DecodeValueError),
 }
 
 /// Reads all links of a block, in the order of the block, repeated ones included.
 ///
 /// Blocks of codec raw, cbor and json have no links. In dag-cbor and dag-json blocks, links are read where a value may
 /// stand, and old byte forms are accepted as [`dag_cbor`] tells. Names that a map has twice aren't looked for, and
-/// text needn't be valid UTF-8.
+/// text needn't be valid UTF-8. A dag-jose block is read as dag-cbor, and also links to its payload if that is a CID.
 ///
 /// ```
 /// use blockraft_blocks::Codec;
@@ -91,6 +94,7 @@ pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>
         }
         Codec::DAG_CBOR => found.push_all(dag_cbor::Reader::of_links(bytes), LinksError::DagCbor)?,
         Codec::DAG_JSON => found.push_all(dag_json::Reader::of_links(bytes), LinksError::DagJson)?,
+        dag_jose::CODEC => found.push_all(dag_jose::LinkReader::new(bytes), LinksError::DagJose)?,
         codec => return Err(LinksError::UnknownCodec { codec }),
     }
     Ok(found.links)

@@ -2,6 +2,7 @@ mod car;
 mod codec;
 mod convert;
 mod dag_cbor;
+mod dag_jose;
 mod dag_json;
 mod dag_pb;
 mod directory;

@@ -355,7 +355,8 @@ impl Walk {
         }
         let found = match (links(cid.codec(), bytes, self.options.links), self.options.unknown_codecs) {
             (Ok(found), _) => found,
-            (Err(LinksError::UnknownCodec { .. }), UnknownCodecs::Leaves) => Vec::new(),
+            // Earlier releases export any bytes under the codec dag-jose.
+            (Err(LinksError::UnknownCodec { .. } | LinksError::DagJose(_)), UnknownCodecs::Leaves) => Vec::new(),
             (Err(source), _) => return Err(WalkError::Links { cid: Box::new(cid.clone()), source }),
         };
         self.links += found.len() as u64;

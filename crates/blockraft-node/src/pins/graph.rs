@@ -133,13 +133,19 @@ pub enum PinError {
         "the pin's name is reserved; an owner needs `blockraft owner set --share` for names that begin with public/"
     )]
     NotAllowed,
+    /// Earlier releases can't read the links of a dag-jose block.
+    #[error("member {node} isn't known to read the links of dag-jose: upgrade or start the member, or pin directly")]
+    NewCodec {
+        /// The member.
+        node: NodeId,
+    },
 }
 
 impl PinError {
     /// Whether the graph can't be pinned, whatever is uploaded: a block is malformed, or exceeds a limit.
     #[must_use]
     pub const fn is_unfit(&self) -> bool {
-        matches!(self, Self::Links { .. } | Self::TooLarge | Self::TooManyCodecs)
+        matches!(self, Self::Links { .. } | Self::NewCodec { .. } | Self::TooLarge | Self::TooManyCodecs)
     }
 
     /// The error of a request whose first command is committed. The leader may complete the pin later.

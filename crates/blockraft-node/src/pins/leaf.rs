@@ -2,6 +2,7 @@
 
 use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{GraphOutcome, PinRoot, RequestCommand};
+use blockraft_graph::dag_jose;
 use blockraft_graph::links::{LinksLimits, links};
 use blockraft_member::write_error::WriteError;
 use blockraft_wire::client::PinOptions;
@@ -37,6 +38,8 @@ impl PinSet {
 
 fn is_leaf(block: &Block, root: &Cid) -> bool {
     root.multihash() == Some(block.multihash())
+        // Only an ordinary pin checks that all members know this codec.
+        && root.codec() != dag_jose::CODEC
         && block.bytes().len() <= LEAF_BYTES_MAX
         && links(root.codec(), block.bytes(), LinksLimits::default()).is_ok_and(|links| links.is_empty())
 }

@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::{
-    Completeness, Label, Lack, Links, Missing, NewPin, Notes, PinLimits, PinMode, PinRoot, Vertex,
+    ClusterVersion, Completeness, Label, Lack, Links, Missing, NewPin, Notes, PinLimits, PinMode, PinRoot, Vertex,
 };
+use blockraft_graph::dag_jose;
 use blockraft_graph::links::{LinksLimits, links, stored};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -208,6 +209,13 @@ impl Node {
 
     /// Reads a block and records its links; `None` if the block is gone.
     pub(crate) async fn record_links(&self, vertex: Vertex) -> Result<Option<(Position, Links)>, PinError> {
+        // An older leader would abandon the pin, and an older member would export the graph without the payload.
+        if StandIn::unmarked(vertex.codec) == dag_jose::CODEC {
+            Box::pin(self.require_version(ClusterVersion::Upkeep)).await.map_err(|error| match error {
+                WriteError::MemberTooOld { node } => PinError::NewCodec { node },
+                error => error.into(),
+            })?;
+        }
         // The blocks and wide links of all requests together take a bounded part of the memory.
         let place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
         let found = {

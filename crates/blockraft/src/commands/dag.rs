@@ -3,12 +3,13 @@
 use std::io::{IsTerminal, Read};
 use std::path::{Path, PathBuf};
 
+use blockraft_blocks::cid::ParseCodecError;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_client::ClientAccess;
 use blockraft_files::{AbsentBlock, BlockAccess, resolve};
 use blockraft_graph::path::ContentPath;
 use blockraft_graph::value::Value;
-use blockraft_graph::{codec, dag_json};
+use blockraft_graph::{codec, dag_jose, dag_json};
 use blockraft_input::shown::escaped;
 use blockraft_input::text;
 use clap::{Args, Subcommand};
@@ -51,14 +52,22 @@ pub(crate) struct DagPutArguments {
     /// The file with the value; `-` or no file is standard input
     #[arg(value_name = "FILE", default_value = "-", value_parser = typed::path())]
     file: PathBuf,
-    /// The codec of the file: dag-json, dag-cbor, dag-pb or raw
-    #[arg(long, default_value = "dag-json", value_parser = typed::word::<Codec>)]
+    /// The codec of the file: dag-json, dag-cbor, dag-jose, dag-pb or raw
+    #[arg(long, default_value = "dag-json", value_parser = codec_named)]
     input_codec: Codec,
-    /// The codec of the block: dag-cbor, dag-json, dag-pb or raw
-    #[arg(long, default_value = "dag-cbor", value_parser = typed::word::<Codec>)]
+    /// The codec of the block: dag-cbor, dag-json, dag-jose, dag-pb or raw
+    #[arg(long, default_value = "dag-cbor", value_parser = codec_named)]
     store_codec: Codec,
     #[command(flatten)]
     connection: ConnectionArguments,
+}
+
+fn codec_named(text: &str) -> Result<Codec, ParseCodecError> {
+    if typed::word::<String>(text).is_ok_and(|name| name == "dag-jose") {
+        Ok(dag_jose::CODEC)
+    } else {
+        typed::word(text)
+    }
 }
 
 pub(crate) async fn run(command: DagCommand, output: &mut Output) -> Result<Exit, Failure> {

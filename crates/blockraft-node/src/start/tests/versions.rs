@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode, MemoryStore};
-use blockraft_catalog::MemoryTable;
+use blockraft_catalog::{MemoryTable, Vertex};
+use blockraft_graph::dag_jose;
 use blockraft_log::MemoryDisk;
 use blockraft_member::config::{Identity, NodeConfig};
 use blockraft_member::write_error::WriteError;
@@ -16,6 +17,7 @@ use futures::future::{join_all, try_join_all};
 
 use crate::node::Node;
 use crate::parts::Parts;
+use crate::pins::graph::PinError;
 use crate::start::start;
 
 /// A transport with the default `wire_version`.
@@ -82,6 +84,13 @@ async fn put_and_upgrade(old: Option<NodeId>) -> Result<(), WriteError> {
         written.expect("every version takes a put");
     }
     let upgraded = nodes[0].finish_upgrade().await;
+    let empty_map = Block::hash(HashCode::Sha2_256, vec![0xa0]);
+    let vertex = Vertex { multihash: *empty_map.multihash(), codec: dag_jose::CODEC };
+    nodes[0].put(empty_map).await.expect("every version takes a put");
+    match (nodes[0].record_links(vertex).await, old) {
+        (Ok(Some(_)), None) | (Err(PinError::NewCodec { .. }), Some(_)) => {}
+        wrong => panic!("the links of dag-jose need the new release on all members: {wrong:?}"),
+    }
     join_all(nodes.iter().map(Node::shutdown)).await;
     upgraded
 }
