@@ -128,7 +128,8 @@ fn has_known_host(served: &Served, headers: &HeaderMap) -> bool {
 async fn holder(served: &Served, request: &Parts) -> Result<Caller, (StatusCode, &'static str)> {
     let headers = &request.headers;
     let unknown = (StatusCode::UNAUTHORIZED, "the token is unknown, or has ended\n");
-    let Some((name, secret)) = bearer(headers).and_then(parse) else { return Err(unknown) };
+    let text = bearer(headers).ok_or((StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
+    let Some((name, secret)) = parse(text) else { return Err(unknown) };
     // A removed token changes nothing, also on a node that is behind. Reads, as those of metrics, need no leader.
     let is_read = matches!(request.method, Method::GET | Method::HEAD);
     let consistency = if is_read { Consistency::Local } else { Consistency::default() };
@@ -156,6 +157,8 @@ async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'
     }
     response
 }
+
+const OTHER_SCHEME: &str = "send the token as `Authorization: Bearer TOKEN`; with `ipfs`, as --api-auth bearer:TOKEN\n";
 
 const FOREIGN_NAME: &str = "this gateway answers requests to localhost and loopback addresses only: use such an address, \
     add the name to http_sites or http_subdomain_hosts, or write http_public_reads = true into blockraft.toml if everybody may read\n";

@@ -35,6 +35,15 @@ impl GatewayUrl {
         self.host.parse().ok()
     }
 
+    /// The protocol of the host in a multiaddress.
+    pub(crate) fn family(&self) -> &'static str {
+        match self.address() {
+            Some(IpAddr::V4(_)) => "ip4",
+            Some(IpAddr::V6(_)) => "ip6",
+            None => "dns",
+        }
+    }
+
     pub(crate) fn is_loopback(&self) -> bool {
         self.host.eq_ignore_ascii_case("localhost") || self.address().is_some_and(|address| address.is_loopback())
     }

@@ -13,7 +13,7 @@ use blockraft_types::{LogIndex, Position, Term};
 use tokio::time::timeout;
 
 use crate::rpc::failure::Failure;
-use crate::rpc::guard::scope_of;
+use crate::rpc::guard::{command_in, scope_of};
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
 use crate::token::Scope;
@@ -46,7 +46,7 @@ pub(crate) fn told(router: Router, node: Node) -> Router {
 /// Whether a request can change the cluster.
 pub(crate) fn may_write(request: &Request) -> bool {
     let command = request.uri().path().strip_prefix("/api/v0/");
-    !request.method().is_safe() && command.is_none_or(|command| scope_of(command) != Scope::Read)
+    !request.method().is_safe() && command.is_none_or(|path| scope_of(command_in(path).0) != Scope::Read)
 }
 
 /// Lets a request demand a position. The node catches up first.

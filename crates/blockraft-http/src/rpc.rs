@@ -70,6 +70,7 @@ use call::Call;
 use deadline::Deadline;
 use failure::Failure;
 use options::{COMMANDS, Signature};
+use query::Query;
 use upload::drain_refused;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
@@ -79,23 +80,28 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 async fn answer(
     State(served): State<Arc<Served>>,
     Extension(caller): Extension<Caller>,
-    Path(command): Path<String>,
+    Path(path): Path<String>,
     request: Request<Body>,
 ) -> Response {
     let (parts, body) = request.into_parts();
-    let lacks_swarm = served.node.swarm().is_none() && counterparts::needs_swarm(command.trim_end_matches('/'));
+    let (command, argument) = guard::command_in(&path);
+    let mut query = Query::parse(parts.uri.query().unwrap_or_default());
+    if let Some(argument) = argument {
+        query = std::iter::once(("arg", argument.as_bytes())).chain(query.pairs()).collect();
+    }
+    let lacks_swarm = served.node.swarm().is_none() && counterparts::needs_swarm(command);
     // Every client may learn what to do instead.
-    let scope = if lacks_swarm { Scope::Read } else { guard::scope_of(&command) };
-    let record = audit::begin(&parts, &caller, command.trim_end_matches('/'));
-    if let Some(refusal) = guard::refusal(&parts, &caller, &command, scope) {
+    let scope = if lacks_swarm { Scope::Read } else { guard::scope_of(command) };
+    let record = audit::begin(&parts, &caller, command, &query);
+    if let Some(refusal) = guard::refusal(&parts, &caller, command, scope) {
         crate::audit::end(&record, refusal.status());
         drain_refused(&parts.headers, body).await;
         return refusal;
     }
-    let call = Call::new(served, caller, record.clone(), Request::from_parts(parts, body));
+    let call = Call::new(served, caller, record.clone(), query, Request::from_parts(parts, body));
     let rest = call.body.clone();
     let file_name = call.query.text("filename").map(str::to_owned);
-    let answered = admit(command.trim_end_matches('/'), call, lacks_swarm).await;
+    let answered = admit(command, call, lacks_swarm).await;
     match &answered {
         _ if lacks_swarm => record.end(|| "refused: no swarm".to_owned()),
         // The command of a stream may still run, and notes its outcome itself.
@@ -103,7 +109,7 @@ async fn answer(
         Ok(_) | Err(_) => record.end(|| audit::outcome(&answered)),
     }
     let mut response = answered.unwrap_or_else(IntoResponse::into_response);
-    if let Some(name) = file_name.filter(|_| matches!(&*command, "cat" | "get") && response.status().is_success()) {
+    if let Some(name) = file_name.filter(|_| matches!(command, "cat" | "get") && response.status().is_success()) {
         // Browsers save the answer, and never show a stranger's file at the address of the RPC.
         let value = HeaderValue::try_from(disposition("attachment", &name));
         response.headers_mut().extend(value.map(|value| (CONTENT_DISPOSITION, value)));
@@ -138,6 +144,7 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "block/rm" => block::rm(call).await,
         "block/stat" => block::stat(call).await,
         "cat" => cat::cat(call).await,
+        "config/show" => Ok(about::config(&call)),
         "dag/export" => car::export(call).await,
         "dag/get" => dag::get(call).await,
         "dag/import" => car::import(call).await,
@@ -166,6 +173,7 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "name/resolve" => name::resolve(call).await,
         "pin/add" => pin::add(call).await,
         "pin/ls" => pin::ls(call).await,
+        "pin/remote/service/ls" => Ok(about::remote_services()),
         "pin/rm" => pin::rm(call).await,
         "pin/update" => pin::update(call).await,
         "pin/verify" => pin::verify(call).await,
@@ -176,6 +184,7 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "repo/verify" => repo::verify(call).await,
         "repo/version" => Ok(about::repo_version()),
         "resolve" => refs::resolve(call).await,
+        "stats/bw" => Ok(swarm::bandwidth(&call)),
         "swarm/connect" => swarm::connect(call).await,
         "swarm/disconnect" => swarm::disconnect(call).await,
         "swarm/peers" => swarm::peers(&call),

@@ -7,10 +7,12 @@ use std::sync::atomic::AtomicU64;
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_node::{Identity, Node};
 use blockraft_types::{Incarnation, NodeId};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use crate::active_denylist::ActiveDenylist;
+use crate::api_origin::ApiOrigin;
+use crate::bandwidth::Bandwidth;
 use crate::denylist::Denylist;
 use crate::gateway_url::GatewayUrl;
 use crate::hosts::Hosts;
@@ -52,6 +54,8 @@ pub struct HttpConfig {
     pub cors: bool,
     /// The address of the gateway in answers about routing, if clients don't use the bound one.
     pub gateway_url: Option<GatewayUrl>,
+    /// The pages that may use the RPC as programs do: with all permissions where programs need no token.
+    pub api_origins: Vec<ApiOrigin>,
 }
 
 /// What every handler works with.
@@ -72,6 +76,8 @@ pub(crate) struct Served {
     /// The number of answers with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
     pub(crate) traffic: Arc<Traffic>,
+    /// The rates of blocks from and to the IPFS network.
+    pub(crate) bandwidth: Mutex<Bandwidth>,
 }
 
 impl Served {
@@ -93,6 +99,16 @@ impl Served {
 }
 
 impl HttpConfig {
+    /// Whether a listed origin is known to be the gateway's, which all stored pages share.
+    pub(crate) fn lists_gateway(&self) -> bool {
+        let is_bound = |url: &GatewayUrl| {
+            self.gateway.is_some_and(|bound| {
+                bound.port() == url.port && (url.is_loopback() || url.address() == Some(bound.ip()))
+            })
+        };
+        self.api_origins.iter().filter_map(ApiOrigin::url).any(|url| is_bound(&url) || self.gateway_url == Some(url))
+    }
+
     /// A server without addresses.
     #[must_use]
     pub fn new(release: impl Into<String>) -> Self {
@@ -111,6 +127,7 @@ impl HttpConfig {
             hosts: Hosts::default(),
             cors: false,
             gateway_url: None,
+            api_origins: Vec::new(),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::Router;
 use blockraft_node::Node;
@@ -11,6 +12,8 @@ use tokio::sync::watch;
 
 use crate::access::{Audience, guarded};
 use crate::active_denylist::ActiveDenylist;
+use crate::api_origin::admitting;
+use crate::bandwidth::Bandwidth;
 use crate::buffering::Buffers;
 use crate::caller::Reach;
 use crate::connections::Door;
@@ -45,7 +48,7 @@ impl Server {
     /// # Errors
     ///
     /// An address is taken, or other machines could connect without TLS and the configuration doesn't allow plain HTTP.
-    /// Or the configuration both demands tokens and does without.
+    /// Or the configuration both demands tokens and does without, or opens the RPC to the gateway's origin.
     pub async fn bind(node: Node, config: HttpConfig) -> io::Result<Self> {
         Self::bind_as(node, config, |address| Reach::of(address.ip())).await
     }
@@ -105,6 +108,10 @@ impl Server {
         }
         // Clients are told of the bound port.
         config.gateway = gateway.as_ref().map(|gateway| gateway.socket.local_addr()).transpose()?;
+        if config.lists_gateway() {
+            let refusal = "every stored page could call the RPC: remove the gateway's origin from http_api_origins";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
+        }
         let is_for_others = gateway.as_ref().is_some_and(|gateway| gateway.reach == Reach::Elsewhere);
         Ok(Self {
             served: Arc::new(Served {
@@ -117,6 +124,7 @@ impl Server {
                 walk: Default::default(),
                 overloads: Arc::default(),
                 traffic: Arc::default(),
+                bandwidth: Bandwidth::since(Instant::now()).into(),
             }),
             buffers: Buffers::default(),
             api,
@@ -151,6 +159,7 @@ impl Server {
     pub async fn run(self) {
         let [api, gateway] =
             [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, self.served.node.clone()));
+        let api = admitting(api, &self.served.config.api_origins);
         let traffic = &self.served.traffic;
         let (api, gateway) = (traffic.around(api, Route::at_api), traffic.around(gateway, |_| Route::Gateway));
         let tls = self.served.config.tls.clone();

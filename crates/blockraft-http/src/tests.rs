@@ -1,6 +1,7 @@
 //! Servers over a lone node in memory, asked through real sockets.
 
 mod access;
+mod api_origins;
 mod audit;
 mod bucket;
 pub(crate) mod client;

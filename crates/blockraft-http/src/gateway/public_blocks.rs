@@ -10,6 +10,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::denylist::Reason;
+use crate::empty_folder;
 use crate::node_access::NodeAccess;
 use crate::served::Served;
 use crate::visibility::Visibility;
@@ -39,6 +40,7 @@ impl PublicBlocks {
     /// Fails for a hidden root, before any answer can depend on the root.
     pub(crate) async fn below(root: &Cid, served: &Arc<Served>, visibility: Visibility) -> Result<Self, AccessError> {
         require(visibility.includes_root(served, root).await)?;
+        empty_folder::supply(&served.node, root).await?;
         let blocks = NodeAccess { node: served.node.clone(), consistency: Consistency::default() };
         Ok(Self { blocks, served: Arc::clone(served), visibility })
     }

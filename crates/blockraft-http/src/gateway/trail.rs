@@ -3,11 +3,11 @@
 use axum::http::StatusCode;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec};
 use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
-use blockraft_graph::codec;
 use blockraft_graph::directory::Lookup;
 use blockraft_graph::path::ContentPath;
 use blockraft_graph::step::Step;
 use blockraft_graph::value::{NoSuchStep, Value};
+use blockraft_graph::{codec, dag_jose};
 use bytes::Bytes;
 
 use crate::gateway::refusal::Refusal;
@@ -47,7 +47,7 @@ pub(crate) async fn follow(access: &impl BlockAccess, path: &ContentPath) -> Res
                 names = behind;
                 trail.look_up(access, name).await?
             }
-            Codec::DAG_CBOR | Codec::DAG_JSON | Codec::CBOR | Codec::JSON => {
+            Codec::DAG_CBOR | Codec::DAG_JSON | dag_jose::CODEC | Codec::CBOR | Codec::JSON => {
                 match trail.step_into(access, names).await? {
                     Some((end, left)) => {
                         trail.stay((names.len() - left).saturating_sub(1))?;
@@ -79,7 +79,7 @@ impl Trail {
             match lookup.step().map_err(|error| Refusal::of(StatusCode::NOT_FOUND, &error))? {
                 Step::Ready(Some(entry)) => return Ok(entry.cid),
                 Step::Ready(None) => {
-                    let text = format!("no {:?} in {}", String::from_utf8_lossy(name), self.end);
+                    let text = format!("no link named {:?} under {}", String::from_utf8_lossy(name), self.end);
                     return Err(Refusal::new(StatusCode::NOT_FOUND, text));
                 }
                 Step::Need(cids) => {

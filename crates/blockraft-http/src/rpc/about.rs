@@ -1,10 +1,11 @@
-//! What the node says of itself: `version`, `id` and `repo/version`.
+//! What the node says of itself: `version`, `id`, `repo/version`, `config/show` and `pin/remote/service/ls`.
 
 use axum::response::Response;
 use multibase::Base;
 use serde_json::json;
 
 use crate::own_addresses::with_peer_id;
+use crate::routing::gateways;
 use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
 
@@ -33,6 +34,20 @@ pub(crate) fn id(call: &Call) -> Result<Response, Failure> {
         "AgentVersion": concat!("blockraft/", env!("CARGO_PKG_VERSION")),
         "Protocols": status.protocols,
     })))
+}
+
+/// The part of Kubo's configuration by which programs find the node.
+pub(crate) fn config(call: &Call) -> Response {
+    let id = call.node().swarm().map_or_else(|| call.served.peer_id(), |swarm| swarm.status().id);
+    let gateway = gateways::own(&call.served).map(|url| {
+        format!("/{}/{}/tcp/{}{}", url.family(), url.host, url.port, if url.has_tls { "/https" } else { "" })
+    });
+    json(&json!({ "Identity": { "PeerID": id }, "Addresses": { "Gateway": gateway } }))
+}
+
+/// A node passes pins on to no other service.
+pub(crate) fn remote_services() -> Response {
+    json(&json!({ "RemoteServices": [] }))
 }
 
 pub(crate) fn repo_version() -> Response {

@@ -11,13 +11,12 @@ use crate::rpc::options::COMMANDS;
 use crate::rpc::query::Query;
 
 /// Begins the audit record, and gives the arguments to the request log.
-pub(crate) fn begin(request: &Parts, caller: &Caller, command: &str) -> RequestRecord {
+pub(crate) fn begin(request: &Parts, caller: &Caller, command: &str, query: &Query) -> RequestRecord {
     // Other commands of Kubo, such as `config`, have secrets among their arguments.
     if !COMMANDS.contains_key(command) {
         return RequestRecord::default();
     }
-    let arguments =
-        || Vec::from_iter(Query::parse(request.uri.query().unwrap_or_default()).arguments().map(str::to_owned));
+    let arguments = || Vec::from_iter(query.arguments().map(str::to_owned));
     if let Some(Logged(record)) = request.extensions.get() {
         record.about(arguments);
     }
@@ -46,6 +45,7 @@ fn is_audited(command: &str) -> Option<bool> {
         | "files/ls" | "files/read" | "files/stat" | "get" | "id" | "key/list" | "key/ls" | "ls" | "name/resolve"
         | "pin/ls" | "pin/verify" | "refs" | "refs/local" | "repo/stat" | "repo/verify" | "repo/version"
         | "resolve" | "stats/repo" | "swarm/peers" | "version" => false,
+        "config/show" | "pin/remote/service/ls" | "stats/bw" => false,
         _ => return None,
     })
 }

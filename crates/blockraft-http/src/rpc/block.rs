@@ -2,6 +2,7 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_graph::dag_jose;
 use blockraft_node::{DeleteOutcome, Node, PinExtent};
 use serde_json::json;
 
@@ -82,7 +83,7 @@ impl BlockForm {
             Some("v0") => (Codec::DAG_PB, true),
             Some("protobuf") => (Codec::DAG_PB, false),
             Some("cbor") => (Codec::DAG_CBOR, false),
-            Some(format) => (format.parse().map_err(bad_option)?, false),
+            Some(_) => (codec(query, "format", named)?, false),
             None => (named, false),
         };
         if named != Codec::RAW && named != codec {
@@ -103,6 +104,7 @@ impl BlockForm {
 /// A codec among the options.
 pub(crate) fn codec(query: &Query, name: &str, default: Codec) -> Result<Codec, Failure> {
     match query.text(name).filter(|codec| !codec.is_empty()) {
+        Some("dag-jose") => Ok(dag_jose::CODEC),
         Some(codec) => codec.parse().map_err(bad_option),
         None => Ok(default),
     }
@@ -157,7 +159,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
                 DeleteOutcome::Absent if force => output.line(&json!({ "Hash": hash })).await?,
                 DeleteOutcome::Deleted => output.line(&json!({ "Hash": hash })).await?,
                 DeleteOutcome::Absent => {
-                    output.line(&json!({ "Hash": hash, "Error": Failure::absent(&cid).message() })).await?;
+                    output.line(&json!({ "Hash": hash, "Error": format!("ipld: could not find {cid}") })).await?;
                 }
                 DeleteOutcome::HeldByPin => {
                     let error = why_held(&access.node, &cid, text).await?;

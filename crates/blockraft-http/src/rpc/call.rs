@@ -46,13 +46,19 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    pub(crate) fn new(served: Arc<Served>, caller: Caller, record: RequestRecord, request: Request<Body>) -> Self {
+    pub(crate) fn new(
+        served: Arc<Served>,
+        caller: Caller,
+        record: RequestRecord,
+        query: Query,
+        request: Request<Body>,
+    ) -> Self {
         let (parts, body) = request.into_parts();
         let body = until_revoked(body, &served.node, &caller);
         let patience = if parts.extensions.get::<Hurried>().is_some() { HURRIED_PATIENCE } else { UPLOAD_PATIENCE };
         Self {
             served,
-            query: Query::parse(parts.uri.query().unwrap_or_default()),
+            query,
             caller,
             record,
             deadline: Deadline::default(),

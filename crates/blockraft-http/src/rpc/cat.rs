@@ -1,7 +1,8 @@
 //! The bytes of files: `cat`.
 
 use axum::response::Response;
-use blockraft_files::{Content, cat as read, open};
+use blockraft_blocks::Codec;
+use blockraft_files::{Content, OpenError, cat as read, open};
 use futures::StreamExt;
 
 use crate::rpc::call::Call;
@@ -18,7 +19,11 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
     let (mut parts, mut total) = (Vec::new(), 0);
     for path in paths {
         let cid = block_at(&access, &path).await?;
-        let (bytes, target) = match open(&access, &cid).await? {
+        let content = open(&access, &cid).await.map_err(|error| match error {
+            OpenError::Node(_) if cid.codec() != Codec::DAG_PB => Failure::from(error).about("unknown node type"),
+            error => error.into(),
+        });
+        let (bytes, target) = match content? {
             Content::File { bytes } => (bytes, None),
             Content::Directory => return Err(Failure::new("this dag node is a directory")),
             // As in Kubo, the content of a symbolic link is its target.

@@ -23,17 +23,7 @@ pub(crate) fn advice(command: &str) -> Option<&'static str> {
 
 /// Whether only a node with a swarm serves the command.
 pub(crate) fn needs_swarm(command: &str) -> bool {
-    matches!(
-        command,
-        "key/gen"
-            | "key/list"
-            | "key/ls"
-            | "name/publish"
-            | "name/resolve"
-            | "swarm/connect"
-            | "swarm/disconnect"
-            | "swarm/peers"
-    )
+    matches!(command, "key/gen" | "name/publish" | "name/resolve" | "swarm/connect" | "swarm/disconnect")
 }
 
 pub(crate) const NO_SWARM: &str =

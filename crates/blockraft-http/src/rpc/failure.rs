@@ -59,9 +59,9 @@ impl Failure {
         Self { message: format!("{subject}: {}", self.message), ..self }
     }
 
-    /// An absent block. Clients look for the words of Kubo.
+    /// An absent block. Clients look for the words of a Kubo that asks no network.
     pub(crate) fn absent(cid: &Cid) -> Self {
-        Self::new(format!("ipld: could not find {cid}"))
+        Self::new(format!("block was not found locally (offline): ipld: could not find {cid}"))
     }
 
     pub(crate) fn message(&self) -> &str {

@@ -1,13 +1,17 @@
 //! Paths through directories and through the values of blocks.
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_files::resolve;
+use blockraft_files::{ResolvePathError, resolve};
 use blockraft_graph::codec;
-use blockraft_graph::path::ContentPath;
+use blockraft_graph::dag_pb::PbNode;
+use blockraft_graph::node::UnixFsNode;
+use blockraft_graph::path::{ContentPath, ParsePathError, ResolveError};
 use blockraft_graph::value::Value;
 use blockraft_node::Node;
 use blockraft_node::swarm::Swarm;
+use bytes::Bytes;
 
+use crate::empty_folder;
 use crate::node_access::NodeAccess;
 use crate::rpc::call::bytes_of;
 use crate::rpc::failure::Failure;
@@ -49,35 +53,59 @@ pub(crate) async fn follow(access: &NodeAccess, path: &str) -> Result<Place, Fai
     let path = &*immutable(&access.node, path).await?;
     let as_data = path.strip_prefix("/ipld/");
     let parsed: ContentPath = as_data.unwrap_or(path).parse().map_err(|error| {
-        let failure = Failure::from(error);
+        let failure = match error {
+            ParsePathError::Cid { .. } => Failure::from(error).about("invalid cid"),
+            error => Failure::from(error),
+        };
         Failure::bad_request(format!("invalid path {path:?}: {}", failure.message()))
     })?;
     let (mut cid, mut names) = (parsed.root, parsed.names);
-    while !names.is_empty() {
+    empty_folder::supply(&access.node, &cid).await?;
+    while let Some(name) = names.first() {
         let mut failure = None;
         if cid.codec() == Codec::DAG_PB && as_data.is_none() {
-            let step = ContentPath { root: cid.clone(), names: vec![names.remove(0)] };
-            let name = step.names.clone();
-            match resolve(access, step).await {
+            match link_named(access, &cid, name).await {
                 Ok(next) => {
+                    names.remove(0);
                     cid = next;
                     continue;
                 }
                 // The name may belong to the node itself, such as `Links`.
-                Err(error) => failure = Some(Failure::from(error)),
+                Err(error) => failure = Some(error),
             }
-            names.splice(0..0, name);
         }
         let steps: Vec<String> = names.iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect();
         let value = codec::decode(cid.codec(), &bytes_of(&access.node, &cid).await?)?;
         let inside: Vec<&str> = steps.iter().map(String::as_str).collect();
         let found = match value.resolve(&inside) {
             Ok(found) => found,
-            Err(missing) => return Err(failure.unwrap_or_else(|| missing.into())),
+            Err(missing) => {
+                return Err(failure.unwrap_or_else(|| Failure::new(format!("key not found: {:?}", missing.step))));
+            }
         };
         let Value::Link(next) = found.value else { return Ok(Place { cid, steps }) };
         names.drain(..steps.len() - found.rest.len());
         cid = (**next).clone();
     }
     Ok(Place { cid, steps: Vec::new() })
+}
+
+/// The entry of a directory, or the link of a dag-pb node without UnixFS.
+async fn link_named(access: &NodeAccess, cid: &Cid, name: &Bytes) -> Result<Cid, Failure> {
+    let found = match resolve(access, ContentPath { root: cid.clone(), names: vec![name.clone()] }).await {
+        Err(ResolvePathError::Path(ResolveError::Absent { .. })) => None,
+        Err(ResolvePathError::Path(error)) => {
+            let bytes = bytes_of(&access.node, cid).await?;
+            if UnixFsNode::read(cid, &bytes).is_ok() {
+                return Err(error.into());
+            }
+            PbNode::decode_shared(&bytes)?
+                .links
+                .into_iter()
+                .find(|link| link.name.as_ref() == Some(name))
+                .map(|link| link.cid)
+        }
+        resolved => Some(resolved?),
+    };
+    found.ok_or_else(|| Failure::new(format!("no link named {:?} under {cid}", String::from_utf8_lossy(name))))
 }

@@ -8,9 +8,11 @@ use axum::http::uri::Authority;
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 
+use crate::api_origin::Listed;
 use crate::caller::{Caller, address_of, is_browser, is_loopback};
 use crate::owner_access::allows_command;
 use crate::rpc::counterparts;
+use crate::rpc::options::COMMANDS;
 use crate::token::Scope;
 
 /// The refusal of a request that needs `scope`; `None` if the request may go on.
@@ -23,11 +25,11 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Sc
     if let Some(distrust) = distrust(request, caller) {
         let refusal = match distrust {
             Distrust::Name => format!("403 - Forbidden: {BY_ADDRESS}\n"),
-            Distrust::Page => "403 - Forbidden\n".to_owned(),
+            Distrust::Page => "403 - Forbidden: a page needs its origin in the setting http_api_origins\n".to_owned(),
         };
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
-    if caller.owner().is_some() && !allows_command(command.trim_end_matches('/')) {
+    if caller.owner().is_some() && !allows_command(command) {
         let refusal = format!("403 - Forbidden: {command} isn't open to the token of an owner\n");
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
@@ -38,9 +40,23 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Sc
     (!is_post).then(|| (StatusCode::OK, [(ALLOW, METHODS)]).into_response())
 }
 
+/// The command in a path below `/api/v0/`, and the argument that may follow as one more segment.
+pub(crate) fn command_in(path: &str) -> (&str, Option<&str>) {
+    let path = path.trim_end_matches('/');
+    match path.rsplit_once('/') {
+        // Kubo has further commands below `version`.
+        Some((command, argument))
+            if !COMMANDS.contains_key(path) && COMMANDS.contains_key(command) && command != "version" =>
+        {
+            (command, Some(argument))
+        }
+        _ => (path, None),
+    }
+}
+
 /// The scope that a command needs.
 pub(crate) fn scope_of(command: &str) -> Scope {
-    match command.trim_end_matches('/') {
+    match command {
         "block/get" | "block/stat" | "cat" | "dag/export" | "dag/get" | "dag/resolve" | "dag/stat" | "get" | "id"
         | "ls" | "pin/ls" | "pin/verify" | "refs" | "refs/local" | "repo/stat" | "repo/version" | "resolve"
         | "version" => Scope::Read,
@@ -50,9 +66,8 @@ pub(crate) fn scope_of(command: &str) -> Scope {
         "files/chcid" | "files/chmod" | "files/mv" | "files/rm" | "files/touch" => Scope::Pin,
         "add" | "block/put" | "dag/import" | "dag/put" => Scope::Write,
         "pin/add" | "pin/rm" | "pin/update" => Scope::Pin,
-        "name/resolve" | "swarm/peers" => Scope::Read,
-        command if counterparts::needs_swarm(command) => Scope::Admin,
-        command if counterparts::advice(command).is_some() => Scope::Read,
+        "config/show" | "name/resolve" | "pin/remote/service/ls" | "stats/bw" | "swarm/peers" => Scope::Read,
+        command if !COMMANDS.contains_key(command) && counterparts::advice(command).is_some() => Scope::Read,
         // New commands as well, until they get a scope here.
         _ => Scope::Admin,
     }
@@ -67,8 +82,11 @@ pub(crate) enum Distrust {
     Name,
 }
 
-/// The reason to refuse a sender; `None` if the sender is no web page from elsewhere.
+/// The reason to refuse a sender; `None` if the sender is listed, or no web page from elsewhere.
 pub(crate) fn distrust(request: &Parts, caller: &Caller) -> Option<Distrust> {
+    if request.extensions.get::<Listed>().is_some() {
+        return None;
+    }
     let text = |name| request.headers.get(name).map(|value| value.to_str().unwrap_or_default());
     let host = match text(HOST) {
         Some(host) => host.parse().ok(),

@@ -1,6 +1,7 @@
-//! The node's peers on the IPFS network: `swarm/peers`, `swarm/connect` and `swarm/disconnect`.
+//! The node's peers on the IPFS network: `swarm/peers`, `swarm/connect`, `swarm/disconnect` and `stats/bw`.
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
 use axum::response::Response;
 use blockraft_node::swarm::{SwarmErrorKind, SwarmPeer};
@@ -11,16 +12,29 @@ use crate::rpc::failure::Failure;
 
 pub(crate) fn peers(call: &Call) -> Result<Response, Failure> {
     let tells_direction = call.query.flag("direction", false)? | call.query.flag("verbose", false)?;
-    let mut peers = call.swarm()?.peers();
+    let identifies = call.query.flag("identify", false)?;
+    let mut peers = call.node().swarm().map(|swarm| swarm.peers()).unwrap_or_default();
     peers.sort_unstable_by(|one, other| (&one.address, &one.id).cmp(&(&other.address, &other.id)));
     let told = |peer: SwarmPeer| {
         let mut told = json!({ "Addr": peer.address, "Peer": peer.id });
         if tells_direction {
             told["Direction"] = if peer.is_inbound { INBOUND } else { OUTBOUND }.into();
         }
+        if identifies {
+            // The node keeps nothing else of what a peer says of itself.
+            told["Identify"] = json!({ "ID": peer.id });
+        }
         told
     };
     Ok(json(&json!({ "Peers": Vec::from_iter(peers.into_iter().map(told)) })))
+}
+
+/// Counts the bytes of fetched and served blocks.
+pub(crate) fn bandwidth(call: &Call) -> Response {
+    let fetched = call.node().fetch_counts().bytes;
+    let served = call.node().swarm().map_or(0, |swarm| swarm.status().served_bytes);
+    let [rate_in, rate_out] = call.served.bandwidth.lock().rates(Instant::now(), [fetched, served]);
+    json(&json!({ "TotalIn": fetched, "TotalOut": served, "RateIn": rate_in, "RateOut": rate_out }))
 }
 
 /// As in Kubo, one address of each peer has to work.

@@ -9,6 +9,7 @@ mod graphs;
 mod network;
 mod options;
 mod pins;
+mod programs;
 mod rules;
 mod store;
 mod uploads;

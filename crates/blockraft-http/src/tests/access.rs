@@ -17,7 +17,7 @@ use crate::tests::tls;
 use crate::{HttpConfig, Scope, Server, TokenName};
 
 /// Statuses for: no token, a wrong one, an ended one, and the scopes read, write, pin and admin.
-const COMMANDS: [(&str, [u16; 7]); 15] = [
+const COMMANDS: [(&str, [u16; 7]); 18] = [
     ("cat?arg=bafkqaaa", [401, 401, 401, 200, 200, 200, 200]),
     ("pin/ls", [401, 401, 401, 200, 200, 200, 200]),
     ("block/put", [401, 401, 401, 403, 200, 200, 200]),
@@ -33,6 +33,9 @@ const COMMANDS: [(&str, [u16; 7]); 15] = [
     ("repo/gc", [401, 401, 401, 403, 403, 403, 200]),
     ("repo%2Fgc", [401, 401, 401, 403, 403, 403, 200]),
     ("repo/gc/", [401, 401, 401, 403, 403, 403, 200]),
+    ("cat/bafkqaaa", [401, 401, 401, 200, 200, 200, 200]),
+    ("block/rm/bafkqaaa", [401, 401, 401, 403, 403, 403, 200]),
+    ("key/ls", [401, 401, 401, 403, 403, 403, 200]),
     ("unheard/of", [401, 401, 401, 403, 403, 403, 404]),
 ];
 

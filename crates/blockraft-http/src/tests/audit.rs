@@ -32,9 +32,9 @@ async fn each_removed_object_is_logged_with_its_token_and_outcome() {
         (admin.as_str(), "block/put".to_owned(), 200),
         (&admin, format!("pin/add?arg={kept}"), 200),
         ("wrong", format!("pin/rm?arg={kept}"), 401),
-        (&reader, format!("pin/rm?arg={kept}"), 403),
+        (&reader, format!("pin/rm/{kept}"), 403),
         (&admin, format!("block%2Frm/?arg={kept}&arg={loose}&quiet"), 200),
-        (&admin, format!("pin/rm?arg={kept}&arg={loose}"), 500),
+        (&admin, format!("pin/rm/{kept}?arg={loose}"), 500),
     ] {
         assert_eq!(secure.post(token, &command, b"x").await.status, status, "{command}");
     }
@@ -43,7 +43,7 @@ async fn each_removed_object_is_logged_with_its_token_and_outcome() {
         ("ops", "block/rm", &kept, "refused: pinned"),
         ("ops", "block/rm", &loose, "done"),
         ("ops", "pin/rm", &kept, "done"),
-        ("ops", "pin/rm", &loose, &format!("error: {loose}: not pinned or pinned indirectly")),
+        ("ops", "pin/rm", &loose, "error: not pinned or pinned indirectly"),
     ]
     .map(|(who, action, cid, outcome)| {
         format!(r#"who="token:{who}" action="{action}" objects=["{cid}"] outcome="{outcome}" from=127.0.0.1"#)

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Codec;
 use blockraft_node::swarm::{Resolved, Sharing, SwarmErrorKind};
+use blockraft_node::{PinExtent, PinOptions};
 use serde_json::{Value, json};
 
 use crate::tests::fake_swarm::FakeSwarm;
@@ -44,6 +45,59 @@ async fn the_gateway_follows_a_name_for_its_ttl() {
     site.denylist.replace(format!("/ipfs/{root}/100%25/a.txt").parse().unwrap());
     let denied = site.get("/ipns/sub/a.txt", &[]).await;
     assert_eq!((denied.status, denied.header("cache-control")), (410, Some("public, no-cache")));
+}
+
+#[tokio::test]
+async fn the_record_of_a_name_is_served_by_format_by_media_type_and_by_routing() {
+    let (site, media) = (Site::new().await, "application/vnd.ipfs.ipns-record");
+    let (swarm, accept) = (FakeSwarm::attach(&site.access.node), format!("Accept: {media}"));
+    point(&swarm, "n", "/ipns/other".to_owned(), 42);
+    for (target, accept) in
+        [("/ipns/n?format=ipns-record", "Accept: */*"), ("/ipns/n", &accept), ("/routing/v1/ipns/n", &accept)]
+    {
+        let answer = site.get(target, &[accept]).await;
+        answer.assert_headers(&[("content-type", media), ("cache-control", "public, max-age=42")]);
+        assert_eq!(answer.text(), "signed");
+        let known = format!("If-None-Match: {}", answer.header("etag").unwrap());
+        assert_eq!(site.get(target, &[accept, &known]).await.status, 304);
+    }
+    assert_eq!(site.get("/ipns/n/a", &[&accept]).await.status, 400);
+    assert_eq!(site.get("/routing/v1/ipns/absent", &[]).await.status, 404);
+}
+
+#[tokio::test]
+async fn a_linked_domain_and_a_record_show_public_content_alone() {
+    let mut config = HttpConfig::new("1.2.3");
+    config.public_shared = true;
+    let (site, host) = (Site::of(1, config).await, ["Host: a.test"]);
+    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("d/a", "hello"), ("b", "")]).await);
+    let told = async || {
+        let answers = [site.get("/d/a", &host).await, site.get("/routing/v1/ipns/a.test", &[]).await];
+        answers.map(|answer| (answer.status, answer.text().to_owned()))
+    };
+    let unlinked = told().await;
+    assert!(unlinked[0].1.contains("http_sites"), "{unlinked:?}");
+    point(&swarm, "a.test", format!("/ipfs/{root}"), 42);
+    assert_eq!(told().await, unlinked);
+    site.access.node.pin_set().add(&root, &PinOptions::new(PinExtent::Recursive).named("public/a")).await.unwrap();
+    assert_eq!(told().await, [(200, "hello".to_owned()), (200, "signed".to_owned())]);
+    assert_eq!(site.get("/d/a", &["Host: b.test", "X-Forwarded-Host: a.test"]).await.status, 404);
+    assert_eq!(site.get(&format!("/ipfs/{root}/d/a"), &host).await.text(), "hello");
+
+    point(&swarm, "a.test", format!("/ipfs/{root}/d"), 42);
+    site.get("/a", &host).await.assert_headers(&[("cache-control", "public, max-age=42")]);
+    assert_eq!(site.get("/../b", &host).await.status, 400);
+    site.denylist.replace(format!("/ipfs/{root}/d/a").parse().unwrap());
+    assert_eq!(site.get("/a", &host).await.status, 410);
+}
+
+#[tokio::test]
+async fn a_linked_domain_does_not_open_a_private_gateway() {
+    let site = Site::new().await;
+    let swarm = FakeSwarm::attach(&site.access.node);
+    point(&swarm, "a.test", "/ipfs/bafkqaaa".to_owned(), 1);
+    assert_eq!(site.get("/ipns/a.test", &[]).await.status, 200);
+    assert_eq!(site.get("/", &["Host: a.test"]).await.status, 403);
 }
 
 #[tokio::test]
@@ -102,13 +156,13 @@ async fn keys_connections_and_the_texts_of_troubles_need_an_administrator() {
     let node = &secure.site.access.node;
     let (pin, admin) =
         (token(node, "a", Scope::Pin, None, None).await, token(node, "b", Scope::Admin, None, None).await);
-    let closed = ["key/gen", "key/list", "key/ls", "name/publish", "swarm/connect", "swarm/disconnect"];
-    for command in closed.iter().chain(&["swarm/peers", "name/resolve"]) {
+    let closed = ["key/gen", "name/publish", "swarm/connect", "swarm/disconnect"];
+    for command in closed.iter().chain(&["name/resolve"]) {
         let answer = secure.post(&pin, command, b"").await;
         assert!(answer.status == 501 && answer.text().contains("docs/use/swarm.md"), "{command}: {}", answer.text());
     }
     let swarm = FakeSwarm::attach(node);
-    for command in closed {
+    for command in closed.iter().chain(&["key/list", "key/ls"]) {
         assert_eq!(secure.post(&pin, command, b"").await.status, 403, "{command}");
     }
     assert_eq!(secure.post(&pin, "swarm/peers", b"").await.status, 200);

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use blockraft_http::{GatewayUrl, Hosts};
+use blockraft_http::{ApiOrigin, GatewayUrl, Hosts};
 use blockraft_node::{ColdPolicy, CollectionMode, CollectionPolicy, ScrubPolicy};
 
 use crate::settings::forms::Endpoint;
@@ -22,6 +22,8 @@ pub(crate) struct Beside {
     pub(crate) names_http: bool,
     /// The address of the HTTP API, with the RPC of Kubo, health and metrics.
     pub(crate) http_api: Option<SocketAddr>,
+    /// The web pages that may use the RPC.
+    pub(crate) http_api_origins: Vec<ApiOrigin>,
     /// The address of the HTTP gateway.
     pub(crate) http_gateway: Option<SocketAddr>,
     /// The certificate for HTTPS, as a PEM file.
@@ -61,7 +63,7 @@ pub(crate) struct Beside {
 impl Beside {
     /// Uses `keys`, of which those in `given` were set. Relative paths start at `folder`.
     pub(super) fn of(keys: &mut Keys, given: &[&str], folder: &Path) -> Result<Self, Mistake> {
-        let swarm = SwarmSettings::of(keys)?;
+        let swarm = SwarmSettings::of(keys, folder)?;
         // Any setting for HTTP ends the default addresses of a lone node, so one of these alone would end the gateway.
         let needs =
             |key, unless: bool, needed| (key, given.contains(&key) && keys.http_gateway.is_none() && !unless, needed);
@@ -75,6 +77,11 @@ impl Beside {
                 "http_tokens_on_loopback",
                 keys.http_api.is_some(),
                 "an address, for example http_api = \"127.0.0.1:5001\"",
+            ),
+            (
+                "http_api_origins",
+                given.contains(&"http_api_origins") && keys.http_api.is_none(),
+                "http_api, for example http_api = \"127.0.0.1:5001\"",
             ),
         ])?;
         Mistake::unused(&OF_THE_GATEWAY.map(|key| needs(key, false, GATEWAY)))?;
@@ -108,6 +115,7 @@ impl Beside {
             http_insecure: or_default(&mut keys.http_insecure),
             http_tokens_on_loopback: or_default(&mut keys.http_tokens_on_loopback),
             http_denylist: path(&mut keys.http_denylist),
+            http_api_origins: origins(keys)?,
             http_hosts: hosts(keys)?,
             http_cors: or_default(&mut keys.http_cors),
             http_gateway_url: url.map_err(|_| Mistake::new("http_gateway_url", URL))?,
@@ -119,6 +127,11 @@ impl Beside {
             swarm,
         })
     }
+}
+
+fn origins(keys: &mut Keys) -> Result<Vec<ApiOrigin>, Mistake> {
+    let invalid = |error| Mistake::new("http_api_origins", format!("is invalid: {error}"));
+    or_default(&mut keys.http_api_origins).iter().map(|text| text.parse::<ApiOrigin>().map_err(invalid)).collect()
 }
 
 fn hosts(keys: &mut Keys) -> Result<Hosts, Mistake> {

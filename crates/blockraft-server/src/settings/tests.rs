@@ -85,7 +85,8 @@ fn the_folder_to_renew_from_is_relative_to_the_file() {
 
 #[test]
 fn the_manual_has_a_row_for_each_setting() {
-    let manual = fs::read_to_string("../../docs/reference/settings.md").expect("the manual is beside the crates");
+    let page = |name| fs::read_to_string(format!("../../docs/reference/{name}.md")).expect("a page of the manual");
+    let manual = ["settings", "swarm-settings"].map(page).concat();
     let rows = manual.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     let documented: BTreeSet<&str> = rows.collect();
     assert_eq!(documented, Keys::names().iter().copied().collect());
@@ -264,6 +265,8 @@ fn a_wrong_setting_for_web_sites_says_what_to_write() {
         ("http_sites = { 'a.example' = 'blockraft/token/ci' }", "can't be a site"),
         ("http_public_shared = true\nhttp_public_reads = true", "remove one"),
         ("http_public_shared = true\nhttp_insecure = true", "remove one"),
+        ("http_api_origins = ['https://a.example']", "needs http_api"),
+        ("http_api = '127.0.0.1:2'\nhttp_api_origins = ['*']", "without wildcard"),
         ("http_cors = '*'", "http_cors must be true"),
         ("http_gateway_url = 'a.example'", "https://HOST"),
     ] {

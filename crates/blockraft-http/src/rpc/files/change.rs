@@ -26,16 +26,28 @@ pub(crate) async fn mkdir(call: Call) -> Result<Response, Failure> {
 pub(crate) async fn cp(call: Call) -> Result<Response, Failure> {
     let (source, mut to) = (path_at(&call.query, 0)?, path_at(&call.query, 1)?);
     let (parents, force) = (call.query.flag("parents", false)?, call.query.flag("force", false)?);
-    let from = match stored_content(&call).await? {
+    let unread = |failure: Failure| failure.about(&format!("cp: cannot get node from path {source}"));
+    let from = match stored_content(&call).await.map_err(unread)? {
         Some(cid) => {
             if let Some(name) = source.names().last().filter(|_| to.has_slash()) {
                 to = to.join(name.clone());
             }
-            Source::Content(Stat::read(&call.access(), &cid).await.map_err(refusal)?)
+            Source::Content(Stat::read(&call.access(), &cid).await.map_err(refusal).map_err(unread)?)
         }
-        None => Source::Path(source),
+        None => Source::Path(source.clone()),
     };
-    apply(&call, Change::Copy { from, to, parents, force }).await
+    let (editor, is_inside) = (Editor::of(&call), matches!(from, Source::Path(_)));
+    match editor.change(&Change::Copy { from, to: to.clone(), parents, force }).await {
+        Ok(()) => call.stream(Form::Lines, |_| async { Ok(()) }).await,
+        Err(FoldersError::Change(error @ (FolderError::Absent | FolderError::Taken))) => {
+            // Kubo's words tell which of the paths is at fault.
+            if is_inside {
+                editor.folders().draft(&editor.access).await?.stat(&source).await.map_err(refusal).map_err(unread)?;
+            }
+            Err(refusal(error).about(&format!("cp: cannot put node in path {to}")))
+        }
+        Err(error) => Err(failure(error)),
+    }
 }
 
 pub(crate) async fn mv(call: Call) -> Result<Response, Failure> {

@@ -144,7 +144,9 @@ pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
         }
         .boxed()
     });
-    let (size, mut pieces) = opened.await?;
+    let (size, mut pieces) = opened.await.map_err(|failure| {
+        if failure.message() == FolderError::Absent.to_string() { failure.about(&path.to_string()) } else { failure }
+    })?;
     let past_end = || Failure::new(format!("offset was past end of file ({offset} > {size})"));
     let bytes = size.checked_sub(offset).ok_or_else(past_end)?.min(count);
     if i64::try_from(bytes).is_err() {

@@ -148,7 +148,7 @@ async fn names_may_be_any_bytes() {
 #[tokio::test]
 async fn a_command_for_the_process_of_kubo_names_the_counterpart() {
     let served = serve().await;
-    for (command, words) in [("config", "blockraft.toml"), ("config/show", "blockraft.toml"), ("log/level", "RUST_LOG")]
+    for (command, words) in [("config", "blockraft.toml"), ("config/edit", "blockraft.toml"), ("log/level", "RUST_LOG")]
     {
         let answer = served.post(command).await;
         assert!(answer.status == 501 && answer.text().contains(words), "{command}: {}", answer.text());

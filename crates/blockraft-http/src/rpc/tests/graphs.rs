@@ -91,7 +91,7 @@ async fn graphs_leave_and_come_back_as_car_files() {
     assert_eq!(other.upload("dag/import?pin-roots=false", &[("", &car.body)]).await.lines(), Vec::<Value>::new());
     assert_eq!(other.post("pin/ls").await.json(), json!({ "Keys": {} }));
     let absent = serve().await.post(&format!("dag/export?arg={root}")).await;
-    assert_eq!(absent.failure(), format!("ipld: could not find {root}"));
+    assert_eq!(absent.failure(), format!("block was not found locally (offline): ipld: could not find {root}"));
 }
 
 #[tokio::test]
@@ -103,7 +103,10 @@ async fn an_import_without_all_blocks_tells_what_is_missing() {
     // The last section is the leaf: a length, a CID of 36 bytes and 5 bytes of CBOR.
     let part = &car[..car.len() - 42];
     let imported = there.upload("dag/import", &[("", part)]).await.json();
-    assert_eq!(imported["Root"]["PinErrorMsg"], format!("ipld: could not find {leaf}"));
+    assert_eq!(
+        imported["Root"]["PinErrorMsg"],
+        format!("block was not found locally (offline): ipld: could not find {leaf}")
+    );
     let unpinned = there.post("repo/gc").await.lines();
     assert_eq!(unpinned.len(), 1, "nothing holds up a collection afterwards");
 }

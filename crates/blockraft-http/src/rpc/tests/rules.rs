@@ -57,7 +57,10 @@ async fn bad_arguments_are_told_from_failures() {
     let absent = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
     for path in [absent.to_owned(), format!("/ipfs/{absent}"), format!("ipfs://{absent}")] {
         let answer = served.post(&format!("cat?arg={path}")).await;
-        assert_eq!((answer.status, answer.failure()), (500, format!("ipld: could not find {absent}")));
+        assert_eq!(
+            (answer.status, answer.failure()),
+            (500, format!("block was not found locally (offline): ipld: could not find {absent}"))
+        );
     }
 }
 
@@ -116,7 +119,13 @@ async fn a_failure_behind_the_first_byte_is_no_end() {
     let broken = served.post(&command).await;
     assert!(broken.status == 200 && !broken.is_whole && !broken.body.is_empty(), "{}", broken.head);
     let told = served.send("POST", &command, "TE: trailers\r\n", b"").await;
-    assert!(told.is_whole && told.trailers.to_lowercase().contains("x-stream-error: ipld: could not find"));
+    assert!(
+        told.is_whole
+            && told
+                .trailers
+                .to_lowercase()
+                .contains("x-stream-error: block was not found locally (offline): ipld: could not find")
+    );
 }
 
 #[tokio::test]

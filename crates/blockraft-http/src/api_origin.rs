@@ -1,0 +1,100 @@
+//! The web pages and browser extensions that may use the RPC.
+
+use std::str::FromStr;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse, Response};
+use thiserror::Error;
+
+use crate::gateway_url::GatewayUrl;
+
+/// Scheme, host and port of a page, such as `http://localhost:3000` or `chrome-extension://ID`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ApiOrigin {
+    /// As browsers send it.
+    text: String,
+}
+
+/// Text that isn't one origin. The text isn't quoted, since it may have a password.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("an origin is SCHEME://HOST or SCHEME://HOST:PORT, without wildcard, user or path")]
+#[non_exhaustive]
+pub struct ParseApiOriginError;
+
+impl ApiOrigin {
+    /// The origin as the address of a server; `None` for an extension.
+    pub(crate) fn url(&self) -> Option<GatewayUrl> {
+        self.text.parse().ok()
+    }
+}
+
+impl FromStr for ApiOrigin {
+    type Err = ParseApiOriginError;
+
+    fn from_str(text: &str) -> Result<Self, ParseApiOriginError> {
+        let read = || {
+            let uri: Uri = text.to_ascii_lowercase().parse().ok()?;
+            let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
+            let host = authority.host();
+            let port = match (scheme, authority.port_u16()) {
+                (_, None) if authority.as_str() != host => return None,
+                (_, None) | ("http", Some(80)) | ("https", Some(443)) => String::new(),
+                (_, Some(port)) => format!(":{port}"),
+            };
+            let is_bare = !host.is_empty() && uri.path() == "/" && !text.contains(['?', '#', '@', '*', ',']);
+            is_bare.then(|| Self { text: format!("{scheme}://{host}{port}") })
+        };
+        read().ok_or(ParseApiOriginError)
+    }
+}
+
+/// Marks a request to the RPC from a listed origin.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Listed;
+
+/// Lets pages of `origins` call the RPC. The layer lies outside the check of tokens: a preflight has no token, and a page
+/// has to read a refusal too.
+pub(crate) fn admitting(router: Router, origins: &[ApiOrigin]) -> Router {
+    if origins.is_empty() {
+        return router;
+    }
+    let origins: Arc<[ApiOrigin]> = origins.into();
+    router.layer(from_fn(move |mut request: Request, next: Next| {
+        let is_rpc = request.uri().path().starts_with("/api/v0/");
+        let sent = request.headers().get(header::ORIGIN);
+        let origin = sent
+            .filter(|sent| is_rpc && origins.iter().any(|listed| listed.text.as_bytes() == sent.as_bytes()))
+            .cloned();
+        async move {
+            let Some(origin) = origin else { return next.run(request).await };
+            request.extensions_mut().insert(Listed);
+            let mut response = if request.method() == Method::OPTIONS {
+                preflight(request.headers())
+            } else {
+                next.run(request).await
+            };
+            let headers = response.headers_mut();
+            headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+            headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static(EXPOSED));
+            headers.append(header::VARY, HeaderValue::from_static("Origin"));
+            response
+        }
+    }))
+}
+
+fn preflight(request: &HeaderMap) -> Response {
+    let allowed = [
+        ("access-control-allow-methods", "POST"),
+        ("access-control-allow-private-network", "true"),
+        ("access-control-max-age", "600"),
+    ];
+    let asked = request.get(header::ACCESS_CONTROL_REQUEST_HEADERS).cloned();
+    (StatusCode::NO_CONTENT, allowed, asked.map(|names| [(header::ACCESS_CONTROL_ALLOW_HEADERS, names)]), ())
+        .into_response()
+}
+
+const EXPOSED: &str = "Blockraft-Position, Retry-After, X-Chunked-Output, X-Content-Length, X-Stream-Output";

@@ -1,0 +1,43 @@
+//! Rates of received and sent bytes, from counters that are read on request.
+
+use std::time::{Duration, Instant};
+
+/// The latest reading of two counters that began at zero.
+#[derive(Debug)]
+pub(crate) struct Bandwidth {
+    time: Instant,
+    totals: [u64; 2],
+    rates: [f64; 2],
+}
+
+impl Bandwidth {
+    pub(crate) const fn since(time: Instant) -> Self {
+        Self { time, totals: [0; 2], rates: [0.0; 2] }
+    }
+
+    /// The bytes per second since the previous reading. Requests in quick succession share a reading.
+    pub(crate) fn rates(&mut self, time: Instant, totals: [u64; 2]) -> [f64; 2] {
+        let passed = time.saturating_duration_since(self.time);
+        if READING_PAUSE <= passed {
+            let rate = |now: u64, before| now.saturating_sub(before) as f64 / passed.as_secs_f64();
+            *self = Self { time, totals, rates: [rate(totals[0], self.totals[0]), rate(totals[1], self.totals[1])] };
+        }
+        self.rates
+    }
+}
+
+const READING_PAUSE: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use super::{Bandwidth, Duration, Instant};
+
+    #[test]
+    fn a_rate_covers_the_time_since_the_previous_reading() {
+        let start = Instant::now();
+        let mut bandwidth = Bandwidth::since(start);
+        for (seconds, totals, rates) in [(2, [10, 20], [5, 10]), (2, [50, 20], [5, 10]), (4, [50, 20], [20, 0])] {
+            assert_eq!(bandwidth.rates(start + Duration::from_secs(seconds), totals).map(|rate| rate as u64), rates);
+        }
+    }
+}
