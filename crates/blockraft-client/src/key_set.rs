@@ -16,7 +16,7 @@ use crate::swarm::{SwarmError, unexpected};
 
 /// The IPNS keys of the members, as they were when [`Client::key_set`] asked. Ask again after a change.
 ///
-/// No call replaces a key. Only the client `admin` may store, export and remove keys, and publish and unpublish names.
+/// No call overwrites a key. Only the client `admin` may store, export and remove keys, and publish and unpublish names.
 ///
 /// # Examples
 /// ```
@@ -46,7 +46,7 @@ pub struct KeyChange {
     pub left: BTreeMap<NodeId, SwarmError>,
 }
 
-/// The times in the records of an IPNS name, in whole seconds. `None` leaves a time to the node.
+/// The times in the records of an IPNS name, in whole seconds, and other options. `None` leaves a value to the node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RecordTimes {
@@ -54,6 +54,10 @@ pub struct RecordTimes {
     pub lifetime: Option<Duration>,
     /// How long readers may cache a record.
     pub ttl: Option<Duration>,
+    /// The least sequence number.
+    pub sequence: Option<u64>,
+    /// Whether publishing succeeds without a record in the DHT or at a router.
+    pub allows_offline: bool,
 }
 
 impl Client {
@@ -174,6 +178,18 @@ impl KeySet {
         Ok(self.at_all(key.id, &self.list.asked, &storing).await)
     }
 
+    /// Makes a key the key `self` of one member, which keeps its former key under another name. May be repeated.
+    ///
+    /// The peer id changes at the member's next start. The caller ensures that no other peer has that id; see
+    /// [`list`](Self::list).
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`].
+    pub async fn set_peer_key(&self, member: NodeId, key: PrivateKey) -> Result<IpnsKey, SwarmError> {
+        Ok(self.at_first(&[member], &SwarmOperation::SetPeerKey(key)).await?.1)
+    }
+
     /// Brings a key to the members that lack it. May be repeated.
     ///
     /// # Errors
@@ -221,13 +237,15 @@ impl KeySet {
     ///
     /// [`SwarmError`]. After [`SwarmFault::Unreachable`] the reference is published, and the record follows later.
     pub async fn publish(&self, key: &str, reference: &str, times: RecordTimes) -> Result<IpnsKey, SwarmError> {
-        let publishing = SwarmOperation::Publish {
-            key: key.to_owned(),
-            reference: reference.to_owned(),
-            lifetime_seconds: times.lifetime.map(|time| time.as_secs()),
-            ttl_seconds: times.ttl.map(|time| time.as_secs()),
+        let RecordTimes { lifetime, ttl, sequence, allows_offline } = times;
+        let [lifetime_seconds, ttl_seconds] = [lifetime, ttl].map(|time| time.map(|time| time.as_secs()));
+        let (holders, key, reference) = (&self.get(key)?.holders, key.to_owned(), reference.to_owned());
+        let publishing = if sequence.is_some() || allows_offline {
+            SwarmOperation::PublishWith { key, reference, lifetime_seconds, ttl_seconds, sequence, allows_offline }
+        } else {
+            SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds }
         };
-        Ok(self.at_first(&self.get(key)?.holders, &publishing).await?.1)
+        Ok(self.at_first(holders, &publishing).await?.1)
     }
 
     /// Ends the publishing under a key. The key is given by its name or, also if no member holds it, by its IPNS name.

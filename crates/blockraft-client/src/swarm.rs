@@ -171,7 +171,9 @@ impl Client {
         let time_max = self.pool.options.request_time_max;
         match operation {
             SwarmOperation::Resolve { .. } => (RequestKind::Read, time_max.saturating_add(DHT_TIME)),
-            SwarmOperation::Publish { .. } => (RequestKind::Repeatable, time_max.saturating_add(DHT_TIME)),
+            SwarmOperation::Publish { .. } | SwarmOperation::PublishWith { .. } => {
+                (RequestKind::Repeatable, time_max.saturating_add(DHT_TIME))
+            }
             SwarmOperation::Fetch(_)
             | SwarmOperation::FetchOf(..)
             | SwarmOperation::Keys(_)

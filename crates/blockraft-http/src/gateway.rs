@@ -17,6 +17,7 @@ pub(crate) mod origin;
 mod public_blocks;
 mod query;
 mod range;
+pub(crate) mod record;
 pub(crate) mod redirects;
 mod refusal;
 mod site;
@@ -41,10 +42,11 @@ use blockraft_files::BlockAccess;
 use crate::gateway::asked::Asked;
 use crate::gateway::content::{content, is_unixfs};
 use crate::gateway::fallback::{Fallback, fallback};
-use crate::gateway::form::Form;
-use crate::gateway::named::Named;
+use crate::gateway::form::{Form, is_record};
+use crate::gateway::named::{Named, linked_domain};
 use crate::gateway::origin::{FORWARDED_HOST, Origin, redirect_from_uri, root_of};
 use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::query::Query;
 use crate::gateway::refusal::Refusal;
 use crate::hosts::{Host, LABEL_BYTES_MAX};
 use crate::served::Served;
@@ -71,10 +73,13 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
     let is_read = matches!(request.method, Method::GET | Method::HEAD);
     let mut response = match host {
         None | Some((_, Host::Domain)) => {
+            let unknown = origin.as_ref().filter(|_| is_read && host.is_none());
             let to_subdomain = || host.and_then(|(origin, _)| origin.redirect_from_path(&request.uri));
-            match redirect_from_uri(&request.uri).or_else(to_subdomain).filter(|_| is_read) {
-                Some(redirect) => redirect.into_response(),
-                None => next.run(Request::from_parts(request, body)).await,
+            let domain = unknown.and_then(|origin| linked_domain(origin, &request));
+            match (redirect_from_uri(&request.uri).or_else(to_subdomain).filter(|_| is_read), domain) {
+                (Some(redirect), _) => redirect.into_response(),
+                (None, Some(domain)) => for_ttl(serve_domain(&served, domain, request).await),
+                (None, None) => next.run(Request::from_parts(request, body)).await,
             }
         }
         Some(_) if !is_read => (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET,HEAD")]).into_response(),
@@ -158,15 +163,15 @@ async fn serve(State(served): State<Arc<Served>>, request: Request) -> Result<Re
 async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
     let mut request = request.into_parts().0;
     let visibility = Visibility::of(&served, &request);
+    if is_record(&Query::parse(request.uri.query().unwrap_or_default()), &request.headers) {
+        let name = request.uri.path().strip_prefix("/ipns/").unwrap_or_default().trim_end_matches('/');
+        return Ok(record::serve(&served, name, &request).await);
+    }
     let named = match Named::resolve(&served.node, &request.uri).await {
         Ok(named) => named,
         // The cause would tell the names of the cluster from others.
         Err(_) if visibility == Visibility::Shared => return Err(Refusal::unshared()),
-        Err(refusal) if served.node.swarm().is_some() => {
-            let mut response = refusal.into_response();
-            site::limit_age(response.headers_mut(), Duration::ZERO);
-            return Ok(response);
-        }
+        Err(refusal) if served.node.swarm().is_some() => return Ok(for_ttl(Err(refusal))),
         Err(refusal) => return Err(refusal),
     };
     let access = PublicBlocks::below(&named.value.root, &served, visibility).await?;
@@ -178,10 +183,39 @@ async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Res
         site::ignore_dates(&mut request.headers);
         answer(&access, &Asked::named(&named.start, &named.value, request)?).await
     };
-    let mut response = answered.into_response();
+    Ok(for_ttl(answered.map(|response| (response, named.ttl))))
+}
+
+/// Answers under a domain by its DNSLink record, and tells the TTL.
+async fn serve_domain(served: &Arc<Served>, domain: &str, mut request: Parts) -> Result<(Response, Duration), Refusal> {
+    // Anybody can write such a record, so the root is the client's choice.
+    let visibility = Visibility::of(served, &request);
+    let is_passing = |status| matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT);
+    let Named { value, ttl, .. } = match Named::of(&served.node, domain).await {
+        Ok(named) if visibility.includes_root(served, &named.value.root).await.unwrap_or(false) => named,
+        Err(refusal) if visibility == Visibility::All && is_passing(refusal.status) => return Err(refusal),
+        Ok(_) | Err(_) => {
+            let text =
+                "this host has no site: add it to http_sites, or set swarm_dnslink and link it to public content";
+            return Err(Refusal::new(StatusCode::NOT_FOUND, text));
+        }
+    };
+    site::ignore_dates(&mut request.headers);
+    let response = if value.names.is_empty() {
+        serve_root(served, visibility, &value.root, None, request).await?
+    } else {
+        let access = PublicBlocks::below(&value.root, served, visibility).await?;
+        answer(&access, &Asked::below_path(&value, request)?).await?
+    };
+    Ok((response, ttl))
+}
+
+/// Lets caches keep an answer for a name's TTL, and no refusal.
+fn for_ttl(answered: Result<(Response, Duration), Refusal>) -> Response {
+    let (mut response, ttl) = answered.unwrap_or_else(|refusal| (refusal.into_response(), Duration::ZERO));
     let is_refused = response.status().is_client_error() || response.status().is_server_error();
-    site::limit_age(response.headers_mut(), if is_refused { Duration::ZERO } else { named.ttl });
-    Ok(response)
+    site::limit_age(response.headers_mut(), if is_refused { Duration::ZERO } else { ttl });
+    response
 }
 
 async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusal> {

@@ -3,9 +3,8 @@
 mod asker;
 mod bitswap;
 mod filters;
-mod gateways;
+pub(crate) mod gateways;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
@@ -20,6 +19,7 @@ use serde_json::{Value, json};
 
 use crate::caller::Caller;
 use crate::gateway::origin::Origin;
+use crate::gateway::record;
 use crate::gateway_url::GatewayUrl;
 use crate::routing::asker::Asker;
 use crate::routing::filters::passes;
@@ -29,7 +29,9 @@ use crate::visibility::Visibility;
 pub(crate) use gateways::announce;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
-    Router::new().route("/routing/v1/providers/{cid}", get(providers))
+    Router::new()
+        .route("/routing/v1/providers/{cid}", get(providers))
+        .route("/routing/v1/ipns/{name}", get(record::routed))
 }
 
 async fn providers(
@@ -98,11 +100,7 @@ async fn reachable(served: &Served, caller: &Caller, request: &Parts) -> Vec<(St
 /// The record of a gateway; `None` if the client's filters exclude the gateway.
 fn provider(peer_id: &str, url: &GatewayUrl, query: &str) -> Option<Value> {
     let &GatewayUrl { ref host, port, has_tls } = url;
-    let family = match host.parse() {
-        Ok(IpAddr::V4(_)) => "ip4",
-        Ok(IpAddr::V6(_)) => "ip6",
-        Err(_) => "dns",
-    };
+    let family = url.family();
     let http = if has_tls { "tls/http" } else { "http" };
     let parts: &[&str] = if has_tls { &[family, "tcp", "tls", "http", "https"] } else { &[family, "tcp", "http"] };
     if !passes(query, parts, PROTOCOL) {

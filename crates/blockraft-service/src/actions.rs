@@ -192,7 +192,10 @@ fn swarm(operation: &SwarmOperation) -> Action<'_> {
         }
         SwarmOperation::ExportKey(name) => audited("key/export", Object::Name(name)),
         SwarmOperation::RemoveKey(name) => audited("key/rm", Object::Name(name)),
-        SwarmOperation::Publish { key, reference, .. } => audited("name/publish", Object::Names([key, reference])),
+        SwarmOperation::Publish { key, reference, .. } | SwarmOperation::PublishWith { key, reference, .. } => {
+            audited("name/publish", Object::Names([key, reference]))
+        }
+        SwarmOperation::SetPeerKey(_) => audited("key/import", Object::Name("self")),
         SwarmOperation::Unpublish(key) => audited("name/unpublish", Object::Name(key)),
         SwarmOperation::OrderFetch { root, options, .. } | SwarmOperation::OrderFetchWith { root, options, .. } => {
             about("pin/add", Object::Pin(root, Some(&options.name)))

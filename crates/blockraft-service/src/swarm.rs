@@ -59,6 +59,8 @@ const fn needs_administrator(operation: &SwarmOperation) -> bool {
             | SwarmOperation::ExportKey(_)
             | SwarmOperation::RemoveKey(_)
             | SwarmOperation::Publish { .. }
+            | SwarmOperation::PublishWith { .. }
+            | SwarmOperation::SetPeerKey(_)
             | SwarmOperation::Unpublish(_)
     )
 }
@@ -76,6 +78,7 @@ async fn order(
         let request = FetchRequest::default().with_origins(&served.node, origins)?;
         owners::pin_set(served, terms.owner.as_deref())?
             .expiring(terms.expires)
+            .dated(terms.created)
             .order_fetch(root, options, request)
             .await
     };
@@ -167,6 +170,13 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
             let (lifetime, ttl) = (lifetime_seconds.map(Duration::from_secs), ttl_seconds.map(Duration::from_secs));
             swarm.publish(&key, &reference, Publishing::new(lifetime, ttl)).await
         }
+        SwarmOperation::PublishWith { key, reference, lifetime_seconds, ttl_seconds, sequence, allows_offline } => {
+            let (lifetime, ttl) = (lifetime_seconds.map(Duration::from_secs), ttl_seconds.map(Duration::from_secs));
+            let mut publishing = Publishing::new(lifetime, ttl);
+            (publishing.sequence, publishing.allows_offline) = (sequence, allows_offline);
+            swarm.publish(&key, &reference, publishing).await
+        }
+        SwarmOperation::SetPeerKey(key) => swarm.set_peer_key(key.expose().to_vec()).await,
         SwarmOperation::Unpublish(key) => swarm.unpublish(&key).await,
         _ => Err(SwarmErrorKind::Invalid.because("this release doesn't know the request")),
     };

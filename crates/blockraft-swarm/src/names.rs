@@ -1,7 +1,10 @@
 //! IPNS: keys, records, and the names that follow references.
 
 pub(crate) mod binding;
+pub(crate) mod key_format;
 pub(crate) mod keys;
 pub(crate) mod publisher;
 pub(crate) mod record;
 pub(crate) mod resolver;
+pub(crate) mod routing;
+pub(crate) mod signer;

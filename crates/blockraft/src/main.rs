@@ -9,6 +9,8 @@ mod help_groups;
 mod interrupt;
 mod ipfs_habits;
 mod keeping;
+mod key_file;
+mod kubo_keys;
 mod manual;
 mod member_name;
 mod migration;

@@ -68,6 +68,14 @@ impl Asked {
         Ok(asked)
     }
 
+    /// A request to a host that stands for a path below a root.
+    pub(crate) fn below_path(value: &ContentPath, request: Parts) -> Result<Self, Refusal> {
+        let mut asked = Self::below(&value.root, request)?;
+        asked.start = Start::Name { spelled: String::new(), depth: value.names.len() };
+        asked.path.names.splice(0..0, value.names.iter().cloned());
+        Ok(asked)
+    }
+
     /// `whole` is the percent-encoded path under `/ipfs/`.
     fn new(request: Parts, start: Start, whole: &str, spelled: String) -> Result<Self, Refusal> {
         let Parts { method, uri, headers, .. } = request;

@@ -93,7 +93,7 @@ impl ChosenForm {
             }
             "tar" => Form::Tar,
             "ipns-record" => {
-                let text = "this gateway serves no ipns-record; ask for raw, car or tar";
+                let text = "only /ipns/NAME has an ipns-record; ask for raw, car or tar";
                 return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
             }
             name => match VALUE_FORMS.iter().find(|form| form.name == name) {
@@ -107,6 +107,12 @@ impl ChosenForm {
         });
         Ok(Self { form, missing_in_query })
     }
+}
+
+/// Whether the client asks for an IPNS record. The query wins over the header.
+pub(crate) fn is_record(query: &Query, headers: &HeaderMap) -> bool {
+    query.filled("format").filter(|name| is_format(name)).or_else(|| Some(accepted(headers)?.format))
+        == Some("ipns-record")
 }
 
 /// Whether the specifications have a format of this name.

@@ -1,15 +1,18 @@
 //! Paths under `/ipns/`: the name, its value, and how long caches may keep the answer.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::{StatusCode, Uri};
+use axum::http::request::Parts;
+use axum::http::uri::Authority;
+use axum::http::{StatusCode, Uri, header};
 use axum::response::Response;
 use blockraft_graph::path::ContentPath;
 use blockraft_node::Node;
-use blockraft_node::swarm::{SwarmError, SwarmErrorKind};
+use blockraft_node::swarm::{Swarm, SwarmError, SwarmErrorKind};
 
 use crate::gateway::html::encode;
-use crate::gateway::origin::redirect;
+use crate::gateway::origin::{Origin, redirect};
 use crate::gateway::refusal::Refusal;
 
 /// The name at the start of a path, resolved.
@@ -23,12 +26,12 @@ pub(crate) struct Named {
 
 impl Named {
     pub(crate) async fn resolve(node: &Node, uri: &Uri) -> Result<Self, Refusal> {
-        let Some(swarm) = node.swarm() else {
-            let text = "mutable names (/ipns/…) are not supported without a swarm: see docs/use/swarm.md";
-            return Err(Refusal::new(StatusCode::NOT_IMPLEMENTED, text));
-        };
         let name = uri.path().strip_prefix("/ipns/").and_then(|below| below.split('/').next()).unwrap_or_default();
-        let resolved = swarm.resolve(name, true).await.map_err(refusal)?;
+        Self::of(node, name).await
+    }
+
+    pub(crate) async fn of(node: &Node, name: &str) -> Result<Self, Refusal> {
+        let resolved = swarm_of(node)?.resolve(name, true).await.map_err(refusal)?;
         let value = resolved.path.parse().map_err(|error| {
             Refusal::new(StatusCode::BAD_GATEWAY, format!("{name} leads to {:?}: {error}", resolved.path))
         })?;
@@ -44,7 +47,24 @@ impl Named {
     }
 }
 
-fn refusal(error: SwarmError) -> Refusal {
+/// The host of a request that only a DNSLink record can give a meaning. The gateway's own paths keep theirs.
+pub(crate) fn linked_domain<'a>(origin: &'a Origin, request: &Parts) -> Option<&'a str> {
+    let Parts { uri, headers, .. } = request;
+    let is_routed = ["/ipfs/", "/ipns/", "/routing/v1/"].iter().any(|start| uri.path().starts_with(start));
+    // Caches store answers by `Host`, so no other header may bring a stranger's site under that name.
+    let direct = headers.get(header::HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
+    let direct = direct.as_ref().or(uri.authority())?;
+    let host = Some(origin.authority.host()).filter(|host| host.eq_ignore_ascii_case(direct.host()))?;
+    let top = host.trim_end_matches('.').rsplit_once('.')?.1;
+    (!is_routed && top.starts_with(char::is_alphabetic)).then_some(host)
+}
+
+pub(crate) fn swarm_of(node: &Node) -> Result<Arc<dyn Swarm>, Refusal> {
+    let text = "mutable names (/ipns/…) are not supported without a swarm: see docs/use/swarm.md";
+    node.swarm().ok_or_else(|| Refusal::new(StatusCode::NOT_IMPLEMENTED, text))
+}
+
+pub(crate) fn refusal(error: SwarmError) -> Refusal {
     let status = match error.kind {
         SwarmErrorKind::Invalid => StatusCode::BAD_REQUEST,
         SwarmErrorKind::Absent => StatusCode::NOT_FOUND,

@@ -23,7 +23,8 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
     }
     let (name_text, cid_text) = (NameText::of(query)?, call.cid_text()?);
     let (allows_offline, needs_block) = (query.flag("allow-offline", false)?, query.flag("resolve", true)?);
-    let publishing = Publishing::new(query.duration("lifetime")?, query.duration("ttl")?);
+    let mut publishing = Publishing::new(query.duration("lifetime")?, query.duration("ttl")?);
+    (publishing.sequence, publishing.allows_offline) = (query.number("sequence")?, allows_offline);
     publishing.check()?;
     let keys = swarm.keys().await?;
     let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;

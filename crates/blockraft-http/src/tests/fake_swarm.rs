@@ -151,6 +151,10 @@ impl Swarm for FakeSwarm {
         panic!("no name is withdrawn over HTTP")
     }
 
+    async fn record(&self, name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
+        Ok((self.resolve(name, true).await?, b"signed".to_vec()))
+    }
+
     async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError> {
         let mut state = self.state.lock();
         state.may_be_cached = may_be_cached;

@@ -174,6 +174,7 @@ const ROUTES: &[(&str, &str, Statuses)] = &[
     ("/ipfs/", "/ipfs/", &[("GET", 400)]),
     ("/ipfs/{*path}", "/ipfs/LEAF", &[("GET", 200)]),
     ("/ipns/{*path}", "/ipns/secret", &[("GET", 501)]),
+    ("/routing/v1/ipns/{name}", "/routing/v1/ipns/secret", &[("GET", 501)]),
     ("/routing/v1/providers/{cid}", "/routing/v1/providers/LEAF", &[("GET", 200)]),
 ];
 
@@ -227,6 +228,14 @@ const COMMANDS: Statuses = &[
     ("swarm/connect", 403),
     ("swarm/disconnect", 403),
     ("swarm/peers", 403),
+    ("stats/bw", 403),
+    ("config/show", 403),
+    ("pin/remote/service/ls", 403),
+    // The argument in the path.
+    ("cat/LEAF", 200),
+    ("pin/rm/ROOT", 500),
+    ("block/rm/LEAF", 403),
+    ("refs/local/", 403),
     // Bob's own pins of the same blocks.
     ("pin/add?arg=ROOT&recursive=false", 200),
     ("pin/add?arg=ROOT&name=secret", 200),

@@ -45,6 +45,13 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// Storing the same key under the same name again succeeds.
     async fn add_key(&self, name: &str, key: Option<Vec<u8>>) -> Result<SwarmKey, SwarmError>;
 
+    /// Makes a private key the key `self`, and keeps the former key under another name. May be repeated.
+    ///
+    /// Names use the key at once, and the peer id changes at the next start. No other running peer may have that id.
+    async fn set_peer_key(&self, _key: Vec<u8>) -> Result<SwarmKey, SwarmError> {
+        Err(SwarmErrorKind::Off.because("this swarm can't change its peer id"))
+    }
+
     /// The private key, in the form of `ipfs key export`.
     async fn export_key(&self, name: &str) -> Result<Vec<u8>, SwarmError>;
 
@@ -63,6 +70,11 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// Follows an IPNS name or a DNSLink domain, without `/ipns/`, to a path under `/ipfs/`. The cluster's own names
     /// resolve without the network. Other answers may come from a cache, if `may_be_cached`.
     async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError>;
+
+    /// The value of an IPNS name, which may be another name, and the signed record.
+    async fn record(&self, _name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
+        Err(SwarmErrorKind::Off.because("this swarm serves no IPNS records"))
+    }
 }
 
 /// Finds the blocks of one fetch.
@@ -76,6 +88,11 @@ pub trait BlockSource: Debug + Send + Sync {
 
     /// Who was asked for a block that hasn't come, each with the answer.
     fn asked(&self) -> Vec<String>;
+
+    /// The number of running calls of [`get`](Self::get) whose block nobody seems to have.
+    fn lacking(&self) -> usize {
+        0
+    }
 
     /// The block that [`asked`](Self::asked) is about, if the source knows.
     fn sought(&self) -> Option<Cid> {
@@ -98,14 +115,18 @@ impl Fetched {
     }
 }
 
-/// The times in the records of an IPNS name.
+/// The options for the records of an IPNS name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Publishing {
     /// How long a record is valid; 48 hours by default.
     pub lifetime: Duration,
-    /// How long readers may cache a record; 5 minutes by default.
+    /// How long readers may cache a record; 5 minutes by default. A longer TTL than the lifetime is cut to that.
     pub ttl: Duration,
+    /// The least sequence number; by default the Unix time in microseconds.
+    pub sequence: Option<u64>,
+    /// Whether publishing succeeds without a record in the DHT or at a router.
+    pub allows_offline: bool,
 }
 
 impl Publishing {
@@ -114,14 +135,17 @@ impl Publishing {
     pub fn new(lifetime: Option<Duration>, ttl: Option<Duration>) -> Self {
         let usual = Self::default();
         let lifetime = lifetime.unwrap_or(usual.lifetime);
-        Self { lifetime, ttl: ttl.unwrap_or(usual.ttl.min(lifetime)) }
+        Self { lifetime, ttl: ttl.unwrap_or(usual.ttl.min(lifetime)), ..usual }
     }
 
-    /// Checks the times.
+    /// Checks the options.
     ///
     /// # Errors
-    /// The lifetime is below a minute, or a time is over ten years.
+    /// The lifetime is below a minute, a time is over ten years, or the sequence has no room to grow.
     pub fn check(&self) -> Result<(), SwarmError> {
+        if self.sequence.is_some_and(|sequence| 1 << 62 < sequence) {
+            return Err(SwarmErrorKind::Invalid.because("the sequence number of a record is 2^62 at most"));
+        }
         let (least, most) = (Duration::from_secs(60), Duration::from_secs(10 * 366 * 86_400));
         if (least..=most).contains(&self.lifetime) && self.ttl <= most {
             return Ok(());
@@ -133,7 +157,8 @@ impl Publishing {
 
 impl Default for Publishing {
     fn default() -> Self {
-        Self { lifetime: Duration::from_secs(48 * 3_600), ttl: Duration::from_secs(300) }
+        let (lifetime, ttl) = (Duration::from_secs(48 * 3_600), Duration::from_secs(300));
+        Self { lifetime, ttl, sequence: None, allows_offline: false }
     }
 }
 

@@ -12,7 +12,9 @@ use blockraft_node::swarm::{
 };
 use blockraft_transport::Network;
 use blockraft_types::NodeId;
-use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, KEYS_MAX, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_wire::client::swarm::{
+    FetchPhase, FetchStatus, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
+};
 use blockraft_wire::client::{GiveUpReason, Refusal, Response};
 use tokio::sync::watch;
 use tokio::time::{Duration, interval, timeout};
@@ -193,11 +195,21 @@ async fn only_the_administrator_touches_private_keys() {
 }
 
 #[tokio::test]
-async fn only_the_administrator_publishes_and_unpublishes() {
+async fn only_the_administrator_publishes_unpublishes_and_sets_a_peer_id() {
     let ((service, _swarm), key, reference) = (with_swarm().await, "site".to_owned(), "www".to_owned());
     let forbidden = Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
     let publish = SwarmOperation::Publish { key, reference, lifetime_seconds: None, ttl_seconds: None };
-    for request in [publish, SwarmOperation::Unpublish("site".into())] {
+    let (key, reference, lifetime_seconds, ttl_seconds) = ("site".to_owned(), "www".to_owned(), None, None);
+    let offline = SwarmOperation::PublishWith {
+        key,
+        reference,
+        lifetime_seconds,
+        ttl_seconds,
+        sequence: None,
+        allows_offline: true,
+    };
+    let identity = SwarmOperation::SetPeerKey(PrivateKey::new(vec![1]).unwrap());
+    for request in [publish, offline, identity, SwarmOperation::Unpublish("site".into())] {
         assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(forbidden.clone()));
         assert!(ask_as(&service, "admin", request).await.is_ok());
     }

@@ -8,7 +8,11 @@ use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed};
 use blockraft_node::{Consistency, Node, ReferenceError};
 use libp2p::PeerId;
+use libp2p::identity::Keypair;
 use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+
+use crate::names::record::{Record, Signed};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Binding {
@@ -96,12 +100,20 @@ impl Binding {
         found.ok_or_else(absent)
     }
 
+    /// A record whose lifetime begins now.
+    pub(crate) fn sign(&self, Current { value, sequence }: Current, key: &Keypair) -> Result<Signed, SwarmError> {
+        let record = Record { sequence, end: OffsetDateTime::now_utc() + self.lifetime(), value, ttl: self.ttl() };
+        let bytes = record.sign(key).ok_or_else(|| Failed.because("the key can't sign"))?;
+        Ok(Signed { record, bytes })
+    }
+
     pub(crate) fn lifetime(&self) -> Duration {
         Duration::from_secs(self.lifetime_seconds.into())
     }
 
+    /// No cache outlasts a record.
     pub(crate) fn ttl(&self) -> Duration {
-        Duration::from_secs(self.ttl_seconds.into())
+        Duration::from_secs(self.ttl_seconds.min(self.lifetime_seconds).into())
     }
 }
 

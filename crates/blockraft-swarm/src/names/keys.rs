@@ -1,5 +1,6 @@
 //! The private keys of a node: one file each, in the form of `ipfs key export`. All calls wait for the disk.
 
+use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -11,17 +12,21 @@ use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
 use libp2p::identity::Keypair;
 use parking_lot::Mutex;
 
+use crate::names::key_format::decode;
+
 #[derive(Debug)]
 pub(crate) struct Keys {
     folder: PathBuf,
     /// Held during a change.
     turn: Mutex<()>,
+    is_changed: AtomicBool,
 }
 
 impl Keys {
     /// Opens the folder, and returns the key of the node's peer id, which the first start makes.
     pub(crate) fn open(swarm_folder: &Path) -> Result<(Self, Keypair), SwarmError> {
-        let keys = Self { folder: swarm_folder.join("keys"), turn: Mutex::default() };
+        let keys =
+            Self { folder: swarm_folder.join("keys"), turn: Mutex::default(), is_changed: AtomicBool::new(false) };
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -50,8 +55,27 @@ impl Keys {
         self.names()?.find_map(|name| self.get(&name).err().filter(|error| error.kind == Failed)).map_or(Ok(()), Err)
     }
 
+    /// Whether a key was stored since the last call.
+    pub(crate) fn take_change(&self) -> bool {
+        self.is_changed.swap(false, Ordering::SeqCst)
+    }
+
     pub(crate) fn add(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
         self.store(not_own(name)?, bytes)
+    }
+
+    /// Replaces the key of the peer id, once the former key is durable under another name.
+    pub(crate) fn set_own(&self, bytes: &[u8]) -> Result<Keypair, SwarmError> {
+        let ((key, bytes), _turn) = (decode(bytes)?, self.turn.lock());
+        let former = self.get(OWN)?.public();
+        if former != key.public() {
+            let all = self.all()?;
+            if !all.iter().any(|(name, known)| name != OWN && known.public() == former) {
+                self.create(&format!("former-{}", former.to_peer_id()), &self.read(OWN)?, all.len())?;
+            }
+            self.write(&self.path(OWN)?, &bytes)?;
+        }
+        Ok(key)
     }
 
     pub(crate) fn export(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
@@ -71,41 +95,52 @@ impl Keys {
     }
 
     fn store(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
-        let (path, _turn) = (self.path(name)?, self.turn.lock());
+        self.path(name)?;
         let bytes = match bytes {
             Some(bytes) => bytes,
             None => Keypair::generate_ed25519().to_protobuf_encoding().map_err(|error| Failed.from_error(&error))?,
         };
-        let key = Keypair::from_protobuf_encoding(&bytes).ok().filter(|_| bytes.len() as u64 <= KEY_BYTES_MAX);
-        let key = key.ok_or_else(|| Invalid.because(NO_KEY))?;
+        let ((key, bytes), _turn) = (decode(&bytes)?, self.turn.lock());
         let all = self.all()?;
-        match all.iter().find(|(_, known)| known.public() == key.public()) {
-            Some((known, _)) if known == name => return Ok(key),
-            Some((known, _)) => return Err(Invalid.because(format!("this key is here already, as {known}"))),
-            None if path.exists() => {
-                self.get(name)?;
-                return Err(Invalid.because(format!("key with name '{name}' already exists")));
-            }
-            None if KEYS_MAX < all.len() => {
-                return Err(Invalid.because(format!("a node holds {KEYS_MAX} keys at most")));
-            }
-            None => {}
+        if all.get(name).is_some_and(|known| known.public() == key.public()) {
+            return Ok(key);
         }
+        // The key of the peer id may have a second name, under which other members hold the key.
+        if let Some((known, _)) = all.iter().find(|(name, known)| *name != OWN && known.public() == key.public()) {
+            return Err(Invalid.because(format!("this key is here already, as {known}")));
+        }
+        self.create(name, &bytes, all.len()).map(|()| key)
+    }
+
+    /// Writes a key under a new name, beside `count` others.
+    fn create(&self, name: &str, bytes: &[u8], count: usize) -> Result<(), SwarmError> {
+        let path = self.path(name)?;
+        if path.exists() {
+            self.get(name)?;
+            return Err(Invalid.because(format!("key with name '{name}' already exists")));
+        }
+        if KEYS_MAX < count {
+            return Err(Invalid.because(format!("a node holds {KEYS_MAX} keys at most")));
+        }
+        self.write(&path, bytes)
+    }
+
+    fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), SwarmError> {
         // No name of a key begins with a dot.
         let draft = self.folder.join(".new");
         let write = || {
             let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
-            file.write_all(&bytes)?;
+            file.write_all(bytes)?;
             file.sync_all()?;
-            fs::rename(&draft, &path)?;
+            fs::rename(&draft, path)?;
+            self.is_changed.store(true, Ordering::SeqCst);
             self.folder
                 .ancestors()
                 .take(3)
                 .filter(|folder| folder.is_dir())
                 .try_for_each(|folder| File::open(folder)?.sync_all())
         };
-        write().map_err(|error| failed(&path, &error))?;
-        Ok(key)
+        write().map_err(|error| failed(path, &error))
     }
 
     fn read(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
@@ -126,11 +161,11 @@ impl Keys {
     }
 
     fn path(&self, name: &str) -> Result<PathBuf, SwarmError> {
-        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+        let is_plain = !name.contains(|letter: char| letter == '/' || letter.is_control());
         if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.starts_with('.') {
             return Ok(self.folder.join(name));
         }
-        let rule = "letters, digits, dots, hyphens and underscores, and begins with no dot";
+        let rule = "bytes, no slash or control character, and no dot in front";
         Err(Invalid.because(format!("the name of a key has 1 to {NAME_BYTES_MAX} {rule}")))
     }
 }
@@ -146,8 +181,6 @@ fn failed(path: &Path, error: &io::Error) -> SwarmError {
 
 /// The name of the key behind the node's peer id, as in Kubo.
 pub(crate) const OWN: &str = "self";
-
-const NO_KEY: &str = "this is no Ed25519 or RSA key as `ipfs key export` writes it without --format";
 
 const NAME_BYTES_MAX: usize = 64;
 

@@ -1,4 +1,4 @@
-//! Keeps the records of published references in the DHT.
+//! Keeps the records of published references in the DHT and at routers.
 //!
 //! Every member with the key publishes. Members agree on the sequence of a value, so publishing needs no leader.
 
@@ -9,6 +9,7 @@ use std::sync::Arc;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid, Off, Unreachable};
 use blockraft_node::swarm::{Publishing, SwarmError, SwarmKey};
 use blockraft_node::{Consistency, Node};
+use futures::future::{join_all, select_ok};
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use time::OffsetDateTime;
@@ -18,16 +19,15 @@ use tracing::info;
 
 use crate::address::ipns_name;
 use crate::counters::Counters;
-use crate::host::Host;
 use crate::names::binding::{Binding, Bound, Current, REFERENCE_BYTES_MAX};
 use crate::names::keys::{Keys, OWN};
-use crate::names::record::{Record, dht_key};
+use crate::names::record::{Record, Signed};
+use crate::names::routing::Routing;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Publisher {
     pub(crate) node: Node,
-    pub(crate) host: Host,
-    pub(crate) has_dht: bool,
+    pub(crate) routings: Arc<[Routing]>,
     pub(crate) keys: Arc<Keys>,
     pub(crate) counters: Arc<Counters>,
 }
@@ -55,27 +55,44 @@ impl Publisher {
         self.with_keys(move |keys| keys.get(&name)).await
     }
 
+    pub(crate) async fn store_key(
+        &self,
+        name: &str,
+        store: impl FnOnce(&Keys) -> Result<Keypair, SwarmError> + Send + 'static,
+    ) -> Result<SwarmKey, SwarmError> {
+        let id = self.with_keys(store).await?.public().to_peer_id();
+        let bound = Bound::read(&self.node, id, Consistency::Local).await?;
+        Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
+    }
+
     pub(crate) async fn list(&self) -> Result<Vec<SwarmKey>, SwarmError> {
         let mut bound = Bound::all(&self.node, Consistency::Linearizable).await?;
-        let mut listed = Vec::new();
+        let (mut listed, mut held) = (Vec::new(), BTreeSet::new());
         for (name, key) in self.with_keys(Keys::all).await? {
             let id = key.public().to_peer_id();
-            listed.push(describe(Some(&name), id, bound.remove(&id).map(|bound| bound.binding.reference)));
+            listed.push(describe(Some(&name), id, bound.get(&id).map(|bound| bound.binding.reference.clone())));
+            held.insert(id);
         }
+        bound.retain(|id, _| !held.contains(id));
         listed.extend(bound.into_iter().map(|(id, bound)| describe(None, id, Some(bound.binding.reference))));
         Ok(listed)
     }
 
-    pub(crate) async fn publish(&self, name: &str, reference: &str, times: Publishing) -> Result<SwarmKey, SwarmError> {
-        if !self.has_dht {
-            return Err(Off.because("publishing a name needs the DHT: set swarm_bootstrap in blockraft.toml"));
+    pub(crate) async fn publish(
+        &self,
+        name: &str,
+        reference: &str,
+        options: Publishing,
+    ) -> Result<SwarmKey, SwarmError> {
+        if self.routings.is_empty() && !options.allows_offline {
+            return Err(Off.because(NO_ROUTING));
         }
         if REFERENCE_BYTES_MAX < reference.len() || reference.starts_with("blockraft/") {
             let rule = format!("at most {REFERENCE_BYTES_MAX} bytes, and doesn't begin with blockraft/");
             return Err(Invalid.because(format!("the name of a published reference has {rule}")));
         }
-        times.check()?;
-        let [lifetime_seconds, ttl_seconds] = [times.lifetime, times.ttl].map(|time| time.as_secs() as u32); // ten years at most
+        options.check()?;
+        let [lifetime_seconds, ttl_seconds] = [options.lifetime, options.ttl].map(|time| time.as_secs() as u32); // ten years at most
         let (key, mut binding) = (
             self.key(name).await?,
             Binding {
@@ -87,13 +104,32 @@ impl Publisher {
             },
         );
         let id = key.public().to_peer_id();
-        binding.read_reference(&self.node, Consistency::Linearizable).await?;
-        self.rebind(id, |before| Some(Binding { offset: before.map_or(0, |before| before.offset), ..binding.clone() }))
-            .await?;
-        timeout(FIRST_RECORD_PATIENCE, self.sign_and_put(&key))
-            .await
-            .map_err(|_| Unreachable.because(NOT_STORED))??;
+        let index = binding.read_reference(&self.node, Consistency::Linearizable).await?.set.index.0;
+        // The clock is above the counter of an earlier publisher, whose records may be out of reach.
+        let clock = u64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000).unwrap_or_default();
+        let least = options.sequence.unwrap_or(clock).saturating_sub(index);
+        self.rebind(id, |before| {
+            Some(Binding { offset: before.map_or(least, |before| before.offset.max(least)), ..binding.clone() })
+        })
+        .await?;
+        match self.first_record(&key).await {
+            Err(error) if error.kind == Unreachable && options.allows_offline => {}
+            stored => stored?,
+        }
         Ok(describe(Some(name), id, Some(core::mem::take(&mut binding.reference))))
+    }
+
+    /// Waits until the DHT or any router has the record. [`run`](Self::run) serves the others.
+    async fn first_record(&self, key: &Keypair) -> Result<(), SwarmError> {
+        let puts: Vec<_> = self.routings.iter().map(|routing| Box::pin(self.sign_and_put(key, routing))).collect();
+        if puts.is_empty() {
+            return Ok(());
+        }
+        match timeout(FIRST_RECORD_PATIENCE, select_ok(puts)).await.map_err(|_| Unreachable.because(TOO_SLOW))? {
+            // The name is bound by now, so this is no refusal.
+            Err(error) if error.kind == Off => Err(Unreachable.because(error.message)),
+            stored => stored.map(drop),
+        }
     }
 
     /// Works without the key, so that the publishing under a lost key can be ended.
@@ -119,22 +155,22 @@ impl Publisher {
         Err(Failed.because("others change this name at the same time: try again"))
     }
 
-    /// Puts the name's record into the DHT, above any record that is there.
-    async fn sign_and_put(&self, key: &Keypair) -> Result<(), SwarmError> {
+    /// Puts the name's record, above any record that is there.
+    async fn sign_and_put(&self, key: &Keypair, routing: &Routing) -> Result<(), SwarmError> {
         let id = key.public().to_peer_id();
         for _ in 0..ATTEMPTS_MAX {
-            let Some((binding, Current { value, sequence })) = self.current(id).await? else { return Ok(()) };
-            let record =
-                Record { sequence, end: OffsetDateTime::now_utc() + binding.lifetime(), value, ttl: binding.ttl() };
-            let signed = record.sign(key).ok_or_else(|| Failed.because("the key can't sign"))?;
-            self.host.put(dht_key(id), signed).await;
-            let found =
-                self.host.get(dht_key(id), |bytes| Record::validate(id, bytes, OffsetDateTime::now_utc())).await;
-            let found = found.unwrap_or_default();
+            let Some((binding, current)) = self.current(id).await? else { return Ok(()) };
+            let Signed { record: Record { sequence, value, end, .. }, bytes } = binding.sign(current, key)?;
+            let put = routing.put(id, bytes).await;
+            let found: Vec<Record> = routing.get(id).await.into_iter().flatten().map(|found| found.record).collect();
             let Some((binding, now)) = self.current(id).await? else { return Ok(()) };
             // The sequence may have grown meanwhile, and a record in between may be an earlier publisher's.
-            let is_signed = |found: &Record| (found.sequence, &found.value) == (sequence, &record.value);
-            let is_there = found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence);
+            let is_signed = |found: &Record| (found.sequence, &found.value) == (sequence, &value);
+            let is_there = match routing {
+                Routing::Dht(_) => found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence),
+                // A router may answer from a cache, and an earlier record of this sequence proves no renewal.
+                Routing::Router(_) => put.is_ok() || found.iter().any(|found| is_signed(found) && end <= found.end),
+            };
             let outranks = |found: &&Record| {
                 now.sequence < found.sequence || (now.sequence == found.sequence && now.value != found.value)
             };
@@ -143,7 +179,7 @@ impl Publisher {
                     binding.offset.checked_add(highest - now.sequence).and_then(|offset| offset.checked_add(1));
                 let offset = offset.filter(|_| highest < u64::MAX / 2);
                 let offset =
-                    offset.ok_or_else(|| Failed.because("the DHT has a record with too high a sequence number"))?;
+                    offset.ok_or_else(|| Failed.because("a record of this name has too high a sequence number"))?;
                 if Binding::change(&self.node, id, Some(&binding), Some(&Binding { offset, ..binding.clone() })).await?
                 {
                     info!(name = ipns_name(id), above = highest, "raised_ipns_sequence");
@@ -152,7 +188,7 @@ impl Publisher {
                 self.counters.change(|status| status.published += 1);
                 return Ok(());
             } else if now.sequence == sequence {
-                return Err(Unreachable.because(NOT_STORED));
+                return put;
             }
         }
         Err(Unreachable.because("another publisher of this key keeps coming first: stop it"))
@@ -164,8 +200,15 @@ impl Publisher {
         Ok(Some((bound.binding, current)))
     }
 
-    /// Follows the published references.
+    /// Follows the published references. The DHT and the routers don't wait for each other.
     pub(crate) async fn run(self) {
+        let loops: Vec<_> =
+            self.routings.iter().enumerate().map(|(number, routing)| self.follow(number, routing)).collect();
+        join_all(loops).await;
+    }
+
+    async fn follow(&self, number: usize, routing: &Routing) {
+        let subject = |id| format!("{} {number}", ipns_name(id));
         let (mut attempts, mut running) = (HashMap::<PeerId, Attempt>::new(), JoinSet::new());
         let (mut keys, mut keys_read, mut keyless) = (BTreeMap::new(), None::<(Instant, usize)>, BTreeSet::new());
         let mut looks = interval(LOOK_PERIOD);
@@ -180,7 +223,7 @@ impl Publisher {
             }
             let Ok(all) = Bound::all(&self.node, Consistency::Local).await else { continue };
             for (id, _) in attempts.extract_if(|id, attempt| !all.contains_key(id) && attempt.due.is_some()) {
-                self.counters.note(&ipns_name(id), None);
+                self.counters.note(&subject(id), None);
             }
             // A key may be added, or copied as a file, at any time.
             if all.keys().any(|id| !keys.contains_key(id))
@@ -205,7 +248,7 @@ impl Publisher {
                     |last: &Attempt| last.due.is_some_and(|due| last.sequence != sequence || due <= Instant::now());
                 if attempts.get(&id).is_none_or(is_due) {
                     attempts.insert(id, Attempt { sequence, due: None });
-                    running.spawn(self.clone().renew(key.clone(), bound.binding));
+                    running.spawn(self.clone().renew(key.clone(), bound.binding, routing.clone(), subject(id)));
                 }
             }
         }
@@ -223,11 +266,12 @@ impl Publisher {
     }
 
     /// Returns the name, and the time until the next record.
-    async fn renew(self, key: Keypair, binding: Binding) -> (PeerId, Duration) {
-        let (id, failure) = (key.public().to_peer_id(), self.sign_and_put(&key).await.err());
+    async fn renew(self, key: Keypair, binding: Binding, routing: Routing, subject: String) -> (PeerId, Duration) {
+        let (id, failure) = (key.public().to_peer_id(), self.sign_and_put(&key, &routing).await.err());
+        // A router may be meant for providers alone.
+        let failure = failure.filter(|error| error.kind != Off);
         let pause = if failure.is_some() { FAILURE_PAUSE } else { RENEWAL_PERIOD.min(binding.lifetime() / 4) };
-        let name = ipns_name(id);
-        self.counters.note(&name, failure.map(|error| format!("publishing {name}: {error}")));
+        self.counters.note(&subject, failure.map(|error| format!("publishing {}: {error}", ipns_name(id))));
         (id, pause)
     }
 }
@@ -239,8 +283,11 @@ pub(crate) fn describe(name: Option<&str>, id: PeerId, reference: Option<String>
     key
 }
 
-const NOT_STORED: &str =
-    "no peer of the DHT has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_dht";
+const NO_ROUTING: &str = "publishing a name needs swarm_bootstrap or swarm_routers in blockraft.toml; \
+    with --allow-offline, only the cluster's gateways serve the name";
+
+const TOO_SLOW: &str =
+    "nobody has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_routers";
 
 const NO_KEY: &str = "this node lacks the key: run `blockraft key copy`, or `blockraft key import` if no member has it";
 

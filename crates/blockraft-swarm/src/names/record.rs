@@ -19,6 +19,13 @@ pub(crate) struct Record {
     pub(crate) ttl: Duration,
 }
 
+/// A valid record with its bytes.
+#[derive(Clone, Debug)]
+pub(crate) struct Signed {
+    pub(crate) record: Record,
+    pub(crate) bytes: Vec<u8>,
+}
+
 /// The fields 1 to 6 belong to version 1, aren't written, and have to agree with `data` where present.
 #[derive(Clone, PartialEq, Message)]
 struct Envelope {
@@ -84,9 +91,20 @@ impl Record {
         (number("ValidityType", envelope.validity_type)? == 0 && now < record.end).then_some(record)
     }
 
+    /// The TTL, or the time until the record's end if that is shorter.
+    pub(crate) fn ttl_left(&self) -> Duration {
+        self.ttl.min((self.end - OffsetDateTime::now_utc()).try_into().unwrap_or_default())
+    }
+}
+
+impl Signed {
+    pub(crate) fn validate(name: PeerId, bytes: &[u8]) -> Option<Self> {
+        Record::validate(name, bytes, OffsetDateTime::now_utc()).map(|record| Self { record, bytes: bytes.to_vec() })
+    }
+
     /// The higher sequence wins, and then the later end.
-    pub(crate) fn best(records: Vec<Self>) -> Option<Self> {
-        records.into_iter().max_by_key(|record| (record.sequence, record.end))
+    pub(crate) fn best(records: impl IntoIterator<Item = Self>) -> Option<Self> {
+        records.into_iter().max_by_key(|signed| (signed.record.sequence, signed.record.end))
     }
 }
 

@@ -2,37 +2,61 @@
 
 use core::time::Duration;
 use std::collections::HashMap;
+use std::sync::Arc;
 
+use blockraft_blocks::Cid;
+use blockraft_blocks::cid::ParseCidError;
+use blockraft_blocks::multihash::ParseMultihashError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Invalid, Off, Unreachable};
 use blockraft_node::swarm::{Resolved, SwarmError};
 use blockraft_node::{Consistency, Node};
 use libp2p::PeerId;
 use parking_lot::Mutex;
-use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use crate::address::{ipns_name, parse_id};
 use crate::dns::Dns;
-use crate::host::Host;
 use crate::names::binding::Bound;
-use crate::names::record::{Record, dht_key};
+use crate::names::publisher::Publisher;
+use crate::names::record::Signed;
+use crate::names::routing::{Routing, best_of};
+use crate::names::signer::Signer;
 
 #[derive(Debug)]
 pub(crate) struct Resolver {
     node: Node,
-    /// `None` without a DHT.
-    host: Option<Host>,
+    routings: Arc<[Routing]>,
+    signer: Signer,
     /// `None` without DNSLink.
     dns: Option<Dns>,
-    /// The values of foreign names, each with the end of the TTL.
-    cache: Mutex<HashMap<PeerId, (String, Instant)>>,
+    /// The records of foreign names, each with the end of the TTL.
+    cache: Mutex<HashMap<PeerId, (Signed, Instant)>>,
     lookups: Semaphore,
 }
 
 impl Resolver {
-    pub(crate) fn new(node: Node, host: Option<Host>, dns: Option<Dns>) -> Self {
-        Self { node, host, dns, cache: Mutex::default(), lookups: Semaphore::new(LOOKUPS_MAX) }
+    pub(crate) fn new(publisher: &Publisher, dns: Option<Dns>) -> Self {
+        let (Publisher { node, routings, keys, .. }, lookups) = (publisher.clone(), Semaphore::new(LOOKUPS_MAX));
+        Self { node, routings, signer: Signer::new(keys), dns, cache: Mutex::default(), lookups }
+    }
+
+    /// The value and the signed record of a name. No router is asked, since a router may be the one that asks.
+    pub(crate) async fn record(&self, name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
+        let id = parse_id(name).ok_or_else(|| Invalid.because(format!("{name:?} is no IPNS name such as k51…")))?;
+        // A signed record stays true, so readers get one without a quorum too.
+        let consistency =
+            if self.node.current_leader().is_some() { Consistency::default() } else { Consistency::Local };
+        let mut own = None;
+        if let Some(bound) = Bound::read(&self.node, id, consistency).await? {
+            let current = bound.current(&self.node).await?;
+            own = self.signer.sign(id, bound.binding, current).await?;
+        }
+        let (ttl, signed) = match own {
+            Some(signed) => (signed.record.ttl_left(), signed),
+            None => self.look_up(id, true, Routing::is_dht).await?,
+        };
+        Ok((Resolved::new(signed.record.value, ttl), signed.bytes))
     }
 
     pub(crate) async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError> {
@@ -46,7 +70,7 @@ impl Resolver {
             };
             resolved = Resolved::new(format!("{}{rest}", step.path.trim_end_matches('/')), resolved.ttl.min(step.ttl));
         }
-        if resolved.path.starts_with("/ipfs/") {
+        if resolved.path.starts_with("/ipfs/") && is_path(&resolved.path) {
             return Ok(resolved);
         }
         Err(Absent.because(format!("{name} leads to no path under /ipfs/ within {DEPTH_MAX} names")))
@@ -57,45 +81,51 @@ impl Resolver {
         if let Some(bound) = Bound::read(&self.node, id, consistency).await? {
             return Ok(Resolved::new(bound.current(&self.node).await?.value, bound.binding.ttl()));
         }
-        let off = || Off.because("the names of others resolve through the DHT: set swarm_bootstrap in blockraft.toml");
-        let host = self.host.as_ref().ok_or_else(off)?;
+        if self.routings.is_empty() {
+            return Err(
+                Off.because("the names of others resolve only with swarm_bootstrap or swarm_routers in blockraft.toml")
+            );
+        }
+        let (ttl, signed) = self.look_up(id, may_be_cached, |_| true).await?;
+        Ok(Resolved::new(signed.record.value, ttl))
+    }
+
+    /// The best record on the network, and how long the record may be cached.
+    async fn look_up(
+        &self,
+        id: PeerId,
+        may_be_cached: bool,
+        is_asked: fn(&Routing) -> bool,
+    ) -> Result<(Duration, Signed), SwarmError> {
         let cached = || {
-            let (value, end) = self.cache.lock().get(&id).filter(|_| may_be_cached)?.clone();
-            Some(Resolved::new(value, end.checked_duration_since(Instant::now())?))
+            let (signed, end) = self.cache.lock().get(&id).filter(|_| may_be_cached)?.clone();
+            Some((end.checked_duration_since(Instant::now())?, signed))
         };
         if let Some(cached) = cached() {
             return Ok(cached);
         }
-        let records = host.get(dht_key(id), |bytes| Record::validate(id, bytes, OffsetDateTime::now_utc()));
-        let records = self.in_turn(records).await?;
-        let records = records.map_err(|_| Unreachable.because("no peer of the DHT answers: check swarm_bootstrap"))?;
-        let absent =
-            || Absent.because(format!("could not resolve name: the DHT has no valid record of {}", ipns_name(id)));
-        let Record { value, ttl, end, .. } = Record::best(records).ok_or_else(absent)?;
-        let ttl = ttl.min(CACHE_TIME_MAX).min((end - OffsetDateTime::now_utc()).try_into().unwrap_or_default());
+        let lookups = self.routings.iter().filter(|routing| is_asked(routing)).map(|routing| routing.get(id)).collect();
+        let absent = || Absent.because(format!("could not resolve name: found no valid record of {}", ipns_name(id)));
+        let signed = self.in_turn(best_of(lookups)).await??.ok_or_else(absent)?;
+        let ttl = signed.record.ttl_left().min(CACHE_TIME_MAX);
         let (mut cache, now) = (self.cache.lock(), Instant::now());
         if CACHED_MAX <= cache.len() {
             cache.retain(|_, (_, end)| now < *end);
         }
         if cache.len() < CACHED_MAX || cache.contains_key(&id) {
-            cache.insert(id, (value.clone(), now + ttl));
+            cache.insert(id, (signed.clone(), now + ttl));
         }
-        Ok(Resolved::new(value, ttl))
+        Ok((ttl, signed))
     }
 
     async fn of_domain(&self, domain: &str, may_be_cached: bool) -> Result<Resolved, SwarmError> {
-        let is_label = |label: &str| {
-            (1..=63).contains(&label.len())
-                && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
-        };
-        let domain = domain.strip_suffix('.').unwrap_or(domain);
-        if !(domain.contains('.') && domain.len() <= DOMAIN_BYTES_MAX && domain.split('.').all(is_label)) {
+        if !is_domain(domain) {
             return Err(Invalid.because(format!("{domain:?} is neither an IPNS name such as k51… nor a domain")));
         }
         let off = || Off.because("domain names resolve only with swarm_dnslink = true in blockraft.toml");
-        let (dns, name) = (self.dns.as_ref().ok_or_else(off)?, format!("_dnslink.{domain}."));
+        let (dns, name) = (self.dns.as_ref().ok_or_else(off)?, format!("_dnslink.{}.", domain.trim_end_matches('.')));
         let absent =
-            || Absent.because(format!("could not resolve name: {name} has no TXT record with dnslink=/ipfs/…"));
+            || Absent.because(format!("could not resolve name: {name} has no TXT record with dnslink=/ipfs/CID"));
         if !may_be_cached {
             dns.forget_texts(&name);
         }
@@ -106,12 +136,7 @@ impl Resolver {
                 Unreachable.because(format!("asking DNS for {name}: {error}"))
             }
         })?;
-        // Of several links, the specification takes the first in the order of their texts.
-        let link = links
-            .into_iter()
-            .filter(|link| link.starts_with("/ipfs/") || link.starts_with("/ipns/"))
-            .min()
-            .ok_or_else(absent)?;
+        let link = chosen_link(&links).ok_or_else(absent)?;
         Ok(Resolved::new(link, end.saturating_duration_since(std::time::Instant::now())))
     }
 
@@ -120,6 +145,32 @@ impl Resolver {
         let _place = place.map_err(|_| Unreachable.because("too many names are looked up at once: try again"))?;
         Ok(lookup.await)
     }
+}
+
+/// Of several valid links, the specification takes the first in the order of their texts. A bare CID is an older form.
+pub(crate) fn chosen_link(links: &[String]) -> Option<String> {
+    let bare = || links.iter().map(|link| format!("/ipfs/{link}")).filter(|path| is_path(path)).min();
+    links.iter().filter(|link| is_path(link)).min().cloned().or_else(bare)
+}
+
+/// Whether a path begins with a CID, also of a hash function that no node stores, or with a name.
+fn is_path(path: &str) -> bool {
+    match path.splitn(4, '/').collect::<Vec<_>>()[..] {
+        ["", "ipfs", root, ..] => {
+            matches!(root.parse::<Cid>(), Ok(_) | Err(ParseCidError::Multihash(ParseMultihashError::Unsupported(_))))
+        }
+        ["", "ipns", name, ..] => parse_id(name).is_some() || is_domain(name),
+        _ => false,
+    }
+}
+
+fn is_domain(name: &str) -> bool {
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    };
+    let name = name.strip_suffix('.').unwrap_or(name);
+    name.contains('.') && name.len() <= DOMAIN_BYTES_MAX && name.split('.').all(is_label)
 }
 
 const DEPTH_MAX: usize = 8;

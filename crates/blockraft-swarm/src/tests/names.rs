@@ -13,15 +13,20 @@ use futures::future::{join, join_all};
 use libp2p::identity::Keypair;
 use libp2p::kad;
 use libp2p::kad::store::RecordStore;
+use parking_lot::Mutex;
 use time::OffsetDateTime;
 use tokio::sync::Barrier;
+use tokio::time::sleep;
 
-use crate::address::ipns_name;
+use crate::address::{ipns_name, parse_id};
 use crate::names::binding::{Binding, Bound};
-use crate::names::record::{Record, dht_key};
+use crate::names::record::{Record, Signed, dht_key};
+use crate::names::resolver::chosen_link;
+use crate::names::routing::best_of;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::dns_server::dns_server;
 use crate::tests::member::{Member, cluster, unknown, until};
+use crate::tests::web_server::{Reply, WebServer};
 
 async fn set(node: &Node, cid: Cid) -> String {
     let (name, path) = (Label::new("www").unwrap(), format!("/ipfs/{cid}"));
@@ -66,7 +71,7 @@ async fn a_name_follows_its_reference_after_the_death_of_the_member_that_publish
 #[tokio::test(flavor = "multi_thread")]
 async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
     let (dht, key) = (DhtServer::start().await, Keypair::generate_ed25519());
-    plant(&dht, &key, &key, 1_000_000, "/ipfs/bafkqaaa").await;
+    plant(&dht, &key, &key, ABOVE_CLOCK, "/ipfs/bafkqaaa").await;
     let member = Member::new(|config| dht.join(config)).await;
     member.swarm.add_key("site", Some(key.to_protobuf_encoding().unwrap())).await.unwrap();
     let path = set(&member.node, unknown(1)).await;
@@ -79,14 +84,14 @@ async fn an_imported_key_continues_above_the_record_of_its_earlier_publisher() {
 async fn publishing_waits_for_the_better_record_also_if_another_member_raises_the_sequence() {
     let (barrier, key) = (Arc::new(Barrier::new(2)), Keypair::generate_ed25519());
     let (dht, id) = (DhtServer::pausing(Some(Arc::clone(&barrier))).await, key.public().to_peer_id());
-    plant(&dht, &key, &key, 1_000_000, "/ipfs/bafkqaaa").await;
+    plant(&dht, &key, &key, ABOVE_CLOCK, "/ipfs/bafkqaaa").await;
     let (member, reader) = join(Member::new(|config| dht.join(config)), Member::new(|config| dht.join(config))).await;
     member.swarm.add_key("site", Some(key.to_protobuf_encoding().unwrap())).await.unwrap();
     let path = set(&member.node, unknown(1)).await;
     let raising = async {
         barrier.wait().await;
         let low = Bound::read(&member.node, id, Consistency::Linearizable).await.unwrap().unwrap().binding;
-        let high = Binding { offset: 1_000_000, ..low.clone() };
+        let high = Binding { offset: ABOVE_CLOCK, ..low.clone() };
         assert!(Binding::change(&member.node, id, Some(&low), Some(&high)).await.unwrap());
         barrier.wait().await;
     };
@@ -160,3 +165,92 @@ async fn domains_and_names_chain_and_forged_or_circular_records_resolve_to_nothi
         assert_eq!(plain.swarm.resolve(&off, true).await.unwrap_err().kind, SwarmErrorKind::Off);
     }
 }
+
+#[test]
+fn no_broken_link_hides_a_valid_one() {
+    let valid = format!("/ipfs/{}", unknown(1));
+    for broken in ["", "/ipfs/", "/ipfs/PLACEHOLDER", "/ipfs/undefined", "/ipns/", "/ipns/NAME"] {
+        assert_eq!(chosen_link(&[broken.to_owned()]), None);
+        for link in [valid.clone(), unknown(1).to_string()] {
+            assert_eq!(chosen_link(&[broken.to_owned(), link]).as_ref(), Some(&valid));
+        }
+    }
+}
+
+/// Publishes `www` under the key `self` without a network, and returns the record for readers over HTTP.
+async fn offline(member: &Member, change: impl FnOnce(&mut Publishing)) -> Record {
+    let mut options = Publishing::default();
+    options.allows_offline = true;
+    change(&mut options);
+    let name = member.swarm.publish("self", "www", options).await.unwrap().id;
+    Signed::validate(parse_id(&name).unwrap(), &member.swarm.record(&name).await.unwrap().1).unwrap().record
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_sequence_never_falls_without_old_records_and_no_ttl_outlasts_its_record() {
+    let (member, minute) = (Member::new(|_| {}).await, Duration::from_secs(60));
+    set(&member.node, unknown(1)).await;
+    assert_eq!(member.swarm.publish("self", "www", Publishing::default()).await.unwrap_err().kind, SwarmErrorKind::Off);
+    assert!((5_000..6_000).contains(&offline(&member, |options| options.sequence = Some(5_000)).await.sequence));
+    assert!(1 << 50 < offline(&member, |_| {}).await.sequence);
+    let high = offline(&member, |options| options.sequence = Some(ABOVE_CLOCK)).await;
+    let path = set(&member.node, unknown(2)).await;
+    let last = offline(&member, |options| options.lifetime = minute).await;
+    assert!(ABOVE_CLOCK <= high.sequence && high.sequence < last.sequence && last.value == path);
+    let resolved = member.swarm.resolve(&member.swarm.status().id, true).await.unwrap();
+    assert_eq!([high.ttl, last.ttl, resolved.ttl], [5 * minute, minute, minute]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_takes_a_peer_id_of_any_type_and_keeps_its_former_key() {
+    let (mut member, other) = join(Member::sharing(), Member::sharing()).await;
+    for key in [&include_bytes!("kubo/secp256k1.key")[..], include_bytes!("kubo/ecdsa.key")] {
+        let (former, new) = (member.swarm.status().id, member.swarm.set_peer_key(key.to_vec()).await.unwrap());
+        assert_eq!(member.swarm.set_peer_key(key.to_vec()).await.unwrap(), new);
+        assert!(member.swarm.set_peer_key(vec![1]).await.is_err());
+        member.reopen().await;
+        assert_eq!(other.swarm.connect(&member.address()).await.unwrap(), new.peer_id);
+        assert!(member.swarm.keys().await.unwrap().iter().any(|kept| kept.peer_id == former));
+    }
+    assert_eq!(member.swarm.keys().await.unwrap().len(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_travels_through_a_router_beside_a_silent_and_a_lying_one() {
+    let (key, media) = (Keypair::generate_ed25519(), "application/vnd.ipfs.ipns-record");
+    let (id, ttl) = (key.public().to_peer_id(), Duration::from_secs(3_600));
+    let old = |sequence| Record { sequence, end: OffsetDateTime::now_utc() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
+    let kept = Mutex::new(Signed::validate(id, &old(ABOVE_CLOCK).sign(&key).unwrap()).unwrap());
+    let honest = WebServer::start(move |request| {
+        let mut kept = kept.lock();
+        *kept = Signed::best(Signed::validate(id, &request.body).into_iter().chain([kept.clone()])).unwrap();
+        Reply::ok(media, &kept.bytes)
+    });
+    let lying = WebServer::always(Reply::ok(media, old(u64::MAX).sign(&Keypair::generate_ed25519()).unwrap()));
+    let urls = [WebServer::always(Reply::default().unfinished()).await.url(), honest.await.url(), lying.await.url()];
+    let member = Member::new(|config| config.routers = urls[..2].to_vec());
+    let (member, reader) = join(member, Member::new(|config| config.routers = urls.to_vec())).await;
+    let name = member.swarm.add_key("my blog", Some(key.to_protobuf_encoding().unwrap())).await.unwrap().id;
+    set(&member.node, unknown(1)).await;
+    member.swarm.publish("my blog", "www", Publishing::default()).await.unwrap();
+    assert_eq!(reader.swarm.record(&name).await.unwrap_err().kind, SwarmErrorKind::Absent, "routers form no loop");
+    let path = set(&member.node, unknown(2)).await;
+    until(async || reader.swarm.resolve(&name, false).await.is_ok_and(|resolved| resolved.path == path)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_look_up_waits_briefly_for_a_better_record_and_not_for_a_silent_router() {
+    let after = async |milliseconds| {
+        sleep(Duration::from_millis(milliseconds)).await;
+        let (end, ttl) = (OffsetDateTime::UNIX_EPOCH, Duration::ZERO);
+        Ok(vec![Signed {
+            record: Record { sequence: milliseconds, end, value: String::new(), ttl },
+            bytes: Vec::new(),
+        }])
+    };
+    let best = best_of([after(5_000), after(5_500), after(7_000)].into_iter().collect()).await;
+    assert_eq!(best.unwrap().unwrap().record.sequence, 5_500);
+}
+
+/// A sequence number that the clock doesn't reach.
+const ABOVE_CLOCK: u64 = 1 << 60;

@@ -1,16 +1,24 @@
 //! IPNS records. Kubo 0.40.1 has written the keys, names and records in the folder `kubo`, for these tests alone.
+//! OpenSSL has converted two of the keys to `secp256k1.pem` and `rsa-pkcs1.pem`.
 
 use core::time::Duration;
 
-use libp2p::identity::Keypair;
+use libp2p::identity::{KeyType, Keypair};
 use time::OffsetDateTime;
 
 use crate::address::{ipns_name, parse_id};
+use crate::names::key_format::{decode, ipns_name_of};
 use crate::names::record::Record;
 
-const OF_KUBO: [(&[u8], &str, &[u8]); 2] = [
+const OF_KUBO: [(&[u8], &str, &[u8]); 4] = [
     (include_bytes!("kubo/ed25519.key"), include_str!("kubo/ed25519.name"), include_bytes!("kubo/ed25519.record")),
     (include_bytes!("kubo/rsa.key"), include_str!("kubo/rsa.name"), include_bytes!("kubo/rsa.record")),
+    (
+        include_bytes!("kubo/secp256k1.key"),
+        include_str!("kubo/secp256k1.name"),
+        include_bytes!("kubo/secp256k1.record"),
+    ),
+    (include_bytes!("kubo/ecdsa.key"), include_str!("kubo/ecdsa.name"), include_bytes!("kubo/ecdsa.record")),
 ];
 
 const NOW: OffsetDateTime = OffsetDateTime::UNIX_EPOCH;
@@ -22,11 +30,33 @@ fn keys_and_records_of_kubo_are_read_and_signed_alike() {
         assert_eq!(ipns_name(key.public().to_peer_id()), name.trim());
         let record = Record::validate(id, bytes, NOW).unwrap();
         assert_eq!((record.sequence, &*record.value, record.ttl), (7, "/ipfs/bafkqaaa", Duration::from_secs(90)));
-        // Both kinds of signature are deterministic, and Kubo writes the fields of version 1 first.
+        // Kubo's signatures are deterministic except with ECDSA, and Kubo writes the fields of version 1 first.
         let signed = record.sign(&key).unwrap();
-        assert!(bytes.ends_with(&signed));
+        assert!(key.key_type() == KeyType::Ecdsa || bytes.ends_with(&signed));
         assert_eq!(Record::validate(id, &signed, NOW), Some(record));
     }
+}
+
+#[test]
+fn a_key_has_the_same_name_in_every_format() {
+    for (place, pem) in [
+        (0, include_str!("kubo/ed25519.pem")),
+        (1, include_str!("kubo/rsa.pem")),
+        (1, include_str!("kubo/rsa-pkcs1.pem")),
+        (2, include_str!("kubo/secp256k1.pem")),
+        (3, include_str!("kubo/ecdsa.pem")),
+    ] {
+        let ((key, name, _), of_windows) = (OF_KUBO[place], format!("\u{feff}{}", pem.replace('\n', "\r\n")));
+        assert_eq!(decode(key).unwrap().1, key);
+        for bytes in [key, pem.as_bytes(), of_windows.as_bytes()] {
+            assert_eq!(ipns_name_of(bytes).unwrap(), name.trim());
+            assert!(ipns_name_of(&bytes[..bytes.len() / 2]).is_err());
+        }
+    }
+    let key = OF_KUBO[0].0;
+    let long = |last: &[u8]| decode(&[&[8, 1, 0x12, 96], &key[4..], last].concat());
+    assert_eq!(long(&key[36..]).unwrap().1, key);
+    assert!(long(&[0; 32]).is_err());
 }
 
 #[test]
@@ -35,7 +65,7 @@ fn no_ended_foreign_or_changed_record_is_taken() {
         let id = parse_id(name.trim()).unwrap();
         let record = Record::validate(id, bytes, NOW).unwrap();
         assert_eq!(Record::validate(id, bytes, record.end), None);
-        assert_eq!(Record::validate(id, OF_KUBO[1 - place].2, NOW), None);
+        assert_eq!(Record::validate(id, OF_KUBO[place ^ 1].2, NOW), None);
         assert_eq!(Record::validate(id, &[bytes, &[0x78, 0].repeat(6_000)].concat(), NOW), None, "too long");
         // The value stands in a field of version 1, and in the signed data.
         let values = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(b"bafkqaaa")).collect::<Vec<_>>();

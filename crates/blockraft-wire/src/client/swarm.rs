@@ -75,6 +75,23 @@ pub enum SwarmOperation {
         /// The owner and the expiry.
         terms: PinTerms,
     },
+    /// As [`Publish`](Self::Publish), with further options.
+    PublishWith {
+        /// The name of the key.
+        key: String,
+        /// The name of the reference.
+        reference: String,
+        /// How long a record is valid; `None` for the node's default.
+        lifetime_seconds: Option<u64>,
+        /// How long readers may cache a record; `None` for the node's default.
+        ttl_seconds: Option<u64>,
+        /// The least sequence number; `None` for the node's default.
+        sequence: Option<u64>,
+        /// Whether the request succeeds without a record in the DHT or at a router.
+        allows_offline: bool,
+    },
+    /// Make this the key `self`, and keep the former key under another name.
+    SetPeerKey(PrivateKey),
 }
 
 /// The answer to a [`SwarmOperation`]. The order of the variants is part of the wire format.

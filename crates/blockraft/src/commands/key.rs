@@ -1,7 +1,5 @@
 //! `blockraft key`.
 
-mod file;
-
 use std::path::PathBuf;
 
 use blockraft_client::{ClusterKey, KeyChange, KeySet, NodeId, SwarmError, SwarmFault};
@@ -14,7 +12,7 @@ use crate::exit::{Exit, Failure, causes};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
-use crate::typed;
+use crate::{key_file, typed};
 
 /// Keys for IPNS names. Each member with a swarm keeps them as files; they enter neither the log nor a backup.
 #[derive(Debug, Subcommand)]
@@ -22,7 +20,7 @@ use crate::typed;
 pub(crate) enum KeyCommand {
     /// Make a new key, and store it on all members
     Gen(GenArguments),
-    /// Store the output of `ipfs key export` on all members
+    /// Store the output of `ipfs key export`, or a key in PEM, on all members
     Import(ImportArguments),
     /// Write a private key to a file or a pipe
     Export(ExportArguments),
@@ -112,7 +110,7 @@ pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit
             report(&name, "stored", &made, "copy", output)
         }
         KeyCommand::Import(ImportArguments { name, file, connection }) => {
-            let key = file::read(&file)?;
+            let key = key_file::read(&file)?;
             let stored = with_keys(&connection, async |keys| keys.import(&name, key).await.map_err(failure)).await?;
             report(&name, "stored", &stored, "copy", output)
         }
@@ -141,14 +139,14 @@ async fn with_keys<T>(
 async fn export(arguments: ExportArguments, output: &mut Output) -> Result<Exit, Failure> {
     let ExportArguments { name, output: path, keys } = arguments;
     if path.is_none() {
-        file::check_stdout(output.format())?;
+        key_file::check_stdout(output.format())?;
     }
     let exporting = async |keys: KeySet| Ok((keys.get(&name)?.id.clone(), keys.export(&name).await?));
     let (id, key) = keys.with(async |keys| exporting(keys).await.map_err(|error| swarm_failure(&error))).await?;
     match path {
-        None => file::print(&key, output)?,
+        None => key_file::print(&key, output)?,
         Some(path) => {
-            file::write(&key, &path)?;
+            key_file::write(&key, &path)?;
             let file = path.display().to_string();
             output.line(
                 format_args!("{id}  {}  written to {}", escaped(&name), escaped(&file)),
@@ -190,7 +188,7 @@ async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<
             Ok(mut copied) => {
                 print(name, "copied", &copied, output)?;
                 copied.left.retain(|node, _| !list.unasked.contains_key(node));
-                exit = exit.max(warn_of_members(copied.left.values(), &format!("copy {name}"), output));
+                exit = exit.max(warn_of_members(copied.left.values(), &format!("copy {}", shell_word(name)), output));
             }
             Err(error) => {
                 exit = exit.max(exit_of(&error));
@@ -204,7 +202,7 @@ async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<
 /// Prints a change, and the command that finishes it at the other members.
 fn report(name: &str, outcome: &str, change: &KeyChange, later: &str, output: &mut Output) -> Result<Exit, Failure> {
     print(name, outcome, change, output)?;
-    Ok(warn_of_members(change.left.values(), &format!("{later} {name}"), output))
+    Ok(warn_of_members(change.left.values(), &format!("{later} {}", shell_word(name)), output))
 }
 
 fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<(), Failure> {
@@ -228,6 +226,12 @@ fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, later: &str
         }
     }
     exit
+}
+
+/// The name of a key within a suggested command.
+pub(crate) fn shell_word(name: &str) -> String {
+    let is_plain = name.chars().all(|letter| letter.is_alphanumeric() || "._-".contains(letter));
+    if is_plain { name.to_owned() } else { format!("'{}'", name.replace('\'', r"'\''")) }
 }
 
 fn ids(nodes: &[NodeId]) -> Vec<u64> {

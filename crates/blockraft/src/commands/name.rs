@@ -8,7 +8,7 @@ use blockraft_input::{duration, value};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::commands::key::KeysArguments;
+use crate::commands::key::{KeysArguments, shell_word};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
@@ -19,7 +19,7 @@ use crate::typed;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum NameCommand {
-    /// Publish a reference under a key from now on, and wait for the first record in the DHT
+    /// Publish a reference under a key from now on, and wait for the first record in the DHT or at a router
     Publish(PublishArguments),
     /// End the publishing under a key; the last record stays valid until its end
     Unpublish(KeyArguments),
@@ -34,9 +34,15 @@ pub(crate) struct PublishArguments {
     /// How long each record is valid; 48h by default
     #[arg(short = 't', long, value_name = "TIME", value_parser = parse_time)]
     lifetime: Option<Duration>,
-    /// How long readers may cache a record; by default 5m, or the lifetime if that is shorter
+    /// How long readers may cache a record; 5m by default, and the lifetime at most
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     ttl: Option<Duration>,
+    /// The least sequence number; by default the Unix time in microseconds
+    #[arg(long, value_name = "N")]
+    sequence: Option<u64>,
+    /// Succeed even if only the cluster's gateways serve the name
+    #[arg(long)]
+    allow_offline: bool,
     #[command(flatten)]
     key: KeyArguments,
 }
@@ -89,7 +95,8 @@ pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<Exi
 }
 
 async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Output) -> Result<(), Failure> {
-    let PublishArguments { reference, lifetime, ttl, key: KeyArguments { key, .. } } = arguments;
+    let PublishArguments { reference, lifetime, ttl, sequence, allow_offline, key: KeyArguments { key, .. } } =
+        arguments;
     typed::warn_of_label(reference, output);
     let lacking = &keys.get(key).map_err(|error| swarm_failure(&error))?.lacking;
     if key != SELF_KEY {
@@ -97,16 +104,17 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
         let lack = (!lacking.is_empty()).then(|| format!("the key is missing at {}", nodes(lacking)));
         for warning in lack.into_iter().chain(unasked) {
             output.warn(escaped(format_args!(
-                "{warning}; only members with the key publish: `blockraft key copy {key}`"
+                "{warning}; only members with the key publish: `blockraft key copy {}`",
+                shell_word(key)
             )));
         }
     }
     let mut times = RecordTimes::default();
-    (times.lifetime, times.ttl) = (*lifetime, *ttl);
+    (times.lifetime, times.ttl, times.sequence, times.allows_offline) = (*lifetime, *ttl, *sequence, *allow_offline);
     let IpnsKey { id, .. } = keys.publish(key, reference, times).await.map_err(|error| match &error {
         SwarmError::Failed { fault: SwarmFault::Unreachable, .. } => {
             Failure { exit: Exit::Unknown, ..swarm_failure(&error) }
-                .hint("the reference is published: its record follows when peers of the DHT answer")
+                .hint("the reference is published: its record follows when the DHT or a router takes it")
         }
         SwarmError::Failed { fault: SwarmFault::Absent, .. } => swarm_failure(&error)
             .hint("a name follows a reference, and not a CID: `blockraft ref set NAME CID` sets one"),
@@ -132,7 +140,8 @@ Examples:
   blockraft name resolve k51…
   blockraft name unpublish --key site
 
-Publishing needs swarm_bootstrap. Only the client `admin` may publish and unpublish. In a large DHT,
+Publishing needs swarm_bootstrap, swarm_routers or --allow-offline.
+Only the client `admin` may publish and unpublish. In a large DHT,
 `publish` and `resolve` may take a minute beyond --timeout. A name shares no content: see swarm_share.
 
 JSON: {\"id\": the IPNS name, \"key\", \"reference\": null after unpublish};

@@ -8,6 +8,7 @@ use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use crate::commands::key::shell_word;
 use crate::commands::pin::{NAME_BYTES_MAX, failure, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::exit::{Exit, Failure, causes, of_graph};
@@ -291,7 +292,7 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
                     "{reference} is published as {}, whose last record stays valid until its end; set the reference \
                      again, or run `blockraft name unpublish --key {}`",
                     key.id,
-                    key.name.as_ref().unwrap_or(&key.id)
+                    shell_word(key.name.as_ref().unwrap_or(&key.id))
                 )));
             }
         }

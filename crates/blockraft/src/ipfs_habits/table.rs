@@ -39,7 +39,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("key sign, key verify", "keys only sign IPNS records; `blockraft key export NAME` gives a key to other programs"),
     ("name get, name inspect", "records aren't shown; `blockraft name resolve NAME` prints the value of a name"),
     ("name put", "members sign their own records: `blockraft name publish --key NAME REFERENCE`"),
-    ("name pubsub", "names travel through the DHT alone: `blockraft name publish --key NAME REFERENCE`"),
+    ("name pubsub", "names travel through the DHT and routers: `blockraft name publish --key NAME REFERENCE`"),
     ("log", "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
     ("mount", "nothing can be mounted; `blockraft get CID/` writes a file or folder to the disk"),
     ("object", "use `blockraft dag get CID` or `blockraft dag put FILE`"),
@@ -128,7 +128,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("ls", "--headers --long -l --resolve-type --size --stream -s", FOLDER),
     (
         "name publish",
-        "--allow-delegated --allow-offline --resolve --sequence --v1compat",
+        "--allow-delegated --resolve --v1compat",
         "the members make and renew the records; leave the option out",
     ),
     ("name publish", "--quieter -Q", "for scripts, use `blockraft name publish --json --key NAME REFERENCE`"),
@@ -167,7 +167,8 @@ pub(super) const SURPLUS: &str = "ARGUMENT";
 
 const FOLDER: &str = "`blockraft files CID` lists a folder; `blockraft ls` lists all blocks";
 const NO_FILESTORE: &str = "there is no filestore: `blockraft add FILE` copies the bytes to every member";
-const KEY_FORMAT: &str = "key files have the default format of ipfs, with Ed25519 or RSA; leave the option out";
+const KEY_FORMAT: &str =
+    "an import detects format and type, and an export has the default format; leave the option out";
 const KEY_LIST: &str = "the IPNS names are always printed; leave the option out";
 const PROGRESS: &str = "a terminal shows the progress of files and folders by default; leave the option out";
 const SETTINGS: &str = "edit blockraft.toml in the data directory; `blockraft config show` lists the settings";

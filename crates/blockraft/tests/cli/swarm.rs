@@ -112,6 +112,38 @@ fn a_key_travels_in_files_that_only_their_owner_reads() {
     assert_eq!(names, ["self", "site"]);
 }
 
+/// Kubo 0.40.1 has made the keys, for this test alone.
+#[test]
+fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
+    let own = "CAESQJMHsQpH/cCdENULmnZymIqLLGBMIEacU0Hkg3D/CKfh3ALwB9EQd7WoJj87UJ4k0sZQyYfhmtIPkSlCxjS7AVU=";
+    let blog = "MCAESQCmMXHqgbiIfLe/Jzgds7AbiRH0dTgf2HQv5Qdk1XQSUEtFe+1OOyZKaPpkSkSIVVM+YNVV4FChAmb+F3GXYMY4=";
+    let (node, peer_id) = (node_with(FETCHING), "12D3KooWQdCTev3PP9JCV3fnni4mJbzM4Q78P8amsaFb8ntisQvQ");
+    let write = |path: &str, bytes: &[u8]| fs::write(node.folder().join(path), bytes).unwrap();
+    fs::create_dir_all(node.folder().join("kubo/keystore")).unwrap();
+    write("kubo/config", format!(r#"{{"Identity":{{"PrivKey":"{own}"}}}}"#).as_bytes());
+    write("kubo/keystore/key_nv4saytmn5tq", &multibase::decode(blog).unwrap().1);
+    let import = |options: &[&str], code, outcomes: [&str; 2]| {
+        let run = node.run(&[&["import", "--json", "--keys", "kubo"], options].concat());
+        let told: Vec<_> = run.objects().into_iter().map(|line| line["outcome"].clone()).collect();
+        assert!(run.code == code && told == outcomes, "{options:?}: {} {}", run.text(), run.stderr);
+    };
+    let former = node.done(&["key", "list"])[0]["id"].clone();
+    import(&["--peer-id", "1", "--dry-run"], 0, ["would be stored"; 2]);
+    node.done(&["key", "gen", "my blog"]);
+    import(&["--peer-id", "2"], 1, ["stays behind"; 2]);
+    node.done(&["key", "rm", "my blog"]);
+    import(&[], 0, ["stored", "stays behind"]);
+    import(&["--peer-id", "1"], 0, ["present", "stored"]);
+    import(&["--peer-id", "1"], 0, ["present"; 2]);
+    assert!(node.run(&["import", "--keys", "kubo", "--peer-id", "2"]).text().contains("node 1 has this peer id"));
+    assert!(node.done(&["key", "list"]).iter().any(|key| key["id"] == former));
+
+    let cid = node.put(b"site");
+    node.done(&["ref", "set", "www", &cid]);
+    node.done(&["name", "publish", "--key", "self", "--allow-offline", "--sequence", "5000", "www"]);
+    assert_eq!(node.done(&["name", "resolve", peer_id])[0]["path"], format!("/ipfs/{cid}"));
+}
+
 /// The only peer keeps no records, so the name is published without one.
 #[test]
 fn a_published_name_resolves_and_keeps_its_key() {

@@ -141,9 +141,10 @@ async fn keys_are_made_and_listed_in_the_chosen_base() {
 async fn publishing_sets_the_keys_reference_and_a_refusal_moves_none() {
     let (served, absent) = (serve().await, remote("far").to_string());
     let swarm = FakeSwarm::attach(&served.node);
-    let told = served.post("name/publish?arg=/ipfs/bafkqaaa&lifetime=1h0m0s&ttl=7s").await.json();
+    let told = served.post("name/publish?arg=/ipfs/bafkqaaa&lifetime=1h0m0s&ttl=7s&sequence=9").await.json();
     assert_eq!(told, json!({ "Name": key("self").id, "Value": "/ipfs/bafkqaaa" }));
     let times = swarm.state.lock().publishing.unwrap();
+    assert_eq!(times.sequence, Some(9));
     assert_eq!((times.lifetime.as_secs(), times.ttl.as_secs()), (3_600, 7));
     let unchecked = format!("name/publish?arg={absent}&resolve=false");
     swarm.state.lock().publish_error = Some(SwarmErrorKind::Invalid);

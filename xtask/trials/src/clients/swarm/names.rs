@@ -80,7 +80,7 @@ fn imported_key(plan: &Plan<'_>, scene: &Scene, reader: &Peer) -> Result<()> {
     let (node, members, publisher) = (scene.nodes[2], &scene.stage.members, scene.peer(Role::Seeker)?);
     let (old, new) = (page(node, "from Kubo")?, page(node, "from the cluster")?);
     let name = publisher.ipfs(&["key", "gen", "moved"])?;
-    publisher.ipfs(&["name", "publish", "--key=moved", "--resolve=false", "--sequence=1000000000", &old])?;
+    publisher.ipfs(&["name", "publish", "--key=moved", "--resolve=false", "--sequence=1000000000000000000", &old])?;
     until_resolved(reader, &name, &old)?;
     let path = reader.ipfs_at(node, &["name", "resolve", &name])?;
     ensure!(path == format!("/ipfs/{old}"), "the node resolves Kubo's name to {path}");

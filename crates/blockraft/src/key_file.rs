@@ -14,29 +14,28 @@ use crate::exit::{Exit, Failure};
 use crate::output::{Format, Output};
 
 /// Reads a key from a file, or from standard input for `-`.
-pub(super) fn read(path: &Path) -> Result<PrivateKey, Failure> {
+pub(crate) fn read(path: &Path) -> Result<PrivateKey, Failure> {
     let (mut bytes, limit) = (Vec::new(), PRIVATE_KEY_BYTES_MAX as u64 + 1);
     let read = match path == Path::new("-") {
         true => io::stdin().take(limit).read_to_end(&mut bytes),
         false => File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)),
     };
     read.map_err(|error| Failure::failed(format_args!("reading {}", path.display()), &error))?;
-    let is_pem = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).trim_ascii().starts_with(b"-----BEGIN");
-    PrivateKey::new(bytes).filter(|key| !is_pem && !key.expose().is_empty()).ok_or_else(|| Failure {
+    PrivateKey::new(bytes).filter(|key| !key.expose().is_empty()).ok_or_else(|| Failure {
         exit: Exit::Failed,
-        message: format!("{} holds no key in the form of libp2p", path.display()),
-        hint: Some("use the file of `blockraft key export`, or of `ipfs key export` without --format".to_owned()),
+        message: format!("{} holds no private key", path.display()),
+        hint: Some("use the file of `blockraft key export` or `ipfs key export`, or PEM".to_owned()),
     })
 }
 
 /// Writes a new file that only its owner can read.
-pub(super) fn write(key: &PrivateKey, path: &Path) -> Result<(), Failure> {
+pub(crate) fn write(key: &PrivateKey, path: &Path) -> Result<(), Failure> {
     write_secret(path, key.expose())
         .map_err(|error| Failure::failed(format_args!("writing {}", path.display()), &error))
 }
 
 /// Refuses a standard output that is no place for a key.
-pub(super) fn check_stdout(format: Format) -> Result<(), Failure> {
+pub(crate) fn check_stdout(format: Format) -> Result<(), Failure> {
     let reason = match format {
         Format::Json => "a key is no JSON",
         Format::Text if io::stdout().is_terminal() => "a private key isn't written to a terminal",
@@ -46,7 +45,7 @@ pub(super) fn check_stdout(format: Format) -> Result<(), Failure> {
 }
 
 /// Writes a key to standard output. A file behind it is closed to other users first.
-pub(super) fn print(key: &PrivateKey, output: &mut Output) -> Result<(), Failure> {
+pub(crate) fn print(key: &PrivateKey, output: &mut Output) -> Result<(), Failure> {
     let restrict = || {
         let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         if file.metadata()?.is_file() { file.set_permissions(Permissions::from_mode(0o600)) } else { Ok(()) }

@@ -1,0 +1,68 @@
+//! Signed IPNS records, for the gateway and for delegated routing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{Path, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
+use blockraft_graph::path::ContentPath;
+
+use crate::gateway::headers::{disposition, is_known};
+use crate::gateway::named::{refusal, swarm_of};
+use crate::gateway::query::Query;
+use crate::gateway::refusal::Refusal;
+use crate::gateway::site::limit_age;
+use crate::served::Served;
+use crate::visibility::Visibility;
+
+/// Answers `/routing/v1/ipns/NAME`.
+pub(crate) async fn routed(State(served): State<Arc<Served>>, Path(name): Path<String>, request: Parts) -> Response {
+    serve(&served, &name, &request).await
+}
+
+pub(crate) async fn serve(served: &Served, name: &str, request: &Parts) -> Response {
+    let (mut response, age) = match find(served, name, Visibility::of(served, request)).await {
+        Ok((record, ttl)) => (answer(record, name, request), ttl),
+        Err(refusal) => (refusal.into_response(), Duration::ZERO),
+    };
+    limit_age(response.headers_mut(), age);
+    response.headers_mut().append(header::VARY, HeaderValue::from_static("Accept"));
+    response
+}
+
+async fn find(served: &Served, name: &str, visibility: Visibility) -> Result<(Vec<u8>, Duration), Refusal> {
+    let swarm = swarm_of(&served.node)?;
+    if name.contains('/') {
+        return Err(Refusal::new(StatusCode::BAD_REQUEST, "an IPNS record has no paths: ask for the name alone"));
+    }
+    let found = swarm.record(name).await;
+    if visibility == Visibility::Shared {
+        // A record tells a CID, and the cause of a failure would tell the names of the cluster from others.
+        let hidden = || Refusal::new(StatusCode::NOT_FOUND, "no public record of this name");
+        let path: ContentPath =
+            found.as_ref().ok().and_then(|(value, _)| value.path.parse().ok()).ok_or_else(hidden)?;
+        if !visibility.includes_root(served, &path.root).await.unwrap_or(false) {
+            return Err(hidden());
+        }
+    }
+    found.map(|(value, record)| (record, value.ttl)).map_err(refusal)
+}
+
+fn answer(record: Vec<u8>, name: &str, request: &Parts) -> Response {
+    let etag = format!("\"{}\"", Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, &record)));
+    if is_known(&request.headers, &etag) {
+        return (StatusCode::NOT_MODIFIED, [(header::ETAG, etag)]).into_response();
+    }
+    let (query, usual) = (Query::parse(request.uri.query().unwrap_or_default()), format!("{name}.ipns-record"));
+    let attachment = disposition("attachment", query.filled("filename").unwrap_or(&usual));
+    let headers = [
+        (header::CONTENT_TYPE, "application/vnd.ipfs.ipns-record"),
+        (header::CONTENT_DISPOSITION, attachment.as_str()),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::ETAG, etag.as_str()),
+    ];
+    (headers, record).into_response()
+}

@@ -1,0 +1,89 @@
+//! Where IPNS records are kept: in the DHT, and at delegated routers.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_node::swarm::SwarmError;
+use blockraft_node::swarm::SwarmErrorKind::{Off, Unreachable};
+use futures::stream::{FuturesUnordered, StreamExt};
+use libp2p::PeerId;
+use tokio::time::sleep;
+
+use crate::host::Host;
+use crate::names::record::{Signed, dht_key};
+use crate::routers::Router;
+
+#[derive(Clone, Debug)]
+pub(crate) enum Routing {
+    Dht(Box<Host>),
+    Router(Arc<Router>),
+}
+
+impl Routing {
+    pub(crate) fn all(dht: Option<&Host>, routers: &[Arc<Router>]) -> Arc<[Self]> {
+        let dht = dht.map(|host| Self::Dht(Box::new(host.clone())));
+        dht.into_iter().chain(routers.iter().cloned().map(Self::Router)).collect()
+    }
+
+    pub(crate) const fn is_dht(&self) -> bool {
+        matches!(self, Self::Dht(_))
+    }
+
+    /// The valid records of a name.
+    pub(crate) async fn get(&self, id: PeerId) -> Result<Vec<Signed>, SwarmError> {
+        match self {
+            Self::Dht(host) => {
+                let found = host.get(dht_key(id), |bytes| Signed::validate(id, bytes)).await;
+                found.map_err(|_| Unreachable.because("no peer of the DHT answers: check swarm_bootstrap"))
+            }
+            Self::Router(router) => {
+                let found = router.get_record(id).await.map_err(|reason| unreachable(router, &reason))?;
+                Ok(found.and_then(|bytes| Signed::validate(id, &bytes)).into_iter().collect())
+            }
+        }
+    }
+
+    /// Offers a record. An error means no acknowledgement, which the DHT never gives: only a look-up tells then.
+    /// The kind is `Off` for a router that takes no records.
+    pub(crate) async fn put(&self, id: PeerId, record: Vec<u8>) -> Result<(), SwarmError> {
+        match self {
+            Self::Dht(host) => {
+                host.put(dht_key(id), record).await;
+                Err(Unreachable.because(NOT_STORED))
+            }
+            Self::Router(router) => match router.put_record(id, record).await {
+                Ok(true) => Ok(()),
+                Ok(false) => Err(Off.because(format!("{} takes no IPNS records: check swarm_routers", router.name()))),
+                Err(reason) => Err(unreachable(router, &reason)),
+            },
+        }
+    }
+}
+
+/// The best record of look-ups that run side by side. Without a record, any failure is the result.
+pub(crate) async fn best_of(
+    mut lookups: FuturesUnordered<impl Future<Output = Result<Vec<Signed>, SwarmError>>>,
+) -> Result<Option<Signed>, SwarmError> {
+    let mut failure = None;
+    while let Some(found) = lookups.next().await {
+        match found {
+            Ok(found) if found.is_empty() => {}
+            Ok(found) => {
+                let later: Vec<_> = lookups.take_until(sleep(GRACE)).collect().await;
+                return Ok(Signed::best(later.into_iter().flatten().flatten().chain(found)));
+            }
+            Err(error) => failure = Some(error),
+        }
+    }
+    failure.map_or(Ok(None), Err)
+}
+
+fn unreachable(router: &Router, reason: &str) -> SwarmError {
+    Unreachable.because(format!("{}: {reason}; check swarm_routers", router.name()))
+}
+
+const NOT_STORED: &str =
+    "no peer of the DHT has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_dht";
+
+/// How long the first record waits for a better one from elsewhere.
+const GRACE: Duration = Duration::from_secs(1);

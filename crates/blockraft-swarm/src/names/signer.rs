@@ -1,0 +1,56 @@
+//! Records of the cluster's own names, for readers over HTTP.
+
+use core::time::Duration;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use blockraft_node::swarm::SwarmError;
+use blockraft_node::swarm::SwarmErrorKind::Failed;
+use libp2p::PeerId;
+use libp2p::identity::Keypair;
+use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use crate::names::binding::{Binding, Current};
+use crate::names::keys::Keys;
+use crate::names::record::Signed;
+
+/// Strangers may ask, so each key is read, and each value signed, once in [`REUSE_TIME`].
+#[derive(Debug)]
+pub(crate) struct Signer {
+    keys: Arc<Keys>,
+    recent: Arc<Mutex<Recent>>,
+}
+
+#[derive(Debug, Default)]
+struct Recent {
+    read: Option<Instant>,
+    keys: HashMap<PeerId, (Keypair, Option<Signed>)>,
+}
+
+impl Signer {
+    pub(crate) fn new(keys: Arc<Keys>) -> Self {
+        Self { keys, recent: Arc::default() }
+    }
+
+    /// `None` if this node lacks the key.
+    pub(crate) async fn sign(&self, id: PeerId, binding: Binding, now: Current) -> Result<Option<Signed>, SwarmError> {
+        let (keys, mut recent) = (Arc::clone(&self.keys), Arc::clone(&self.recent).lock_owned().await);
+        let signing = spawn_blocking(move || {
+            if keys.take_change() || recent.read.is_none_or(|read| REUSE_TIME <= read.elapsed()) {
+                recent.keys = keys.all()?.into_values().map(|key| (key.public().to_peer_id(), (key, None))).collect();
+                recent.read = Some(Instant::now());
+            }
+            let Some((key, last)) = recent.keys.get_mut(&id) else { return Ok(None) };
+            if last.as_ref().is_none_or(|last| last.record.sequence != now.sequence) {
+                *last = Some(binding.sign(now, key)?);
+            }
+            Ok(last.clone())
+        });
+        signing.await.map_err(|error| Failed.from_error(&error))?
+    }
+}
+
+/// Well below the shortest lifetime of a record.
+const REUSE_TIME: Duration = Duration::from_secs(10);

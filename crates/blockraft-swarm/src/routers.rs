@@ -1,0 +1,252 @@
+//! The client of delegated routing (`/routing/v1`): providers, the addresses of peers, and IPNS records.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::Cid;
+use bytes::BytesMut;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryFutureExt, TryStreamExt};
+use libp2p::{Multiaddr, PeerId};
+use reqwest::{Response, StatusCode, Url};
+use serde::Deserialize;
+use serde_json::Value;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout_at};
+
+use crate::address::{ipns_name, is_supported, parse_id, without_id};
+use crate::web::{NamedBy, SILENT, Web, has_media, name_of, reason, refusal};
+use crate::web_address::http_url;
+
+/// A server of `swarm_routers`. It shares no places with others, and callers ask all routers side by side.
+#[derive(Debug)]
+pub(crate) struct Router {
+    web: Arc<Web>,
+    url: Url,
+    lookups: Semaphore,
+    /// Places for IPNS records, which look-ups of unknown blocks can't take.
+    names: Semaphore,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Provider {
+    Peer(PeerId, Vec<Multiaddr>),
+    Http(Url),
+}
+
+impl Router {
+    pub(crate) fn all(web: &Arc<Web>, urls: &[Url]) -> Vec<Arc<Self>> {
+        let places = || Semaphore::new(REQUESTS_MAX);
+        let router = |url: &Url| Self { web: Arc::clone(web), url: url.clone(), lookups: places(), names: places() };
+        urls.iter().map(router).map(Arc::new).collect()
+    }
+
+    pub(crate) fn name(&self) -> String {
+        name_of(&self.url)
+    }
+
+    /// The providers of a block, as they arrive. An error is the last item.
+    pub(crate) fn providers(&self, cid: &Cid) -> BoxStream<'_, Result<Provider, String>> {
+        let records = self.records(format!("providers/{cid}?filter-protocols=unknown,{BITSWAP},{GATEWAY}"));
+        let providers = records.map_ok(|record| stream::iter(record.providers()).map(Ok));
+        providers.try_flatten().take(PROVIDERS_MAX).boxed()
+    }
+
+    pub(crate) async fn addresses(&self, peer: PeerId) -> Result<Vec<Multiaddr>, String> {
+        let mut records = self.records(format!("peers/{}", ipns_name(peer)));
+        while let Some(record) = records.try_next().await? {
+            let addresses = record.addresses();
+            if record.peer() == Some(peer) && !addresses.is_empty() {
+                return Ok(addresses);
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// The bytes of an IPNS record, unverified.
+    pub(crate) async fn get_record(&self, name: PeerId) -> Result<Option<Vec<u8>>, String> {
+        let mut answer = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, None).await?;
+        // Without a record, newer servers answer with status 200 and a text.
+        let keeps_none = answer.response.status() == StatusCode::NOT_IMPLEMENTED;
+        if keeps_none || !(answer.is_found()? && has_media(&answer.response, IPNS)) {
+            return Ok(None);
+        }
+        while answer.read(IPNS_BYTES_MAX).await? {}
+        Ok(Some(answer.unread.to_vec()))
+    }
+
+    /// False if the router takes no records.
+    pub(crate) async fn put_record(&self, name: PeerId, record: Vec<u8>) -> Result<bool, String> {
+        let answer = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, Some(&record)).await?;
+        match answer.response.status().as_u16() {
+            200..300 => Ok(true),
+            404 | 405 | 501 => Ok(false),
+            _ => Err(refusal(&answer.response)),
+        }
+    }
+
+    fn records(&self, path: String) -> BoxStream<'_, Result<Record, String>> {
+        let records = async move {
+            let mut answer = self.request(&self.lookups, &path, LISTS, None).await?;
+            if !answer.is_found()? {
+                return Ok(stream::empty().boxed());
+            }
+            if has_media(&answer.response, NDJSON) {
+                return Ok(stream::try_unfold(answer, Answer::next_record).boxed());
+            }
+            while answer.read(LIST_BYTES_MAX).await? {}
+            let list: List = serde_json::from_slice(&answer.unread).map_err(|_| NO_LIST.to_owned())?;
+            let records = list.records.into_iter().flatten().filter_map(|record| serde_json::from_value(record).ok());
+            Ok(stream::iter(records.take(RECORDS_MAX).map(Ok).collect::<Vec<_>>()).boxed())
+        };
+        records.try_flatten_stream().boxed()
+    }
+
+    async fn request<'a>(
+        &self,
+        places: &'a Semaphore,
+        path: &str,
+        media: &str,
+        body: Option<&[u8]>,
+    ) -> Result<Answer<'a>, String> {
+        let (url, end) = (format!("{}routing/v1/{path}", self.url), Instant::now() + ANSWER_TIME_MAX);
+        let _place = timeout_at(end, places.acquire()).await.map_err(|_| SILENT)?.ok();
+        let request = Box::pin(self.web.request(&url, NamedBy::Operator, media, body));
+        let response = timeout_at(end, request).await.map_err(|_| SILENT)??;
+        Ok(Answer { response, end, length: 0, unread: BytesMut::new(), _place })
+    }
+}
+
+/// A body with limits of time and length.
+struct Answer<'a> {
+    response: Response,
+    end: Instant,
+    length: usize,
+    unread: BytesMut,
+    _place: Option<SemaphorePermit<'a>>,
+}
+
+impl Answer<'_> {
+    fn is_found(&self) -> Result<bool, String> {
+        match self.response.status() {
+            StatusCode::OK => Ok(true),
+            StatusCode::NOT_FOUND | StatusCode::NO_CONTENT => Ok(false),
+            _ => Err(refusal(&self.response)),
+        }
+    }
+
+    /// Whether more bytes have come.
+    async fn read(&mut self, length_max: usize) -> Result<bool, String> {
+        let part = timeout_at(self.end, self.response.chunk()).await.map_err(|_| SILENT)?;
+        let Some(part) = part.map_err(|error| reason(&error))? else { return Ok(false) };
+        self.length += part.len();
+        if length_max < self.length {
+            return Err(format!("sent more than {length_max} bytes"));
+        }
+        self.unread.extend_from_slice(&part);
+        Ok(true)
+    }
+
+    /// Skips the lines that are no record of a known form.
+    async fn next_record(mut self) -> Result<Option<(Record, Self)>, String> {
+        let mut searched = 0;
+        loop {
+            let length = match self.unread.iter().skip(searched).position(|byte| *byte == b'\n') {
+                Some(place) => searched + place + 1,
+                None => {
+                    searched = self.unread.len();
+                    if self.read(LIST_BYTES_MAX).await? {
+                        continue;
+                    }
+                    searched
+                }
+            };
+            if length == 0 {
+                return Ok(None);
+            }
+            if let Ok(record) = serde_json::from_slice(&self.unread.split_to(length)) {
+                return Ok(Some((record, self)));
+            }
+            searched = 0;
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct List {
+    #[serde(rename = "Providers", alias = "Peers")]
+    records: Option<Vec<Value>>,
+}
+
+/// A record of the schema `peer`, or of an older schema with a single protocol.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Record {
+    #[serde(rename = "ID")]
+    id: Option<String>,
+    addrs: Option<Vec<String>>,
+    protocols: Option<Vec<String>>,
+    protocol: Option<String>,
+}
+
+impl Record {
+    fn providers(&self) -> Vec<Provider> {
+        let urls = self.addrs.iter().flatten().filter(|_| self.may_speak(GATEWAY)).filter_map(|text| http_url(text));
+        let mut providers: Vec<_> = urls.take(URLS_MAX).map(Provider::Http).collect();
+        let addresses = self.addresses();
+        if self.may_speak(BITSWAP) && (providers.is_empty() || !addresses.is_empty()) {
+            providers.extend(self.peer().map(|peer| Provider::Peer(peer, addresses)));
+        }
+        providers
+    }
+
+    /// Records from a DHT name no protocol.
+    fn may_speak(&self, protocol: &str) -> bool {
+        let mut named = self.protocols.iter().flatten().chain(&self.protocol).peekable();
+        named.peek().is_none() || named.any(|named| named.eq_ignore_ascii_case(protocol))
+    }
+
+    fn peer(&self) -> Option<PeerId> {
+        parse_id(self.id.as_ref().filter(|id| id.len() <= TEXT_BYTES_MAX)?)
+    }
+
+    fn addresses(&self) -> Vec<Multiaddr> {
+        let texts = self.addrs.iter().flatten().filter(|text| text.len() <= TEXT_BYTES_MAX);
+        let addresses = texts.filter_map(|text| Some(without_id(&text.parse().ok()?)));
+        addresses.filter(is_supported).take(ADDRESSES_MAX).collect()
+    }
+}
+
+const BITSWAP: &str = "transport-bitswap";
+
+const GATEWAY: &str = "transport-ipfs-gateway-http";
+
+const NDJSON: &str = "application/x-ndjson";
+
+const LISTS: &str = "application/x-ndjson,application/json";
+
+const IPNS: &str = "application/vnd.ipfs.ipns-record";
+
+const NO_LIST: &str = "sent no list of /routing/v1: check swarm_routers";
+
+/// A router may walk a DHT before it answers.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
+
+const REQUESTS_MAX: usize = 64;
+
+const LIST_BYTES_MAX: usize = 1 << 20;
+
+/// As the IPNS specification has it.
+const IPNS_BYTES_MAX: usize = 10 << 10;
+
+/// The time to decode base 58 grows with the square of the length.
+const TEXT_BYTES_MAX: usize = 512;
+
+const RECORDS_MAX: usize = 1_024;
+
+const PROVIDERS_MAX: usize = 32;
+
+/// The addresses taken from one record.
+const ADDRESSES_MAX: usize = 16;
+
+const URLS_MAX: usize = 4;

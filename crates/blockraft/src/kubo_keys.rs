@@ -1,0 +1,214 @@
+//! The IPNS keys and the peer id of a Kubo repository, for `blockraft import`.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use blockraft_client::{Client, KeySet, NodeId, PrivateKey, SELF_KEY, SwarmError, SwarmFault};
+use blockraft_input::shown::escaped;
+use blockraft_input::text;
+use blockraft_swarm::ipns_name_of;
+use clap::Args;
+use multibase::Base;
+use serde_json::{Value, json};
+
+use crate::connection::ConnectionArguments;
+use crate::exit::{Exit, Failure, causes};
+use crate::member_name::IdOrName;
+use crate::output::Output;
+use crate::swarm_failure::{nodes, swarm_failure};
+use crate::{key_file, typed};
+
+#[derive(Clone, Debug, Args)]
+pub(crate) struct KuboKeys {
+    /// Store the IPNS keys of a Kubo repository, such as ~/.ipfs, on all members
+    #[arg(long, value_name = "REPOSITORY", value_parser = typed::path(), conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
+    keys: Option<PathBuf>,
+    /// Give this member the key `self` of that repository: Kubo's default IPNS name, and from its next start Kubo's peer id
+    #[arg(long, value_name = "MEMBER", requires = "keys", conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
+    peer_id: Option<IdOrName>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Run {
+    Dry,
+    Real,
+}
+
+/// A key of the repository.
+struct Key {
+    /// The IPNS name.
+    id: String,
+    private: PrivateKey,
+    file: PathBuf,
+}
+
+impl KuboKeys {
+    pub(crate) const fn is_asked(&self) -> bool {
+        self.keys.is_some()
+    }
+
+    /// Stores the keys, if asked, and prints a line for each.
+    pub(crate) async fn bring(
+        &self,
+        client: &Client,
+        connection: &ConnectionArguments,
+        output: &mut Output,
+    ) -> Result<Exit, Failure> {
+        self.run(Run::Real, client, connection, output).await
+    }
+
+    /// Prints what [`bring`](Self::bring) would do.
+    pub(crate) async fn preview(
+        &self,
+        client: &Client,
+        connection: &ConnectionArguments,
+        output: &mut Output,
+    ) -> Result<Exit, Failure> {
+        self.run(Run::Dry, client, connection, output).await
+    }
+
+    async fn run(
+        &self,
+        run: Run,
+        client: &Client,
+        connection: &ConnectionArguments,
+        output: &mut Output,
+    ) -> Result<Exit, Failure> {
+        let Some(repository) = &self.keys else { return Ok(Exit::Done) };
+        let files = keystore(repository).map_err(|error| {
+            Failure::failed(format_args!("reading the keystore of {}", escaped(repository.display())), &error)
+                .hint("--keys takes the folder of a Kubo repository, such as ~/.ipfs")
+        })?;
+        let member = connection.id_if_given(self.peer_id.as_ref()).await?;
+        let (set, mut exit) = (client.key_set().await.map_err(|error| swarm_failure(&error))?, Exit::Done);
+        for (name, file) in files {
+            let key = key_file::read(&file).map_err(|failure| failure.message).and_then(|key| Key::new(key, file));
+            let outcome = async { store(&set, &name, key.as_ref()?, run).await }.await;
+            exit = exit.max(print(&name, key.ok(), &outcome, output)?);
+        }
+        let key = identity(repository.join("config"));
+        let outcome = async { store_own(&set, member, key.as_ref()?, run).await }.await;
+        let own_exit = print(SELF_KEY, key.ok(), &outcome, output)?;
+        output.flush()?;
+        if run == Run::Real {
+            if let (Some(member), Ok(_)) = (member, outcome) {
+                output.remark(format_args!("node {member} takes Kubo's peer id when it starts: stop Kubo before"));
+            }
+            output
+                .remark("publish each name at the cluster before Kubo's last record ends: see `blockraft name --help`");
+        }
+        Ok(if member.is_some() { exit.max(own_exit) } else { exit })
+    }
+}
+
+impl Key {
+    fn new(private: PrivateKey, file: PathBuf) -> Result<Self, String> {
+        let id = ipns_name_of(private.expose()).map_err(|error| format!("{}: {error}", file.display()))?;
+        Ok(Self { id, private, file })
+    }
+}
+
+/// The names and files of the keys, in order. A file is named `key_` and the key's name in base 32, or in old repositories
+/// like the key.
+fn keystore(repository: &Path) -> io::Result<Vec<(String, PathBuf)>> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(repository.join("keystore"))? {
+        let entry = entry?;
+        let file = entry.file_name().to_string_lossy().into_owned();
+        let name =
+            file.strip_prefix("key_").and_then(|name| String::from_utf8(Base::Base32Lower.decode(name).ok()?).ok());
+        if !file.starts_with('.') {
+            files.push((name.unwrap_or(file), entry.path()));
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// The key of Kubo's peer id. No error quotes the file.
+fn identity(config: PathBuf) -> Result<Key, String> {
+    let read = File::open(&config).and_then(|file| text::read(file, CONFIG_BYTES_MAX));
+    let read = read.map_err(|error| format!("reading {}: {error}", config.display()))?;
+    let private = serde_json::from_str::<Value>(&read).ok().and_then(|settings| {
+        PrivateKey::new(Base::Base64Pad.decode(settings.pointer("/Identity/PrivKey")?.as_str()?).ok()?)
+    });
+    Key::new(private.ok_or_else(|| format!("{} has no Identity.PrivKey", config.display()))?, config)
+}
+
+/// What became of a key, or why the key stays behind.
+type Outcome = Result<&'static str, String>;
+
+async fn store(set: &KeySet, name: &str, key: &Key, run: Run) -> Outcome {
+    let (list, advice) = (set.list(), format!("run `blockraft key import OTHER_NAME {}`", key.file.display()));
+    let known =
+        list.keys.iter().find(|known| known.id == key.id && known.name.as_ref().is_some_and(|name| name != SELF_KEY));
+    if known.is_none() && list.keys.iter().any(|other| other.name.as_deref() == Some(name)) {
+        return Err(format!("the cluster has another key of this name: {advice}"));
+    }
+    if known.is_some_and(|known| known.lacking.is_empty()) {
+        return all_reached(list.unasked.values()).map(|()| PRESENT);
+    }
+    if run == Run::Dry {
+        return all_reached(list.unasked.values()).map(|()| WOULD_BE_STORED);
+    }
+    match set.import(known.and_then(|known| known.name.as_deref()).unwrap_or(name), key.private.clone()).await {
+        Ok(change) => all_reached(change.left.values()).map(|()| STORED),
+        Err(error @ SwarmError::Failed { fault: SwarmFault::Invalid, .. }) => Err(format!("{error}; {advice}")),
+        Err(error) => Err(reason(&error)),
+    }
+}
+
+/// Gives the key to `member`, once every other member is known to have another peer id.
+async fn store_own(set: &KeySet, member: Option<NodeId>, key: &Key, run: Run) -> Outcome {
+    let list = set.list();
+    if let Some(known) = list.keys.iter().find(|known| known.id == key.id && known.name.as_deref() == Some(SELF_KEY)) {
+        if member.is_none_or(|member| known.holders == [member]) {
+            return Ok(PRESENT);
+        }
+        let advice = "to free it, move swarm/keys/self out of that data directory, and restart that node";
+        return Err(format!("{} has this peer id already; {advice}", nodes(&known.holders)));
+    }
+    let member = member.ok_or("the peer id and the default IPNS name come along with --peer-id MEMBER")?;
+    all_reached(list.unasked.values())?;
+    if !list.asked.contains(&member) {
+        return Err(format!("node {member} is no member with a swarm: choose among {}", nodes(&list.asked)));
+    }
+    match run {
+        Run::Dry => Ok(WOULD_BE_STORED),
+        Run::Real => {
+            set.set_peer_key(member, key.private.clone()).await.map(|_| STORED).map_err(|error| reason(&error))
+        }
+    }
+}
+
+/// A member without a swarm needs no key.
+fn all_reached<'a>(mut errors: impl Iterator<Item = &'a SwarmError>) -> Result<(), String> {
+    let error = errors.find(|error| !matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. }));
+    error.map_or(Ok(()), |error| Err(format!("{}; afterwards, repeat the command", causes(error))))
+}
+
+fn reason(error: &SwarmError) -> String {
+    let Failure { message, hint, .. } = swarm_failure(error);
+    hint.map_or_else(|| message.clone(), |hint| format!("{message}; {hint}"))
+}
+
+fn print(name: &str, key: Option<Key>, outcome: &Outcome, output: &mut Output) -> Result<Exit, Failure> {
+    let (id, error) = (key.map(|key| key.id), outcome.as_ref().err());
+    let (outcome, cause) = (outcome.as_ref().unwrap_or(&"stays behind"), error.map(|error| format!(": {error}")));
+    output.line(
+        escaped(format!("{}  {name}  {outcome}{}", id.as_deref().unwrap_or("-"), cause.unwrap_or_default())),
+        || json!({ "key": name, "id": id, "outcome": outcome, "error": error }),
+    )?;
+    Ok(if error.is_some() { Exit::Failed } else { Exit::Done })
+}
+
+/// For a move without `--keys`.
+pub(crate) const LEFT_BEHIND: &str =
+    "IPNS keys and the peer id come along only with `blockraft import --keys REPOSITORY --peer-id MEMBER`";
+
+const STORED: &str = "stored";
+const WOULD_BE_STORED: &str = "would be stored";
+const PRESENT: &str = "present";
+
+const CONFIG_BYTES_MAX: u64 = 16 << 20;
