@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use multibase::Base;
+use rustls::pki_types::ServerName;
 
 /// A peer, and perhaps an address that the transport supports.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,8 +53,27 @@ pub(crate) fn ipns_name(id: PeerId) -> String {
 pub(crate) fn parse_own(text: &str) -> Result<Multiaddr, String> {
     match text.trim().parse::<SocketAddr>() {
         Ok(socket) => Ok(Multiaddr::from(socket.ip()).with(Protocol::Tcp(socket.port()))),
-        Err(_) => text.trim().parse().ok().filter(is_supported).ok_or_else(|| unsupported(text)),
+        Err(_) => {
+            let is_tcp = |address: &Multiaddr| Route::of(address).is_some_and(|route| route.websocket.is_none());
+            parse_any(text).filter(|address| is_tcp(address) || is_list(address)).ok_or_else(|| unsupported(text))
+        }
     }
+}
+
+/// Reads `/dnsaddr/HOST` without an id, which stands for all peers that DNS lists there.
+pub(crate) fn parse_list(text: &str) -> Option<Multiaddr> {
+    parse_any(text).filter(is_list)
+}
+
+/// Whether the text is a sound address of a peer, but of a transport such as QUIC.
+pub(crate) fn is_foreign(text: &str) -> bool {
+    // A host, a port and the id at least.
+    let is_whole = parse_any(text).is_some_and(|address| 3 <= address.iter().count());
+    is_whole && PeerAddress::parse(text).is_ok_and(|parsed| parsed.address.is_none())
+}
+
+fn parse_any(text: &str) -> Option<Multiaddr> {
+    text.trim().trim_end_matches('/').parse().ok()
 }
 
 fn unsupported(text: &str) -> String {
@@ -61,11 +81,53 @@ fn unsupported(text: &str) -> String {
 }
 
 pub(crate) fn is_supported(address: &Multiaddr) -> bool {
-    use Protocol::{Dns, Dns4, Dns6, Dnsaddr, Ip4, Ip6, Tcp};
-    matches!(
-        address.iter().collect::<Vec<_>>()[..],
-        [Ip4(_) | Ip6(_) | Dns(_) | Dns4(_) | Dns6(_), Tcp(_)] | [Dnsaddr(_)]
-    )
+    is_list(address) || Route::of(address).is_some()
+}
+
+fn is_list(address: &Multiaddr) -> bool {
+    matches!(address.iter().collect::<Vec<_>>()[..], [Protocol::Dnsaddr(_)])
+}
+
+/// The parts of an address of TCP or WebSocket.
+#[derive(Clone, Debug)]
+pub(crate) struct Route {
+    pub(crate) host: Protocol<'static>,
+    pub(crate) port: u16,
+    pub(crate) websocket: Option<WebSocket>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct WebSocket {
+    /// The value of the header `Host`.
+    pub(crate) authority: String,
+    /// `None` without TLS.
+    pub(crate) tls_name: Option<ServerName<'static>>,
+}
+
+impl Route {
+    pub(crate) fn of(address: &Multiaddr) -> Option<Self> {
+        use Protocol::{Dns, Dns4, Dns6, Ip4, Ip6, Sni, Tcp, Tls, Ws, Wss};
+        let parts: Vec<_> = address.iter().collect();
+        let [host, Tcp(port), rest @ ..] = &parts[..] else { return None };
+        let name = match host {
+            Ip4(ip) => ip.to_string(),
+            Ip6(ip) => ip.to_string(),
+            Dns(name) | Dns4(name) | Dns6(name) => name.to_string(),
+            _ => return None,
+        };
+        let plain = Self { host: host.clone().acquire(), port: *port, websocket: None };
+        let (name, path, has_tls) = match rest {
+            [] => return Some(plain),
+            [Ws(path)] => (name, path, false),
+            [Wss(path)] | [Tls, Ws(path)] => (name, path, true),
+            [Tls, Sni(name), Ws(path)] => (name.to_string(), path, true),
+            _ => return None,
+        };
+        let authority = if name.contains(':') { format!("[{name}]:{port}") } else { format!("{name}:{port}") };
+        // Strangers choose addresses, and must get no other text than a host's name into a request.
+        let name = ServerName::try_from(name).ok().filter(|_| path == "/")?;
+        Some(Self { websocket: Some(WebSocket { authority, tls_name: has_tls.then_some(name) }), ..plain })
+    }
 }
 
 /// The socket of exactly `/ip4|ip6/…/tcp/…[/p2p/…]`.
@@ -79,6 +141,10 @@ pub(crate) fn socket_of(address: &Multiaddr) -> Option<SocketAddr> {
         Protocol::Ip6(ip) => Some(SocketAddr::new(IpAddr::V6(ip), port)),
         _ => None,
     }
+}
+
+pub(crate) fn id_of(address: &Multiaddr) -> Option<PeerId> {
+    if let Protocol::P2p(peer) = address.iter().last()? { Some(peer) } else { None }
 }
 
 pub(crate) fn without_id(address: &Multiaddr) -> Multiaddr {

@@ -1,8 +1,12 @@
 //! The names in multiaddresses, and TXT records.
 
+use core::task::{Poll, ready};
+use std::collections::{HashSet, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Instant;
 
+use futures::stream::{self, BoxStream, FuturesUnordered};
+use futures::{FutureExt, StreamExt, future};
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolverConfig, ResolverOpts};
 use hickory_resolver::net::NetError;
@@ -13,7 +17,8 @@ use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use tracing::info;
 
-use crate::address::{PeerAddress, without_id};
+use crate::address::{PeerAddress, Route, id_of, parse_list, without_id};
+use crate::dial_failure::DialFailure;
 
 /// Opens sockets only for look-ups.
 #[derive(Clone, Debug)]
@@ -56,35 +61,56 @@ impl Dns {
         self.0.clear_lookup_cache(name, RecordType::TXT);
     }
 
-    /// The TCP sockets behind an address, after [`STEPS_MAX`] addresses at most.
-    pub(crate) async fn sockets(&self, address: &Multiaddr) -> Vec<SocketAddr> {
-        let peer =
-            address.iter().find_map(|protocol| if let Protocol::P2p(peer) = protocol { Some(peer) } else { None });
-        let (mut open, mut sockets) = (vec![without_id(address)], Vec::new());
-        for _ in 0..STEPS_MAX {
-            let Some(address) = open.pop() else { break };
-            match &address.iter().collect::<Vec<_>>()[..] {
-                [Protocol::Dnsaddr(name)] => open.extend(self.listed(name, peer).await),
-                [host, Protocol::Tcp(port)] => {
-                    sockets.extend(self.ips(host).await.into_iter().map(|ip| SocketAddr::new(ip, *port)));
+    /// The IP addresses behind a multiaddress, as the answers arrive.
+    pub(crate) fn routes(&self, address: &Multiaddr) -> BoxStream<'_, Result<(IpAddr, Route), DialFailure>> {
+        let found = self.entries(address).take(ENTRIES_MAX).map(move |(_, address)| async move {
+            let Some(route) = Route::of(&address) else { return vec![Err(DialFailure::Unsupported)] };
+            let found: Vec<_> = self.ips(&route.host).await.into_iter().map(|ip| Ok((ip, route.clone()))).collect();
+            if found.is_empty() { vec![Err(DialFailure::NotResolved)] } else { found }
+        });
+        found.buffer_unordered(LOOKUPS_MAX).flat_map(stream::iter).boxed()
+    }
+
+    /// The peers that can be dialled under `/dnsaddr/HOST`, as the answers arrive. Each has the list as its address.
+    pub(crate) fn peers(&self, list: Multiaddr) -> BoxStream<'_, PeerAddress> {
+        let mut seen = HashSet::new();
+        let peers = self.entries(&list).filter_map(move |(peer, address)| {
+            let peer = peer.filter(|peer| Route::of(&address).is_some() && seen.insert(*peer));
+            future::ready(peer.map(|peer| PeerAddress { peer, address: Some(list.clone()) }))
+        });
+        peers.take(PEERS_MAX).boxed()
+    }
+
+    /// The address itself, or the entries of its nested lists.
+    fn entries(&self, address: &Multiaddr) -> BoxStream<'_, Entry> {
+        let mut open = VecDeque::from([(id_of(address), without_id(address))]);
+        let (mut asked, mut lookups) = (HashSet::new(), FuturesUnordered::new());
+        Box::pin(stream::poll_fn(move |context| {
+            loop {
+                while let Some((peer, address)) = open.pop_front() {
+                    let Some(Protocol::Dnsaddr(name)) = address.iter().next().map(Protocol::acquire) else {
+                        return Poll::Ready(Some((peer, address)));
+                    };
+                    if asked.len() < LOOKUPS_MAX && asked.insert((peer, address)) {
+                        lookups.push(self.listed(format!("_dnsaddr.{name}"), peer).boxed());
+                    }
                 }
-                _ => {}
+                let Some(listed) = ready!(lookups.poll_next_unpin(context)) else { return Poll::Ready(None) };
+                open.extend(listed);
             }
-        }
-        sockets
+        }))
     }
 
-    async fn listed(&self, name: &str, peer: Option<PeerId>) -> Vec<Multiaddr> {
-        let texts =
-            self.texts(&format!("_dnsaddr.{name}"), "dnsaddr=").await.map(|(texts, _)| texts).unwrap_or_default();
-        let listed = texts.iter().filter_map(|text| PeerAddress::parse(text).ok());
-        listed
-            .filter(|listed| peer.is_none_or(|peer| peer == listed.peer))
-            .filter_map(|listed| listed.address)
-            .collect()
+    async fn listed(&self, name: String, wanted: Option<PeerId>) -> Vec<Entry> {
+        let texts = self.texts(&name, "dnsaddr=").await.map(|(texts, _)| texts).unwrap_or_default();
+        let entries = texts.iter().filter_map(|text| match PeerAddress::parse(text) {
+            Ok(listed) => Some((Some(listed.peer), listed.address.unwrap_or_else(Multiaddr::empty))),
+            Err(_) => Some((wanted, parse_list(text)?)),
+        });
+        entries.filter(|(peer, _)| wanted.is_none() || *peer == wanted).collect()
     }
 
-    async fn ips(&self, host: &Protocol<'_>) -> Vec<IpAddr> {
+    pub(crate) async fn ips(&self, host: &Protocol<'_>) -> Vec<IpAddr> {
         let (name, fits): (_, fn(&IpAddr) -> bool) = match host {
             Protocol::Ip4(ip) => return vec![(*ip).into()],
             Protocol::Ip6(ip) => return vec![(*ip).into()],
@@ -97,4 +123,14 @@ impl Dns {
     }
 }
 
-const STEPS_MAX: usize = 8;
+/// The address is empty if its transport isn't supported.
+type Entry = (Option<PeerId>, Multiaddr);
+
+/// The lists that are read for one address, and its hosts that are looked up at once.
+const LOOKUPS_MAX: usize = 16;
+
+/// The entries of one peer.
+const ENTRIES_MAX: usize = 64;
+
+/// The peers of one list.
+const PEERS_MAX: usize = 16;

@@ -6,13 +6,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use libp2p::kad::NodeStatus;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::address::{PeerAddress, without_id};
+use crate::address::PeerAddress;
 use crate::counters::Counters;
-use crate::host::{Host, Kademlia};
+use crate::host::Host;
 use crate::plan::Plan;
 
 /// Keeps a peer of `swarm_peers` connected.
@@ -42,9 +41,7 @@ pub(crate) struct Remembered {
 
 impl Remembered {
     pub(crate) fn new(folder: &Path, plan: &Plan) -> Self {
-        let protocol = plan.dht.iter().map(ToString::to_string);
-        let heading = protocol.chain(plan.bootstrap.iter().map(ToString::to_string)).collect::<Vec<_>>().join(" ");
-        Self { path: folder.join("peers"), heading }
+        Self { path: folder.join("peers"), heading: plan.network() }
     }
 
     pub(crate) fn read(&self) -> Vec<PeerAddress> {
@@ -54,38 +51,18 @@ impl Remembered {
         lines.filter(|_| is_own).filter_map(|line| PeerAddress::parse(line).ok()).take(REMEMBERED_MAX).collect()
     }
 
-    /// Records the connected peers of the DHT, and brings back bootstrap peers that the routing table has dropped.
-    pub(crate) async fn keep(self, host: Host, bootstrap: Vec<PeerAddress>) {
+    /// Records the answering peers of the DHT.
+    pub(crate) async fn keep(self, host: Host) {
         let mut pause = FIRST_RECORD_AFTER;
         loop {
             sleep(core::mem::replace(&mut pause, RECORD_PERIOD)).await;
-            let bootstrap = bootstrap.clone();
-            let lines = host.with(move |driver| {
-                let kademlia = driver.kademlia()?;
-                add_peers(kademlia, &bootstrap);
-                let mut lines = Vec::new();
-                for bucket in kademlia.kbuckets() {
-                    lines.extend(bucket.iter().filter(|entry| entry.status == NodeStatus::Connected).map(|entry| {
-                        let (peer, address) = (*entry.node.key.preimage(), without_id(entry.node.value.first()));
-                        PeerAddress { peer, address: Some(address) }.to_string()
-                    }));
-                }
-                lines.truncate(REMEMBERED_MAX);
-                Some(lines)
-            });
-            if let Some(lines) = lines.await.flatten().filter(|lines| !lines.is_empty()) {
+            let peers = host.table.lock().remembered();
+            let lines: Vec<_> = peers.iter().take(REMEMBERED_MAX).map(ToString::to_string).collect();
+            if !lines.is_empty() {
                 let (path, text) = (self.path.clone(), format!("{}\n{}\n", self.heading, lines.join("\n")));
                 // A torn file costs only the remembered peers.
                 let _bootstrap_peers_remain = spawn_blocking(move || fs::write(path, text)).await;
             }
-        }
-    }
-}
-
-pub(crate) fn add_peers(kademlia: &mut Kademlia, peers: &[PeerAddress]) {
-    for PeerAddress { peer, address } in peers {
-        if let Some(address) = address {
-            kademlia.add_address(peer, address.clone());
         }
     }
 }

@@ -9,29 +9,34 @@ use blockraft_node::swarm::{Swarm, SwarmConfig, SwarmError, SwarmOpener};
 use libp2p::identity::Keypair;
 use libp2p::{identify, ping};
 use tokio::task::spawn_blocking;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::announcer::Announcer;
 use crate::bitswap::exchange::Exchange;
 use crate::bitswap::protocol::PROTOCOL;
+use crate::candidates::Candidates;
 use crate::counters::Counters;
 use crate::dns::Dns;
-use crate::gateways::Gateway;
+use crate::gateways::Gateways;
 use crate::host::{Driver, Host};
 use crate::names::keys::Keys;
 use crate::names::publisher::Publisher;
 use crate::names::resolver::Resolver;
-use crate::neighbours::{Remembered, add_peers, keep_connected};
+use crate::names::routing::Routing;
+use crate::neighbours::{Remembered, keep_connected};
+use crate::peer_list::PeerList;
 use crate::plan::Plan;
+use crate::routers::Router;
 use crate::running::Running;
 use crate::share::Share;
-use crate::source::Candidates;
 use crate::tasks::Tasks;
-use crate::transport::transport;
+use crate::transport::filtered;
+use crate::transport::layers::Layers;
+use crate::web::Web;
 
-/// Opens swarms that speak libp2p over TCP.
+/// Opens swarms that speak libp2p over TCP, and dial WebSocket too.
 ///
-/// With gateways in the settings, ring becomes the process's default provider of rustls, unless there is a default already.
+/// Once a swarm needs HTTP, ring becomes the process's default provider of rustls, unless there is a default already.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Libp2p;
 
@@ -69,18 +74,20 @@ async fn assemble(share: Share) -> Result<Running, SwarmError> {
     let ((keys, key), dns) = files.await.map_err(|error| Failed.from_error(&error))??;
     let host = start_host(&key, &plan, &dns, &share, &counters, &tasks).await?;
     let (has_dht, block_bytes_max) = (plan.dht.is_some(), node.block_limits().block_bytes_max() as usize);
-    let gateways = Gateway::all(&plan.gateways, block_bytes_max, &host.exchange.inbox.blocks_room);
-    let gateways =
-        gateways.map_err(|error| Failed.because(format!("swarm_gateways: {}", Failed.from_error(&error))))?;
+    let web = Web::new(plan.key.is_none().then(|| plan.filter.clone()), dns.clone());
+    for (setting, urls) in [("swarm_gateways", &plan.gateways), ("swarm_routers", &plan.routers)] {
+        web.check(urls).await.map_err(|reason| Failed.because(format!("{setting}: {reason}")))?;
+    }
+    let gateways = Gateways::new(&web, &plan.gateways, block_bytes_max, &host.exchange.inbox, &tasks);
+    let routers = Router::all(&web, &plan.routers);
     let publisher = Publisher {
         node: node.clone(),
-        host: host.clone(),
-        has_dht,
+        routings: Routing::all(has_dht.then_some(&host), &routers),
         keys: Arc::new(keys),
         counters: Arc::clone(&counters),
     };
     let watch = node.task_watch();
-    if has_dht {
+    if !publisher.routings.is_empty() {
         tasks.spawn(watch.endless("swarm names", publisher.clone().run()));
     }
     if config.announce {
@@ -88,13 +95,13 @@ async fn assemble(share: Share) -> Result<Running, SwarmError> {
         tasks.spawn(watch.endless("swarm announcements", announcer.run()));
     }
     // The same list may stand in the settings of all members.
-    let peers: Vec<_> = plan.peers.into_iter().filter(|named| named.peer != host.id).collect();
+    let peers: Vec<_> = plan.peers.iter().filter(|named| named.peer != host.id).cloned().collect();
     for named in &peers {
         tasks.spawn(watch.endless("swarm peer", keep_connected(host.clone(), Arc::clone(&counters), named.clone())));
     }
-    let candidates = Candidates::new(host.clone(), peers, gateways, has_dht);
-    let resolver = Arc::new(Resolver::new(node, has_dht.then(|| host.clone()), config.dnslink.then_some(dns)));
-    Ok(Running { host, share, counters, candidates, publisher, resolver, tasks, _ends_tasks })
+    let candidates = Candidates::new(host.clone(), peers, gateways, routers, &plan);
+    let resolver = Arc::new(Resolver::new(&publisher, config.dnslink.then(|| dns.clone())));
+    Ok(Running { host, dns, share, counters, candidates, publisher, resolver, tasks, _ends_tasks })
 }
 
 async fn start_host(
@@ -105,9 +112,16 @@ async fn start_host(
     counters: &Arc<Counters>,
     tasks: &Tasks,
 ) -> Result<Host, SwarmError> {
-    let transport = transport(key, plan.filter.clone(), dns.clone()).map_err(|error| Failed.from_error(&error))?;
+    for (setting, address) in &plan.skipped {
+        warn!(setting, address, "skipped_swarm_address");
+    }
+    if let Some(key) = plan.key {
+        info!(fingerprint = key.fingerprint(), "swarm_is_closed");
+    }
+    let layers = Layers::new(key, plan.key).map_err(|error| Failed.from_error(&error))?;
+    let transport = filtered(layers, plan.filter.clone(), dns.clone());
     let exchange = Exchange::new(share.clone(), counters, tasks.clone());
-    let (mut driver, host) = Driver::new(key, transport, plan.clone(), exchange, Arc::clone(counters));
+    let (mut driver, host) = Driver::new(key, transport, plan.clone(), exchange, Arc::clone(counters), tasks.clone());
     counters.change(|status| {
         let protocols = [PROTOCOL, identify::PROTOCOL_NAME, identify::PUSH_PROTOCOL_NAME, ping::PROTOCOL_NAME];
         status.protocols = protocols.iter().map(ToString::to_string).collect();
@@ -115,11 +129,26 @@ async fn start_host(
     });
     driver.listen().await.map_err(|reason| Failed.because(reason))?;
     let watch = share.node.task_watch();
-    if let Some(kademlia) = driver.kademlia() {
+    if plan.dht.is_some() {
         let remembered = Remembered::new(&share.config.folder, plan);
-        add_peers(kademlia, &plan.bootstrap);
-        add_peers(kademlia, &remembered.read());
-        tasks.spawn(watch.endless("swarm neighbours", remembered.keep(host.clone(), plan.bootstrap.clone())));
+        host.table.lock().seed(&[remembered.read(), plan.bootstrap.clone()].concat());
+        tasks.spawn(watch.endless("swarm table", host.clone().stay_known()));
+        tasks.spawn(watch.endless("swarm neighbours", remembered.keep(host.clone())));
+    }
+    for address in plan.bootstrap_lists.iter().cloned() {
+        let (list, table) = (PeerList { dns: dns.clone(), address }, Arc::clone(&host.table));
+        let kept = list.follow(host.id, Arc::clone(counters), move |peer| {
+            table.lock().seed(&[peer]);
+            async {}
+        });
+        tasks.spawn(watch.endless("swarm bootstrap list", kept));
+    }
+    for address in plan.peer_lists.iter().cloned() {
+        let (list, host, counters) = (PeerList { dns: dns.clone(), address }, host.clone(), Arc::clone(counters));
+        let kept = list.follow(host.id, Arc::clone(&counters), move |peer| {
+            keep_connected(host.clone(), Arc::clone(&counters), peer)
+        });
+        tasks.spawn(watch.endless("swarm peer list", kept));
     }
     tasks.spawn(watch.endless("swarm", driver.run()));
     Ok(host)

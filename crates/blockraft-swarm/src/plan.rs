@@ -4,8 +4,9 @@ use blockraft_node::swarm::{Sharing, SwarmConfig};
 use libp2p::{Multiaddr, StreamProtocol};
 use reqwest::Url;
 
-use crate::address::{PeerAddress, parse_own, socket_of};
+use crate::address::{PeerAddress, is_foreign, parse_list, parse_own, socket_of};
 use crate::filter::DialFilter;
+use crate::network_key::NetworkKey;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
@@ -14,35 +15,44 @@ pub(crate) struct Plan {
     pub(crate) addresses: Vec<Multiaddr>,
     pub(crate) peers: Vec<PeerAddress>,
     pub(crate) bootstrap: Vec<PeerAddress>,
+    /// The items `/dnsaddr/HOST` without an id of both settings.
+    pub(crate) peer_lists: Vec<Multiaddr>,
+    pub(crate) bootstrap_lists: Vec<Multiaddr>,
+    /// The items of other transports, with their setting.
+    pub(crate) skipped: Vec<(&'static str, String)>,
+    /// `None` in the open network.
+    pub(crate) key: Option<NetworkKey>,
     /// `None` without a DHT.
     pub(crate) dht: Option<StreamProtocol>,
     pub(crate) gateways: Vec<Url>,
+    /// Each ends in a slash, before `routing/v1`.
+    pub(crate) routers: Vec<Url>,
+    pub(crate) ask_connected: bool,
 }
 
 impl Plan {
     pub(crate) fn of(config: &SwarmConfig) -> Result<Self, String> {
         let filter = DialFilter::new(&config.allow).map_err(|error| format!("swarm_allow: {error}"))?;
-        let dialable = |text: &str| {
-            let peer = PeerAddress::parse_dialable(text)?;
-            match peer.address.as_ref().and_then(socket_of) {
-                Some(socket) if !filter.allows(socket.ip()) => {
-                    Err(format!("{} isn't a public address: add its range to swarm_allow", socket.ip()))
-                }
-                _ => Ok(peer),
-            }
-        };
+        let peers = Named::of("swarm_peers", &config.peers, &filter)?;
+        let bootstrap = Named::of("swarm_bootstrap", &config.bootstrap, &filter)?;
         let protocol = protocol(&config.dht)?;
         let plan = Self {
             listen: each("swarm_listen", &config.listen, listen_address)?,
             addresses: each("swarm_addresses", &config.addresses, told_address)?,
-            peers: each("swarm_peers", &config.peers, dialable)?,
-            bootstrap: each("swarm_bootstrap", &config.bootstrap, dialable)?,
+            peers: peers.peers,
+            bootstrap: bootstrap.peers,
+            peer_lists: peers.lists,
+            bootstrap_lists: bootstrap.lists,
+            skipped: [peers.skipped, bootstrap.skipped].concat(),
+            key: config.key_file.as_deref().map(NetworkKey::read).transpose()?,
             dht: (!config.bootstrap.is_empty()).then_some(protocol),
-            gateways: each("swarm_gateways", &config.gateways, gateway)?,
+            gateways: each("swarm_gateways", &config.gateways, |text| base_url(text, "/ipfs"))?,
+            routers: each("swarm_routers", &config.routers, |text| base_url(text, "/routing/v1"))?,
+            ask_connected: config.ask_connected,
             filter,
         };
         let (shares, listens) = (config.share != Sharing::Off, !plan.listen.is_empty());
-        let lack = if shares && !listens && plan.peers.is_empty() {
+        let lack = if shares && !listens && config.peers.is_empty() {
             "swarm_share needs swarm_listen or swarm_peers, for example swarm_listen = \"0.0.0.0:4002\""
         } else if config.announce && !(shares && listens && plan.dht.is_some()) {
             "swarm_announce needs swarm_share, swarm_listen and swarm_bootstrap"
@@ -52,6 +62,45 @@ impl Plan {
             return Ok(plan);
         };
         Err(lack.to_owned())
+    }
+
+    /// The settings that tell one DHT from another, on one line.
+    pub(crate) fn network(&self) -> String {
+        let mut words: Vec<_> = self.dht.iter().map(ToString::to_string).collect();
+        words.extend(self.bootstrap.iter().map(ToString::to_string));
+        words.extend(self.bootstrap_lists.iter().map(ToString::to_string));
+        words.extend(self.key.map(NetworkKey::fingerprint));
+        words.join(" ")
+    }
+}
+
+/// The items of a setting that names peers.
+struct Named {
+    peers: Vec<PeerAddress>,
+    lists: Vec<Multiaddr>,
+    skipped: Vec<(&'static str, String)>,
+}
+
+impl Named {
+    fn of(setting: &'static str, texts: &[String], filter: &DialFilter) -> Result<Self, String> {
+        let has_usable = !texts.iter().all(|text| is_foreign(text));
+        let is_peer = |text: &str| parse_list(text).is_none() && !(has_usable && is_foreign(text));
+        let peers = each(setting, texts, |text| is_peer(text).then(|| dialable(text, filter)).transpose())?;
+        Ok(Self {
+            peers: peers.into_iter().flatten().collect(),
+            lists: texts.iter().filter_map(|text| parse_list(text)).collect(),
+            skipped: texts.iter().filter(|text| is_foreign(text)).map(|text| (setting, text.clone())).collect(),
+        })
+    }
+}
+
+fn dialable(text: &str, filter: &DialFilter) -> Result<PeerAddress, String> {
+    let peer = PeerAddress::parse_dialable(text)?;
+    match socket_of(&peer.address.iter().flatten().take(2).collect()) {
+        Some(socket) if !filter.allows(socket.ip()) => {
+            Err(format!("{} isn't a public address: add its range to swarm_allow", socket.ip()))
+        }
+        _ => Ok(peer),
     }
 }
 
@@ -87,13 +136,14 @@ fn protocol(text: &str) -> Result<StreamProtocol, String> {
         .map_err(|_| format!("swarm_dht is \"public\", \"lan\" or a protocol such as \"/my/kad/1.0.0\", not {text:?}"))
 }
 
-fn gateway(text: &str) -> Result<Url, String> {
+/// The URL of a server, which may be written with its `route`.
+fn base_url(text: &str, route: &str) -> Result<Url, String> {
     let is_plain = |url: &Url| matches!(url.scheme(), "http" | "https") && url.query().or(url.fragment()).is_none();
     let base = text.trim().trim_end_matches('/');
-    let url = Url::parse(&format!("{}/", base.strip_suffix("/ipfs").unwrap_or(base))).ok().filter(is_plain);
+    let url = Url::parse(&format!("{}/", base.strip_suffix(route).unwrap_or(base))).ok().filter(is_plain);
     let shown =
         if text.contains(['@', '?']) { "an item with a user or a query".to_owned() } else { format!("{text:?}") };
-    url.ok_or_else(|| format!("{shown} is no URL such as https://gateway.example.org"))
+    url.ok_or_else(|| format!("{shown} is no URL such as https://ipfs.example.org"))
 }
 
 const ITEMS_MAX: usize = 64;

@@ -1,51 +1,57 @@
-//! TCP behind DNS and the dial filter, with Noise and Yamux.
+//! Connections to peers, behind DNS and the dial filter.
 
-use core::pin::Pin;
-use core::task::{Context, Poll};
+pub(crate) mod arrivals;
+pub(crate) mod layers;
+mod socket;
+mod websocket;
+
+use core::pin::{Pin, pin};
+use core::task::{Context, Poll, ready};
 use core::time::Duration;
 use std::io;
-use std::net::SocketAddr;
+use std::sync::Arc;
 
-use futures::FutureExt;
-use futures::future::{BoxFuture, select_ok};
-use libp2p::core::muxing::StreamMuxerBox;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt, TryFutureExt};
 use libp2p::core::transport::{Boxed, DialOpts, ListenerId, PortUse, TransportEvent};
-use libp2p::core::upgrade::Version;
-use libp2p::identity::Keypair;
 use libp2p::multiaddr::Protocol;
-use libp2p::{Multiaddr, PeerId, Transport, TransportError, noise, tcp};
+use libp2p::{Multiaddr, Transport, TransportError};
+use tokio::time::{sleep, timeout};
 
-use crate::address::{is_supported, without_id};
+use crate::address::{Route, id_of, is_supported, socket_of, without_id};
+use crate::dial_failure::DialFailure;
 use crate::dns::Dns;
 use crate::filter::DialFilter;
-use crate::muxer::Yamux;
+use crate::transport::arrivals::Arrivals;
+use crate::transport::layers::{Connection, Layers};
 
+pub(crate) fn filtered(layers: Layers, filter: DialFilter, dns: Dns) -> Boxed<Connection> {
+    let (listening, arrivals) = (layers.stack(None), Arrivals::default());
+    Filtered { listening, arrivals, dialler: Arc::new(Dialler { layers, filter, dns }) }.boxed()
+}
+
+/// The transport of a peer in the open network.
+#[cfg(test)]
 pub(crate) fn transport(
-    key: &Keypair,
+    key: &libp2p::identity::Keypair,
     filter: DialFilter,
     dns: Dns,
-) -> Result<Boxed<(PeerId, StreamMuxerBox)>, noise::Error> {
-    let filtered = Filtered { listening: new_tcp(), filter, dns };
-    let upgraded = filtered.upgrade(Version::V1Lazy).authenticate(noise::Config::new(key)?).multiplex(Yamux);
-    Ok(upgraded.timeout(HANDSHAKE_TIME_MAX).boxed())
+) -> io::Result<Boxed<Connection>> {
+    Ok(filtered(Layers::new(key, None)?, filter, dns))
 }
 
-/// Every dial passes here. Filter and dial see the same socket.
 struct Filtered {
-    listening: Tcp,
-    filter: DialFilter,
-    dns: Dns,
+    listening: Boxed<Connection>,
+    arrivals: Arrivals,
+    dialler: Arc<Dialler>,
 }
-
-type Tcp = tcp::tokio::Transport;
-
-type Socket = <Tcp as Transport>::Output;
 
 impl Transport for Filtered {
-    type Output = Socket;
+    type Output = Connection;
     type Error = io::Error;
-    type ListenerUpgrade = <Tcp as Transport>::ListenerUpgrade;
-    type Dial = BoxFuture<'static, io::Result<Socket>>;
+    type ListenerUpgrade = BoxFuture<'static, io::Result<Connection>>;
+    type Dial = BoxFuture<'static, io::Result<Connection>>;
 
     fn listen_on(&mut self, id: ListenerId, address: Multiaddr) -> Result<(), TransportError<io::Error>> {
         self.listening.listen_on(id, address)
@@ -59,43 +65,88 @@ impl Transport for Filtered {
         if !is_supported(&without_id(&address)) {
             return Err(TransportError::MultiaddrNotSupported(address));
         }
-        let (filter, dns) = (self.filter.clone(), self.dns.clone());
-        Ok(Box::pin(async move {
-            let mut sockets = dns.sockets(&address).await;
-            let lack = if sockets.is_empty() { NOT_RESOLVED } else { NOT_ALLOWED };
-            sockets.retain(|socket| filter.allows(socket.ip()));
-            if sockets.is_empty() {
-                return Err(io::Error::other(lack));
-            }
-            let dials = sockets.into_iter().take(SOCKETS_MAX).map(|socket| connect(socket, options).boxed());
-            Ok(select_ok(dials).await?.0)
-        }))
+        // From the listening port, a new connection would collide with a closed connection.
+        let options = DialOpts { port_use: PortUse::New, ..options };
+        Ok(Arc::clone(&self.dialler).dial(address, options).err_into().boxed())
     }
 
     fn poll(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<TransportEvent<Self::ListenerUpgrade, io::Error>> {
-        Pin::new(&mut self.listening).poll(context)
+        let event = ready!(Pin::new(&mut self.listening).poll(context));
+        let from =
+            if let TransportEvent::Incoming { send_back_addr, .. } = &event { socket_of(send_back_addr) } else { None };
+        Poll::Ready(event.map_upgrade(|handshake| -> Self::ListenerUpgrade {
+            let lost = self.arrivals.admit(from.map(|socket| socket.ip()));
+            Box::pin(async move {
+                tokio::select! {
+                    connection = handshake => connection,
+                    _ = timeout(HANDSHAKE_TIME_MAX, lost) => Err(io::ErrorKind::TimedOut.into()),
+                }
+            })
+        }))
     }
 }
 
-/// Dials from a new port. From the listening port, a new connection would collide with a closed connection.
-async fn connect(socket: SocketAddr, options: DialOpts) -> io::Result<Socket> {
-    let address = Multiaddr::from(socket.ip()).with(Protocol::Tcp(socket.port()));
-    let dial = new_tcp().dial(address, DialOpts { port_use: PortUse::New, ..options }).map_err(io::Error::other)?;
-    dial.await
+/// Every dial passes here. Filter and dial see the same socket.
+struct Dialler {
+    layers: Layers,
+    filter: DialFilter,
+    dns: Dns,
 }
 
-fn new_tcp() -> Tcp {
-    Tcp::new(tcp::Config::default().nodelay(true))
+impl Dialler {
+    /// Tries each socket behind the address as soon as DNS tells it. The first whole handshake wins.
+    async fn dial(self: Arc<Self>, address: Multiaddr, options: DialOpts) -> Result<Connection, DialFailure> {
+        let (mut routes, mut attempts) = (self.dns.routes(&address).fuse(), FuturesUnordered::new());
+        let (mut tried, mut failure, mut end) = (0, None, pin!(sleep(HANDSHAKE_TIME_MAX)));
+        while !(routes.is_done() && attempts.is_empty()) {
+            let failed = tokio::select! {
+                route = routes.next(), if !routes.is_done() => match route {
+                    Some(Ok((ip, _))) if !self.filter.allows(ip) => DialFailure::NotAllowed,
+                    Some(Ok((ip, Route { port, websocket, .. }))) if tried < SOCKETS_MAX => {
+                        let delay = HEAD_START * (tried + u32::from(websocket.is_some()));
+                        let socket = Multiaddr::from(ip).with(Protocol::Tcp(port));
+                        attempts.push(attempt(self.layers.stack(websocket), socket, options, delay));
+                        tried += 1;
+                        continue;
+                    }
+                    Some(Err(failed)) => failed,
+                    Some(Ok(_)) | None => continue,
+                },
+                Some(attempt) = attempts.next() => match attempt {
+                    Ok((peer, _)) if id_of(&address).is_some_and(|wanted| wanted != peer) => DialFailure::OtherPeer,
+                    Ok(connection) => return Ok(connection),
+                    Err(error) => DialFailure::of_io(&error),
+                },
+                () = &mut end => {
+                    let silent = if attempts.is_empty() { DialFailure::SilentDns } else { DialFailure::Timeout };
+                    return Err(silent.max(failure.unwrap_or(silent)));
+                }
+            };
+            failure = failure.max(Some(failed));
+        }
+        Err(failure.unwrap_or(DialFailure::NotResolved))
+    }
 }
 
-pub(crate) const NOT_ALLOWED: &str = "its address is neither public nor in swarm_allow";
+async fn attempt(
+    mut stack: Boxed<Connection>,
+    socket: Multiaddr,
+    options: DialOpts,
+    delay: Duration,
+) -> io::Result<Connection> {
+    if !delay.is_zero() {
+        sleep(delay).await;
+    }
+    stack.dial(socket, options).map_err(io::Error::other)?.await
+}
 
-pub(crate) const NOT_RESOLVED: &str = "its name has no address in DNS";
+/// The sockets of one name that are dialled.
+const SOCKETS_MAX: u32 = 8;
 
-/// The sockets of one name that are dialled, side by side.
-const SOCKETS_MAX: usize = 4;
+/// Of each socket over the next, and of plain TCP over WebSocket. A peer that answers soon gets one connection.
+const HEAD_START: Duration = Duration::from_millis(250);
 
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);

@@ -38,6 +38,12 @@ pub struct SwarmConfig {
     pub allow: Vec<String>,
     /// The URLs of trustless gateways that fetches ask.
     pub gateways: Vec<String>,
+    /// The URLs of servers of `/routing/v1`.
+    pub routers: Vec<String>,
+    /// Whether fetches ask all connected peers, who thereby learn the CIDs.
+    pub ask_connected: bool,
+    /// The key of a closed network, in the format of Kubo's `swarm.key`. Only peers with this key connect.
+    pub key_file: Option<PathBuf>,
     /// Whether domain names resolve through DNSLink.
     pub dnslink: bool,
     /// The DNS server, in place of the system's.
@@ -57,6 +63,8 @@ pub enum Sharing {
     Marked,
     /// All blocks, pinned or not.
     All,
+    /// The blocks under all pins, except for the mutable folders and the pins of owners that may not share.
+    Pinned,
 }
 
 impl SwarmConfig {
@@ -77,6 +85,9 @@ impl SwarmConfig {
             dht: "public".to_owned(),
             allow: Vec::new(),
             gateways: Vec::new(),
+            routers: Vec::new(),
+            ask_connected: false,
+            key_file: None,
             dnslink: false,
             dns_server: None,
             is_denied: Arc::new(|_| false),

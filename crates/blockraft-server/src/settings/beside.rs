@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use blockraft_http::{ApiOrigin, GatewayUrl, Hosts};
+use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, Hosts};
 use blockraft_node::{ColdPolicy, CollectionMode, CollectionPolicy, ScrubPolicy};
 
 use crate::settings::forms::Endpoint;
@@ -24,6 +24,8 @@ pub(crate) struct Beside {
     pub(crate) http_api: Option<SocketAddr>,
     /// The web pages that may use the RPC.
     pub(crate) http_api_origins: Vec<ApiOrigin>,
+    /// The defaults of the RPC's `add`.
+    pub(crate) http_add_defaults: AddDefaults,
     /// The address of the HTTP gateway.
     pub(crate) http_gateway: Option<SocketAddr>,
     /// The certificate for HTTPS, as a PEM file.
@@ -78,12 +80,14 @@ impl Beside {
                 keys.http_api.is_some(),
                 "an address, for example http_api = \"127.0.0.1:5001\"",
             ),
-            (
-                "http_api_origins",
-                given.contains(&"http_api_origins") && keys.http_api.is_none(),
-                "http_api, for example http_api = \"127.0.0.1:5001\"",
-            ),
         ])?;
+        Mistake::unused(&["http_api_origins", "http_add_defaults"].map(|key| {
+            (
+                key,
+                given.contains(&key) && keys.http_api.is_none(),
+                "http_api, for example http_api = \"127.0.0.1:5001\"",
+            )
+        }))?;
         Mistake::unused(&OF_THE_GATEWAY.map(|key| needs(key, false, GATEWAY)))?;
         if keys.http_tokens_on_loopback == Some(true) && keys.http_insecure == Some(true) {
             return Err(Mistake::new(
@@ -116,6 +120,10 @@ impl Beside {
             http_tokens_on_loopback: or_default(&mut keys.http_tokens_on_loopback),
             http_denylist: path(&mut keys.http_denylist),
             http_api_origins: origins(keys)?,
+            http_add_defaults: AddDefaults::parse(or_default(&mut keys.http_add_defaults).iter().map(String::as_str))
+                .map_err(|error| {
+                Mistake::new("http_add_defaults", format!("has the invalid item {error}"))
+            })?,
             http_hosts: hosts(keys)?,
             http_cors: or_default(&mut keys.http_cors),
             http_gateway_url: url.map_err(|_| Mistake::new("http_gateway_url", URL))?,

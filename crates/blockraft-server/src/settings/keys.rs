@@ -16,7 +16,7 @@ use toml::Value;
 
 use crate::settings::forms::{self, ANY, Endpoint, Given, U32, Word};
 
-/// All settings, as `docs/reference/settings.md` describes them.
+/// All settings, as `docs/reference/settings.md` and `swarm-settings.md` describe them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Keys {
@@ -97,6 +97,10 @@ pub(super) struct Keys {
     #[serde(deserialize_with = "forms::flag")]
     pub(super) http_cors: Option<bool>,
     #[serde(deserialize_with = "forms::list")]
+    pub(super) http_api_origins: Option<Vec<String>>,
+    #[serde(deserialize_with = "forms::list")]
+    pub(super) http_add_defaults: Option<Vec<String>>,
+    #[serde(deserialize_with = "forms::list")]
     pub(super) http_subdomain_hosts: Option<Vec<String>>,
     #[serde(deserialize_with = "forms::sites")]
     pub(super) http_sites: Option<BTreeMap<String, String>>,
@@ -110,6 +114,12 @@ pub(super) struct Keys {
     pub(super) swarm_fetch_timeout_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::list")]
     pub(super) swarm_gateways: Option<Vec<String>>,
+    #[serde(deserialize_with = "forms::list")]
+    pub(super) swarm_routers: Option<Vec<String>>,
+    #[serde(deserialize_with = "forms::flag")]
+    pub(super) swarm_ask_connected: Option<bool>,
+    #[serde(deserialize_with = "forms::path", serialize_with = "lossy")]
+    pub(super) swarm_key_file: Option<PathBuf>,
     #[serde(deserialize_with = "forms::word")]
     pub(super) swarm_share: Option<Share>,
     #[serde(deserialize_with = "forms::flag")]
@@ -152,11 +162,12 @@ pub(super) enum Share {
     #[default]
     Off,
     Marked,
+    Pinned,
     All,
 }
 
 impl Word for Share {
-    const CHOICE: &str = "\"off\", \"marked\" or \"all\"";
+    const CHOICE: &str = "\"off\", \"marked\", \"pinned\" or \"all\"";
 }
 
 /// What is wrong with one setting.

@@ -1,6 +1,6 @@
 //! The settings for the IPFS network.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use blockraft_node::swarm::{Sharing, SwarmConfig};
 
@@ -12,14 +12,21 @@ pub(crate) struct SwarmSettings(Box<Keys>);
 
 impl SwarmSettings {
     /// The swarm that `keys` ask for, if any. Refuses a setting that has no effect without another.
-    pub(super) fn of(keys: &mut Keys) -> Result<Option<Self>, Mistake> {
+    pub(super) fn of(keys: &mut Keys, folder: &Path) -> Result<Option<Self>, Mistake> {
+        if keys.swarm_key_file.as_deref().is_some_and(is_key) {
+            return Err(Mistake::new("swarm_key_file", "looks like a key: save the key in a file, and give its path"));
+        }
+        keys.swarm_key_file = keys.swarm_key_file.take().map(|path| folder.join(path));
         let given = keys.clone();
         let swarm = config(keys, PathBuf::new());
-        let has_addresses = [&swarm.listen, &swarm.peers, &swarm.bootstrap].iter().any(|list| !list.is_empty());
+        let has_addresses =
+            [&swarm.listen, &swarm.peers, &swarm.bootstrap, &swarm.routers].iter().any(|list| !list.is_empty());
         let is_on = swarm.fetch || swarm.share != Sharing::Off || swarm.dnslink || has_addresses;
         Mistake::unused(&[
             ("swarm_fetch_timeout_seconds", given.swarm_fetch_timeout_seconds.is_some() && !swarm.fetch, FETCH),
             ("swarm_gateways", !swarm.gateways.is_empty() && !swarm.fetch, FETCH),
+            ("swarm_ask_connected", swarm.ask_connected && !swarm.fetch, FETCH),
+            ("swarm_key_file", swarm.key_file.is_some() && !is_on, ANY_USE),
             ("swarm_announce", swarm.announce && !is_on, "swarm_share, swarm_listen and swarm_bootstrap"),
             (
                 "swarm_announce_blocks",
@@ -40,11 +47,20 @@ impl SwarmSettings {
     }
 }
 
+/// Reports and errors show a path, so a secret mustn't pass for one.
+fn is_key(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+    path.to_string_lossy().contains("/swarm/psk/") || (name.len() == 64 && name.iter().all(u8::is_ascii_hexdigit))
+}
+
 fn config(keys: &mut Keys, folder: PathBuf) -> SwarmConfig {
     let mut config = SwarmConfig::new(folder);
     config.fetch = or_default(&mut keys.swarm_fetch);
     config.fetch_timeout = seconds_or(&mut keys.swarm_fetch_timeout_seconds, config.fetch_timeout);
     config.gateways = or_default(&mut keys.swarm_gateways);
+    config.routers = or_default(&mut keys.swarm_routers);
+    config.ask_connected = or_default(&mut keys.swarm_ask_connected);
+    config.key_file.clone_from(&keys.swarm_key_file);
     config.share = sharing(or_default(&mut keys.swarm_share));
     config.announce = or_default(&mut keys.swarm_announce);
     config.announce_blocks = *keys.swarm_announce_blocks.get_or_insert(config.announce_blocks as u64) as usize;
@@ -63,6 +79,7 @@ pub(super) const fn sharing(share: Share) -> Sharing {
     match share {
         Share::Off => Sharing::Off,
         Share::Marked => Sharing::Marked,
+        Share::Pinned => Sharing::Pinned,
         Share::All => Sharing::All,
     }
 }
@@ -70,7 +87,8 @@ pub(super) const fn sharing(share: Share) -> Sharing {
 const FETCH: &str = "swarm_fetch = true";
 
 /// The settings that start a swarm.
-const ANY_USE: &str = "one of swarm_fetch, swarm_share, swarm_listen, swarm_peers, swarm_bootstrap and swarm_dnslink";
+const ANY_USE: &str =
+    "one of swarm_fetch, swarm_share, swarm_listen, swarm_peers, swarm_bootstrap, swarm_routers and swarm_dnslink";
 
 #[cfg(test)]
 mod tests;

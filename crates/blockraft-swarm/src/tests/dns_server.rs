@@ -8,6 +8,7 @@ use hickory_resolver::proto::rr::{RData, Record};
 use tokio::net::UdpSocket;
 
 /// Serves `texts` under `name`. The address of `aside.example` stands only among the additional records.
+/// Names under `silent.example` get no answer.
 pub(super) async fn dns_server(name: &'static str, texts: Vec<String>) -> SocketAddr {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
@@ -20,6 +21,7 @@ pub(super) async fn dns_server(name: &'static str, texts: Vec<String>) -> Socket
             let text = |text: &String| record(RData::TXT(TXT::try_new([text.as_bytes()].into_iter()).unwrap()));
             match asked.to_ascii().to_lowercase().as_str() {
                 "aside.example." => message.additionals.push(record(RData::A(Ipv4Addr::LOCALHOST.into()))),
+                asked if asked.ends_with("silent.example.") => continue,
                 asked if asked == name => message.answers.extend(texts.iter().map(text)),
                 _ => message.metadata.response_code = ResponseCode::NXDomain,
             }

@@ -8,6 +8,7 @@ use libp2p::PeerId;
 
 use crate::address::{PeerAddress, ipns_name};
 use crate::opener::Libp2p;
+use crate::plan::Plan;
 use crate::tests::member::{Member, cluster, until};
 
 #[test]
@@ -36,6 +37,22 @@ fn a_wrong_setting_is_named_with_its_remedy() {
         let error = Libp2p.check(&config).unwrap_err();
         assert!(error.kind == SwarmErrorKind::Invalid && error.message.contains(words), "{error}");
     }
+}
+
+#[test]
+fn another_transport_is_skipped_beside_a_usable_address_and_a_typing_error_never() {
+    let plan = |addresses: &[&str]| {
+        let mut config = SwarmConfig::new("unused");
+        config.peers = addresses.iter().map(|address| format!("{address}/p2p/{}", PeerId::random())).collect();
+        (config.bootstrap, config.listen) = (config.peers.clone(), vec!["/ip4/0.0.0.0/tcp/1/".into()]);
+        Plan::of(&config).map(|plan| (plan.peers.len(), plan.bootstrap.len(), plan.skipped.len()))
+    };
+    let (tcp, quic) = ("/dns/a.example/tcp/1", "/dns/a.example/udp/1/quic-v1");
+    assert_eq!(plan(&[quic, tcp, "/dns/a.example/tcp/1/wss"]), Ok((2, 2, 2)));
+    for wrong in [&[quic][..], &[tcp, "/dns/a.example/tpc/1"], &[tcp, "/dns/a.example"], &[tcp, ""]] {
+        assert!(plan(wrong).unwrap_err().contains("is no TCP address"), "{wrong:?}");
+    }
+    assert!(plan(&["/ip4/127.0.0.1/tcp/1/ws"]).unwrap_err().contains("swarm_allow"));
 }
 
 #[test]

@@ -35,6 +35,24 @@ fn each_setting_reaches_the_configuration() {
 }
 
 #[test]
+fn routers_and_the_choice_of_peers_reach_the_configuration() {
+    assert_eq!(config("swarm_routers = 'r, s'").expect("a swarm").routers, ["r", "s"]);
+    assert!(config("swarm_fetch = true\nswarm_ask_connected = true").expect("a swarm").ask_connected);
+    assert!(!config("swarm_fetch = true").expect("a swarm").ask_connected);
+}
+
+#[test]
+fn the_key_file_is_relative_to_the_settings_and_a_key_in_its_place_is_not_shown() {
+    let with = |value: &str| format!("swarm_fetch = true\nswarm_key_file = {value:?}");
+    assert_eq!(config(&with("swarm.key")).expect("a swarm").key_file, Some(std::env::temp_dir().join("swarm.key")));
+    let digits = "5e".repeat(32);
+    for key in [format!("/key/swarm/psk/1.0.0/\n/base16/\n{digits}\n"), digits.clone()] {
+        let said = parse(&with(&key)).expect_err("no path");
+        assert!(said.contains("give its path") && !said.contains(&digits), "{said}");
+    }
+}
+
+#[test]
 fn a_swarm_exists_only_for_a_use() {
     for text in [
         "swarm_fetch = true",
@@ -54,8 +72,8 @@ fn a_swarm_exists_only_for_a_use() {
 #[test]
 fn a_wrong_value_is_refused_with_what_to_write() {
     for (key, value, advice) in [
-        ("swarm_share", "true", "\"marked\" or \"all\""),
-        ("swarm_share", "'public'", "\"marked\" or \"all\""),
+        ("swarm_share", "true", "\"marked\", \"pinned\" or \"all\""),
+        ("swarm_share", "'public'", "\"marked\", \"pinned\" or \"all\""),
         ("swarm_fetch", "'yes'", "true or false"),
         ("swarm_fetch_timeout_seconds", "0", "from 1 to"),
         ("swarm_fetch_timeout_seconds", "'10ms'", "whole number"),
@@ -84,6 +102,8 @@ fn a_setting_without_effect_names_the_one_that_it_needs() {
         ("swarm_fetch = true\nswarm_dht = 'public'", "swarm_bootstrap"),
         ("swarm_fetch = true\nswarm_addresses = 'a'", "swarm_listen"),
         ("swarm_announce = true", "swarm_share"),
+        ("swarm_listen = 'a'\nswarm_ask_connected = true", "swarm_fetch = true"),
+        ("swarm_key_file = 'k'", "swarm_listen"),
         ("swarm_allow = 'n'", "swarm_fetch"),
         ("swarm_dns_server = '10.0.0.2'", "swarm_dnslink"),
         ("swarm_fetch = false\nhttp_denylist = 'denied.txt'", "http_gateway"),

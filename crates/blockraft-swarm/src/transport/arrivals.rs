@@ -1,0 +1,36 @@
+//! The incoming connections that are in their handshake.
+
+use std::collections::HashMap;
+use std::net::{IpAddr, Ipv6Addr};
+
+use tokio::sync::oneshot;
+
+/// The oldest comes first. A newcomer is never refused, so silent connections keep nobody out.
+#[derive(Default)]
+pub(crate) struct Arrivals(Vec<(Option<IpAddr>, oneshot::Sender<()>)>);
+
+impl Arrivals {
+    /// A place, which is ready when it is lost. The source with the most places loses its oldest.
+    pub(crate) fn admit(&mut self, ip: Option<IpAddr>) -> oneshot::Receiver<()> {
+        self.0.retain(|(_, place)| !place.is_closed());
+        if ARRIVALS_MAX <= self.0.len() {
+            let mut counts = HashMap::<_, usize>::new();
+            self.0.iter().for_each(|(source, _)| *counts.entry(*source).or_default() += 1);
+            let most = counts.values().max();
+            self.0.remove(self.0.iter().position(|(source, _)| counts.get(source) == most).unwrap_or_default());
+        }
+        let (place, lost) = oneshot::channel();
+        self.0.push((ip.map(source), place));
+        lost
+    }
+}
+
+/// With IPv6, one machine has the last 64 bits to itself.
+fn source(ip: IpAddr) -> IpAddr {
+    match ip.to_canonical() {
+        IpAddr::V4(ip) => ip.into(),
+        IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 64)).into(),
+    }
+}
+
+pub(crate) const ARRIVALS_MAX: usize = 128;

@@ -1,0 +1,109 @@
+//! The client's side of WebSocket, on a connected socket.
+//!
+//! libp2p's transport bounds only the connections that it accepts: a dialled peer could claim 256 MiB with one header.
+
+use core::pin::Pin;
+use core::task::{Context, Poll, ready};
+use std::io;
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use futures::stream::{self, BoxStream, IntoAsyncRead};
+use futures::{AsyncRead, AsyncWrite, FutureExt, StreamExt, TryStreamExt};
+use futures_rustls::TlsConnector;
+use rustls::{ClientConfig, RootCertStore};
+use soketto::connection::{Builder, Error, Mode};
+use soketto::handshake::{Client, ServerResponse};
+
+use crate::address::WebSocket;
+use crate::dial_failure::DialFailure;
+use crate::transport::socket::{Socket, checked};
+
+pub(super) fn connector(roots: RootCertStore) -> Result<TlsConnector, rustls::Error> {
+    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = builder.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth();
+    Ok(Arc::new(config).into())
+}
+
+/// Follows no redirect.
+pub(super) async fn open(
+    mut socket: Box<dyn Socket>,
+    server: WebSocket,
+    tls: TlsConnector,
+) -> Result<Box<dyn Socket>, DialFailure> {
+    if let Some(name) = server.tls_name {
+        socket = Box::new(tls.connect(name, socket).await.map_err(|_| DialFailure::Tls)?);
+    }
+    let read_ahead = {
+        let mut length = 0;
+        let bounded = checked(&mut socket, move |bytes| {
+            length += bytes.len();
+            length <= ANSWER_BYTES_MAX
+        });
+        let mut client = Client::new(bounded, &server.authority, "/");
+        let Ok(ServerResponse::Accepted { .. }) = client.handshake().await else { return Err(DialFailure::WebSocket) };
+        client.take_buffer()
+    };
+    let mut builder = Builder::new(socket, Mode::Client);
+    builder.set_buffer(read_ahead);
+    builder.set_max_frame_size(MESSAGE_BYTES_MAX);
+    builder.set_max_message_size(MESSAGE_BYTES_MAX);
+    let (sender, receiver) = builder.finish();
+    let incoming = stream::try_unfold(receiver, |mut receiver| async move {
+        let mut message = Vec::new();
+        match receiver.receive_data(&mut message).await {
+            Ok(_) => Ok(Some((message, receiver))),
+            Err(Error::Closed) => Ok(None),
+            Err(error) => Err(io::Error::other(error)),
+        }
+    });
+    Ok(Box::new(Messages { incoming: incoming.boxed().into_async_read(), idle: Some(sender), sending: None }))
+}
+
+/// Each write is one message. After an error or the close, the sender is in neither field.
+struct Messages {
+    incoming: IntoAsyncRead<BoxStream<'static, io::Result<Vec<u8>>>>,
+    idle: Option<Sender>,
+    sending: Option<BoxFuture<'static, Result<Option<Sender>, Error>>>,
+}
+
+type Sender = soketto::Sender<Box<dyn Socket>>;
+
+impl AsyncRead for Messages {
+    fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &mut [u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.incoming).poll_read(context, bytes)
+    }
+}
+
+impl AsyncWrite for Messages {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        ready!(self.as_mut().poll_flush(context))?;
+        let (mut sender, message) = (self.idle.take().ok_or(io::ErrorKind::BrokenPipe)?, bytes.to_vec());
+        self.sending = Some(Box::pin(async move {
+            sender.send_binary_mut(message).await?;
+            sender.flush().await?;
+            Ok(Some(sender))
+        }));
+        Poll::Ready(Ok(bytes.len()))
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if let Some(sending) = &mut self.sending {
+            let sent = ready!(sending.poll_unpin(context));
+            self.sending = None;
+            self.idle = sent.map_err(io::Error::other)?;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_close(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.as_mut().poll_flush(context))?;
+        self.sending = self.idle.take().map(|mut sender| async move { sender.close().await.map(|()| None) }.boxed());
+        self.poll_flush(context)
+    }
+}
+
+const ANSWER_BYTES_MAX: usize = 32 << 10;
+
+/// A frame of Noise has 64 KiB, and a peer may join several.
+const MESSAGE_BYTES_MAX: usize = 4 << 20;
