@@ -1,96 +1,237 @@
-//! Trustless gateways as sources of blocks.
+//! Trustless gateways as sources of blocks: `swarm_gateways`, and HTTP providers and origins.
 
 use core::time::Duration;
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::io;
+use std::sync::{Arc, Weak};
 
 use blockraft_blocks::{Block, Cid};
-use reqwest::header::ACCEPT;
-use reqwest::redirect::Policy;
-use reqwest::{Client, StatusCode, Url};
-use tokio::sync::Semaphore;
+use bytes::Bytes;
+use futures::future::ready;
+use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt, TryStreamExt};
+use parking_lot::Mutex;
+use reqwest::{Response, StatusCode, Url};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 use crate::bitswap::asking::Miss;
-use crate::bitswap::inbox::BLOCKS_ROOM_BYTES;
+use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, Inbox};
+use crate::bitswap::intake::Intake;
+use crate::bitswap::pulse::Pulse;
 use crate::bitswap::wants::{Received, Wanted};
+use crate::read_ahead::{File, ReadAhead};
+use crate::tasks::Tasks;
+use crate::web::{NamedBy, SILENT, Web, name_of, reason, refusal};
 
+/// What the gateways of all fetches share.
+#[derive(Debug)]
+pub(crate) struct Gateways {
+    web: Arc<Web>,
+    named: Vec<Url>,
+    block_bytes_max: usize,
+    intake: Arc<Intake>,
+    room: Arc<Semaphore>,
+    tasks: Tasks,
+    /// The places of each named gateway, and of each stranger's host.
+    servers: Mutex<HashMap<String, Weak<Places>>>,
+    /// The places of all strangers together.
+    strangers: Places,
+}
+
+/// One fetch's use of one gateway.
 #[derive(Debug)]
 pub(crate) struct Gateway {
+    all: Arc<Gateways>,
     url: Url,
-    client: Client,
-    block_bytes_max: usize,
-    room: Arc<Semaphore>,
-    /// Places for the first requests of fetches. A gateway may search long for a block that nobody has.
+    named_by: NamedBy,
+    server: Arc<Places>,
+    /// This fetch's places, so that blocks which the gateway searches in vain hold up no other fetch.
+    own: Places,
+    pulse: Pulse,
+    /// The last failure, which ends the wants that wait for a place.
+    failure: watch::Sender<String>,
+    ahead: Arc<ReadAhead>,
+    end: CancellationToken,
+}
+
+#[derive(Debug)]
+struct Places {
+    /// For the first requests of fetches. A gateway may search long for a block that nobody has.
     searches: Semaphore,
-    /// Places for the requests of fetches that the gateway has served.
+    /// For the requests of fetches that the gateway has served.
     requests: Semaphore,
+    /// For CAR files. Nobody waits for these.
+    files: Arc<Semaphore>,
+}
+
+impl Gateways {
+    pub(crate) fn new(
+        web: &Arc<Web>,
+        named: &[Url],
+        block_bytes_max: usize,
+        inbox: &Inbox,
+        tasks: &Tasks,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            web: Arc::clone(web),
+            named: named.to_vec(),
+            block_bytes_max: block_bytes_max.min(BLOCKS_ROOM_BYTES - 1),
+            intake: Arc::clone(&inbox.intake),
+            room: Arc::clone(&inbox.blocks_room),
+            tasks: tasks.clone(),
+            servers: Mutex::default(),
+            strangers: Places::new(OF_ALL_STRANGERS),
+        })
+    }
+
+    pub(crate) fn named(&self) -> &[Url] {
+        &self.named
+    }
+
+    /// A source for one fetch. `url` ends with a slash.
+    pub(crate) fn open(self: &Arc<Self>, url: &Url) -> Arc<Gateway> {
+        let (named_by, name, limits) = if self.named.contains(url) {
+            (NamedBy::Operator, url.to_string(), OF_NAMED)
+        } else {
+            (NamedBy::Stranger, name_of(url), OF_STRANGER)
+        };
+        let mut servers = self.servers.lock();
+        let server = servers.get(&name).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let server = Arc::new(Places::new(limits));
+            servers.retain(|_, known| 0 < known.strong_count());
+            servers.insert(name, Arc::downgrade(&server));
+            server
+        });
+        Arc::new(Gateway {
+            all: Arc::clone(self),
+            url: url.clone(),
+            named_by,
+            server,
+            own: Places::new(OF_FETCH),
+            pulse: Pulse::default(),
+            failure: watch::Sender::default(),
+            ahead: Arc::new(ReadAhead::new(Arc::clone(&self.room))),
+            end: CancellationToken::new(),
+        })
+    }
 }
 
 impl Gateway {
-    pub(crate) fn all(urls: &[Url], block_bytes_max: usize, room: &Arc<Semaphore>) -> reqwest::Result<Vec<Arc<Self>>> {
-        if urls.is_empty() {
-            return Ok(Vec::new());
-        }
-        let _has_default_already = rustls::crypto::ring::default_provider().install_default();
-        // A redirect would lead past the dial filter.
-        let client = Client::builder().redirect(Policy::none()).connect_timeout(SILENCE_MAX).read_timeout(SILENCE_MAX);
-        // Plain HTTP must not depend on the system's certificates.
-        let client = if urls.iter().all(|url| url.scheme() == "http") { client.tls_certs_only([]) } else { client };
-        let client = client.timeout(ANSWER_TIME_MAX).build()?;
-        let gateway = |url: &Url| Self {
-            url: url.clone(),
-            client: client.clone(),
-            block_bytes_max: block_bytes_max.min(BLOCKS_ROOM_BYTES),
-            room: Arc::clone(room),
-            searches: Semaphore::new(SEARCHES_MAX),
-            requests: Semaphore::new(REQUESTS_MAX),
-        };
-        Ok(urls.iter().map(gateway).map(Arc::new).collect())
-    }
-
-    /// The name in reports, without a password.
     pub(crate) fn name(&self) -> String {
-        self.url.origin().ascii_serialization()
+        name_of(&self.url)
     }
 
     pub(crate) async fn ask(&self, cid: &Cid, wanted: Wanted) -> Result<Received, Miss> {
-        let _place = if wanted == Wanted::Block { &self.requests } else { &self.searches }.acquire().await;
-        let request = self.client.get(format!("{}ipfs/{cid}?format=raw", self.url)).header(ACCEPT, RAW);
-        let mut answer = request.send().await.map_err(|error| unreachable(&error))?;
+        self.ahead.get(cid, |file| self.begin(file), self.ask_alone(cid, wanted).boxed()).await
+    }
+
+    /// From the narrowest to the widest, so that a request which waits holds no place that more others need.
+    fn places(&self) -> Vec<&Places> {
+        let strangers = (self.named_by == NamedBy::Stranger).then_some(&self.all.strangers);
+        [&self.own, &*self.server].into_iter().chain(strangers).collect()
+    }
+
+    async fn ask_alone(&self, cid: &Cid, wanted: Wanted) -> Result<Received, Miss> {
+        let (mut failure, mut held) = (self.failure.subscribe(), Vec::new());
+        for places in self.places() {
+            let places = if wanted == Wanted::Block { &places.requests } else { &places.searches };
+            tokio::select! {
+                biased;
+                _ = failure.changed(), if wanted == Wanted::Block => return Err(Miss::Failed(self.failure.borrow().clone())),
+                place = places.acquire() => held.push(place),
+            }
+        }
+        let received = Box::pin(self.request(cid)).await;
+        if let (Err(reason), Wanted::Block) = (&received, wanted) {
+            self.failure.send_replace(reason.clone());
+        }
+        received.map_err(Miss::Failed)?.ok_or(Miss::Absent)
+    }
+
+    async fn request(&self, cid: &Cid) -> Result<Option<Received>, String> {
+        let Gateways { web, intake, block_bytes_max, .. } = &*self.all;
+        let url = format!("{}ipfs/{cid}?format=raw", self.url);
+        let answer =
+            timeout(SEARCH_TIME_MAX, web.request(&url, self.named_by, RAW, None)).await.map_err(|_| SILENT)??;
         match answer.status() {
             StatusCode::OK => {}
-            StatusCode::NOT_FOUND => return Err(Miss::Absent),
-            status => return Err(Miss::Failed(format!("answered with status {status}"))),
+            StatusCode::NOT_FOUND | StatusCode::GONE | StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS => return Ok(None),
+            _ => return Err(refusal(&answer)),
         }
-        let too_long = || Miss::Failed("sent more than block_bytes_max".to_owned());
-        let announced = answer.content_length().map(usize::try_from).transpose().map_err(|_| too_long())?;
-        let length = Some(announced.unwrap_or(self.block_bytes_max)).filter(|length| *length <= self.block_bytes_max);
-        let length = length.ok_or_else(too_long)?;
-        let room = Arc::clone(&self.room).acquire_many_owned(length as u32).await.ok(); // at most the room
-        let mut bytes = Vec::with_capacity(announced.unwrap_or_default());
-        while let Some(part) = answer.chunk().await.map_err(|error| unreachable(&error))? {
-            if length < bytes.len() + part.len() {
-                return Err(too_long());
-            }
-            bytes.extend_from_slice(&part);
+        let length_max = match answer.content_length() {
+            Some(length) => usize::try_from(length).ok().filter(|length| length <= block_bytes_max).ok_or(TOO_LONG)?,
+            None => block_bytes_max + 1,
+        };
+        let read = intake.read(&mut body(answer).into_async_read(), length_max, &self.pulse).await;
+        let (bytes, room) = read.map_err(|error| format!("broke off its answer: {error}"))?;
+        if *block_bytes_max < bytes.len() {
+            return Err(TOO_LONG.to_owned());
         }
-        let block = Block::for_cid(cid, bytes).map_err(|_| Miss::Failed("sent wrong bytes".to_owned()))?;
-        Ok(Received { block, room: room.map(Arc::new) })
+        let block = Block::for_cid(cid, bytes).map_err(|_| "sent wrong bytes")?;
+        Ok(Some(Received { block, room: Some(Arc::new(room)) }))
+    }
+
+    /// Begins to read a CAR file, if places are free.
+    fn begin(&self, file: Arc<File>) -> bool {
+        let places = self.places().into_iter().map(|places| Arc::clone(&places.files).try_acquire_owned());
+        let Ok(places) = places.collect::<Result<Vec<_>, _>>() else { return false };
+        let (web, ahead, named_by) = (Arc::clone(&self.all.web), Arc::clone(&self.ahead), self.named_by);
+        let url = format!("{}ipfs/{}?format=car&dag-scope=all", self.url, file.root);
+        let parts = async move {
+            let answer = web.request(&url, named_by, CAR, None).await.ok();
+            stream::iter(answer.filter(|answer| answer.status() == StatusCode::OK)).flat_map(body)
+        };
+        let parts = parts.flatten_stream().filter_map(|part| ready(part.ok())).boxed();
+        self.all.tasks.spawn(self.end.clone().run_until_cancelled_owned(async move {
+            ahead.read(&file, parts).await;
+            drop(places);
+        }));
+        true
     }
 }
 
-fn unreachable(error: &reqwest::Error) -> Miss {
-    let causes = core::iter::successors(Some(error as &dyn core::error::Error), |error| error.source());
-    // The first error has the URL.
-    let cause = causes.skip(1).last().map_or_else(|| "no answer".to_owned(), ToString::to_string);
-    Miss::Failed(if error.is_timeout() { "sent no answer in time".to_owned() } else { cause })
+impl Drop for Gateway {
+    fn drop(&mut self) {
+        self.end.cancel();
+    }
+}
+
+impl Places {
+    fn new(Limits { requests, files }: Limits) -> Self {
+        let files = Arc::new(Semaphore::new(files));
+        Self { searches: Semaphore::new(requests), requests: Semaphore::new(requests), files }
+    }
+}
+
+struct Limits {
+    requests: usize,
+    files: usize,
+}
+
+/// An error is the last item.
+fn body(answer: Response) -> BoxStream<'static, io::Result<Bytes>> {
+    let next = |mut answer: Response| async move {
+        let part = answer.chunk().await.map_err(|error| io::Error::other(reason(&error)))?;
+        Ok(part.map(|part| (part, answer)))
+    };
+    stream::try_unfold(answer, next).boxed()
 }
 
 const RAW: &str = "application/vnd.ipld.raw";
 
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const CAR: &str = "application/vnd.ipld.car; version=1; order=dfs; dups=n";
 
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
+const TOO_LONG: &str = "sent more than block_bytes_max";
 
-const SEARCHES_MAX: usize = 128;
+/// The time until an answer begins.
+const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 
-const REQUESTS_MAX: usize = 128;
+const OF_FETCH: Limits = Limits { requests: 8, files: 8 };
+
+const OF_NAMED: Limits = Limits { requests: 128, files: 16 };
+
+const OF_STRANGER: Limits = Limits { requests: 32, files: 8 };
+
+const OF_ALL_STRANGERS: Limits = Limits { requests: 512, files: 32 };

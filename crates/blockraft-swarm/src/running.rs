@@ -6,24 +6,30 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_node::Consistency;
-use blockraft_node::swarm::SwarmErrorKind::{Absent, Invalid, Unreachable};
+use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid, Unreachable};
 use blockraft_node::swarm::{BlockSource, Publishing, Resolved, Swarm, SwarmError, SwarmKey, SwarmPeer, SwarmStatus};
 use tokio_util::sync::DropGuard;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::address::{PeerAddress, parse_id};
+use crate::address::{PeerAddress, parse_id, parse_list};
+use crate::candidates::Candidates;
 use crate::counters::Counters;
+use crate::dns::Dns;
 use crate::host::Host;
 use crate::names::binding::Bound;
+use crate::names::keys::OWN;
 use crate::names::publisher::{Publisher, describe};
 use crate::names::resolver::Resolver;
+use crate::peer_list::PeerList;
 use crate::share::Share;
-use crate::source::{Candidates, Source};
+use crate::source::Source;
 use crate::tasks::Tasks;
+use crate::web_address::http_url;
 
 #[derive(Debug)]
 pub(crate) struct Running {
     pub(crate) host: Host,
+    pub(crate) dns: Dns,
     pub(crate) share: Share,
     pub(crate) counters: Arc<Counters>,
     pub(crate) candidates: Arc<Candidates>,
@@ -53,6 +59,12 @@ impl Swarm for Running {
     }
 
     async fn connect(&self, address: &str) -> Result<String, SwarmError> {
+        if let Some(address) = parse_list(address) {
+            let task = self.tasks.spawn(PeerList { dns: self.dns.clone(), address }.connect(self.host.clone()));
+            let reached = AbortOnDropHandle::new(task).await.ok().flatten();
+            let reached = reached.unwrap_or_else(|| Err("the node is stopping".to_owned()));
+            return reached.map(|peer| peer.to_string()).map_err(|reason| Unreachable.because(reason));
+        }
         let is_id_alone = address.trim().starts_with("/p2p/") || address.trim().starts_with("/ipfs/");
         let parse = if is_id_alone { PeerAddress::parse } else { PeerAddress::parse_dialable };
         let PeerAddress { peer, address } = parse(address).map_err(|reason| Invalid.because(reason))?;
@@ -75,11 +87,14 @@ impl Swarm for Running {
     }
 
     fn usable_origin(&self, origin: &str) -> Result<String, SwarmError> {
+        if http_url(origin).is_some() {
+            return Ok(origin.trim().trim_end_matches('/').to_owned());
+        }
         PeerAddress::parse(origin).map(|usable| usable.to_string()).map_err(|reason| Invalid.because(reason))
     }
 
     fn source(&self, root: &Cid) -> Box<dyn BlockSource> {
-        Box::new(Source::new(Arc::clone(&self.candidates), root))
+        Box::new(Source::new(Arc::clone(&self.candidates), root, &self.tasks))
     }
 
     async fn keys(&self) -> Result<Vec<SwarmKey>, SwarmError> {
@@ -88,9 +103,15 @@ impl Swarm for Running {
 
     async fn add_key(&self, name: &str, key: Option<Vec<u8>>) -> Result<SwarmKey, SwarmError> {
         let owned = name.to_owned();
-        let id = self.publisher.with_keys(move |keys| keys.add(&owned, key)).await?.public().to_peer_id();
-        let bound = Bound::read(&self.share.node, id, Consistency::Local).await?;
-        Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
+        self.publisher.store_key(name, move |keys| keys.add(&owned, key)).await
+    }
+
+    async fn set_peer_key(&self, key: Vec<u8>) -> Result<SwarmKey, SwarmError> {
+        self.publisher.store_key(OWN, move |keys| keys.set_own(&key)).await
+    }
+
+    async fn record(&self, name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
+        self.resolver.record(name).await
     }
 
     async fn export_key(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
@@ -102,7 +123,7 @@ impl Swarm for Running {
         let (id, owned) = (self.publisher.key(name).await?.public().to_peer_id(), name.to_owned());
         if Bound::read(&self.share.node, id, Consistency::Linearizable).await?.is_some() {
             return Err(
-                Invalid.because(format!("the key is in use: run `blockraft name unpublish --key {name}` first"))
+                Invalid.because(format!("the key is in use: run `blockraft name unpublish --key {name:?}` first"))
             );
         }
         self.publisher.with_keys(move |keys| keys.remove(&owned)).await?;
@@ -110,7 +131,10 @@ impl Swarm for Running {
     }
 
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError> {
-        self.publisher.publish(key, reference, publishing).await
+        // Connections to routers belong to the runtime of the caller.
+        let (publisher, key, reference) = (self.publisher.clone(), key.to_owned(), reference.to_owned());
+        let task = self.tasks.spawn(async move { publisher.publish(&key, &reference, publishing).await });
+        AbortOnDropHandle::new(task).await.ok().flatten().unwrap_or_else(|| Err(Failed.because("the node is stopping")))
     }
 
     async fn unpublish(&self, key: &str) -> Result<SwarmKey, SwarmError> {

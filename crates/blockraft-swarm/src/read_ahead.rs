@@ -1,0 +1,251 @@
+//! The blocks that one fetch gets from the CAR files of one gateway.
+//!
+//! When the fetch wants a child of a block that came alone, the CAR file of that block begins. A section counts only if a
+//! verified block links to it, and leaves only for a want. No want depends on a file: if the file stalls or ends, the caller
+//! asks for the block alone.
+
+use core::hash::BuildHasher;
+use core::sync::atomic::{AtomicI64, Ordering};
+use core::time::Duration;
+use std::collections::HashMap;
+use std::hash::RandomState;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Cid};
+use blockraft_graph::car::{CarDecoder, CarItem, CarOptions, CarSection};
+use blockraft_graph::links::{LinksLimits, links, stored};
+use bytes::Bytes;
+use futures::{Stream, StreamExt};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, Semaphore, oneshot};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::bitswap::wants::Received;
+
+#[derive(Debug)]
+pub(crate) struct ReadAhead {
+    /// The file of each linked block that the fetch has yet to get.
+    expected: Mutex<HashMap<Key, Arc<File>>>,
+    keys: RandomState,
+    /// The bytes that files may still bring in vain, as they do for stored blocks and those of other sources.
+    credit: AtomicI64,
+    room: Arc<Semaphore>,
+}
+
+/// A secret hash of a multihash, at a fraction of the size.
+type Key = u64;
+
+#[derive(Debug)]
+pub(crate) struct File {
+    pub(crate) root: Cid,
+    state: Mutex<State>,
+    taken: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    has_begun: bool,
+    /// The last progress, while the file is being read.
+    moved: Option<Instant>,
+    wants: HashMap<Key, oneshot::Sender<Received>>,
+    /// The blocks that came before their wants, and their [weight].
+    early: HashMap<Key, Block>,
+    early_bytes: usize,
+}
+
+impl ReadAhead {
+    pub(crate) fn new(room: Arc<Semaphore>) -> Self {
+        Self { expected: Mutex::default(), keys: RandomState::new(), credit: AtomicI64::new(FIRST_CREDIT), room }
+    }
+
+    /// Gets a block from a file, or from `alone`. `begin` says whether it has spawned [`read`](Self::read) for a file.
+    pub(crate) async fn get<E>(
+        &self,
+        cid: &Cid,
+        begin: impl FnOnce(Arc<File>) -> bool,
+        alone: impl Future<Output = Result<Received, E>>,
+    ) -> Result<Received, E> {
+        let key = self.key(cid);
+        let alone = async {
+            let received = alone.await?;
+            let file = File { root: cid.clone(), state: Mutex::default(), taken: Notify::new() };
+            self.expect_links(cid, &received.block, &Arc::new(file));
+            Ok(received)
+        };
+        let Some(file) = self.expected.lock().get(&key).cloned() else { return alone.await };
+        let may_begin = 0 < self.credit.load(Ordering::Relaxed);
+        let (want, arrival) = oneshot::channel();
+        let received = match file.want(key, want, || may_begin && begin(Arc::clone(&file))) {
+            Some(block) => Ok(self.credited(self.with_room(block).await)),
+            None => tokio::select! {
+                biased;
+                Ok(received) = arrival => Ok(self.credited(received)),
+                received = async { file.stalled().await; alone.await } => received,
+            },
+        };
+        file.state.lock().wants.remove(&key);
+        self.expected.lock().remove(&key);
+        received
+    }
+
+    /// Reads a file until its end or first fault, and keeps its blocks while the fetch takes some.
+    pub(crate) async fn read(&self, file: &Arc<File>, body: impl Stream<Item = Bytes> + Unpin) {
+        let mut blocks = 0;
+        self.decode(file, body, &mut blocks).await;
+        if blocks == 0 {
+            self.credit.fetch_sub(FIRST_CREDIT / FAILURES_MAX, Ordering::Relaxed);
+        }
+        file.state.lock().moved = None;
+        file.drained_below(1).await;
+        *file.state.lock() = State { has_begun: true, ..State::default() };
+    }
+
+    async fn decode(
+        &self,
+        file: &Arc<File>,
+        mut body: impl Stream<Item = Bytes> + Unpin,
+        blocks: &mut u64,
+    ) -> Option<()> {
+        let mut decoder = CarDecoder::new(CarOptions { block_bytes_max: BLOCK_BYTES_MAX, ..CarOptions::default() });
+        let mut in_vain = 0_usize;
+        while in_vain <= IN_VAIN_BYTES_MAX {
+            let part = timeout(IDLE_TIME_MAX, body.next()).await.ok()??;
+            file.state.lock().moved = Some(Instant::now());
+            self.credit.fetch_sub(part.len() as i64, Ordering::Relaxed);
+            in_vain += part.len();
+            decoder.push(part);
+            while let Some(item) = decoder.next_item().ok()? {
+                let CarItem::Section(CarSection { cid, bytes, .. }) = item else { continue };
+                let key = self.key(&cid);
+                let is_expected = self.expected.lock().get(&key).is_some_and(|of| Arc::ptr_eq(of, file));
+                if !is_expected || file.state.lock().early.contains_key(&key) {
+                    continue;
+                }
+                // A slice would keep the whole part in memory.
+                let block = Block::for_cid(&cid, bytes.to_vec()).ok()?;
+                (in_vain, *blocks) = (in_vain.saturating_sub(weight(&block)), *blocks + 1);
+                self.expect_links(&cid, &block, file);
+                if !file.deliver(key, self.with_room(block).await) {
+                    self.expected.lock().remove(&key);
+                }
+                file.drained_below(EARLY_BYTES_MAX).await?;
+            }
+        }
+        None
+    }
+
+    fn expect_links(&self, cid: &Cid, block: &Block, file: &Arc<File>) {
+        let limits = LinksLimits::default();
+        let links = links(cid.codec(), block.bytes(), limits).and_then(|links| stored(links, limits));
+        let mut expected = self.expected.lock();
+        for key in links.iter().flatten().take(EXPECTED_MAX / 2).map(|link| self.key(link)) {
+            if EXPECTED_MAX <= expected.len() {
+                // Links to blocks that the fetch never wants pile up.
+                let mut places = 0..EXPECTED_MAX / 2;
+                expected.retain(|key, of| (Arc::ptr_eq(of, file) || of.brings(*key)) && places.next().is_some());
+            }
+            if !expected.get(&key).is_some_and(|of| of.brings(key)) {
+                expected.insert(key, Arc::clone(file));
+            }
+        }
+    }
+
+    async fn with_room(&self, block: Block) -> Received {
+        let room = Arc::clone(&self.room).acquire_many_owned(block.bytes().len() as u32).await; // about 1 MiB at most
+        Received { block, room: room.ok().map(Arc::new) }
+    }
+
+    /// A wanted block pays for itself, and for half as much in vain.
+    fn credited(&self, received: Received) -> Received {
+        self.credit.fetch_add(weight(&received.block) as i64 * 3 / 2, Ordering::Relaxed);
+        received
+    }
+
+    fn key(&self, cid: &Cid) -> Key {
+        self.keys.hash_one(cid.multihash())
+    }
+}
+
+impl File {
+    /// Takes an early block, or leaves a want.
+    fn want(&self, key: Key, want: oneshot::Sender<Received>, begin: impl FnOnce() -> bool) -> Option<Block> {
+        let mut state = self.state.lock();
+        if !state.has_begun && begin() {
+            (state.has_begun, state.moved) = (true, Some(Instant::now()));
+        }
+        let Some(block) = state.early.remove(&key) else {
+            state.wants.insert(key, want);
+            return None;
+        };
+        state.early_bytes -= weight(&block);
+        state.moved = state.moved.map(|_| Instant::now());
+        self.taken.notify_one();
+        Some(block)
+    }
+
+    /// Whether the block is early, and stays here.
+    fn deliver(&self, key: Key, received: Received) -> bool {
+        let mut state = self.state.lock();
+        if let Some(want) = state.wants.remove(&key) {
+            let _came_from_elsewhere = want.send(received);
+            return false;
+        }
+        state.early_bytes += weight(&received.block);
+        state.early.insert(key, received.block);
+        true
+    }
+
+    fn brings(&self, key: Key) -> bool {
+        let state = self.state.lock();
+        state.moved.is_some() || state.early.contains_key(&key)
+    }
+
+    /// Resolves when waiting for the file is of no use: it isn't being read, is silent, or is full of blocks without a want.
+    async fn stalled(&self) {
+        let flows = || {
+            let state = self.state.lock();
+            let patience = if state.early_bytes < EARLY_BYTES_MAX { PATIENCE } else { LOOK_PERIOD };
+            state.moved.is_some_and(|moved| moved.elapsed() < patience)
+        };
+        // The wants that make room may be just behind this one.
+        let mut waits = self.state.lock().moved.is_some();
+        while waits {
+            sleep(LOOK_PERIOD).await;
+            waits = flows();
+        }
+    }
+
+    /// `None` if the fetch has stopped taking blocks.
+    async fn drained_below(&self, bytes: usize) -> Option<()> {
+        while bytes <= self.state.lock().early_bytes {
+            timeout(IDLE_TIME_MAX, self.taken.notified()).await.ok()?;
+        }
+        Some(())
+    }
+}
+
+/// About the bytes of a block in a file, and in memory.
+fn weight(block: &Block) -> usize {
+    block.bytes().len() + 128
+}
+
+/// A longer block ends the file.
+const BLOCK_BYTES_MAX: usize = 1 << 20;
+
+const EARLY_BYTES_MAX: usize = 1 << 20;
+
+/// The bytes of one file outside of expected blocks. The root and an incomplete block are among them.
+const IN_VAIN_BYTES_MAX: usize = 2 << 20;
+
+const FIRST_CREDIT: i64 = 4 << 20;
+
+/// The files without any block that use up the first credit. Some gateways serve no CAR files.
+const FAILURES_MAX: i64 = 4;
+
+const EXPECTED_MAX: usize = 50_000;
+
+const PATIENCE: Duration = Duration::from_secs(2);
+
+const LOOK_PERIOD: Duration = Duration::from_millis(50);
+
+const IDLE_TIME_MAX: Duration = Duration::from_secs(10);

@@ -1,0 +1,76 @@
+//! Pins that fetch from gateways, HTTP origins, and the providers that routers name.
+
+use core::time::Duration;
+
+use futures::future::join_all;
+use serde_json::json;
+use tokio::time::timeout;
+
+use crate::tests::member::{Member, unknown, until};
+use crate::tests::read_ahead::{Named, car, flat, leaf};
+use crate::tests::web_server::{Reply, WebServer};
+
+/// Serves the root alone, and the other blocks only in the CAR file.
+async fn gateway(blocks: &[Named]) -> WebServer {
+    let ((cid, root), file) = (blocks[0].clone(), car(blocks).concat());
+    WebServer::start(move |request| match request.head.strip_prefix(&format!("GET /ipfs/{cid}?format=")) {
+        Some(format) if format.starts_with("car") => Reply::new("200 OK", &file),
+        Some(_) => Reply::new("200 OK", root.bytes()),
+        None => Reply::default().unfinished(),
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_supplies_only_right_bytes_and_redirects_only_to_allowed_addresses() {
+    let blocks = [leaf("right")];
+    let (cid, right) = (&blocks[0].0, gateway(&blocks).await);
+    let faults = [
+        (Reply::new("200 OK", "wrong"), "sent wrong bytes"),
+        (Reply::new("200 OK", vec![0; 3 << 20]), "sent more than block_bytes_max"),
+        (Reply::redirect(&format!("{}ipfs/{cid}?format=raw", right.url())), "swarm_allow"),
+    ];
+    let urls = join_all(faults.iter().map(async |(reply, _)| WebServer::always(reply.clone()).await.url())).await;
+    let misled = Member::new(|config| (config.gateways, config.allow) = (urls.clone(), Vec::new())).await;
+    for (_, words) in &faults {
+        misled.stuck(cid, &[right.address()], words).await;
+    }
+    assert_eq!((misled.has(cid).await, right.count("")), (false, 0));
+    Member::new(|config| config.gateways = urls).await.fetch(cid, &[]).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_http_origin_supplies_a_car_file_of_which_only_linked_blocks_are_stored() {
+    let mut blocks = flat(200, 1);
+    blocks.insert(1, leaf("smuggled"));
+    let (origin, member) = (gateway(&blocks).await, Member::new(|_| {}).await);
+    member.fetch(&blocks[0].0, &[origin.address()]).await.unwrap();
+    assert_eq!((origin.count("format=car"), member.has(&blocks[1].0).await), (1, false));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn providers_of_both_kinds_deliver_beside_silent_and_lying_routers() {
+    let blocks = [leaf("over HTTP")];
+    let (provider, peer) = (gateway(&blocks).await, Member::sharing().await);
+    let silent = WebServer::always(Reply::default().unfinished()).await;
+    let line = |address: String| format!("{}\n", json!({"ID": peer.swarm.status().id, "Addrs": [address]}));
+    let router = |lines: String| WebServer::always(Reply::ok("application/x-ndjson", lines).unfinished());
+    let liar = router((0..40).map(|path| line(format!("{}/http-path/{path}", silent.address()))).collect()).await;
+    let honest = router([silent.address(), provider.address(), peer.address()].map(line).concat()).await;
+    let member = Member::new(|config| config.routers = vec![silent.url(), liar.url(), honest.url()]).await;
+    for cid in [&blocks[0].0, &peer.leaf("over Bitswap").await] {
+        timeout(BEFORE_TIMEOUTS, member.fetch(cid, &[])).await.unwrap().unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_that_begins_many_long_answers_delays_no_other_fetch() {
+    let slow = WebServer::always(Reply::new("200 OK\r\ncontent-length: 2000000", "a").unfinished()).await;
+    let (origin, member) = (Member::sharing().await, Member::new(|config| config.gateways = vec![slow.url()]).await);
+    join_all((0..70).map(async |number| member.order(&unknown(number), &[]).await)).await;
+    until(async || 70 <= slow.count("")).await;
+    let cid = origin.leaf(vec![1; 1 << 20]).await;
+    timeout(BEFORE_TIMEOUTS, member.fetch(&cid, &[origin.address()])).await.unwrap().unwrap();
+}
+
+const BEFORE_TIMEOUTS: Duration = Duration::from_secs(25);

@@ -1,0 +1,188 @@
+//! HTTP requests. Every host that the operator didn't name passes the dial filter, also after a redirect.
+
+use core::time::Duration;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use libp2p::multiaddr::Protocol;
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::header::{ACCEPT, CONTENT_TYPE, HOST, LOCATION};
+use reqwest::redirect::Policy;
+use reqwest::{Client, Response, Url};
+use tokio::sync::OnceCell;
+use tokio::task::spawn_blocking;
+
+use crate::dns::Dns;
+use crate::filter::DialFilter;
+
+#[derive(Debug)]
+pub(crate) struct Web {
+    /// `None` in a closed network, which dials no stranger.
+    guard: Option<Arc<Guard>>,
+    /// By [`NamedBy`], without and with TLS: plain HTTP must not depend on the system's certificates.
+    clients: [[OnceCell<Client>; 2]; 2],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NamedBy {
+    Operator,
+    /// A client, a router or a redirect.
+    Stranger,
+}
+
+impl Web {
+    pub(crate) fn new(filter: Option<DialFilter>, dns: Dns) -> Arc<Self> {
+        Arc::new(Self { guard: filter.map(|filter| Arc::new(Guard { filter, dns })), clients: Default::default() })
+    }
+
+    /// Fails if a URL of the settings needs certificates that the system lacks.
+    pub(crate) async fn check(&self, urls: &[Url]) -> Result<(), String> {
+        for url in urls {
+            self.client(url, NamedBy::Operator).await.map_err(|reason| format!("{}: {reason}", name_of(url)))?;
+        }
+        Ok(())
+    }
+
+    /// Gets `media`, or puts `body` as `media`. Errors are phrases about the server, without the URL.
+    pub(crate) async fn request(
+        &self,
+        url: &str,
+        named_by: NamedBy,
+        media: &str,
+        body: Option<&[u8]>,
+    ) -> Result<Response, String> {
+        let mut hop = Hop { url: Url::parse(url).map_err(|error| error.to_string())?, named_by, host: None };
+        for _ in 0..=REDIRECTS_MAX {
+            let client = self.client(&hop.url, hop.named_by).await?;
+            let mut request = match body {
+                Some(body) => client.put(hop.url.clone()).header(CONTENT_TYPE, media).body(body.to_vec()),
+                None => client.get(hop.url.clone()).header(ACCEPT, media),
+            };
+            if let Some(host) = &hop.host {
+                request = request.header(HOST, host);
+            }
+            let answer = request.send().await.map_err(|error| reason(&error))?;
+            if !matches!((answer.status().as_u16(), body), (301 | 302 | 307 | 308, _) | (303, None)) {
+                return Ok(answer);
+            }
+            let location = answer.headers().get(LOCATION).and_then(|location| location.to_str().ok());
+            hop = location.and_then(|location| hop.next(location)).ok_or("redirects to no HTTP address")?;
+        }
+        Err("redirects too often".to_owned())
+    }
+
+    async fn client(&self, url: &Url, named_by: NamedBy) -> Result<&Client, String> {
+        let guard = match named_by {
+            NamedBy::Operator => None,
+            NamedBy::Stranger => Some(self.guard.clone().ok_or(CLOSED)?),
+        };
+        // A literal address never reaches the resolver. `Url` has brought it into the usual form.
+        let literal = url.host_str().and_then(|host| host.trim_matches(['[', ']']).parse().ok());
+        if let (Some(guard), Some(ip)) = (&guard, literal) {
+            guard.allowed(vec![ip])?;
+        }
+        let has_tls = url.scheme() == "https";
+        let build = move || {
+            let _has_default_already = rustls::crypto::ring::default_provider().install_default();
+            // In HTTP/2, an unread CAR file would use up the window of the other requests.
+            let mut client = Client::builder().http1_only().redirect(Policy::none()).user_agent(AGENT);
+            client = client.connect_timeout(DIAL_TIME_MAX).pool_idle_timeout(IDLE_TIME_MAX);
+            if let Some(guard) = guard {
+                // A proxy would resolve the name itself.
+                client = client.no_proxy().dns_resolver(guard);
+            }
+            if has_tls { client } else { client.tls_certs_only([]) }.build().map_err(|error| reason(&error))
+        };
+        let built = || async { spawn_blocking(build).await.map_err(|error| error.to_string())? };
+        self.clients[named_by as usize][usize::from(has_tls)].get_or_try_init(built).await
+    }
+}
+
+/// One request in a chain of redirects.
+struct Hop {
+    url: Url,
+    named_by: NamedBy,
+    /// The header `Host`, if it differs from the URL.
+    host: Option<String>,
+}
+
+impl Hop {
+    fn next(&self, location: &str) -> Option<Self> {
+        let next = self.url.join(location).ok().filter(|next| matches!(next.scheme(), "http" | "https"))?;
+        // At `localhost`, Kubo redirects to a subdomain, which not every resolver knows.
+        let is_subdomain = self.url.host_str() == Some("localhost")
+            && next.host_str()?.ends_with(".localhost")
+            && (next.scheme(), next.port()) == (self.url.scheme(), self.url.port());
+        let host = if is_subdomain {
+            Some(format!("{}:{}", next.host_str()?, next.port_or_known_default()?))
+        } else if next.origin() == self.url.origin() {
+            self.host.clone()
+        } else {
+            return Some(Self { url: next, named_by: NamedBy::Stranger, host: None });
+        };
+        // Only the same server gets the password again.
+        let mut url = self.url.clone();
+        url.set_path(next.path());
+        url.set_query(next.query());
+        Some(Self { url, named_by: self.named_by, host })
+    }
+}
+
+/// Resolves a name to the addresses that may be dialled, so that no second look-up lies between check and dial.
+#[derive(Clone, Debug)]
+struct Guard {
+    filter: DialFilter,
+    dns: Dns,
+}
+
+impl Guard {
+    fn allowed(&self, mut ips: Vec<IpAddr>) -> Result<Vec<IpAddr>, &'static str> {
+        let lack = if ips.is_empty() { "has no address in DNS" } else { FILTERED };
+        ips.retain(|ip| self.filter.allows(*ip));
+        if ips.is_empty() { Err(lack) } else { Ok(ips) }
+    }
+}
+
+impl Resolve for Guard {
+    fn resolve(&self, name: Name) -> Resolving {
+        let guard = self.clone();
+        Box::pin(async move {
+            let ips = guard.allowed(guard.dns.ips(&Protocol::Dns(name.as_str().into())).await)?;
+            Ok(Box::new(ips.into_iter().map(|ip| SocketAddr::new(ip, 0))) as Addrs)
+        })
+    }
+}
+
+/// The name of a server in reports, without a password or path.
+pub(crate) fn name_of(url: &Url) -> String {
+    url.origin().ascii_serialization()
+}
+
+pub(crate) fn has_media(answer: &Response, media: &str) -> bool {
+    let named = answer.headers().get(CONTENT_TYPE).and_then(|named| named.to_str().ok()?.split(';').next());
+    named.is_some_and(|named| named.trim().eq_ignore_ascii_case(media))
+}
+
+pub(crate) fn refusal(answer: &Response) -> String {
+    format!("answered with status {}", answer.status())
+}
+
+pub(crate) fn reason(error: &reqwest::Error) -> String {
+    let causes = core::iter::successors(Some(error as &dyn core::error::Error), |error| error.source());
+    // The first error has the URL.
+    causes.skip(1).last().filter(|_| !error.is_timeout()).map_or_else(|| SILENT.to_owned(), ToString::to_string)
+}
+
+pub(crate) const SILENT: &str = "sent no answer in time";
+
+const FILTERED: &str = "leads to an address that isn't public: add its range to swarm_allow";
+
+const CLOSED: &str = "leads out of the closed network: add the server to swarm_gateways";
+
+const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
+
+const REDIRECTS_MAX: usize = 4;
+
+const DIAL_TIME_MAX: Duration = Duration::from_secs(20);
+
+const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
