@@ -1,21 +1,27 @@
-//! Announces shared pins in the DHT, in rounds. A round pages through the pins, and then follows new pins.
+//! Announces shared pins in the DHT: checks the keys of a round, and hands them to sweeps in batches.
 
+use core::mem::{replace, take};
+use core::sync::atomic::{AtomicUsize, Ordering};
 use core::time::Duration;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
-use blockraft_catalog::{PinId, Vertex};
+use blockraft_catalog::Vertex;
 use blockraft_graph::links::{LinksLimits, links, stored};
 use blockraft_graph::node::UnixFsNode;
 use blockraft_graph::unixfs::UnixFsKind;
-use blockraft_node::{Consistency, PinExtent, PinInfo, ReadError};
-use tokio::task::JoinSet;
+use blockraft_node::{Consistency, ReadError};
+use libp2p::Multiaddr;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use crate::backlog::{Backlog, Key, Rank};
 use crate::counters::Counters;
+use crate::dht::sweep::Sweep;
 use crate::host::Host;
-use crate::incomplete::Incomplete;
+use crate::position::{FILE, Position, wall_clock};
+use crate::round::Round;
 use crate::share::Share;
 
 #[derive(Clone)]
@@ -25,25 +31,43 @@ pub(crate) struct Announcer {
     pub(crate) counters: Arc<Counters>,
 }
 
-struct Round {
-    backlog: Backlog,
-    /// Where the listing of the older pins goes on; `None` after the end.
-    listing: Option<Option<Multihash>>,
-    /// About the shared roots that the listing has yet to reach.
-    unlisted: u64,
-    /// The newest pin at the round's begin.
-    newest_old: Option<PinId>,
-    /// The newest pin that was looked at.
-    newest: Option<PinId>,
-    incomplete: Incomplete,
+/// The keys that have left the backlog, and aren't announced yet.
+#[derive(Default)]
+struct Work {
+    /// Tasks, since futures that wait unpolled would keep the places for reads that the listing needs.
+    tasks: JoinSet<Outcome>,
+    checking: Vec<Key>,
+    /// By [`track_of`], so that new roots never wait for a sweep of other keys.
+    tracks: [Track; 2],
+}
+
+#[derive(Default)]
+struct Track {
+    /// The next batch.
+    checked: Vec<Key>,
+    sweeping: Vec<Key>,
+    /// How many keys of `sweeping` are left.
+    unswept: Arc<AtomicUsize>,
+}
+
+enum Outcome {
+    /// The keys below a key; `None` if it isn't shared.
+    Checked(Key, Result<Option<Vec<Key>>, ReadError>),
+    /// A track, and its keys that no peer took.
+    Swept(usize, HashSet<Multihash>),
 }
 
 impl Announcer {
     pub(crate) async fn run(self) {
+        let mut may_resume = true;
         loop {
-            let round = self.round().await;
-            self.note_reading(round);
-            sleep(FAILURE_PAUSE).await;
+            match self.begin(may_resume).await {
+                Ok((round, addresses)) => may_resume = !self.work_through(round, addresses).await.is_over(),
+                Err(error) => {
+                    self.note_reading(Err(error));
+                    sleep(FAILURE_PAUSE).await;
+                }
+            }
         }
     }
 
@@ -52,155 +76,202 @@ impl Announcer {
         self.counters.note("reading pins", read.err().map(|error| format!("announcing: reading the pins: {error}")));
     }
 
-    /// Ends after [`ROUND_TIME`], but not before the last root. Otherwise the same roots would always be left out.
-    async fn round(&self) -> Result<(), ReadError> {
-        let sharing = self.share.sharing();
-        let (end, mut round) = (Instant::now() + ROUND_TIME, self.begin().await?);
-        // Tasks, since futures that wait unpolled would keep the places for reads that the listing needs.
-        let (mut running, mut looks, mut resume) = (JoinSet::new(), interval(LOOK_PERIOD), Instant::now());
+    async fn begin(&self, may_resume: bool) -> Result<(Round, Vec<Multiaddr>), ReadError> {
+        self.share.node.until_settings_hold().await?;
+        let (terms, addresses) = self.terms().await;
+        let (path, wanted) = (self.share.config.folder.join(FILE), terms.clone());
+        let saved = spawn_blocking(move || Position::read(&path, &wanted, wall_clock())).await.unwrap_or_default();
+        Ok((Round::begin(self.share.clone(), terms, saved.filter(|_| may_resume)).await?, addresses))
+    }
+
+    /// The [terms](Position::terms) of a round, and this node's addresses.
+    async fn terms(&self) -> (String, Vec<Multiaddr>) {
+        let addresses = self.host.with(|driver| driver.swarm.external_addresses().cloned().collect::<Vec<_>>());
+        let (mut addresses, config) = (addresses.await.unwrap_or_default(), &self.share.config);
+        addresses.sort();
+        let dht = (&config.dht, &config.bootstrap, &config.key_file);
+        (format!("{:?}", (self.host.id, &addresses, dht, self.share.sharing(), config.announce_blocks)), addresses)
+    }
+
+    /// Returns when the round is over, or its terms have changed.
+    async fn work_through(&self, mut round: Round, addresses: Vec<Multiaddr>) -> Position {
+        let (mut work, mut looks, mut saved) = (Work::default(), interval(LOOK_PERIOD), round.position.clone());
+        let (mut resume, mut looked, mut may_list) = (Instant::now(), Instant::now(), true);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        self.counters.note(SUBJECT, None);
         loop {
-            self.note_reading(self.list_old(&mut round).await);
-            while running.len() < SIDE_BY_SIDE_MAX
-                && resume <= Instant::now()
-                && let Some(key) = round.backlog.pop()
-            {
-                let descends = key.has_graph && round.backlog.has_room(Rank::Entry);
-                let announcer = self.clone();
-                running.spawn(async move { (key, announcer.announce(key, descends).await) });
+            // Older roots come before the blocks below others.
+            let lists = may_list && round.needs_old();
+            if resume <= Instant::now() && !addresses.is_empty() {
+                self.start_checks(&mut work, &mut round.backlog, |rank| !lists || rank == Rank::NewRoot);
+            }
+            if work.checking.is_empty() && !lists {
+                self.start_sweeps(&mut work, &addresses);
             }
             self.counters.change(|status| {
-                status.announce_backlog = (round.backlog.len() + running.len()) as u64 + round.unlisted;
+                status.announce_backlog = (round.backlog.len() + work.len()) as u64 + round.unlisted;
                 status.announce_left_out = round.backlog.left_out;
             });
             tokio::select! {
-                Some(Ok((key, announced))) = running.join_next() => match announced {
-                    Ok(below) => below.into_iter().for_each(|key| round.backlog.push(key)),
-                    Err(trouble) => {
+                Some(Ok(outcome)) = work.tasks.join_next() => {
+                    if let Err(trouble) = work.take(outcome, &mut round.backlog) {
                         self.counters.note(SUBJECT, Some(trouble.to_owned()));
-                        round.backlog.put_back(key);
                         resume = Instant::now() + FAILURE_PAUSE;
                     }
-                },
-                _ = looks.tick() => self.note_reading(self.list_new(&mut round).await),
-            }
-            // Other pins are shared now, which a new round lists.
-            if sharing != self.share.sharing() {
-                return Ok(());
-            }
-            if end <= Instant::now() && round.listing.is_none() && round.backlog.queue(Rank::OldRoot).is_empty() {
-                return Ok(());
+                }
+                () = async {}, if lists => {
+                    let read = round.list_old().await;
+                    may_list = read.is_ok();
+                    self.note_reading(read);
+                }
+                _ = looks.tick() => {
+                    let read = round.list_new().await;
+                    if replace(&mut may_list, true) {
+                        self.note_reading(read);
+                    }
+                    round.advance(work.keys());
+                    round.position.grow_older(replace(&mut looked, Instant::now()).elapsed(), wall_clock());
+                    if round.position.is_over() || round.position.terms != self.terms().await.0 {
+                        return round.position;
+                    }
+                    if addresses.is_empty() && 0 < round.backlog.len() {
+                        self.counters.note(SUBJECT, Some(NO_ADDRESS.to_owned()));
+                    }
+                    self.start_sweeps(&mut work, &addresses);
+                    self.save(&round.position, &mut saved).await;
+                    // A long look leaves time for the work.
+                    looks.reset();
+                }
             }
         }
     }
 
-    /// Counts the shared pins, and finds the newest.
-    async fn begin(&self) -> Result<Round, ReadError> {
-        let (mut unlisted, mut newest, mut after) = (0, None, None);
-        loop {
-            let page = self.share.node.pin_set().list(after, Consistency::Local).await?.value;
-            unlisted += page.items.iter().filter(|pin| self.share.includes(pin)).count() as u64;
-            newest = page.items.iter().map(|pin| pin.id).fold(newest, Option::max);
-            after = page.next;
-            if after.is_none() {
-                break;
-            }
+    async fn save(&self, position: &Position, saved: &mut Position) {
+        let has_moved = *saved != Position { clock: saved.clock, age: saved.age, ..position.clone() };
+        if has_moved || SAVE_PERIOD <= position.age.saturating_sub(saved.age) {
+            saved.clone_from(position);
+            let (position, path) = (position.clone(), self.share.config.folder.join(FILE));
+            let trouble = spawn_blocking(move || {
+                let error = position.write(&path).err()?;
+                Some(format!("announcing begins again at a restart, unless {} can be written: {error}", path.display()))
+            });
+            self.counters.note("the position", trouble.await.unwrap_or_default());
         }
-        let (backlog, incomplete) = (Backlog::new(self.share.config.announce_blocks), Incomplete::default());
-        Ok(Round { backlog, listing: Some(None), unlisted, newest_old: newest, newest, incomplete })
     }
 
-    async fn list_old(&self, round: &mut Round) -> Result<(), ReadError> {
-        while let Some(after) = round.listing
-            && round.backlog.queue(Rank::OldRoot).is_empty()
+    fn start_checks(&self, work: &mut Work, backlog: &mut Backlog, is_due: impl Fn(Rank) -> bool) {
+        while work.checking.len() < CHECKS_MAX
+            && let Some(key) = backlog.pop(|rank| is_due(rank) && work.tracks[track_of(rank)].checked.len() < BATCH_MAX)
         {
-            let page = self.share.node.pin_set().list(after, Consistency::Local).await?.value;
-            let newest = round.newest_old;
-            for pin in page.items.iter().filter(|pin| self.share.includes(pin) && pin.id <= newest) {
-                round.unlisted = round.unlisted.saturating_sub(1);
-                round.take(pin, Rank::OldRoot);
-            }
-            round.listing = page.next.map(Some);
-            round.unlisted = if page.next.is_some() { round.unlisted } else { 0 };
+            let (announcer, has_graph) = (self.clone(), key.has_graph && backlog.has_room(Rank::Entry));
+            work.checking.push(key);
+            work.tasks.spawn(async move { Outcome::Checked(key, announcer.check(Key { has_graph, ..key }).await) });
         }
-        Ok(())
     }
 
-    async fn list_new(&self, round: &mut Round) -> Result<(), ReadError> {
-        let pins = self.share.node.pin_set();
-        for id in round.incomplete.next_look() {
-            let pin = pins.get(id, Consistency::Local).await?;
-            round.incomplete.remove(id);
-            if let Some(pin) = pin {
-                round.take(&pin, Rank::NewRoot);
+    fn start_sweeps(&self, work: &mut Work, addresses: &[Multiaddr]) {
+        for (number, track) in work.tracks.iter_mut().enumerate() {
+            if !track.sweeping.is_empty() || track.checked.is_empty() {
+                continue;
             }
+            track.sweeping = take(&mut track.checked);
+            track.unswept.store(track.sweeping.len(), Ordering::Relaxed);
+            let names = track.sweeping.iter().map(|key| key.vertex.multihash).collect();
+            let (counters, unswept) = (Arc::clone(&self.counters), Arc::clone(&track.unswept));
+            let count = move |keys: usize| {
+                counters.note(SUBJECT, None);
+                counters.change(|status| status.announced += keys as u64);
+                unswept.fetch_sub(keys, Ordering::Relaxed);
+            };
+            let sweep = Sweep::new(self.host.clone(), addresses);
+            work.tasks.spawn(async move { Outcome::Swept(number, sweep.run(names, count).await) });
         }
-        while round.backlog.queue(Rank::NewRoot).len() < NEW_ROOTS_MAX {
-            let page = pins.list_by_id(round.newest, PAGE, Consistency::Local).await?.value;
-            for pin in page.items.iter().filter(|pin| pin.id.is_some() && self.share.includes(pin)) {
-                round.take(pin, Rank::NewRoot);
-            }
-            round.newest = page.items.iter().map(|pin| pin.id).fold(round.newest.max(page.next), Option::max);
-            if page.next.is_none() {
-                break;
-            }
-        }
-        Ok(())
     }
 
-    /// Announces a block that is still shared, and returns the blocks below.
-    async fn announce(&self, key: Key, descends: bool) -> Result<Vec<Key>, &'static str> {
-        let name = key.vertex.multihash;
-        if self.share.length(name).await.map_err(|_| "announcing: the catalog can't be read")?.is_none() {
-            return Ok(Vec::new());
+    async fn check(&self, key: Key) -> Result<Option<Vec<Key>>, ReadError> {
+        let descends = key.has_graph && !key.vertex.is_raw();
+        if (key.is_announced && !descends) || self.share.length(key.vertex.multihash).await?.is_none() {
+            return Ok(None);
         }
-        // Peers refuse a record without an address.
-        if self.host.with(|driver| driver.swarm.external_addresses().next().is_none()).await.unwrap_or_default() {
-            return Err("announcing needs an address that is public or in swarm_allow: set swarm_addresses");
-        }
-        let provided = self.host.provide(name).await;
-        provided.map_err(|_| "announcing: no peer of the DHT answers; check swarm_bootstrap and swarm_dht")?;
-        self.counters.note(SUBJECT, None);
-        self.counters.change(|status| status.announced += 1);
-        Ok(if descends && !key.vertex.is_raw() { self.below(key.vertex).await.unwrap_or_default() } else { Vec::new() })
+        Ok(Some(if descends { self.below(key).await.unwrap_or_default() } else { Vec::new() }))
     }
 
-    async fn below(&self, Vertex { multihash, codec }: Vertex) -> Option<Vec<Key>> {
+    async fn below(&self, above: Key) -> Option<Vec<Key>> {
+        let Vertex { multihash, codec } = above.vertex;
         let block = self.share.node.get(multihash, Consistency::Local).await.ok()?.value?;
         let node = (codec == Codec::DAG_PB).then(|| UnixFsNode::read(&Cid::v1(codec, multihash), block.bytes()).ok());
         let is_folder = node.flatten().is_some_and(|node| FOLDERS.contains(&node.message.kind));
         let rank = if is_folder { Rank::Entry } else { Rank::Other };
         let cids = stored(links(codec, block.bytes(), LinksLimits::WIDE).ok()?, LinksLimits::WIDE).ok()?;
-        Some(cids.iter().filter_map(Vertex::of).map(|vertex| Key { vertex, rank, has_graph: true }).collect())
+        Some(
+            cids.iter()
+                .filter_map(Vertex::of)
+                .map(|vertex| Key { vertex, rank, is_announced: false, ..above })
+                .collect(),
+        )
     }
 }
 
-impl Round {
-    /// Takes a shared pin. An identity CID has no key.
-    fn take(&mut self, pin: &PinInfo, rank: Rank) {
-        if !pin.is_complete {
-            if let Some(id) = pin.id {
-                self.incomplete.insert(id);
+impl Work {
+    /// The keys of a failure return to the backlog, so that they are checked again.
+    fn take(&mut self, outcome: Outcome, backlog: &mut Backlog) -> Result<(), &'static str> {
+        match outcome {
+            Outcome::Checked(key, checked) => {
+                if let Some(place) = self.checking.iter().position(|other| *other == key) {
+                    self.checking.swap_remove(place);
+                }
+                let Ok(shared) = checked else {
+                    backlog.queue(key.rank).push_back(key);
+                    return Err("announcing: the catalog can't be read");
+                };
+                if shared.is_some() && !key.is_announced {
+                    self.tracks[track_of(key.rank)].checked.push(Key { has_graph: false, ..key });
+                }
+                shared.into_iter().flatten().for_each(|below| backlog.push(below));
             }
-        } else if let Some(vertex) = Vertex::of(&pin.cid) {
-            self.backlog.push(Key { vertex, rank, has_graph: pin.extent == PinExtent::Recursive });
+            Outcome::Swept(number, left) => {
+                let track = &mut self.tracks[number];
+                let swept = take(&mut track.sweeping);
+                track.unswept.store(0, Ordering::Relaxed);
+                if !left.is_empty() {
+                    let failed = swept.into_iter().filter(|key| left.contains(&key.vertex.multihash));
+                    failed.chain(take(&mut track.checked)).rev().for_each(|key| backlog.put_back(key));
+                    return Err("announcing: no peer of the DHT answers; check swarm_bootstrap and swarm_dht");
+                }
+            }
         }
+        Ok(())
+    }
+
+    fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.tracks.iter().flat_map(|track| track.checked.iter().chain(&track.sweeping)).chain(&self.checking)
+    }
+
+    fn len(&self) -> usize {
+        let tracks = self.tracks.iter().map(|track| track.checked.len() + track.unswept.load(Ordering::Relaxed));
+        self.checking.len() + tracks.sum::<usize>()
     }
 }
+
+fn track_of(rank: Rank) -> usize {
+    usize::from(rank != Rank::NewRoot)
+}
+
+/// Peers refuse a record without an address.
+const NO_ADDRESS: &str = "announcing needs an address that is public or in swarm_allow: set swarm_addresses";
 
 const SUBJECT: &str = "announcing";
 
 const FOLDERS: [UnixFsKind; 2] = [UnixFsKind::Directory, UnixFsKind::HamtShard];
 
-/// Records last 48 hours, so each key is renewed in time from any place in a round.
-const ROUND_TIME: Duration = Duration::from_secs(22 * 3_600);
-
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 
 const FAILURE_PAUSE: Duration = Duration::from_secs(3);
 
-const SIDE_BY_SIDE_MAX: usize = 16;
+/// How often the age is saved while nothing else changes.
+const SAVE_PERIOD: Duration = Duration::from_secs(600);
 
-const PAGE: usize = 1_000;
+const CHECKS_MAX: usize = 16;
 
-const NEW_ROOTS_MAX: usize = 100_000;
+/// The keys of a batch lie all over the key space, so each batch explores the DHT anew.
+const BATCH_MAX: usize = 65_536;

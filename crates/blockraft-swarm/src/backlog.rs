@@ -3,7 +3,7 @@
 use std::collections::{HashSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 
-use blockraft_catalog::Vertex;
+use blockraft_catalog::{PinId, Vertex};
 
 #[derive(Debug)]
 pub(crate) struct Backlog {
@@ -24,6 +24,10 @@ pub(crate) struct Key {
     pub(crate) rank: Rank,
     /// False for the root of a direct pin.
     pub(crate) has_graph: bool,
+    /// The pin that led here, if its root has [`Rank::NewRoot`].
+    pub(crate) new_pin: Option<PinId>,
+    /// True for a root of which only the graph is left after a restart.
+    pub(crate) is_announced: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,8 +67,13 @@ impl Backlog {
         self.taken.len() < self.budget && (rank != Rank::Other || self.others < self.budget / 2)
     }
 
-    pub(crate) fn pop(&mut self) -> Option<Key> {
-        self.queues.iter_mut().find_map(VecDeque::pop_front)
+    /// The first key of the ranks that are wanted.
+    pub(crate) fn pop(&mut self, is_wanted: impl Fn(Rank) -> bool) -> Option<Key> {
+        self.queues.iter_mut().find(|queue| queue.front().is_some_and(|key| is_wanted(key.rank)))?.pop_front()
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.queues.iter().flatten()
     }
 
     /// Takes back a key whose announcement has failed.

@@ -1,84 +1,142 @@
-//! Providers, peers and records in the DHT.
+//! A client of the DHT: providers, peers and records.
 
+pub(crate) mod atlas;
+pub(crate) mod lookup;
+pub(crate) mod message;
+mod requests;
+pub(crate) mod space;
+pub(crate) mod streams;
+pub(crate) mod sweep;
+pub(crate) mod table;
+
+use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use futures::stream::{self, BoxStream, StreamExt};
-use libp2p::kad::{GetClosestPeersOk, GetRecordOk, QueryResult, Quorum, Record, RecordKey};
+use futures::channel::mpsc;
+use futures::stream::{BoxStream, FuturesUnordered, StreamExt};
 use libp2p::{Multiaddr, PeerId};
+use tokio::time::{sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::bitswap::peer::Peer;
-use crate::host::{Host, Step};
+use crate::dht::lookup::PATIENCE_MIN;
+use crate::dht::message::{Answer, FIND_NODE, GET_PROVIDERS, GET_VALUE, Message, PUT_VALUE, Record};
+use crate::dht::space::{Contact, REPLICAS};
+use crate::host::Host;
 
 /// No peer of the DHT has answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Unanswered;
 
+/// The progress of a look-up of providers.
+#[derive(Debug)]
+pub(crate) struct Step {
+    /// The peers that have answered since the last step.
+    pub(crate) answers: u32,
+    pub(crate) providers: Vec<(PeerId, Vec<Multiaddr>)>,
+}
+
 impl Host {
-    /// The steps of a look-up of providers.
     pub(crate) async fn providers(&self, name: Multihash) -> BoxStream<'static, Step> {
-        let mut steps =
-            self.query(move |kademlia| Some(kademlia.get_providers(RecordKey::new(&name.as_bytes())))).await;
-        stream::poll_fn(move |context| steps.poll_recv(context)).boxed()
+        self.answers(Message::new(GET_PROVIDERS, name.as_bytes()), |answer| {
+            let providers = answer.providers.into_iter().map(|found| (found.id, found.addresses)).collect();
+            Some(Step { answers: 1, providers })
+        })
     }
 
-    /// Dials a peer. The DHT is asked for the addresses if none is given.
-    pub(crate) async fn reach(&self, peer: PeerId, mut addresses: Vec<Multiaddr>) -> Result<Arc<Peer>, String> {
-        if addresses.is_empty() && self.exchange.peer(peer).is_none() {
-            let _place = self.peer_lookups.acquire().await;
-            let mut steps = self.query(move |kademlia| Some(kademlia.get_closest_peers(peer))).await;
-            if let Some(QueryResult::GetClosestPeers(Ok(GetClosestPeersOk { peers, .. }))) =
-                steps.recv().await.map(|step| step.result)
-            {
-                addresses.extend(peers.into_iter().filter(|found| found.peer_id == peer).flat_map(|found| found.addrs));
+    /// Dials a peer. The DHT is asked for other addresses if the given ones fail or stay silent.
+    pub(crate) async fn reach(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<Peer>, String> {
+        let (has_address, mut dials) = (!addresses.is_empty(), FuturesUnordered::new());
+        dials.push(self.dial(peer, addresses));
+        let mut failure = match timeout(PATIENCE_MIN, dials.select_next_some()).await {
+            Ok(Err(reason)) if peer != self.id => Some(reason),
+            Ok(result) => return result,
+            Err(_) => None,
+        };
+        let searching = async {
+            let mut place = self.peer_lookups.acquire().await.ok();
+            let sought = move |answer: Answer| answer.closer.into_iter().find(|named| named.id == peer);
+            let mut found = self.answers(Message::new(FIND_NODE, &peer.to_bytes()), sought);
+            loop {
+                tokio::select! {
+                    named = found.next(), if place.is_some() => match named {
+                        Some(named) => dials.push(self.dial(peer, named.addresses)),
+                        None => place = None,
+                    },
+                    Some(result) = dials.next() => failure = failure.take().filter(|_| has_address).or(result.err()),
+                    else => break,
+                }
             }
+        };
+        tokio::select! {
+            () = searching => {}
+            () = self.exchange.connected(peer) => {}
         }
-        self.dial(peer, addresses).await
-    }
-
-    /// Names this node as a provider to the peers closest to the key. The protocol has no acknowledgement.
-    pub(crate) async fn provide(&self, name: Multihash) -> Result<(), Unanswered> {
-        let mut steps = self
-            .query(move |kademlia| {
-                let key = RecordKey::new(&name.as_bytes());
-                let query = kademlia.start_providing(key.clone());
-                kademlia.stop_providing(&key);
-                query.ok()
-            })
-            .await;
-        // A look-up that runs out of time sends no record.
-        let is_sent = |step: &Step| 0 < step.answers && matches!(step.result, QueryResult::StartProviding(Ok(_)));
-        steps.recv().await.filter(is_sent).map(drop).ok_or(Unanswered)
+        self.exchange.peer(peer).ok_or_else(|| failure.unwrap_or_else(|| "closed the connection".to_owned()))
     }
 
     /// Offers a record to the closest peers. Their answers prove nothing: some silently keep a better record.
     pub(crate) async fn put(&self, key: Vec<u8>, value: Vec<u8>) {
-        let mut steps = self
-            .query(move |kademlia| {
-                let key = RecordKey::from(key);
-                let query = kademlia.put_record(Record::new(key.clone(), value), Quorum::All);
-                kademlia.remove_record(&key);
-                query.ok()
-            })
-            .await;
-        steps.recv().await;
+        let Some(closest) = self.look_up(Message::new(FIND_NODE, &key), Vec::new(), drop).await else { return };
+        let request = Message { record: Some(Record { key: key.clone(), value }), ..Message::new(PUT_VALUE, &key) };
+        let offer = |peers: Vec<Contact>| {
+            peers.into_iter().map(|peer| self.clone().request(peer, request.clone())).collect::<FuturesUnordered<_>>()
+        };
+        self.leave_running(offer(closest.late));
+        self.gather(offer(closest.live)).await;
     }
 
     /// The records under a key that pass `check`, from [`RECORDS_MAX`] peers at most.
     pub(crate) async fn get<T>(&self, key: Vec<u8>, check: impl Fn(&[u8]) -> Option<T>) -> Result<Vec<T>, Unanswered> {
-        let mut steps = self.query(move |kademlia| Some(kademlia.get_record(key.into()))).await;
-        let (mut records, mut answers) = (Vec::new(), 0);
+        let mut values = self.answers(Message::new(GET_VALUE, &key), |answer| Some(answer.value));
+        let (mut records, mut is_answered) = (Vec::new(), false);
         while records.len() < RECORDS_MAX
-            && let Some(step) = steps.recv().await
+            && let Some(value) = values.next().await
         {
-            answers = step.answers;
-            if let QueryResult::GetRecord(Ok(GetRecordOk::FoundRecord(found))) = step.result {
-                records.extend(check(&found.record.value));
-            }
+            is_answered = true;
+            records.extend(value.and_then(|value| check(&value)));
         }
-        if answers == 0 && records.is_empty() { Err(Unanswered) } else { Ok(records) }
+        if is_answered { Ok(records) } else { Err(Unanswered) }
+    }
+
+    /// Fills the table, and stays connected to the peers closest to this node. Readers ask those for the address that a
+    /// record lacks after its server's restart.
+    pub(crate) async fn stay_known(self) {
+        let mut pause = REFRESH_PAUSE_MIN;
+        loop {
+            let closest = self.look_up(Message::new(FIND_NODE, &self.id.to_bytes()), Vec::new(), drop).await;
+            let is_large = closest.is_some_and(|closest| REPLICAS <= closest.live.len());
+            sleep(if is_large { REFRESH_PAUSE_LARGE } else { pause }).await;
+            pause = (2 * pause).min(REFRESH_PAUSE_SMALL);
+        }
+    }
+
+    /// Parts of a look-up's answers. A task runs the look-up until the stream is dropped, so a busy reader makes no peer late.
+    fn answers<T: Send + 'static>(
+        &self,
+        request: Message,
+        part: impl Fn(Answer) -> Option<T> + Send + 'static,
+    ) -> BoxStream<'static, T> {
+        let (host, (mut sender, parts)) = (self.clone(), mpsc::channel(UNREAD_MAX));
+        let see = move |answer| drop(part(answer).map(|part| sender.try_send(part)));
+        let task =
+            AbortOnDropHandle::new(self.tasks.spawn(async move { host.look_up(request, Vec::new(), see).await }));
+        Box::pin(parts.inspect(move |_| {
+            let _ends_with_the_stream = &task;
+        }))
     }
 }
 
 /// The quorum of the IPNS specification.
 const RECORDS_MAX: usize = 16;
+
+/// More than a look-up among honest peers has answers.
+const UNREAD_MAX: usize = 128;
+
+const REFRESH_PAUSE_MIN: Duration = Duration::from_millis(500);
+
+/// In a DHT with fewer than [`REPLICAS`] live peers.
+const REFRESH_PAUSE_SMALL: Duration = Duration::from_secs(10);
+
+const REFRESH_PAUSE_LARGE: Duration = Duration::from_secs(120);

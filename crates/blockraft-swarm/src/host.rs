@@ -1,4 +1,4 @@
-//! The task that owns libp2p's swarm: connections, and the queries of Kademlia.
+//! The task that owns libp2p's swarm: listeners, dials and connections.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -6,26 +6,28 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures::StreamExt;
-use libp2p::core::Endpoint;
 use libp2p::core::muxing::StreamMuxerBox;
 use libp2p::core::transport::Boxed;
 use libp2p::identity::Keypair;
-use libp2p::kad::store::MemoryStore;
-use libp2p::kad::{GetProvidersOk, QueryId, QueryResult};
 use libp2p::swarm::behaviour::toggle::Toggle;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
 use libp2p::swarm::{ConnectionId, DialError, NetworkBehaviour, SwarmEvent};
-use libp2p::{Multiaddr, PeerId, StreamProtocol, Swarm, connection_limits, identify, kad, ping};
+use libp2p::{Multiaddr, PeerId, Swarm, connection_limits, identify, ping};
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::interval;
 
 use crate::address::socket_of;
 use crate::bitswap::exchange::Exchange;
 use crate::bitswap::peer::Peer;
+use crate::bitswap::places::{INCOMING_MAX, surplus};
 use crate::bitswap::protocol::Bitswap;
 use crate::counters::Counters;
+use crate::dht::streams::Streams;
+use crate::dht::table::Table;
+use crate::dial_failure::reason;
 use crate::plan::Plan;
-use crate::transport::{NOT_ALLOWED, NOT_RESOLVED};
+use crate::tasks::Tasks;
 
 /// A handle to the task.
 #[derive(Clone, Debug)]
@@ -34,21 +36,21 @@ pub(crate) struct Host {
     pub(crate) exchange: Arc<Exchange>,
     /// Places for look-ups of addresses.
     pub(crate) peer_lookups: Arc<Semaphore>,
+    /// Places for requests to the DHT for which nobody waits.
+    pub(crate) unawaited: Arc<Semaphore>,
+    pub(crate) table: Arc<Mutex<Table>>,
+    /// `None` without a DHT.
+    pub(crate) streams: Option<Streams>,
+    pub(crate) tasks: Tasks,
     orders: mpsc::Sender<Order>,
 }
 
 type Order = Box<dyn FnOnce(&mut Driver) + Send>;
 
-pub(crate) type Kademlia = kad::Behaviour<MemoryStore>;
-
-/// A result of a query.
-#[derive(Debug)]
-pub(crate) struct Step {
-    pub(crate) result: QueryResult,
-    /// The peers that have answered so far.
-    pub(crate) answers: u32,
-    /// The providers in the result. Kademlia knows their addresses only while the query runs.
-    pub(crate) providers: Vec<(PeerId, Vec<Multiaddr>)>,
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Blocks,
+    Dht,
 }
 
 pub(crate) struct Driver {
@@ -56,9 +58,17 @@ pub(crate) struct Driver {
     plan: Plan,
     counters: Arc<Counters>,
     orders: mpsc::Receiver<Order>,
-    dials: HashMap<PeerId, Vec<oneshot::Sender<Result<(), String>>>>,
-    queries: HashMap<QueryId, mpsc::Sender<Step>>,
+    dials: HashMap<PeerId, Vec<Dial>>,
+    table: Arc<Mutex<Table>>,
 }
+
+struct Dial {
+    id: ConnectionId,
+    addresses: Vec<Multiaddr>,
+    waiting: Vec<Waiter>,
+}
+
+type Waiter = oneshot::Sender<Result<(), String>>;
 
 /// The limits come first, so that no other behaviour sees a refused connection.
 #[derive(NetworkBehaviour)]
@@ -66,7 +76,7 @@ pub(crate) struct Behaviours {
     limits: connection_limits::Behaviour,
     identify: identify::Behaviour,
     ping: ping::Behaviour,
-    kademlia: Toggle<Kademlia>,
+    dht: Toggle<Streams>,
     bitswap: Bitswap,
 }
 
@@ -83,27 +93,22 @@ impl Host {
 
     /// The peer, dialled if necessary. The error is short, for a line of a fetch's report.
     pub(crate) async fn dial(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<Peer>, String> {
+        self.dial_for(Purpose::Blocks, peer, addresses).await
+    }
+
+    pub(crate) async fn dial_for(
+        &self,
+        purpose: Purpose,
+        peer: PeerId,
+        addresses: Vec<Multiaddr>,
+    ) -> Result<Arc<Peer>, String> {
         if let Some(connected) = self.exchange.peer(peer) {
             return Ok(connected);
         }
         let (done, dialled) = oneshot::channel();
-        self.with(move |driver| driver.dial(peer, addresses, done)).await;
+        self.with(move |driver| driver.dial(purpose, peer, addresses, done)).await;
         let dialled = dialled.await.unwrap_or_else(|_| Err("the node is stopping".to_owned()));
         self.exchange.peer(peer).ok_or_else(|| dialled.err().unwrap_or_else(|| "closed the connection".to_owned()))
-    }
-
-    /// The results of a query, which ends when the receiver is dropped. Without a DHT there are none.
-    pub(crate) async fn query(
-        &self,
-        begin: impl FnOnce(&mut Kademlia) -> Option<QueryId> + Send + 'static,
-    ) -> mpsc::Receiver<Step> {
-        let (sender, steps) = mpsc::channel(STEPS_MAX);
-        self.with(|driver| {
-            let id = driver.kademlia().and_then(begin)?;
-            driver.queries.insert(id, sender).map(drop)
-        })
-        .await;
-        steps
     }
 }
 
@@ -114,6 +119,7 @@ impl Driver {
         plan: Plan,
         exchange: Arc<Exchange>,
         counters: Arc<Counters>,
+        tasks: Tasks,
     ) -> (Self, Host) {
         let id = key.public().to_peer_id();
         let mut limits = connection_limits::Behaviour::new(limits());
@@ -121,23 +127,25 @@ impl Driver {
         let identify = identify::Config::new("ipfs/0.1.0".to_owned(), key.public())
             .with_agent_version(AGENT.to_owned())
             .with_hide_listen_addrs(true);
+        let (streams, table) = (plan.dht.clone().map(Streams::new), Arc::new(Mutex::new(Table::new(id))));
         let behaviours = Behaviours {
             limits,
             identify: identify::Behaviour::new(identify),
             ping: ping::Behaviour::default(),
-            kademlia: plan.dht.clone().map(|protocol| kademlia(id, protocol)).into(),
+            dht: streams.clone().into(),
             bitswap: Bitswap(Arc::clone(&exchange)),
         };
         let config = libp2p::swarm::Config::with_tokio_executor()
             .with_idle_connection_timeout(IDLE_TIME_MAX)
             .with_max_negotiating_inbound_streams(NEGOTIATIONS_MAX);
         let (swarm, (sender, orders)) = (Swarm::new(transport, behaviours, id, config), mpsc::channel(ORDERS_MAX));
-        let mut driver = Self { swarm, plan, counters, orders, dials: HashMap::new(), queries: HashMap::new() };
+        let mut driver = Self { swarm, plan, counters, orders, dials: HashMap::new(), table: Arc::clone(&table) };
         for address in driver.plan.addresses.clone() {
             driver.swarm.add_external_address(address);
         }
         driver.tell_addresses();
-        (driver, Host { id, exchange, peer_lookups: Arc::new(Semaphore::new(PEER_LOOKUPS_MAX)), orders: sender })
+        let [peer_lookups, unawaited] = [PEER_LOOKUPS_MAX, UNAWAITED_MAX].map(Semaphore::new).map(Arc::new);
+        (driver, Host { id, exchange, peer_lookups, unawaited, table, streams, tasks, orders: sender })
     }
 
     /// Opens the listening sockets, and waits until each has told an address.
@@ -180,28 +188,35 @@ impl Driver {
         }
     }
 
-    pub(crate) fn kademlia(&mut self) -> Option<&mut Kademlia> {
-        self.swarm.behaviour_mut().kademlia.as_mut()
-    }
-
-    fn dial(&mut self, peer: PeerId, addresses: Vec<Multiaddr>, done: oneshot::Sender<Result<(), String>>) {
-        if self.swarm.network_info().num_peers() + self.dials.len() < BYPASS_BELOW {
+    /// Joins a running dial only if that has all the addresses, so that a silent address holds up no other.
+    fn dial(&mut self, purpose: Purpose, peer: PeerId, addresses: Vec<Multiaddr>, done: Waiter) {
+        if purpose == Purpose::Blocks && self.swarm.network_info().num_peers() + self.dials.len() < BYPASS_BELOW {
             self.swarm.behaviour_mut().limits.bypass_peer_id(&peer);
         }
-        self.dials.entry(peer).or_default().push(done);
-        let options = DialOpts::peer_id(peer).addresses(addresses).extend_addresses_through_behaviour();
-        match self.swarm.dial(options.condition(PeerCondition::DisconnectedAndNotDialing).build()) {
-            _ if self.swarm.is_connected(&peer) => self.dialled(peer, &Ok(())),
-            Ok(()) | Err(DialError::DialPeerConditionFalse(_)) => {}
-            Err(error) => self.dialled(peer, &Err(reason(&error))),
+        let dials = self.dials.entry(peer).or_default();
+        let is_full = DIALS_MAX <= dials.len();
+        let covers = |dial: &&mut Dial| is_full || addresses.iter().all(|address| dial.addresses.contains(address));
+        if let Some(running) = dials.iter_mut().find(covers) {
+            return running.waiting.push(done);
+        }
+        let options = DialOpts::peer_id(peer).addresses(addresses.clone()).extend_addresses_through_behaviour();
+        let options = options.condition(PeerCondition::Disconnected).build();
+        let id = options.connection_id();
+        dials.push(Dial { id, addresses, waiting: vec![done] });
+        match self.swarm.dial(options) {
+            Ok(()) => {}
+            Err(DialError::DialPeerConditionFalse(_)) => self.dialled(peer, id, &Ok(())),
+            Err(error) => self.dialled(peer, id, &Err(reason(&error))),
         }
     }
 
     fn take(&mut self, event: SwarmEvent<BehavioursEvent>) {
         match event {
-            SwarmEvent::ConnectionEstablished { peer_id, .. } => self.dialled(peer_id, &Ok(())),
-            SwarmEvent::OutgoingConnectionError { peer_id: Some(peer), error, .. } => {
-                self.dialled(peer, &Err(reason(&error)));
+            SwarmEvent::ConnectionEstablished { peer_id, connection_id, .. } => {
+                self.dialled(peer_id, connection_id, &Ok(()));
+            }
+            SwarmEvent::OutgoingConnectionError { peer_id: Some(peer), connection_id, error } => {
+                self.dialled(peer, connection_id, &Err(reason(&error)));
             }
             SwarmEvent::NewListenAddr { address, .. } => {
                 // Private addresses stay out of the DHT.
@@ -220,44 +235,29 @@ impl Driver {
             SwarmEvent::Behaviour(BehavioursEvent::Ping(ping::Event {
                 connection,
                 result: Err(ping::Failure::Timeout),
-                ..
-            })) => drop(self.swarm.close_connection(connection)),
-            SwarmEvent::Behaviour(BehavioursEvent::Kademlia(kad::Event::OutboundQueryProgressed {
-                id,
-                result,
-                stats,
-                step,
+                peer,
             })) => {
-                let providers = self.providers_in(&result);
-                if let Some(steps) = self.queries.get(&id) {
-                    let _enough_results = steps.try_send(Step { result, answers: stats.num_successes(), providers });
-                }
-                if step.last {
-                    self.queries.remove(&id);
+                // On a thin link, the ping waits behind blocks.
+                let peer = self.swarm.behaviour().bitswap.0.peer(peer);
+                if !peer.is_some_and(|peer| peer.is_reading() || peer.pulse.is_beating()) {
+                    self.swarm.close_connection(connection);
                 }
             }
             _ => {}
         }
     }
 
-    fn dialled(&mut self, peer: PeerId, result: &Result<(), String>) {
-        if self.plan.peers.iter().all(|named| named.peer != peer) {
-            self.swarm.behaviour_mut().limits.remove_peer_id(&peer);
+    /// A connection ends all dials of its peer, and a failure only its own.
+    fn dialled(&mut self, peer: PeerId, id: ConnectionId, result: &Result<(), String>) {
+        let dials = self.dials.entry(peer).or_default();
+        let ended = dials.extract_if(.., |dial| result.is_ok() || dial.id == id);
+        ended.flat_map(|dial| dial.waiting).for_each(|done| drop(done.send(result.clone())));
+        if dials.is_empty() {
+            self.dials.remove(&peer);
+            if self.plan.peers.iter().all(|named| named.peer != peer) {
+                self.swarm.behaviour_mut().limits.remove_peer_id(&peer);
+            }
         }
-        self.dials.remove(&peer).into_iter().flatten().for_each(|done| drop(done.send(result.clone())));
-    }
-
-    fn providers_in(&mut self, result: &QueryResult) -> Vec<(PeerId, Vec<Multiaddr>)> {
-        let (QueryResult::GetProviders(Ok(GetProvidersOk::FoundProviders { providers, .. })), Some(kademlia)) =
-            (result, self.kademlia())
-        else {
-            return Vec::new();
-        };
-        let mut addresses = |peer| {
-            let any = ConnectionId::new_unchecked(0);
-            kademlia.handle_pending_outbound_connection(any, Some(peer), &[], Endpoint::Dialer).unwrap_or_default()
-        };
-        providers.iter().take(PROVIDERS_MAX).map(|peer| (*peer, addresses(*peer))).collect()
     }
 
     fn tell_addresses(&self) {
@@ -269,64 +269,32 @@ impl Driver {
         self.counters.change(|status| status.addresses = addresses);
     }
 
-    /// Disconnects stalled peers, ends the queries that nobody waits for, and counts the routing table.
+    /// Disconnects stalled peers, and counts the routing table.
     fn do_chores(&mut self) {
+        for idle in surplus(&self.swarm.behaviour().bitswap.0.peers()) {
+            let _is_gone_already = self.swarm.disconnect_peer_id(idle);
+        }
         for peer in self.swarm.behaviour().bitswap.0.peers() {
             if peer.is_stalled.load(Ordering::Relaxed) {
                 let _is_gone_already = self.swarm.disconnect_peer_id(peer.id);
             }
         }
-        let Some(kademlia) = self.swarm.behaviour_mut().kademlia.as_mut() else { return };
-        for (id, _) in self.queries.extract_if(|_, steps| steps.is_closed()) {
-            if let Some(mut query) = kademlia.query_mut(&id) {
-                query.finish();
-            }
-        }
-        let peers = kademlia.kbuckets().map(|bucket| bucket.num_entries() as u64).sum();
+        let peers = self.table.lock().answering().count() as u64;
         self.counters.change(|status| status.dht_peers = peers);
     }
 }
 
-/// A client that stores nothing and repeats nothing: the catalog is the list of what to announce.
-fn kademlia(id: PeerId, protocol: StreamProtocol) -> Kademlia {
-    let mut config = kad::Config::new(protocol);
-    config.set_replication_interval(None).set_publication_interval(None).set_provider_publication_interval(None);
-    config.set_caching(kad::Caching::Disabled).set_max_packet_size(PACKET_BYTES_MAX);
-    let mut kademlia = Kademlia::with_config(id, MemoryStore::new(id), config);
-    // With an external address, Kademlia would become a server.
-    kademlia.set_mode(Some(kad::Mode::Client));
-    kademlia
-}
-
 fn limits() -> connection_limits::ConnectionLimits {
     connection_limits::ConnectionLimits::default()
-        .with_max_pending_incoming(Some(64))
-        .with_max_established_incoming(Some(256))
+        .with_max_established_incoming(Some(INCOMING_MAX))
         .with_max_pending_outgoing(Some(1_024))
         .with_max_established_outgoing(Some(1_024))
         .with_max_established_per_peer(Some(3))
 }
 
-fn reason(error: &DialError) -> String {
-    // The layers of the transport wrap their errors in types that tell no source.
-    let has = |text| format!("{error:?}").contains(text);
-    let reason = match error {
-        DialError::LocalPeerId { .. } => "is this node",
-        DialError::NoAddresses => "has no known TCP address",
-        DialError::WrongPeerId { .. } => "another peer has its address",
-        DialError::Denied { .. } => "this node has too many connections",
-        _ if has("ConnectionRefused") => "refused the connection",
-        _ if has("Timeout") => "didn't answer the dial",
-        _ if has(NOT_ALLOWED) => NOT_ALLOWED,
-        _ if has(NOT_RESOLVED) => NOT_RESOLVED,
-        _ => "can't be reached over TCP with Noise and Yamux",
-    };
-    reason.to_owned()
-}
-
 const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 
-/// Each look-up in the public DHT meets dozens of new peers. Bitswap keeps connections longer.
+/// For connections that neither Bitswap nor the DHT keeps: a sweep of the public DHT meets thousands of peers.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
@@ -343,11 +311,7 @@ const PEER_LOOKUPS_MAX: usize = 32;
 
 const ORDERS_MAX: usize = 256;
 
-/// More than a query has results.
-const STEPS_MAX: usize = 64;
+/// Dials of one peer at once. All may succeed, and a further connection would be refused.
+const DIALS_MAX: usize = 3;
 
-/// The providers that are taken from one answer.
-const PROVIDERS_MAX: usize = 20;
-
-/// Kubo's answers have all addresses of 20 peers, and of the providers.
-const PACKET_BYTES_MAX: usize = 256 << 10;
+const UNAWAITED_MAX: usize = 1_024;

@@ -25,6 +25,10 @@ impl Incomplete {
         self.pins.remove(&pin);
     }
 
+    pub(crate) fn oldest_first(&self) -> impl Iterator<Item = PinId> {
+        self.pins.iter().copied()
+    }
+
     /// The pins to read at this look. The newest are read each time, so that failed pins delay none; the others take turns.
     pub(crate) fn next_look(&mut self) -> Vec<PinId> {
         let Some(&first_new) = self.pins.iter().rev().take(NEWEST).min() else { return Vec::new() };

@@ -1,5 +1,6 @@
 //! Announcements, and fetches from providers.
 
+use std::net::TcpListener;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Codec, HashCode, Multihash};
@@ -7,6 +8,8 @@ use blockraft_catalog::{PinId, Vertex};
 use blockraft_node::swarm::{Sharing, SwarmConfig};
 use blockraft_types::LogIndex;
 use futures::future::join_all;
+use libp2p::PeerId;
+use tokio::sync::Barrier;
 
 use crate::backlog::{Backlog, Key, Rank};
 use crate::incomplete::Incomplete;
@@ -91,9 +94,59 @@ async fn a_dht_that_does_not_answer_is_a_trouble_and_keeps_the_backlog() {
     assert_eq!((origin.swarm.status().announced, origin.swarm.status().announce_backlog), (0, 1));
 }
 
+/// A socket that takes connections and says nothing, as an address of a peer.
+fn silent(peer: &str) -> (TcpListener, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("/ip4/127.0.0.1/tcp/{}/p2p/{peer}", listener.local_addr().unwrap().port());
+    (listener, address)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_live_server_gets_every_key_beside_a_silent_server_and_one_that_freezes() {
+    let (first, second) = (DhtServer::start().await, DhtServer::start().await);
+    let frozen = DhtServer::pausing(Some(Arc::new(Barrier::new(2)))).await;
+    let (_listener, silent) = silent(&PeerId::random().to_string());
+    join_all([&second.address, &frozen.address, &silent].map(|address| first.introduce(address))).await;
+    let origin = Member::new(announcing(&first)).await;
+    let leaves = join_all((0..300).map(|number| origin.leaf(format!("{number}")))).await;
+    origin.pin(&origin.list(&leaves).await, "public/root").await;
+    until(async || origin.swarm.status().announced == 301).await;
+    for leaf in &leaves {
+        until(async || first.knows(leaf).await && second.knows(leaf).await).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_origin_is_looked_up_if_its_address_is_silent_or_another_peers() {
+    let (dht, origin) = (DhtServer::start().await, Member::sharing().await);
+    let (leaf, id) = (origin.leaf("leaf").await, origin.swarm.status().id);
+    let (_listener, silent) = silent(&id);
+    for old in [silent, format!("{}/{id}", dht.address.rsplit_once('/').unwrap().0)] {
+        dht.introduce(&origin.address()).await;
+        Member::new(|config| dht.join(config)).await.fetch(&leaf, &[old]).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_node_returns_to_a_server_that_has_lost_its_connection() {
+    let dht = DhtServer::start().await;
+    let origin = Member::new(announcing(&dht)).await;
+    let id: PeerId = origin.swarm.status().id.parse().unwrap();
+    for _ in 0..2 {
+        until(async || dht.with_swarm(move |swarm| swarm.disconnect_peer_id(id).is_ok()).await).await;
+        until(async || dht.with_swarm(move |swarm| swarm.disconnect_peer_id(id).is_err()).await).await;
+    }
+}
+
 #[test]
 fn roots_come_first_and_other_blocks_leave_half_of_the_budget_to_files() {
-    let key = |number, rank| Key { vertex: Vertex::of(&unknown(number)).unwrap(), rank, has_graph: true };
+    let key = |number, rank| Key {
+        vertex: Vertex::of(&unknown(number)).unwrap(),
+        rank,
+        has_graph: true,
+        new_pin: None,
+        is_announced: false,
+    };
     let mut backlog = Backlog::new(4);
     let ranks =
         [Rank::Other, Rank::Other, Rank::Other, Rank::Entry, Rank::Entry, Rank::Entry, Rank::OldRoot, Rank::NewRoot];
@@ -101,7 +154,7 @@ fn roots_come_first_and_other_blocks_leave_half_of_the_budget_to_files() {
     backlog.push(key(3, Rank::Entry));
     assert_eq!(backlog.left_out, 2);
     let expected = [7, 6, 3, 4, 0, 1].map(|number| key(number, ranks[number as usize]));
-    assert_eq!(core::iter::from_fn(|| backlog.pop()).collect::<Vec<_>>(), expected);
+    assert_eq!(core::iter::from_fn(|| backlog.pop(|_| true)).collect::<Vec<_>>(), expected);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The only server of a DHT: libp2p's Kademlia. Like Kubo, it silently keeps the better IPNS record.
+//! A server of a DHT: libp2p's Kademlia. Like Kubo, it silently keeps the better IPNS record.
 
 use std::sync::Arc;
 
@@ -13,24 +13,27 @@ use libp2p::{PeerId, StreamProtocol, Swarm};
 use time::OffsetDateTime;
 use tokio::sync::{Barrier, mpsc, oneshot};
 
+use crate::address::PeerAddress;
 use crate::dns::Dns;
 use crate::filter::DialFilter;
 use crate::names::record::Record;
 use crate::transport::transport;
 
 pub(super) struct DhtServer {
-    address: String,
+    pub(super) address: String,
     orders: mpsc::UnboundedSender<Order>,
 }
 
-type Order = Box<dyn FnOnce(&mut MemoryStore) + Send>;
+type Server = Swarm<kad::Behaviour<MemoryStore>>;
+
+type Order = Box<dyn FnOnce(&mut Server) + Send>;
 
 impl DhtServer {
     pub(super) async fn start() -> Self {
         Self::pausing(None).await
     }
 
-    /// A server that passes the barrier twice at the first record, and answers nothing in between.
+    /// A server that passes the barrier twice at the first record of either kind, and answers nothing in between.
     pub(super) async fn pausing(mut barrier: Option<Arc<Barrier>>) -> Self {
         let key = Keypair::generate_ed25519();
         let (id, protocol) = (key.public().to_peer_id(), StreamProtocol::new("/ipfs/lan/kad/1.0.0"));
@@ -48,7 +51,8 @@ impl DhtServer {
                 tokio::select! {
                     event = swarm.select_next_some() => {
                         if let SwarmEvent::Behaviour(kad::Event::InboundRequest { request }) = event {
-                            let is_record = matches!(request, kad::InboundRequest::PutRecord { .. });
+                            let is_record = matches!(request, kad::InboundRequest::PutRecord { .. })
+                                || matches!(request, kad::InboundRequest::AddProvider { .. });
                             if let Some(barrier) = barrier.take_if(|_| is_record) {
                                 barrier.wait().await;
                                 barrier.wait().await;
@@ -56,7 +60,7 @@ impl DhtServer {
                             store(swarm.behaviour_mut().store_mut(), request);
                         }
                     }
-                    Some(order) = ordered.recv() => order(swarm.behaviour_mut().store_mut()),
+                    Some(order) = ordered.recv() => order(&mut swarm),
                 }
             }
         });
@@ -68,8 +72,18 @@ impl DhtServer {
     }
 
     pub(super) async fn with<T: Send + 'static>(&self, act: impl FnOnce(&mut MemoryStore) -> T + Send + 'static) -> T {
+        self.with_swarm(|swarm| act(swarm.behaviour_mut().store_mut())).await
+    }
+
+    /// Makes the server name a peer in its answers.
+    pub(super) async fn introduce(&self, address: &str) {
+        let PeerAddress { peer, address } = PeerAddress::parse(address).unwrap();
+        self.with_swarm(move |swarm| swarm.behaviour_mut().add_address(&peer, address.unwrap())).await;
+    }
+
+    pub(super) async fn with_swarm<T: Send + 'static>(&self, act: impl FnOnce(&mut Server) -> T + Send + 'static) -> T {
         let (done, result) = oneshot::channel();
-        self.orders.send(Box::new(|store| drop(done.send(act(store))))).unwrap();
+        self.orders.send(Box::new(|swarm| drop(done.send(act(swarm))))).unwrap();
         result.await.unwrap()
     }
 

@@ -1,0 +1,93 @@
+//! The regions of the key space that look-ups have explored, and their peers.
+
+use std::collections::HashMap;
+
+use crate::dht::lookup::Closest;
+use crate::dht::space::{Contact, Point, REPLICAS, by_distance, point_of};
+
+/// The key space is cut into cells with far fewer peers than a look-up finds.
+pub(crate) struct Atlas {
+    /// The first points of cells, sorted.
+    unexplored: Vec<Point>,
+    /// The keys of `peers`, sorted.
+    points: Vec<Point>,
+    peers: HashMap<Point, (Contact, Standing)>,
+}
+
+/// A peer's standing only moves down this list, so a sweep ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    /// Late in a look-up.
+    Unheard,
+    /// The only standing that counts as a replica.
+    Live,
+    /// Late in taking records, or failed.
+    Lagging,
+}
+
+/// A cell that needs a look-up.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Gap(Point);
+
+impl Atlas {
+    pub(crate) fn new() -> Self {
+        let unexplored = (0..=u64::MAX >> CELL_BITS).map(|cell| cell << CELL_BITS).collect();
+        Self { unexplored, points: Vec::new(), peers: HashMap::new() }
+    }
+
+    pub(crate) fn take(&mut self, Closest { target, live, late, radius }: Closest) {
+        let cell_width = (1 << CELL_BITS) - 1;
+        self.unexplored.retain(|cell| radius.max(cell_width) < ((cell ^ target) | cell_width));
+        live.into_iter().for_each(|contact| self.note(contact, Standing::Live));
+        late.into_iter().for_each(|contact| self.note(contact, Standing::Unheard));
+    }
+
+    pub(crate) fn note(&mut self, contact: Contact, standing: Standing) {
+        if let Err(place) = self.points.binary_search(&contact.point) {
+            self.points.insert(place, contact.point);
+        }
+        let (_, known) = self.peers.entry(contact.point).or_insert((contact, standing));
+        *known = standing.max(*known);
+    }
+
+    /// The closest live peers of a key and the others among them, unless a gap may hide a closer peer.
+    pub(crate) fn holders(&self, key: Point) -> Result<Vec<&(Contact, Standing)>, Gap> {
+        let (mut holders, mut live, mut radius) = (Vec::new(), 0, u64::MAX);
+        for holder @ (contact, standing) in self.around(key) {
+            holders.push(holder);
+            live += usize::from(*standing == Standing::Live);
+            if live == REPLICAS {
+                radius = contact.point ^ key;
+                break;
+            }
+        }
+        match by_distance(&self.unexplored, key).next() {
+            Some(cell) if (cell ^ key) >> CELL_BITS <= radius >> CELL_BITS => Err(Gap(cell)),
+            _ => Ok(holders),
+        }
+    }
+
+    /// Where the look-up of a gap can begin.
+    pub(crate) fn hints(&self, gap: Gap) -> Vec<Contact> {
+        self.around(gap.0).take(REPLICAS).map(|(contact, _)| contact.clone()).collect()
+    }
+
+    fn around(&self, target: Point) -> impl Iterator<Item = &(Contact, Standing)> {
+        by_distance(&self.points, target).filter_map(|point| self.peers.get(&point))
+    }
+}
+
+impl Gap {
+    /// A key in the cell, found by trial, since peers hash the key of a request. Some demand the form of a peer id.
+    pub(crate) fn key(self) -> Vec<u8> {
+        let (mut key, mut trial) = ([&[0x12, 32][..], &[0; 32]].concat(), 0_u64);
+        while (point_of(&key) ^ self.0) >> CELL_BITS != 0 {
+            trial += 1;
+            key[2..10].copy_from_slice(&trial.to_le_bytes());
+        }
+        key
+    }
+}
+
+/// The bits in which the points of a cell differ. That makes 8,192 cells.
+const CELL_BITS: u32 = 51;

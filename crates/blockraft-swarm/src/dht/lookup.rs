@@ -1,0 +1,194 @@
+//! The decisions of a look-up: whom to ask next, and for whom to wait.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use libp2p::PeerId;
+use tokio::time::Instant;
+
+use crate::dht::space::{Contact, Point, REPLICAS};
+use crate::dht::table::Table;
+
+/// A peer with a mark in the table is asked like any other, so a wrong mark ends with its next answer.
+pub(crate) struct Lookup {
+    target: Point,
+    /// By their distance from the target.
+    candidates: BTreeMap<u64, Candidate>,
+    /// How long the answers took, sorted.
+    times: Vec<Duration>,
+    requests: usize,
+    end: Instant,
+}
+
+struct Candidate {
+    contact: Contact,
+    /// The only peer that has named this one.
+    witness: Option<PeerId>,
+    /// When the last request began; `None` while an address is untried.
+    asked: Option<Instant>,
+    /// Requests without a result.
+    open: usize,
+    /// How often answers have brought further addresses.
+    corrections: usize,
+    has_answered: bool,
+}
+
+pub(crate) enum Next {
+    Ask(Contact),
+    /// Until a result comes, or until this moment.
+    Wait(Instant),
+    End,
+}
+
+/// The peers around a target.
+pub(crate) struct Closest {
+    pub(crate) target: Point,
+    /// The closest peers that have answered.
+    pub(crate) live: Vec<Contact>,
+    /// Peers among those that may yet answer.
+    pub(crate) late: Vec<Contact>,
+    /// Every peer up to this distance was named.
+    pub(crate) radius: u64,
+}
+
+impl Lookup {
+    pub(crate) fn new(target: Point, table: &Table, hints: Vec<Contact>) -> Self {
+        let end = Instant::now() + TIME_MAX;
+        let mut lookup = Self { target, candidates: BTreeMap::new(), times: Vec::new(), requests: 0, end };
+        table.contacts().chain(hints).for_each(|contact| lookup.add(contact, None));
+        lookup
+    }
+
+    pub(crate) fn next(&mut self, table: &Table) -> Next {
+        self.candidates.retain(|_, peer| peer.contact.id != table.id);
+        let (now, patience) = (Instant::now(), self.patience(table));
+        let (mut places, mut young, mut unasked, mut wake) = (0, 0, None, None::<Instant>);
+        for peer in self.candidates.values_mut() {
+            // Before the first answer, every known peer is a hope.
+            if self.end <= now || (REPLICAS <= places && patience.is_some()) {
+                break;
+            }
+            let is_awaited = patience.is_none() || peer.is_awaited(table);
+            match peer.asked {
+                _ if peer.has_answered => {}
+                None if REQUESTS_MAX <= self.requests => continue,
+                None if !is_awaited => return peer.ask(&mut self.requests),
+                None => unasked = unasked.or(Some(peer)),
+                Some(asked) => {
+                    let due = patience.map_or(self.end, |patience| asked + patience);
+                    if peer.open == 0 || !is_awaited || due <= now {
+                        continue;
+                    }
+                    let is_young = now < asked + TURN;
+                    young += usize::from(is_young);
+                    wake = Some(wake.unwrap_or(self.end).min(if is_young { asked + TURN } else { due }));
+                }
+            }
+            places += 1;
+        }
+        match unasked.filter(|_| young < SIDE_BY_SIDE_MAX) {
+            Some(peer) => peer.ask(&mut self.requests),
+            None => wake.map_or(Next::End, Next::Wait),
+        }
+    }
+
+    /// Takes the peers that an answer names, or a failure.
+    pub(crate) fn take(&mut self, from: Point, closer: Option<&[Contact]>) {
+        let Some(peer) = self.candidates.get_mut(&(from ^ self.target)) else { return };
+        peer.open -= 1;
+        let Some(closer) = closer.filter(|_| !peer.has_answered) else { return };
+        peer.has_answered = true;
+        self.times.push(peer.asked.map(|asked| asked.elapsed()).unwrap_or_default());
+        self.times.sort_unstable();
+        let witness = Some(peer.contact.id);
+        closer.iter().for_each(|contact| self.add(contact.clone(), witness));
+    }
+
+    /// Marks the peers that were in the way. Without any answer the fault is probably this node's, and all marks end.
+    pub(crate) fn finish(self, table: &mut Table) -> Option<Closest> {
+        let Some(patience) = self.patience(table) else {
+            (table.late, table.misleading) = Default::default();
+            return None;
+        };
+        let misleading = self.misleading();
+        misleading.iter().for_each(|peer| table.misleading.insert(*peer));
+        let is_real = |peer: &Candidate| peer.has_answered || peer.witness.is_none_or(|id| !misleading.contains(&id));
+        let real = || self.candidates.iter().filter(|(_, peer)| is_real(peer));
+        // Dead peers count, since they take places in the answers.
+        let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
+        let (mut live, mut late) = (Vec::new(), Vec::new());
+        for (_, peer) in real() {
+            if REPLICAS <= live.len() {
+                break;
+            } else if peer.has_answered {
+                live.push(peer.contact.clone());
+            } else if 0 < peer.open {
+                late.push(peer.contact.clone());
+                if peer.asked.is_some_and(|asked| patience <= asked.elapsed()) {
+                    table.late.insert(peer.contact.id);
+                }
+            }
+        }
+        late.truncate(REPLICAS);
+        Some(Closest { target: self.target, live, late, radius })
+    }
+
+    /// A peer is asked again at new addresses, so that an old or false address hides nobody.
+    fn add(&mut self, Contact { id, point, mut addresses }: Contact, witness: Option<PeerId>) {
+        let contact = Contact { id, point, addresses: Vec::new() };
+        let new = Candidate { contact, witness, asked: None, open: 0, corrections: 0, has_answered: false };
+        let peer = self.candidates.entry(point ^ self.target).or_insert(new);
+        peer.witness = peer.witness.filter(|only| Some(*only) == witness);
+        addresses.retain(|address| !peer.contact.addresses.contains(address));
+        if !addresses.is_empty() && !peer.has_answered && peer.corrections < CORRECTIONS_MAX {
+            peer.contact.addresses.splice(..0, addresses);
+            peer.corrections += usize::from(witness.is_some());
+            peer.asked = None;
+        }
+    }
+
+    /// How long a peer is awaited; `None` before the first answer. A quick minority doesn't set the pace.
+    fn patience(&self, table: &Table) -> Option<Duration> {
+        let median = *self.times.get(self.times.len() / 2)?;
+        let open = self.candidates.values().filter(|peer| 0 < peer.open && !peer.has_answered);
+        let is_minority = self.times.len() < open.filter(|peer| peer.is_awaited(table)).count();
+        Some((3 * median).max(if is_minority { 3 * PATIENCE_MIN } else { PATIENCE_MIN }))
+    }
+
+    /// The only witnesses of many peers that haven't answered, unless that holds for most who answered.
+    fn misleading(&self) -> HashSet<PeerId> {
+        let mut counts = HashMap::<PeerId, usize>::new();
+        let unheard = self.candidates.values().filter(|peer| peer.asked.is_some() && !peer.has_answered);
+        unheard.filter_map(|peer| peer.witness).for_each(|witness| *counts.entry(witness).or_default() += 1);
+        counts.retain(|_, count| UNHEARD_MAX < *count);
+        if 2 * counts.len() <= self.times.len() { counts.into_keys().collect() } else { HashSet::new() }
+    }
+}
+
+impl Candidate {
+    fn is_awaited(&self, table: &Table) -> bool {
+        !table.late.contains(self.contact.id) && self.witness.is_none_or(|id| !table.misleading.contains(id))
+    }
+
+    fn ask(&mut self, requests: &mut usize) -> Next {
+        *requests += 1;
+        (self.asked, self.open) = (Some(Instant::now()), self.open + 1);
+        Next::Ask(self.contact.clone())
+    }
+}
+
+pub(crate) const PATIENCE_MIN: Duration = Duration::from_secs(1);
+
+/// Requests to the closest peers that are younger than [`TURN`].
+const SIDE_BY_SIDE_MAX: usize = 10;
+
+const TURN: Duration = Duration::from_millis(300);
+
+/// More than the table has peers.
+const REQUESTS_MAX: usize = 640;
+
+const TIME_MAX: Duration = Duration::from_secs(30);
+
+const CORRECTIONS_MAX: usize = 4;
+
+const UNHEARD_MAX: usize = 5;

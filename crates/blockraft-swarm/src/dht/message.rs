@@ -1,0 +1,110 @@
+//! The messages of the DHT.
+
+use futures::{AsyncRead, AsyncReadExt};
+use libp2p::{Multiaddr, PeerId};
+use prost::Message as _;
+
+use crate::address::{is_supported, without_id};
+use crate::dht::space::{Contact, REPLICAS};
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Message {
+    #[prost(int32, tag = "1")]
+    pub(crate) kind: i32,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) key: Vec<u8>,
+    #[prost(message, optional, tag = "3")]
+    pub(crate) record: Option<Record>,
+    #[prost(message, repeated, tag = "8")]
+    pub(crate) closer: Vec<Named>,
+    #[prost(message, repeated, tag = "9")]
+    pub(crate) providers: Vec<Named>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Record {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(crate) key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) value: Vec<u8>,
+}
+
+/// A peer in a message.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Named {
+    #[prost(bytes = "vec", tag = "1")]
+    id: Vec<u8>,
+    #[prost(bytes = "vec", repeated, tag = "2")]
+    addresses: Vec<Vec<u8>>,
+}
+
+/// The bounded part of a peer's message that this node uses.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    pub(crate) kind: i32,
+    pub(crate) value: Option<Vec<u8>>,
+    pub(crate) closer: Vec<Contact>,
+    pub(crate) providers: Vec<Contact>,
+}
+
+impl Message {
+    pub(crate) fn new(kind: i32, key: &[u8]) -> Self {
+        Self { kind, key: key.to_vec(), ..Self::default() }
+    }
+
+    pub(crate) fn framed(&self) -> Vec<u8> {
+        self.encode_length_delimited_to_vec()
+    }
+}
+
+impl Named {
+    pub(crate) fn new(id: PeerId, addresses: &[Multiaddr]) -> Self {
+        Self { id: id.to_bytes(), addresses: addresses.iter().map(Multiaddr::to_vec).collect() }
+    }
+
+    fn contact(self) -> Option<Contact> {
+        let short = self.addresses.into_iter().filter(|bytes| bytes.len() <= ADDRESS_BYTES_MAX);
+        let addresses = short.filter_map(|bytes| Some(without_id(&bytes.try_into().ok()?))).filter(is_supported);
+        Some(Contact::new(PeerId::from_bytes(&self.id).ok()?, addresses.take(ADDRESSES_MAX).collect()))
+    }
+}
+
+impl Answer {
+    /// Reads a message, or the head of a long one: Kubo sends all providers of a key, after the other fields.
+    pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Option<Self> {
+        let (mut prefix, mut byte) = (Vec::new(), [0x80]);
+        while 0x80 <= byte[0] && prefix.len() < PREFIX_BYTES_MAX {
+            stream.read_exact(&mut byte).await.ok()?;
+            prefix.extend(byte);
+        }
+        let length = prost::decode_length_delimiter(prefix.as_slice()).ok()?;
+        let (head, mut bytes, mut message) = (length.min(HEAD_BYTES), Vec::new(), Message::default());
+        stream.take(head as u64).read_to_end(&mut bytes).await.ok().filter(|read| *read == head)?;
+        if message.merge(bytes.as_slice()).is_err() && head == length {
+            return None;
+        }
+        message.providers.sort_by_key(|named| named.addresses.is_empty());
+        // Kubo names a sought peer beside the closest ones.
+        let contacts = |named: &mut Vec<Named>| named.drain(..).filter_map(Named::contact).take(REPLICAS + 1).collect();
+        let (closer, providers) = (contacts(&mut message.closer), contacts(&mut message.providers));
+        Some(Self { kind: message.kind, value: message.record.map(|record| record.value), closer, providers })
+    }
+}
+
+pub(crate) const PUT_VALUE: i32 = 0;
+
+pub(crate) const GET_VALUE: i32 = 1;
+
+pub(crate) const ADD_PROVIDER: i32 = 2;
+
+pub(crate) const GET_PROVIDERS: i32 = 3;
+
+pub(crate) const FIND_NODE: i32 = 4;
+
+const PREFIX_BYTES_MAX: usize = 4;
+
+const HEAD_BYTES: usize = 256 << 10;
+
+const ADDRESSES_MAX: usize = 16;
+
+const ADDRESS_BYTES_MAX: usize = 512;

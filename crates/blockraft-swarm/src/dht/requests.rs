@@ -1,0 +1,124 @@
+//! Requests to the peers of the DHT: to one, to several, and along a look-up.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use futures::stream::FuturesUnordered;
+use futures::{AsyncWriteExt, FutureExt, StreamExt};
+use libp2p::Stream;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::address::without_id;
+use crate::dht::lookup::{Closest, Lookup, Next, PATIENCE_MIN};
+use crate::dht::message::{Answer, Message};
+use crate::dht::space::{Contact, point_of};
+use crate::dht::streams::Opened;
+use crate::host::{Host, Purpose};
+
+impl Host {
+    /// Sends a request to ever closer peers, and shows each answer to `see`. `None` if nobody has answered.
+    pub(crate) async fn look_up(
+        &self,
+        request: Message,
+        hints: Vec<Contact>,
+        mut see: impl FnMut(Answer),
+    ) -> Option<Closest> {
+        let mut lookup = Lookup::new(point_of(&request.key), &self.table.lock(), hints);
+        let mut open = FuturesUnordered::new();
+        loop {
+            let next = lookup.next(&self.table.lock());
+            let result = match next {
+                Next::Ask(contact) => {
+                    let from = contact.point;
+                    open.push(self.clone().request(contact, request.clone()).map(move |answer| (from, answer)));
+                    continue;
+                }
+                Next::Wait(until) => timeout_at(until, open.next()).await.ok().flatten(),
+                // If this node was held up, overdue answers are here already.
+                Next::End => match open.next().now_or_never().flatten() {
+                    None => break,
+                    result => result,
+                },
+            };
+            if let Some((from, answer)) = result {
+                lookup.take(from, answer.as_ref().map(|answer| answer.closer.as_slice()));
+                answer.into_iter().for_each(&mut see);
+            }
+        }
+        self.leave_running(open);
+        lookup.finish(&mut self.table.lock())
+    }
+
+    pub(crate) async fn request(self, mut contact: Contact, request: Message) -> Option<Answer> {
+        let begun = Instant::now();
+        let asking = async { exchange(&mut self.open(&contact).await?.0, &request.framed(), request.kind).await };
+        let answer = timeout(REQUEST_TIME_MAX, asking).await.ok().flatten();
+        // Only a dial proves an address.
+        if let Some(dialled) = self.exchange.peer(contact.id).filter(|peer| !peer.is_inbound) {
+            let proven = without_id(&dialled.address);
+            contact.addresses.retain(|address| *address != proven);
+            contact.addresses.insert(0, proven);
+        }
+        contact.addresses.truncate(KEPT_ADDRESSES_MAX);
+        let mut table = self.table.lock();
+        if answer.is_none() {
+            table.note_failure(&contact);
+            return None;
+        }
+        if begun.elapsed() < PATIENCE_MIN {
+            table.late.remove(contact.id);
+        }
+        table.note_answer(contact);
+        answer
+    }
+
+    pub(crate) async fn open(&self, contact: &Contact) -> Option<Opened> {
+        let streams = self.streams.as_ref()?;
+        self.dial_for(Purpose::Dht, contact.id, contact.addresses.clone()).await.ok()?;
+        streams.open(contact.id).await
+    }
+
+    /// The successes of requests to several peers. Once half have succeeded, the others get as long again.
+    pub(crate) async fn gather<T: Send + 'static>(
+        &self,
+        mut open: FuturesUnordered<impl Future<Output = Option<T>> + Send + 'static>,
+    ) -> Vec<T> {
+        let (begun, mut successes) = (Instant::now(), Vec::new());
+        while successes.len() < open.len() {
+            successes.extend(open.next().await.flatten());
+        }
+        let end = Instant::now() + begun.elapsed().max(PATIENCE_MIN);
+        while let Ok(Some(result)) = timeout_at(end, open.next()).await {
+            successes.extend(result);
+        }
+        self.leave_running(open);
+        successes
+    }
+
+    /// Lets requests for which nobody waits run to their end, if there is room.
+    pub(crate) fn leave_running(&self, open: FuturesUnordered<impl Future<Output: Send> + Send + 'static>) {
+        if let Ok(places) = Arc::clone(&self.unawaited).try_acquire_many_owned(open.len() as u32) {
+            self.tasks.spawn(open.fold(places, |mut places, _| {
+                drop(places.split(1));
+                core::future::ready(places)
+            }));
+        }
+    }
+}
+
+/// Writes framed messages, and reads up to the answer of this kind.
+pub(crate) async fn exchange(stream: &mut Stream, messages: &[u8], kind: i32) -> Option<Answer> {
+    stream.write_all(messages).await.ok()?;
+    stream.flush().await.ok()?;
+    loop {
+        let answer = Answer::read(stream).await?;
+        if answer.kind == kind {
+            return Some(answer);
+        }
+        tokio::task::yield_now().await;
+    }
+}
+
+const REQUEST_TIME_MAX: Duration = Duration::from_secs(15);
+
+const KEPT_ADDRESSES_MAX: usize = 16;

@@ -1,0 +1,43 @@
+//! The key space of the DHT, in which the distance of two points is their XOR.
+
+use libp2p::kad::KBucketKey;
+use libp2p::{Multiaddr, PeerId};
+
+/// The first 64 bits of a key's SHA-256.
+pub(crate) type Point = u64;
+
+pub(crate) fn point_of(key: &[u8]) -> Point {
+    KBucketKey::new(key).hashed_bytes().first_chunk().copied().map_or(0, u64::from_be_bytes)
+}
+
+/// A peer of the DHT.
+#[derive(Clone, Debug)]
+pub(crate) struct Contact {
+    pub(crate) id: PeerId,
+    pub(crate) point: Point,
+    pub(crate) addresses: Vec<Multiaddr>,
+}
+
+impl Contact {
+    pub(crate) fn new(id: PeerId, addresses: Vec<Multiaddr>) -> Self {
+        Self { id, point: point_of(&id.to_bytes()), addresses }
+    }
+}
+
+/// Sorted points in the order of their distance from `target`.
+pub(crate) fn by_distance(sorted: &[Point], target: Point) -> impl Iterator<Item = Point> {
+    let mut farther = vec![sorted];
+    core::iter::from_fn(move || {
+        let mut near = farther.pop()?;
+        while let Some(bit) = (near.first()? ^ near.last()?).checked_ilog2() {
+            let (zeros, ones) = near.split_at(near.partition_point(|point| (point >> bit) & 1 == 0));
+            let far;
+            (near, far) = if (target >> bit) & 1 == 0 { (zeros, ones) } else { (ones, zeros) };
+            farther.push(far);
+        }
+        near.first().copied()
+    })
+}
+
+/// The peers that keep a record, and that an answer names.
+pub(crate) const REPLICAS: usize = 20;

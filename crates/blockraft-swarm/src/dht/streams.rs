@@ -1,0 +1,164 @@
+//! The DHT's place in libp2p: a handler that opens streams on request, and accepts none.
+
+use core::convert::Infallible;
+use core::task::{Context, Poll};
+use core::time::Duration;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use libp2p::core::Endpoint;
+use libp2p::core::transport::PortUse;
+use libp2p::core::upgrade::{DeniedUpgrade, ReadyUpgrade};
+use libp2p::swarm::handler::ConnectionEvent;
+use libp2p::swarm::{
+    ConnectionDenied, ConnectionHandler, ConnectionHandlerEvent, ConnectionId, FromSwarm, NetworkBehaviour,
+    SubstreamProtocol, ToSwarm,
+};
+use libp2p::{Multiaddr, PeerId, Stream, StreamProtocol};
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::time::Instant;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Streams {
+    protocol: StreamProtocol,
+    connections: Arc<Mutex<HashMap<PeerId, Vec<Connection>>>>,
+    /// Places for connections that stay open without a stream.
+    kept: Arc<Semaphore>,
+}
+
+#[derive(Clone, Debug)]
+struct Connection {
+    requests: mpsc::Sender<Request>,
+    places: Arc<Semaphore>,
+}
+
+pub(crate) struct Handler {
+    streams: Streams,
+    peer: PeerId,
+    requests: mpsc::Receiver<Request>,
+    /// A place among the kept connections, and when the last stream was opened.
+    kept: Option<(OwnedSemaphorePermit, Instant)>,
+}
+
+/// A stream, and its place in the connection.
+pub(crate) type Opened = (Stream, OwnedSemaphorePermit);
+
+type Request = (oneshot::Sender<Opened>, OwnedSemaphorePermit);
+
+type Upgrade = ReadyUpgrade<StreamProtocol>;
+
+impl Streams {
+    pub(crate) fn new(protocol: StreamProtocol) -> Self {
+        Self { protocol, connections: Arc::default(), kept: Arc::new(Semaphore::new(KEPT_MAX)) }
+    }
+
+    /// Opens a stream on the newest connection to a peer.
+    pub(crate) async fn open(&self, peer: PeerId) -> Option<Opened> {
+        let Connection { requests, places } = self.connections.lock().get(&peer)?.last()?.clone();
+        let (request, opened) = oneshot::channel();
+        requests.send((request, places.acquire_owned().await.ok()?)).await.ok()?;
+        opened.await.ok()
+    }
+
+    fn handler(&self, peer: PeerId) -> Handler {
+        let (sender, requests) = mpsc::channel(STREAMS_MAX);
+        let connection = Connection { requests: sender, places: Arc::new(Semaphore::new(STREAMS_MAX)) };
+        self.connections.lock().entry(peer).or_default().push(connection);
+        Handler { streams: self.clone(), peer, requests, kept: None }
+    }
+}
+
+impl NetworkBehaviour for Streams {
+    type ConnectionHandler = Handler;
+    type ToSwarm = Infallible;
+
+    fn handle_established_inbound_connection(
+        &mut self,
+        _id: ConnectionId,
+        peer: PeerId,
+        _local: &Multiaddr,
+        _remote: &Multiaddr,
+    ) -> Result<Handler, ConnectionDenied> {
+        Ok(self.handler(peer))
+    }
+
+    fn handle_established_outbound_connection(
+        &mut self,
+        _id: ConnectionId,
+        peer: PeerId,
+        _remote: &Multiaddr,
+        _role: Endpoint,
+        _port: PortUse,
+    ) -> Result<Handler, ConnectionDenied> {
+        Ok(self.handler(peer))
+    }
+
+    fn on_swarm_event(&mut self, _event: FromSwarm<'_>) {}
+
+    fn on_connection_handler_event(&mut self, _peer: PeerId, _id: ConnectionId, event: Infallible) {
+        match event {}
+    }
+
+    fn poll(&mut self, _context: &mut Context<'_>) -> Poll<ToSwarm<Infallible, Infallible>> {
+        Poll::Pending
+    }
+}
+
+impl ConnectionHandler for Handler {
+    type FromBehaviour = Infallible;
+    type ToBehaviour = Infallible;
+    type InboundProtocol = DeniedUpgrade;
+    type OutboundProtocol = Upgrade;
+    type InboundOpenInfo = ();
+    type OutboundOpenInfo = Request;
+
+    fn listen_protocol(&self) -> SubstreamProtocol<DeniedUpgrade, ()> {
+        SubstreamProtocol::new(DeniedUpgrade, ())
+    }
+
+    fn connection_keep_alive(&self) -> bool {
+        self.kept.is_some()
+    }
+
+    /// Pings cause a call every few seconds.
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<ConnectionHandlerEvent<Upgrade, Request, Infallible>> {
+        self.kept.take_if(|(_, used)| KEPT_AFTER_USE <= used.elapsed());
+        let Poll::Ready(Some(request)) = self.requests.poll_recv(context) else { return Poll::Pending };
+        let protocol = SubstreamProtocol::new(ReadyUpgrade::new(self.streams.protocol.clone()), request);
+        Poll::Ready(ConnectionHandlerEvent::OutboundSubstreamRequest { protocol })
+    }
+
+    fn on_behaviour_event(&mut self, event: Infallible) {
+        match event {}
+    }
+
+    fn on_connection_event(&mut self, event: ConnectionEvent<'_, DeniedUpgrade, Upgrade, (), Request>) {
+        if let ConnectionEvent::FullyNegotiatedOutbound(outbound) = event {
+            let (request, place) = outbound.info;
+            drop(request.send((outbound.protocol, place)));
+            let free = || Arc::clone(&self.streams.kept).try_acquire_owned().ok();
+            self.kept = self.kept.take().map(|(kept, _)| kept).or_else(free).map(|kept| (kept, Instant::now()));
+        }
+    }
+}
+
+impl Drop for Handler {
+    fn drop(&mut self) {
+        self.requests.close();
+        let mut connections = self.streams.connections.lock();
+        let own = connections.entry(self.peer).or_default();
+        own.retain(|connection| !connection.requests.is_closed());
+        if own.is_empty() {
+            connections.remove(&self.peer);
+        }
+    }
+}
+
+/// Servers of rust-libp2p take 32.
+const STREAMS_MAX: usize = 28;
+
+const KEPT_MAX: usize = 256;
+
+/// Kubo limits the rate of new connections from one address, which several members may share.
+const KEPT_AFTER_USE: Duration = Duration::from_secs(300);

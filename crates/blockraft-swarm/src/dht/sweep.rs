@@ -1,0 +1,153 @@
+//! The announcement of many keys, in their order in the key space. A look-up serves all keys of its region.
+
+use core::time::Duration;
+use std::collections::{HashMap, HashSet};
+
+use blockraft_blocks::Multihash;
+use futures::FutureExt;
+use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use libp2p::Multiaddr;
+use parking_lot::Mutex;
+use tokio::time::{Instant, timeout};
+
+use crate::dht::atlas::{Atlas, Standing};
+use crate::dht::message::{ADD_PROVIDER, FIND_NODE, Message, Named};
+use crate::dht::requests::exchange;
+use crate::dht::space::{Contact, Point, point_of};
+use crate::host::Host;
+
+pub(crate) struct Sweep {
+    host: Host,
+    provider: Named,
+    atlas: Mutex<Atlas>,
+}
+
+type Key = (Point, Multihash);
+
+/// The keys for one peer.
+struct Parcel {
+    to: Contact,
+    standing: Standing,
+    names: Vec<Multihash>,
+}
+
+impl Sweep {
+    pub(crate) fn new(host: Host, addresses: &[Multiaddr]) -> Self {
+        Self { provider: Named::new(host.id, addresses), host, atlas: Mutex::new(Atlas::new()) }
+    }
+
+    /// Names this node as the provider of each key to its closest live peers. Tells `count` of announced keys on the way,
+    /// and returns the others.
+    pub(crate) async fn run(&self, names: Vec<Multihash>, count: impl Fn(usize)) -> HashSet<Multihash> {
+        let mut keys: Vec<Key> = names.iter().map(|name| (point_of(name.as_bytes()), *name)).collect();
+        keys.sort_unstable();
+        // The first region of a small DHT serves all lanes.
+        let Some((first, _)) = keys.first() else { return HashSet::new() };
+        if self.explore(*first).await.is_none() {
+            return names.into_iter().collect();
+        }
+        let lanes: Vec<_> = keys.chunks(keys.len().div_ceil(LANES)).map(|keys| self.lane(keys, &count)).collect();
+        join_all(lanes).await.into_iter().flatten().map(|(_, name)| *name).collect()
+    }
+
+    /// Returns the keys that are left when no peer answers any more.
+    async fn lane<'a>(&self, mut keys: &'a [Key], count: &impl Fn(usize)) -> &'a [Key] {
+        while let Some((first, _)) = keys.first()
+            && self.explore(*first).await.is_some()
+        {
+            let is_known = |(point, _): &&Key| self.atlas.lock().holders(*point).is_ok();
+            let (region, rest) = keys.split_at(keys.iter().take(REGION_KEYS_MAX).take_while(is_known).count());
+            if self.announce(region).await.is_none() {
+                break;
+            }
+            count(region.len());
+            keys = rest;
+        }
+        keys
+    }
+
+    /// Closes the gaps around a key.
+    async fn explore(&self, key: Point) -> Option<()> {
+        loop {
+            let Some(gap) = self.atlas.lock().holders(key).err() else { return Some(()) };
+            let hints = self.atlas.lock().hints(gap);
+            let closest = self.host.look_up(Message::new(FIND_NODE, &gap.key()), hints, drop).await?;
+            self.atlas.lock().take(closest);
+        }
+    }
+
+    /// A peer that fails or lags is replaced by the next closest.
+    async fn announce(&self, keys: &[Key]) -> Option<()> {
+        let (mut sent, mut is_taken) = (HashSet::new(), false);
+        loop {
+            let (awaited, others, mut lagging) = (FuturesUnordered::new(), FuturesUnordered::new(), HashMap::new());
+            for (point, parcel) in self.parcels(keys, &mut sent).await? {
+                let mut deliveries = &others;
+                if parcel.standing == Standing::Live {
+                    lagging.insert(point, parcel.to.clone());
+                    deliveries = &awaited;
+                }
+                deliveries.push(parcel.deliver(self.host.clone(), self.provider.clone()).boxed());
+            }
+            self.host.leave_running(others);
+            for point in self.host.gather(awaited).await {
+                lagging.remove(&point);
+                is_taken = true;
+            }
+            if lagging.is_empty() || !is_taken {
+                return is_taken.then_some(());
+            }
+            lagging.into_values().for_each(|contact| self.atlas.lock().note(contact, Standing::Lagging));
+        }
+    }
+
+    /// What the holders of the keys lack, by holder. `sent` has pairs of a holder and a key's index.
+    async fn parcels(&self, keys: &[Key], sent: &mut HashSet<(Point, usize)>) -> Option<HashMap<Point, Parcel>> {
+        let mut parcels = HashMap::new();
+        for (index, (point, name)) in keys.iter().enumerate() {
+            self.explore(*point).await?;
+            for (to, standing) in self.atlas.lock().holders(*point).ok()? {
+                if sent.insert((to.point, index)) {
+                    let empty = || Parcel { to: to.clone(), standing: *standing, names: Vec::new() };
+                    parcels.entry(to.point).or_insert_with(empty).names.push(*name);
+                }
+            }
+        }
+        Some(parcels)
+    }
+}
+
+impl Parcel {
+    /// Records get no answer. But a peer reads a stream in order, so the answer to a request behind them is their receipt.
+    async fn deliver(self, host: Host, provider: Named) -> Option<Point> {
+        let (mut stream, _place) = timeout(SILENCE_MAX, host.open(&self.to)).await.ok()??;
+        let mut record = Message { kind: ADD_PROVIDER, providers: vec![provider], ..Message::default() };
+        let (mut names, mut burst) = (self.names.into_iter(), FIRST_BURST);
+        while !names.as_slice().is_empty() {
+            let (begun, mut messages) = (Instant::now(), Vec::new());
+            for name in names.by_ref().take(burst) {
+                name.as_bytes().clone_into(&mut record.key);
+                messages.extend(record.framed());
+            }
+            messages.extend(Message::new(FIND_NODE, &host.id.to_bytes()).framed());
+            timeout(SILENCE_MAX, exchange(&mut stream, &messages, FIND_NODE)).await.ok()??;
+            burst = if begun.elapsed() < BURST_TIME { 4 * burst } else { burst / 2 }.clamp(FIRST_BURST, BURST_MAX);
+        }
+        Some(self.to.point)
+    }
+}
+
+/// Parts of the key space that are announced side by side.
+const LANES: usize = 8;
+
+const REGION_KEYS_MAX: usize = 1_024;
+
+/// Records between two receipts. Their number follows the speed of the link.
+const FIRST_BURST: usize = 32;
+
+const BURST_MAX: usize = 512;
+
+const BURST_TIME: Duration = Duration::from_secs(2);
+
+const SILENCE_MAX: Duration = Duration::from_secs(30);

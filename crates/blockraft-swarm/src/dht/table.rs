@@ -1,0 +1,115 @@
+//! The peers at which look-ups begin, and the peers for which none waits.
+
+use core::time::Duration;
+use std::collections::{HashMap, VecDeque};
+
+use libp2p::PeerId;
+use tokio::time::Instant;
+
+use crate::address::PeerAddress;
+use crate::dht::space::{Contact, Point, REPLICAS, point_of};
+
+/// A peer leaves only to make room for one that has answered. So a failure of this node's link costs no peer.
+#[derive(Debug)]
+pub(crate) struct Table {
+    pub(crate) id: PeerId,
+    point: Point,
+    /// Configured and remembered peers.
+    seeds: VecDeque<PeerAddress>,
+    /// By the number of leading bits that they share with this node.
+    buckets: [Vec<Entry>; BUCKETS],
+    /// Peers that kept a look-up waiting while others answered.
+    pub(crate) late: Marks,
+    /// Peers that named many peers which don't answer and which nobody else knows.
+    pub(crate) misleading: Marks,
+}
+
+#[derive(Debug)]
+struct Entry {
+    contact: Contact,
+    has_failed: bool,
+}
+
+/// A set of peers, each for [`MARK_TIME`].
+#[derive(Debug, Default)]
+pub(crate) struct Marks(HashMap<PeerId, Instant>);
+
+impl Table {
+    pub(crate) fn new(id: PeerId) -> Self {
+        let (seeds, buckets, late, misleading) = Default::default();
+        Self { id, point: point_of(&id.to_bytes()), seeds, buckets, late, misleading }
+    }
+
+    pub(crate) fn seed(&mut self, peers: &[PeerAddress]) {
+        self.seeds.retain(|seed| !peers.contains(seed));
+        self.seeds.extend(peers.iter().cloned());
+        self.seeds.drain(..self.seeds.len().saturating_sub(SEEDS_MAX));
+    }
+
+    /// A peer may come several times, with different addresses.
+    pub(crate) fn contacts(&self) -> impl Iterator<Item = Contact> {
+        let seeds = self.seeds.iter().map(|seed| Contact::new(seed.peer, seed.address.iter().cloned().collect()));
+        self.buckets.iter().flatten().map(|entry| entry.contact.clone()).chain(seeds)
+    }
+
+    /// The peers that answered their last request.
+    pub(crate) fn answering(&self) -> impl Iterator<Item = &Contact> {
+        self.buckets.iter().flatten().filter(|entry| !entry.has_failed).map(|entry| &entry.contact)
+    }
+
+    /// The seeds for the next start.
+    pub(crate) fn remembered(&self) -> Vec<PeerAddress> {
+        self.answering()
+            .map(|known| PeerAddress { peer: known.id, address: known.addresses.first().cloned() })
+            .collect()
+    }
+
+    pub(crate) fn note_answer(&mut self, contact: Contact) {
+        let bucket = self.bucket(contact.point);
+        bucket.retain(|entry| entry.contact.id != contact.id);
+        let new = Entry { contact, has_failed: false };
+        if bucket.len() < REPLICAS {
+            bucket.push(new);
+        } else if let Some(failed) = bucket.iter_mut().find(|entry| entry.has_failed) {
+            *failed = new;
+        }
+    }
+
+    pub(crate) fn note_failure(&mut self, contact: &Contact) {
+        if let Some(entry) = self.bucket(contact.point).iter_mut().find(|entry| entry.contact.id == contact.id) {
+            entry.has_failed = true;
+        }
+    }
+
+    fn bucket(&mut self, point: Point) -> &mut Vec<Entry> {
+        &mut self.buckets[((point ^ self.point).leading_zeros() as usize).min(BUCKETS - 1)]
+    }
+}
+
+impl Marks {
+    pub(crate) fn contains(&self, peer: PeerId) -> bool {
+        self.0.get(&peer).is_some_and(|since| since.elapsed() < MARK_TIME)
+    }
+
+    /// Doesn't prolong a mark, so that each peer gets a new chance.
+    pub(crate) fn insert(&mut self, peer: PeerId) {
+        if MARKS_MAX <= self.0.len() {
+            self.0.clear();
+        }
+        if !self.contains(peer) {
+            self.0.insert(peer, Instant::now());
+        }
+    }
+
+    pub(crate) fn remove(&mut self, peer: PeerId) {
+        self.0.remove(&peer);
+    }
+}
+
+const BUCKETS: usize = 16;
+
+const SEEDS_MAX: usize = 256;
+
+const MARK_TIME: Duration = Duration::from_secs(600);
+
+const MARKS_MAX: usize = 8_192;

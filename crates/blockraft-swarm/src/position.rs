@@ -1,0 +1,107 @@
+//! How far a round of announcements has come, and the file that keeps it across restarts.
+
+use core::time::Duration;
+use std::path::Path;
+use std::time::{SystemTime, UNIX_EPOCH};
+use std::{fs, io};
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::PinId;
+use blockraft_node::PinInfo;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Position {
+    /// All that the records depend on, apart from the pins.
+    pub(crate) terms: String,
+    /// The wall clock, since 1970.
+    pub(crate) clock: Duration,
+    /// The round's age at that time.
+    pub(crate) age: Duration,
+    pub(crate) stage: Stage,
+    /// The newest pins that were looked at, sorted. The position holds up to the last of them that the catalog has.
+    pub(crate) landmarks: Vec<Landmark>,
+    /// The pins that are exempt from `stage`, sorted. With [`WAITING_MAX`] of them, all later pins are too.
+    pub(crate) waiting: Vec<PinId>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Stage {
+    #[default]
+    Begin,
+    /// The roots before this one are announced.
+    Root(Multihash),
+    /// All roots are announced.
+    Blocks,
+    Done,
+}
+
+/// Tells a pin from another with its id, in a catalog that was restored or replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Landmark {
+    pub(crate) id: PinId,
+    root: Multihash,
+    created: Option<u64>,
+}
+
+impl Position {
+    /// The position at the time `clock`. A damaged file, other terms and a clock that went back leave none.
+    pub(crate) fn read(path: &Path, terms: &str, clock: Duration) -> Option<Self> {
+        let saved: Self = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+        let age = saved.age.checked_add(clock.checked_sub(saved.clock)?)?;
+        Some(Self { clock, age, ..saved }).filter(|position| position.terms == terms && !position.is_over())
+    }
+
+    /// Doesn't sync: the loss of the file only repeats work.
+    pub(crate) fn write(&self, path: &Path) -> io::Result<()> {
+        let draft = path.with_extension("new");
+        fs::write(&draft, serde_json::to_vec(self)?)?;
+        fs::rename(draft, path)
+    }
+
+    /// Either clock may have stood still, so the one that has moved more counts.
+    pub(crate) fn grow_older(&mut self, elapsed: Duration, clock: Duration) {
+        self.age = self.age.saturating_add(elapsed.max(clock.saturating_sub(self.clock)));
+        self.clock = clock;
+    }
+
+    /// A round doesn't end before the last root. Otherwise the same roots would always be left out.
+    pub(crate) fn is_over(&self) -> bool {
+        ROUND_TIME <= self.age && Stage::Blocks <= self.stage
+    }
+
+    pub(crate) fn pass(&mut self, pin: &PinInfo) {
+        if let Some(landmark) = Landmark::of(pin)
+            && let Err(place) = self.landmarks.binary_search_by_key(&landmark.id, |known| known.id)
+        {
+            self.landmarks.insert(place, landmark);
+            self.landmarks.drain(..self.landmarks.len().saturating_sub(LANDMARKS_MAX));
+        }
+    }
+
+    /// The newest pin of which the position tells.
+    pub(crate) fn newest(&self) -> Option<PinId> {
+        let last = self.landmarks.last()?.id;
+        Some(self.waiting.get(WAITING_MAX - 1).map_or(last, |cut| last.min(*cut)))
+    }
+}
+
+impl Landmark {
+    pub(crate) fn of(pin: &PinInfo) -> Option<Self> {
+        Some(Self { id: pin.id?, root: pin.root.vertex().multihash, created: pin.created })
+    }
+}
+
+pub(crate) fn wall_clock() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+/// In the swarm's folder.
+pub(crate) const FILE: &str = "announced";
+
+pub(crate) const WAITING_MAX: usize = 1_024;
+
+const LANDMARKS_MAX: usize = 16;
+
+/// Records last 48 hours, so each key is renewed in time from any place in a round.
+const ROUND_TIME: Duration = Duration::from_secs(22 * 3_600);

@@ -1,0 +1,134 @@
+//! Look-ups and regions in a simulated DHT, on the paused clock.
+
+use core::time::Duration;
+
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use libp2p::{Multiaddr, PeerId};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::address::PeerAddress;
+use crate::dht::atlas::{Atlas, Standing};
+use crate::dht::lookup::{Closest, Lookup, Next};
+use crate::dht::message::{Answer, GET_PROVIDERS, Message, Named};
+use crate::dht::space::{Contact, Point, point_of};
+use crate::dht::table::Table;
+use crate::tests::member::unknown;
+
+/// Servers that know each other. The first is the seed, and the last ones are silent.
+struct Dht {
+    servers: Vec<Contact>,
+    live: usize,
+    /// What the second server answers, ahead of all others.
+    lie: Option<Vec<Contact>>,
+    table: Table,
+}
+
+fn address(port: u16) -> Multiaddr {
+    format!("/ip4/127.0.0.1/tcp/{port}").parse().unwrap()
+}
+
+fn contact(number: u32) -> Contact {
+    Contact::new(PeerId::from_bytes(unknown(number).multihash().unwrap().as_bytes()).unwrap(), vec![address(1)])
+}
+
+fn closest(peers: &[Contact], target: Point) -> Vec<Contact> {
+    let mut peers: Vec<_> = peers.iter().collect();
+    peers.sort_unstable_by_key(|peer| peer.point ^ target);
+    peers.into_iter().take(20).cloned().collect()
+}
+
+impl Dht {
+    fn new(size: u32, live: usize) -> Self {
+        let mut table = Table::new(contact(size).id);
+        table.seed(&[PeerAddress { peer: contact(0).id, address: Some(address(1)) }]);
+        Self { servers: (0..size).map(contact).collect(), live, lie: None, table }
+    }
+
+    async fn look_up(&mut self, target: Point) -> Option<Closest> {
+        let truth = closest(&self.servers, target);
+        let (mut lookup, mut open) = (Lookup::new(target, &self.table, Vec::new()), FuturesUnordered::new());
+        loop {
+            match lookup.next(&self.table) {
+                Next::Ask(peer) => {
+                    let number = self.servers[..self.live].iter().position(|server| server.point == peer.point);
+                    let (milliseconds, answer) = match number.filter(|_| peer.addresses.contains(&address(1))) {
+                        Some(1) if self.lie.is_some() => (1, self.lie.as_deref()),
+                        Some(_) => (100, Some(truth.as_slice())),
+                        None => (10_000, None),
+                    };
+                    open.push(sleep(Duration::from_millis(milliseconds)).map(move |()| (peer.point, answer)));
+                }
+                Next::Wait(until) => {
+                    if let Ok(result) = timeout_at(until, open.next()).await {
+                        let (from, answer) = result.expect("a look-up waits only for open requests");
+                        lookup.take(from, answer);
+                    }
+                }
+                Next::End => return lookup.finish(&mut self.table),
+            }
+        }
+    }
+
+    /// The live peers that a look-up finds, and its whole seconds.
+    async fn timed(&mut self) -> (usize, u64) {
+        let begun = Instant::now();
+        (self.look_up(0).await.map_or(0, |found| found.live.len()), begun.elapsed().as_secs())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_peers_cost_one_look_up_a_second_and_a_failed_link_leaves_no_trace() {
+    let mut dht = Dht::new(20, 17);
+    assert_eq!([dht.timed().await, dht.timed().await], [(17, 1), (17, 0)]);
+    dht.live = 0;
+    assert_eq!(dht.timed().await, (0, 10));
+    dht.live = 20;
+    assert_eq!(dht.timed().await, (20, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn invented_peers_delay_one_look_up_and_false_addresses_hide_nobody() {
+    let mut dht = Dht::new(8, 8);
+    dht.table.note_answer(contact(1));
+    dht.lie = Some((2..8).map(|number| Contact { addresses: vec![address(2)], ..contact(number) }).collect());
+    assert_eq!(dht.timed().await, (8, 0));
+    dht.lie = Some((100..112).map(contact).collect());
+    assert_eq!(dht.timed().await, (8, 3));
+    dht.lie = Some((200..220).map(contact).collect());
+    assert_eq!(dht.timed().await, (8, 0));
+    assert_eq!(dht.look_up(0).await.unwrap().radius, u64::MAX, "invented peers don't narrow the region");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_few_look_ups_give_every_key_its_closest_live_peers() {
+    for (size, live, lookups_max) in [(4, 3, 1), (20, 17, 4), (200, 160, 40)] {
+        let (mut dht, mut atlas, mut lookups) = (Dht::new(size, live), Atlas::new(), 0);
+        let mut keys: Vec<Point> = (0..500_u32).map(|number| point_of(&number.to_be_bytes())).collect();
+        keys.sort_unstable();
+        for key in keys {
+            while let Some(gap) = atlas.holders(key).err() {
+                atlas.take(dht.look_up(point_of(&gap.key())).await.unwrap());
+                lookups += 1;
+            }
+            let holders = atlas.holders(key).unwrap().into_iter().filter(|(_, standing)| *standing == Standing::Live);
+            let expected = closest(&dht.servers[..live], key);
+            assert!(holders.map(|(holder, _)| holder.id).eq(expected.iter().map(|peer| peer.id)), "{key} of {size}");
+        }
+        assert!(lookups <= lookups_max, "{lookups} look-ups among {size} servers");
+    }
+}
+
+#[tokio::test]
+async fn the_head_of_a_long_answer_is_used_and_a_broken_answer_is_not() {
+    let named = Named::new(contact(1).id, &[address(1)]);
+    let (closer, providers) = (vec![named.clone(); 20], vec![named; 10_000]);
+    let long = Message { closer, providers, ..Message::new(GET_PROVIDERS, b"key") }.framed();
+    assert!(256 << 10 < long.len());
+    let answer = Answer::read(&mut long.as_slice()).await.unwrap();
+    assert_eq!((answer.closer.len(), answer.providers.len()), (20, 21));
+    assert_eq!(answer.providers[0].addresses, [address(1)]);
+    for mut broken in [&long[..1_000], &[0xff; 16], &[2, 0xff, 0xff], &[]] {
+        assert!(Answer::read(&mut broken).await.is_none());
+    }
+}

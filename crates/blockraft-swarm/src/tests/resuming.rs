@@ -1,0 +1,105 @@
+//! Announcements after a restart.
+
+use core::time::Duration;
+use std::fs;
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_node::swarm::Sharing;
+use tempfile::TempDir;
+
+use crate::position::{FILE, Position, Stage};
+use crate::round::Round;
+use crate::share::Share;
+use crate::tests::dht_server::DhtServer;
+use crate::tests::member::{Member, until};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharing_have_changed() {
+    let dht = DhtServer::start().await;
+    let mut origin = Member::new(|config| {
+        dht.join(config);
+        (config.share, config.announce, config.addresses) = (Sharing::Marked, true, vec!["127.0.0.1:1".to_owned()]);
+    })
+    .await;
+    let file = origin.config.folder.join(FILE);
+    let mut last = None;
+    let mut announced = async |origin: &Member, pins: usize| {
+        until(async || {
+            let Ok(bytes) = fs::read(&file) else { return false };
+            let Position { stage, landmarks, waiting, terms, .. } = serde_json::from_slice(&bytes).unwrap();
+            let is_done = stage == Stage::Done && landmarks.len() == pins && waiting.is_empty();
+            is_done && last.replace((terms.clone(), pins)) != Some((terms, pins))
+        })
+        .await;
+        origin.swarm.status().announced
+    };
+    origin.pin(&origin.leaf("old").await, "public/old").await;
+    origin.pin(&origin.leaf("private").await, "private").await;
+    assert_eq!(announced(&origin, 2).await, 1);
+    origin.config.announce = false;
+    origin.reopen().await;
+    let new = origin.leaf("new").await;
+    origin.pin(&new, "public/new").await;
+    origin.config.announce = true;
+    origin.reopen().await;
+    assert_eq!(announced(&origin, 3).await, 1);
+    assert!(dht.knows(&new).await);
+    origin.config.addresses = vec!["127.0.0.1:2".to_owned()];
+    origin.reopen().await;
+    assert_eq!(announced(&origin, 3).await, 2);
+    origin.config.share = Sharing::All;
+    origin.reopen().await;
+    assert_eq!(announced(&origin, 3).await, 3);
+}
+
+async fn listed(member: &Member, saved: Option<Position>) -> Round {
+    let share = Share::new(member.node.clone(), member.config.clone());
+    let mut round = Round::begin(share, String::new(), saved).await.unwrap();
+    round.list_old().await.unwrap();
+    round.list_new().await.unwrap();
+    round
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_another_catalog() {
+    let (member, other) = (Member::sharing().await, Member::sharing().await);
+    for number in 0..4 {
+        member.pin(&member.leaf(format!("{number}")).await, "pin").await;
+        other.pin(&other.leaf(format!("other {number}")).await, "pin").await;
+    }
+    let (late, pins) = (Block::hash(HashCode::Sha2_256, "late"), member.node.pin_set());
+    let root = member.list(&[late.cid(Codec::RAW)]).await;
+    let name = "late".to_owned().try_into().unwrap();
+    pins.order(pins.prepare_root(&root).await.unwrap(), name, Default::default()).await.unwrap();
+    let due = |round: Round| -> Vec<_> {
+        round.backlog.keys().filter(|key| !key.is_announced).map(|key| key.vertex.multihash).collect()
+    };
+    let mut round = listed(&member, None).await;
+    let [_, _, under_way] = [(); 3].map(|()| round.backlog.pop(|_| true).unwrap());
+    round.advance([&under_way].into_iter());
+    let halfway = round.position.clone();
+    assert_eq!(due(listed(&member, Some(halfway.clone())).await), [under_way.vertex.multihash, due(round)[0]]);
+
+    let done = Position { stage: Stage::Done, ..halfway };
+    assert_eq!(due(listed(&member, Some(done.clone())).await), []);
+    assert_eq!(due(listed(&other, Some(done.clone())).await).len(), 4);
+    member.node.put(late).await.unwrap();
+    until(async || due(listed(&member, Some(done.clone())).await) == [*root.multihash().unwrap()]).await;
+}
+
+#[test]
+fn no_wrong_clock_prolongs_a_round() {
+    let (folder, hours) = (TempDir::new().unwrap(), |hours: u64| Duration::from_secs(hours * 3_600));
+    let path = folder.path().join(FILE);
+    let saved = Position { clock: hours(100), age: hours(10), stage: Stage::Done, ..Position::default() };
+    saved.write(&path).unwrap();
+    let age_at = |clock| Position::read(&path, "", hours(clock)).map(|position| position.age);
+    assert_eq!([99, 111, 112].map(age_at), [None, Some(hours(21)), None]);
+    for (elapsed, clock, is_over) in [(11, 111, false), (12, 0, true), (0, 112, true)] {
+        let mut position = saved.clone();
+        position.grow_older(hours(elapsed), hours(clock));
+        assert_eq!(position.is_over(), is_over);
+    }
+    fs::write(&path, "{").unwrap();
+    assert_eq!(age_at(100), None);
+}
