@@ -13,7 +13,7 @@ use blockraft_wire::client::graph::PinExtent;
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::account::ChargeError;
 use crate::pins::linking::links_of;
@@ -40,8 +40,10 @@ impl Fetch<'_> {
     async fn descend(&self, mut frontier: Vec<Vertex>) -> Result<(), End> {
         let (mut getting, mut arrived, mut storing) = (FuturesUnordered::new(), Vec::new(), FuturesUnordered::new());
         let (mut linking, mut under_way, mut length) = (FuturesUnordered::new(), HashSet::new(), FIRST_LENGTH);
+        let (mut lacking, mut next_look, mut has_news) = (0, Instant::now() + LACK_LOOK_PERIOD, false);
         loop {
-            while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX)
+            // Blocks that nobody has take no place from the others.
+            while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX) + lacking
                 && let Some(vertex) = frontier.pop()
             {
                 if under_way.insert(vertex) {
@@ -53,6 +55,7 @@ impl Fetch<'_> {
             }
             tokio::select! {
                 Some((vertex, got)) = getting.next() => {
+                    has_news = true;
                     let Some(fetched) = got? else {
                         under_way.remove(&vertex);
                         continue;
@@ -74,6 +77,14 @@ impl Fetch<'_> {
                     linking.push(self.record_links(stored));
                 }
                 Some(()) = linking.next() => {}
+                () = sleep_until(next_look), if !getting.is_empty() => {
+                    (lacking, next_look) = (self.source.lacking().min(LACKING_MAX), Instant::now() + LACK_LOOK_PERIOD);
+                    // Only the pin knows the links that were forgotten, or are below blocks that were present.
+                    if has_news && under_way.len() <= lacking && frontier.is_empty() && linking.is_empty() {
+                        frontier = self.advance().await?;
+                        has_news = frontier.is_empty();
+                    }
+                }
                 else => return Ok(()),
             }
         }
@@ -174,6 +185,11 @@ struct Arrival {
 const WINDOW_MAX: usize = 256;
 
 const WINDOW_BYTES: usize = 32 << 20;
+
+/// The blocks that a fetch waits for beside its window, since nobody seems to have them.
+const LACKING_MAX: usize = 1_024;
+
+const LACK_LOOK_PERIOD: Duration = Duration::from_millis(250);
 
 /// The batches of a fetch that are written at once.
 const WRITES_MAX: usize = 3;

@@ -1,11 +1,9 @@
 //! Asks a peer for blocks.
 
 use core::fmt;
-use core::sync::atomic::Ordering;
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use tokio::time::{Instant, sleep_until};
 
 use crate::bitswap::message::{Message, Wantlist};
 use crate::bitswap::outlet::Outlet;
@@ -35,29 +33,20 @@ pub(crate) async fn ask(peer: &Peer, cid: &Cid, first: Wanted) -> Result<Receive
 async fn want(peer: &Peer, cid: &Cid, wanted: Wanted) -> Result<Reply, Miss> {
     let failed = |reason: &str| Miss::Failed(reason.to_owned());
     let asking = async {
-        let _place = if wanted == Wanted::Block { &peer.blocks } else { &peer.presences }.acquire().await;
+        let (places, patience) = match wanted {
+            Wanted::Presence => (&peer.presences, PRESENCE_PATIENCE),
+            Wanted::Block => (&peer.blocks, BLOCK_PATIENCE),
+        };
+        let _place = places.acquire().await;
         peer.note_use();
         let (_ticket, reply) = peer.wants.add(cid, wanted);
         tokio::select! {
             biased;
             reply = reply => reply.map_err(|_| failed("takes no Bitswap messages")),
-            () = silence(peer) => Err(failed("sent no answer, or wrong bytes")),
+            () = peer.pulse.silence(patience) => Err(failed("sent no answer, or wrong bytes")),
         }
     };
-    peer.gone.run_until_cancelled(asking).await.unwrap_or_else(|| Err(failed("closed the connection")))
-}
-
-/// Resolves when an answer is overdue. Other blocks may come first, so their bytes extend the time.
-async fn silence(peer: &Peer) {
-    let begun = Instant::now();
-    loop {
-        let heard = if peer.held_up.load(Ordering::Relaxed) == 0 { *peer.heard.lock() } else { Instant::now() };
-        let end = (begun.max(heard) + SILENCE_MAX).min(begun.max(*peer.delivered.lock()) + ANSWER_TIME_MAX);
-        if end <= Instant::now() {
-            return;
-        }
-        sleep_until(end).await;
-    }
+    peer.gone.run_until_cancelled(asking).await.unwrap_or_else(|| Err(failed(CLOSED)))
 }
 
 /// Sends wants and cancels, on a separate stream, which unread blocks can't hold up.
@@ -84,8 +73,11 @@ impl fmt::Display for Miss {
     }
 }
 
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+pub(crate) const CLOSED: &str = "closed the connection";
 
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
+const PRESENCE_PATIENCE: Duration = Duration::from_secs(10);
+
+/// On a thin link the first frame takes long. Other suppliers are asked much earlier.
+const BLOCK_PATIENCE: Duration = Duration::from_secs(30);
 
 const ENTRIES_MAX: usize = 256;

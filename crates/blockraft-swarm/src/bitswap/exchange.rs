@@ -74,6 +74,8 @@ impl Exchange {
             self.tasks.spawn(async move {
                 peer.gone.run_until_cancelled(join(send_wants(&peer), exchange.answers.serve(&peer))).await;
             });
+        } else {
+            linked.wants.repeat();
         }
         Link { exchange: Arc::clone(self), id, peer: linked, requests }
     }
@@ -104,6 +106,8 @@ impl Drop for Link {
             if connections.is_empty() {
                 peers.remove(&self.peer.id);
                 self.peer.gone.cancel();
+            } else {
+                self.peer.wants.repeat();
             }
             false
         });

@@ -12,9 +12,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 use tracing::debug;
 
+use crate::bitswap::intake::{Intake, permits};
 use crate::bitswap::message::{MESSAGE_BYTES_MAX, Message, Payload};
 use crate::bitswap::peer::Peer;
-use crate::bitswap::room::crowded;
 use crate::bitswap::wants::Received;
 use crate::counters::Counters;
 
@@ -23,6 +23,7 @@ pub(crate) struct Inbox {
     counters: Arc<Counters>,
     /// The bytes of blocks, from reception to storage.
     pub(crate) blocks_room: Arc<Semaphore>,
+    pub(crate) intake: Arc<Intake>,
     /// The bytes of long messages from peers of which this node wants nothing.
     strangers_room: Arc<Semaphore>,
 }
@@ -30,7 +31,9 @@ pub(crate) struct Inbox {
 impl Inbox {
     pub(crate) fn new(counters: Arc<Counters>) -> Self {
         let room = |bytes| Arc::new(Semaphore::new(bytes));
-        Self { counters, blocks_room: room(BLOCKS_ROOM_BYTES), strangers_room: room(STRANGERS_ROOM_BYTES) }
+        let blocks_room = room(BLOCKS_ROOM_BYTES);
+        let intake = Arc::new(Intake::new(Arc::clone(&blocks_room)));
+        Self { counters, blocks_room, intake, strangers_room: room(STRANGERS_ROOM_BYTES) }
     }
 
     /// Takes the messages of a stream, until the end or the first fault.
@@ -42,6 +45,10 @@ impl Inbox {
                     debug!(peer = %peer.id, %error, "refused_bitswap_message");
                     return self.counters.change(|status| status.bad_messages += 1);
                 }
+                Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
+                    debug!(peer = %peer.id, "dropped_slow_sender");
+                    return peer.is_stalled.store(true, Ordering::Relaxed);
+                }
                 Err(_) => return,
             }
         }
@@ -51,39 +58,31 @@ impl Inbox {
         let length = timeout(IDLE_TIME_MAX, read_length(stream)).await??;
         let (is_long, is_stranger) = (SHORT_BYTES_MAX < length, peer.wants.is_empty());
         let reading = if is_long { &peer.reading_long } else { &peer.reading_short };
-        let (_reading, mut room) = if is_stranger {
+        let _reading = if is_stranger {
             // A wait would keep the stream's window in memory.
-            let own = reading.try_acquire_many(permits(length)).map_err(io::Error::other)?;
-            let room = is_long.then(|| Arc::clone(&self.strangers_room).try_acquire_many_owned(permits(length)));
-            (own, room.transpose().map_err(io::Error::other)?)
+            reading.try_acquire_many(permits(length)).map_err(io::Error::other)?
         } else {
-            let own = reading.acquire_many(permits(length)).await.map_err(io::Error::other)?;
-            (own, if is_long { self.room_for_blocks(peer, length).await } else { None })
+            reading.acquire_many(permits(length)).await.map_err(io::Error::other)?
         };
-        let bytes = tokio::select! {
-            biased;
-            bytes = timeout(MESSAGE_TIME_MAX, read_body(peer, stream, length)) => bytes??,
-            () = crowded(&self.blocks_room), if is_long && !is_stranger => {
-                debug!(peer = %peer.id, length, "dropped_slow_sender");
-                peer.is_stalled.store(true, Ordering::Relaxed);
-                return Err(io::ErrorKind::TimedOut.into());
-            }
+        let body = if is_long && !is_stranger {
+            self.intake.read(stream, length, &peer.pulse).await.map(|(bytes, room)| (bytes, Some(room)))
+        } else {
+            let room = is_long.then(|| Arc::clone(&self.strangers_room).try_acquire_many_owned(permits(length)));
+            let room = room.transpose().map_err(io::Error::other)?;
+            read_body(peer, stream, length).await.map(|bytes| (bytes, room))
         };
+        let whole =
+            body.and_then(|body| (body.0.len() == length).then_some(body).ok_or(io::ErrorKind::UnexpectedEof.into()));
+        let (bytes, mut room) =
+            whole.inspect_err(|error| debug!(peer = %peer.id, length, %error, "lost_bitswap_message"))?;
         let message = Message::read(bytes.into()).ok_or_else(|| invalid("the message is malformed"))?;
         if room.is_none() && !message.blocks.is_empty() && !peer.wants.is_empty() {
-            room = self.room_for_blocks(peer, length).await;
+            // The wait doesn't count as the peer's silence.
+            let _arrival = peer.pulse.arrival();
+            room = Some(self.intake.room(length).await?);
         }
         self.take(peer, message, room.map(Arc::new));
         Ok(())
-    }
-
-    /// The wait doesn't count as the peer's silence. Only the peer's end cancels the wait.
-    async fn room_for_blocks(&self, peer: &Peer, length: usize) -> Option<OwnedSemaphorePermit> {
-        peer.held_up.fetch_add(1, Ordering::Relaxed);
-        let room = Arc::clone(&self.blocks_room).acquire_many_owned(permits(length)).await;
-        *peer.heard.lock() = Instant::now();
-        peer.held_up.fetch_sub(1, Ordering::Relaxed);
-        room.ok()
     }
 
     fn take(&self, peer: &Peer, message: Message, room: Option<Arc<OwnedSemaphorePermit>>) {
@@ -100,7 +99,7 @@ impl Inbox {
         let count = message.blocks.len();
         let dropped = message.blocks.into_iter().map(is_wanted).filter(|is_wanted| !is_wanted).count();
         if dropped < count {
-            *peer.delivered.lock() = Instant::now();
+            *peer.pulse.delivered.lock() = Instant::now();
         }
         if 0 < dropped {
             self.counters.change(|status| status.dropped_blocks += dropped as u64);
@@ -132,15 +131,9 @@ async fn read_length(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<usize>
 
 async fn read_body(peer: &Peer, stream: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; length];
-    for part in bytes.chunks_mut(PART_BYTES) {
-        timeout(PART_TIME_MAX, stream.read_exact(part)).await??;
-        *peer.heard.lock() = Instant::now();
-    }
+    let filled = timeout(MESSAGE_TIME_MAX, peer.pulse.fill(stream, &mut bytes, |_| {})).await??;
+    bytes.truncate(filled);
     Ok(bytes)
-}
-
-const fn permits(length: usize) -> u32 {
-    length as u32 // at most a message
 }
 
 fn invalid(reason: &str) -> io::Error {
@@ -157,11 +150,7 @@ const SHORT_BYTES_MAX: usize = 64 << 10;
 
 const COPIED_BELOW: usize = 64 << 10;
 
-/// A sender that takes longer for a part counts as stalled.
-const PART_BYTES: usize = 64 << 10;
-
-const PART_TIME_MAX: Duration = Duration::from_secs(10);
-
+/// For a message that is short, or from a peer of which this node wants nothing.
 const MESSAGE_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Kubo keeps a stream of wants open, and opens another when needed.

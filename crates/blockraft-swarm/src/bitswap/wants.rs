@@ -21,6 +21,8 @@ struct State {
     waiters: HashMap<Multihash, Vec<Waiter>>,
     /// The blocks whose want or cancel is yet to be sent, in order. The waiters at that moment decide between the two.
     unsent: Vec<Cid>,
+    /// Whether the peer may have lost the wants that were sent.
+    is_lost: bool,
     next_id: u64,
     /// The number of entries sent.
     sent: u32,
@@ -29,6 +31,7 @@ struct State {
 #[derive(Debug)]
 struct Waiter {
     id: u64,
+    cid: Cid,
     wanted: Wanted,
     reply: oneshot::Sender<Reply>,
 }
@@ -68,7 +71,7 @@ impl Wants {
         state.next_id += 1;
         let id = state.next_id;
         if let Some(name) = cid.multihash() {
-            state.waiters.entry(*name).or_default().push(Waiter { id, wanted, reply });
+            state.waiters.entry(*name).or_default().push(Waiter { id, cid: cid.clone(), wanted, reply });
             state.unsent.push(cid.clone());
         }
         self.changed.notify_one();
@@ -104,6 +107,12 @@ impl Wants {
         }
     }
 
+    /// Sends all wants again, since they or their answers may have gone with a broken connection.
+    pub(crate) fn repeat(&self) {
+        self.state.lock().is_lost = true;
+        self.changed.notify_one();
+    }
+
     /// Ends all wants without a reply.
     pub(crate) fn fail(&self) {
         let mut state = self.state.lock();
@@ -113,7 +122,11 @@ impl Wants {
     /// The entries to send. Priorities fall, since Kubo serves the highest first.
     pub(crate) fn changes(&self) -> Vec<Entry> {
         let mut state = self.state.lock();
-        let unsent = core::mem::take(&mut state.unsent);
+        let mut unsent = core::mem::take(&mut state.unsent);
+        if core::mem::take(&mut state.is_lost) {
+            unsent.retain(|cid| cid.multihash().is_some_and(|name| !state.waiters.contains_key(name)));
+            unsent.extend(state.waiters.values().filter_map(|waiters| Some(waiters.first()?.cid.clone())));
+        }
         let first = state.sent;
         state.sent = first.wrapping_add(unsent.len() as u32); // the places for wants bound the length
         let entry = |(number, cid): (u32, Cid)| {

@@ -10,8 +10,6 @@ use blockraft_node::swarm::{FetchError, FetchRequest, Sharing};
 use blockraft_node::token::{Scope, Token, TokenName};
 use blockraft_node::{Consistency, PinError, PinExtent, PinOptions, UnpinOptions};
 use futures::future::join_all;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
 
 use crate::tests::member::{Member, cluster, in_time, unknown, until};
 
@@ -235,38 +233,43 @@ async fn a_report_names_the_block_that_was_sought_among_several() {
     member.stuck(&root, &[origin.address()], "asked for bafk").await;
 }
 
-/// A gateway with one answer for all requests.
-async fn gateway(head: String, body: &'static [u8]) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(async move {
-        while let Ok((mut stream, _)) = listener.accept().await {
-            let mut request = Vec::new();
-            while !request.ends_with(b"\r\n\r\n")
-                && let Ok(byte) = stream.read_u8().await
-            {
-                request.push(byte);
-            }
-            let head = format!("HTTP/1.1 {head}\r\nconnection: close\r\n\r\n");
-            let _client_is_gone = stream.write_all(&[head.as_bytes(), body].concat()).await;
-        }
-    });
-    url
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_blocks_keep_no_other_block_from_being_fetched() {
+    let (one, other, member) = (Member::sharing().await, Member::sharing().await, Member::new(|_| {}).await);
+    // More lost blocks than the first window holds. Only the pin finds the link in the block that is present.
+    let mut links: Vec<_> = (0..50).map(unknown).collect();
+    let leaves = [one.leaf("one").await, other.leaf("other").await, other.leaf("below").await];
+    links.extend([leaves[0].clone(), leaves[1].clone(), member.list(&leaves[2..]).await]);
+    member.order(&one.list(&links).await, &[one.address(), other.address()]).await;
+    for leaf in &leaves {
+        until(async || member.has(leaf).await).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_gateway_supplies_only_right_bytes_and_no_redirect_is_followed() {
-    let cid = Block::hash(HashCode::Sha2_256, "right").cid(Codec::RAW);
-    let right = gateway("200 OK".into(), b"right").await;
-    let faults = [
-        (gateway("200 OK".into(), b"wrong").await, "sent wrong bytes"),
-        (gateway("200 OK".into(), &[0; 3 << 20]).await, "sent more than block_bytes_max"),
-        (gateway(format!("302 Found\r\nlocation: {right}/ipfs/{cid}"), b"").await, "status 302"),
-    ];
-    let misled = Member::new(|config| config.gateways = faults.iter().map(|(url, _)| url.clone()).collect()).await;
-    for (_, words) in &faults {
-        misled.stuck(&cid, &[], words).await;
+async fn a_peer_that_has_dialled_in_is_asked_only_with_the_setting() {
+    let (laptop, discreet) = (Member::sharing().await, Member::new(|_| {}).await);
+    let (asking, root) = (Member::new(|config| config.ask_connected = true).await, laptop.leaf("no origin").await);
+    let pin = asking.order(&root, &[]).await;
+    for member in [&discreet, &asking] {
+        laptop.swarm.connect(&member.address()).await.unwrap();
     }
-    assert!(!misled.has(&cid).await);
-    Member::new(|config| config.gateways = vec![faults[0].0.clone(), right]).await.fetch(&cid, &[]).await.unwrap();
+    discreet.stuck(&root, &[], "swarm_ask_connected").await;
+    in_time(asking.node.pin_set().until_fetched(pin)).await.unwrap();
+    assert!(!discreet.has(&root).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fetch_tells_how_an_origin_that_has_left_comes_back_and_then_goes_on() {
+    let (laptop, member) = (Member::sharing().await, Member::new(|config| config.allow.clear()).await);
+    let late = Block::hash(HashCode::Sha2_256, "late");
+    let (root, origins) = (laptop.list(&[late.cid(Codec::RAW)]).await, [laptop.address()]);
+    laptop.swarm.connect(&member.address()).await.unwrap();
+    let pin = member.order(&root, &origins).await;
+    until(async || member.has(&root).await).await;
+    laptop.swarm.disconnect(&member.address()).await.unwrap();
+    member.stuck(&root, &origins, "has left; run `ipfs swarm connect` there").await;
+    laptop.node.put(late).await.unwrap();
+    laptop.swarm.connect(&member.address()).await.unwrap();
+    in_time(member.node.pin_set().until_fetched(pin)).await.unwrap();
 }

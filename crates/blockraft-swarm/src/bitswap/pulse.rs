@@ -1,0 +1,101 @@
+//! The signs of life of a sender. They count for all of its streams, since these share one link.
+
+use core::sync::atomic::{AtomicUsize, Ordering};
+use core::time::Duration;
+use std::io;
+
+use futures::{AsyncRead, AsyncReadExt};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep_until};
+
+#[derive(Debug)]
+pub(crate) struct Pulse {
+    /// When bytes last came.
+    heard: Mutex<Instant>,
+    /// When a wanted block last came.
+    pub(crate) delivered: Mutex<Instant>,
+    /// The messages with blocks that are arriving, or wait for room in this node.
+    pub(crate) arriving: AtomicUsize,
+}
+
+/// Counts a message as arriving, until the value is dropped.
+pub(crate) struct Arrival<'a>(&'a Pulse);
+
+impl Default for Pulse {
+    fn default() -> Self {
+        Self { heard: Mutex::new(Instant::now()), delivered: Mutex::new(Instant::now()), arriving: AtomicUsize::new(0) }
+    }
+}
+
+impl Pulse {
+    pub(crate) fn arrival(&self) -> Arrival<'_> {
+        self.arriving.fetch_add(1, Ordering::Relaxed);
+        Arrival(self)
+    }
+
+    /// Whether blocks are coming, behind which a ping may wait.
+    pub(crate) fn is_beating(&self) -> bool {
+        0 < self.arriving.load(Ordering::Relaxed) || self.delivered.lock().elapsed() < BEAT_TIME
+    }
+
+    /// Reads until `buffer` is full or the stream ends, and returns the length. `count` learns of each part.
+    pub(crate) async fn fill(
+        &self,
+        stream: &mut (impl AsyncRead + Unpin),
+        buffer: &mut [u8],
+        count: impl Fn(usize),
+    ) -> io::Result<usize> {
+        let mut filled = 0;
+        while let Some(rest) = buffer.get_mut(filled..).filter(|rest| !rest.is_empty()) {
+            let end = |begun: Instant| (begun.max(*self.heard.lock()) + SILENCE_MAX).min(begun + STREAM_SILENCE_MAX);
+            let length = tokio::select! {
+                biased;
+                length = stream.read(rest) => length?,
+                () = until(end) => return Err(io::ErrorKind::TimedOut.into()),
+            };
+            if length == 0 {
+                break;
+            }
+            *self.heard.lock() = Instant::now();
+            count(length);
+            filled += length;
+        }
+        Ok(filled)
+    }
+
+    /// Resolves when an answer is overdue. Other blocks may come first, so their bytes extend the time.
+    pub(crate) async fn silence(&self, patience: Duration) {
+        until(|begun| {
+            if 0 < self.arriving.load(Ordering::Relaxed) {
+                return Instant::now() + patience;
+            }
+            (begun.max(*self.heard.lock()) + patience).min(begun.max(*self.delivered.lock()) + ANSWER_TIME_MAX)
+        })
+        .await;
+    }
+}
+
+impl Drop for Arrival<'_> {
+    fn drop(&mut self) {
+        self.0.arriving.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Waits for a deadline that moves. `end` gets the start of the wait.
+async fn until(end: impl Fn(Instant) -> Instant) {
+    let begun = Instant::now();
+    while Instant::now() < end(begun) {
+        sleep_until(end(begun)).await;
+    }
+}
+
+/// Within a message.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+
+/// Of one stream, while others bring bytes.
+const STREAM_SILENCE_MAX: Duration = Duration::from_secs(300);
+
+/// For a sender of messages without blocks.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
+
+const BEAT_TIME: Duration = Duration::from_secs(10);

@@ -1,0 +1,57 @@
+//! Whom all fetches of a node may ask.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+
+use crate::address::PeerAddress;
+use crate::gateways::Gateways;
+use crate::host::Host;
+use crate::plan::Plan;
+use crate::routers::Router;
+
+#[derive(Debug)]
+pub(crate) struct Candidates {
+    pub(crate) host: Host,
+    pub(crate) named: Vec<PeerAddress>,
+    pub(crate) gateways: Arc<Gateways>,
+    pub(crate) finders: Vec<Finder>,
+    pub(crate) asks_connected: bool,
+}
+
+/// A way to find providers. Each has places of its own, so that a silent one delays no other.
+#[derive(Debug)]
+pub(crate) struct Finder {
+    /// `None` for the DHT.
+    pub(crate) router: Option<Arc<Router>>,
+    /// Places for look-ups, which fetches that find nothing can't take.
+    pub(crate) first_lookups: Semaphore,
+    pub(crate) later_lookups: Semaphore,
+}
+
+impl Candidates {
+    pub(crate) fn new(
+        host: Host,
+        named: Vec<PeerAddress>,
+        gateways: Arc<Gateways>,
+        routers: Vec<Arc<Router>>,
+        plan: &Plan,
+    ) -> Arc<Self> {
+        let finders = plan.dht.iter().map(|_| None).chain(routers.into_iter().map(Some)).map(|router| Finder {
+            router,
+            first_lookups: Semaphore::new(FIRST_LOOKUPS_MAX),
+            later_lookups: Semaphore::new(LATER_LOOKUPS_MAX),
+        });
+        Arc::new(Self { host, named, gateways, finders: finders.collect(), asks_connected: plan.ask_connected })
+    }
+}
+
+impl Finder {
+    pub(crate) fn name(&self) -> String {
+        self.router.as_ref().map_or_else(|| "the DHT".to_owned(), |router| router.name())
+    }
+}
+
+const FIRST_LOOKUPS_MAX: usize = 128;
+
+const LATER_LOOKUPS_MAX: usize = 16;

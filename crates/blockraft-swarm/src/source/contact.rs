@@ -1,0 +1,125 @@
+//! A peer as the supplier of one fetch, across its connections.
+
+use core::future::pending;
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::Cid;
+use futures::future::{join, join_all};
+use libp2p::{Multiaddr, PeerId};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use crate::bitswap::asking::{CLOSED, Miss, ask};
+use crate::bitswap::wants::{Received, Wanted};
+use crate::candidates::Candidates;
+use crate::routers::Router;
+use crate::supplier::Supplier;
+
+#[derive(Debug)]
+pub(super) struct Contact {
+    candidates: Arc<Candidates>,
+    id: PeerId,
+    /// `None` for a peer that is asked only while it is connected.
+    addresses: Mutex<Option<Vec<Multiaddr>>>,
+    /// Held during a dial. The last failure, which all who have waited for that dial share.
+    dialling: tokio::sync::Mutex<Option<(Instant, Miss)>>,
+    /// Whether the last block came over a connection that the peer had dialled.
+    has_dialled_in: Mutex<bool>,
+}
+
+impl Contact {
+    pub(super) fn new(candidates: Arc<Candidates>, id: PeerId) -> Self {
+        let (addresses, dialling, has_dialled_in) = Default::default();
+        Self { candidates, id, addresses, dialling, has_dialled_in }
+    }
+
+    /// Lets the peer be dialled, also without an address.
+    pub(super) fn learn(&self, addresses: impl IntoIterator<Item = Multiaddr>) {
+        let mut known = self.addresses.lock();
+        let known = known.get_or_insert_default();
+        for address in addresses {
+            if known.len() < ADDRESSES_MAX && !known.contains(&address) {
+                known.push(address);
+            }
+        }
+    }
+
+    async fn dial(&self) -> Result<(), Miss> {
+        let (begun, mut failure) = (Instant::now(), self.dialling.lock().await);
+        if let Some((_, miss)) = failure.as_ref().filter(|(at, _)| begun <= *at) {
+            return Err(miss.clone());
+        }
+        let addresses = self.addresses.lock().clone().ok_or_else(|| Miss::Failed(CLOSED.to_owned()))?;
+        let delay = if addresses.is_empty() { Duration::ZERO } else { ROUTERS_AFTER };
+        let routers = self.candidates.finders.iter().filter_map(|finder| finder.router.as_deref());
+        let by_routers = join_all(routers.map(|router| self.dial_by(router, delay)));
+        let (Err(reason), _) = join(self.candidates.host.reach(self.id, addresses), by_routers).await else {
+            return Ok(());
+        };
+        let miss = Miss::Failed(if *self.has_dialled_in.lock() { LEFT.to_owned() } else { reason });
+        *failure = Some((Instant::now(), miss.clone()));
+        Err(miss)
+    }
+
+    async fn dial_by(&self, router: &Router, delay: Duration) {
+        sleep(delay).await;
+        let addresses = router.addresses(self.id).await.unwrap_or_default();
+        if !addresses.is_empty() {
+            self.learn(addresses.clone());
+            let _reach_sees_the_connection = self.candidates.host.dial(self.id, addresses).await;
+        }
+    }
+}
+
+#[async_trait]
+impl Supplier for Contact {
+    fn name(&self) -> String {
+        self.id.to_string()
+    }
+
+    fn wants_max(&self) -> usize {
+        WANTS_MAX
+    }
+
+    async fn reach(&self) -> Result<(), Miss> {
+        if self.candidates.host.exchange.peer(self.id).is_some() {
+            return Ok(());
+        }
+        tokio::select! {
+            biased;
+            () = self.candidates.host.exchange.connected(self.id) => Ok(()),
+            dialled = Box::pin(self.dial()) => dialled,
+        }
+    }
+
+    async fn ask(&self, cid: &Cid, first: Wanted) -> Result<Received, Miss> {
+        let peer = self.candidates.host.exchange.peer(self.id).ok_or_else(|| Miss::Failed(CLOSED.to_owned()))?;
+        let received = ask(&peer, cid, first).await?;
+        self.learn((!peer.is_inbound).then(|| peer.address.clone()));
+        *self.has_dialled_in.lock() = peer.is_inbound;
+        Ok(received)
+    }
+
+    /// A client behind NAT can only dial.
+    async fn returned(&self) {
+        if self.candidates.host.exchange.peer(self.id).is_some() {
+            pending::<()>().await;
+        }
+        sleep(RECONNECT_PAUSE).await;
+        self.candidates.host.exchange.connected(self.id).await;
+    }
+}
+
+const LEFT: &str = "has left; run `ipfs swarm connect` there";
+
+/// Bounds the rate of questions for a peer that closes each connection.
+const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
+
+/// The head start of the known addresses.
+const ROUTERS_AFTER: Duration = Duration::from_secs(1);
+
+const WANTS_MAX: usize = 128;
+
+const ADDRESSES_MAX: usize = 96;

@@ -1,0 +1,85 @@
+//! The measured speed of a supplier, and the number of blocks that a fetch orders from it at once.
+
+use core::time::Duration;
+
+use tokio::time::Instant;
+
+#[derive(Debug)]
+pub(super) struct Pace {
+    /// The shortest time from an order to its block.
+    latency: Duration,
+    /// The time that each waiting order adds, as a moving mean.
+    gap: Duration,
+    /// Since when the next block could have come.
+    due: Instant,
+    orders: u32,
+    window: u32,
+    window_max: u32,
+}
+
+impl Pace {
+    pub(super) fn new(wants_max: usize) -> Self {
+        let (window_max, due) = (u32::try_from(wants_max).unwrap_or(u32::MAX), Instant::now());
+        Self { latency: LATENCY_MAX, gap: Duration::ZERO, due, orders: 0, window: FIRST_WINDOW, window_max }
+    }
+
+    pub(super) fn has_place(&self) -> bool {
+        self.orders < self.window.min(self.window_max)
+    }
+
+    pub(super) const fn is_busy(&self) -> bool {
+        0 < self.orders
+    }
+
+    /// How long one more order would take. The time grows while the supplier is silent.
+    pub(super) fn forecast(&self, now: Instant) -> Duration {
+        let late = if self.is_busy() { now - self.due } else { Duration::ZERO };
+        self.latency + self.gap.max(late) * (self.orders + 1)
+    }
+
+    /// A probe has brought its block, in up to two round trips.
+    pub(super) fn probed(&mut self, took: Duration) {
+        self.latency = self.latency.min(took / 2);
+    }
+
+    pub(super) fn begin(&mut self, now: Instant) {
+        if !self.is_busy() {
+            self.due = now + self.latency;
+        }
+        self.orders += 1;
+    }
+
+    pub(super) const fn end(&mut self) {
+        self.orders -= 1;
+    }
+
+    pub(super) fn delivered(&mut self, took: Duration, now: Instant) {
+        self.latency = self.latency.min(took);
+        self.gap = (7 * self.gap + (now - self.due).min(took - self.latency)) / 8;
+        self.due = now;
+        if took < 2 * self.latency + QUEUE_TIME_MAX {
+            self.window = (self.window + 3).min(self.window_max);
+        } else {
+            self.narrow();
+        }
+    }
+
+    /// Another supplier has sent an ordered block first.
+    pub(super) fn overtaken(&mut self, now: Instant) {
+        self.gap = self.gap.max(now - self.due);
+        self.narrow();
+    }
+
+    fn narrow(&mut self) {
+        self.window = (self.window - self.window / 8).max(WINDOW_MIN);
+    }
+}
+
+const FIRST_WINDOW: u32 = 64;
+
+const WINDOW_MIN: u32 = 8;
+
+/// A longer queue at a supplier gains nothing, and holds up the other fetches from it.
+const QUEUE_TIME_MAX: Duration = Duration::from_secs(3);
+
+const LATENCY_MAX: Duration = Duration::from_secs(10);

@@ -1,0 +1,394 @@
+//! Decides which supplier is asked for which block of a fetch.
+//!
+//! A supplier that has sent a block gets *orders*. A block is ordered where it should come first, and once more from a
+//! faster supplier when it is late. All other questions are *probes*, for which nothing waits. A block that can be
+//! ordered nowhere is *sought*: all suppliers are probed for it, with growing pauses.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_blocks::Cid;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::bitswap::asking::Miss;
+use crate::bitswap::wants::{Received, Wanted};
+use crate::source::pace::Pace;
+use crate::supplier::Supplier;
+
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    /// The oldest first.
+    needs: BTreeMap<NeedId, Need>,
+    lanes: BTreeMap<LaneId, Lane>,
+    last_id: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct NeedId(u64);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LaneId(u64);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// Named by a client or the operator, or has sent a block. Asked again after each failure.
+    Kept,
+    /// After a failure, asked only once it is offered again. Gives way to new suppliers.
+    Passing,
+}
+
+/// An order, or with [`Wanted::Presence`] a probe.
+#[derive(Debug)]
+pub(super) struct Question {
+    need: NeedId,
+    pub(super) lane: LaneId,
+    pub(super) cid: Cid,
+    pub(super) supplier: Arc<dyn Supplier>,
+    pub(super) wanted: Wanted,
+    /// Cancelled when the answer is of no use any more.
+    pub(super) needless: CancellationToken,
+}
+
+/// A block with the time that it took, or a miss. `None` for a question that became needless.
+pub(super) type Answer = Option<Result<(Received, Duration), Miss>>;
+
+/// A block that the fetch waits for.
+#[derive(Debug)]
+struct Need {
+    cid: Cid,
+    reply: oneshot::Sender<Received>,
+    ended: CancellationToken,
+    begun: Instant,
+    sought_since: Option<Instant>,
+    /// The open questions, the oldest first.
+    open: Vec<(LaneId, Wanted, Instant)>,
+    misses: BTreeMap<LaneId, Backoff>,
+}
+
+/// A supplier within one fetch.
+#[derive(Debug)]
+struct Lane {
+    id: String,
+    supplier: Arc<dyn Supplier>,
+    standing: Standing,
+    state: State,
+    pace: Pace,
+    probes: usize,
+    last_miss: Option<Miss>,
+    after_failure: Backoff,
+    /// For probes with blocks that aren't sought.
+    scouting: Backoff,
+    /// Spreads repeated probes, so that their rate doesn't grow with the number of lost blocks.
+    next_repeat: Instant,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Unproven,
+    Delivering,
+    Dormant,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Backoff {
+    pub(super) count: u32,
+    pub(super) until: Instant,
+}
+
+impl Schedule {
+    pub(super) fn add(&mut self, cid: Cid, reply: oneshot::Sender<Received>) -> NeedId {
+        let (ended, sought_since, open, misses) = Default::default();
+        self.last_id += 1;
+        let id = NeedId(self.last_id);
+        self.needs.insert(id, Need { cid, reply, ended, begun: Instant::now(), sought_since, open, misses });
+        id
+    }
+
+    /// Ends a need with its orders, and returns the way to its waiter.
+    pub(super) fn remove(&mut self, id: NeedId) -> Option<oneshot::Sender<Received>> {
+        let need = self.needs.remove(&id)?;
+        need.ended.cancel();
+        Some(need.reply)
+    }
+
+    /// Adds a supplier, or wakes a known one. `None` if there is no place.
+    pub(super) fn offer(&mut self, supplier: Arc<dyn Supplier>, standing: Standing) -> Option<LaneId> {
+        let name = supplier.id();
+        if let Some((id, lane)) = self.lanes.iter_mut().find(|(_, lane)| lane.id == name) {
+            if lane.state == State::Dormant {
+                lane.state = State::Unproven;
+            }
+            if standing == Standing::Kept {
+                lane.standing = standing;
+            }
+            return Some(*id);
+        }
+        if LANES_MAX <= self.lanes.len() && standing == Standing::Passing {
+            let idle = self.lanes.iter().filter(|(_, lane)| lane.standing == Standing::Passing && lane.probes == 0);
+            let useless = *idle.min_by_key(|(_, lane)| lane.state != State::Dormant)?.0;
+            self.lanes.remove(&useless);
+            self.forget_misses(useless);
+        }
+        self.last_id += 1;
+        self.lanes.insert(LaneId(self.last_id), Lane::new(supplier, standing));
+        Some(LaneId(self.last_id))
+    }
+
+    /// Ends the pauses of a supplier.
+    pub(super) fn revive(&mut self, id: LaneId) {
+        if let Some(lane) = self.lanes.get_mut(&id) {
+            (lane.after_failure.until, lane.scouting.until) = (Instant::now(), Instant::now());
+        }
+        self.forget_misses(id);
+    }
+
+    fn forget_misses(&mut self, id: LaneId) {
+        for need in self.needs.values_mut() {
+            need.misses.remove(&id);
+        }
+    }
+
+    /// The questions to ask now. Each must be [settled](Self::settle).
+    pub(super) fn questions(&mut self) -> Vec<Question> {
+        let now = Instant::now();
+        let mut questions = self.orders(now);
+        let is_seeking = self.needs.values().any(|need| need.sought_since.is_some());
+        for (id, lane) in &mut self.lanes {
+            let places = lane.places_for_probes(now);
+            // A supplier that lacked one block may be the fastest for the others.
+            let scouts = lane.probes == 0 && !lane.pace.is_busy() && lane.scouting.until <= now;
+            if places == 0 || !(is_seeking || scouts) {
+                continue;
+            }
+            let is_due = |need: &Need| {
+                let is_unproven = lane.state == State::Unproven;
+                !need.is_open_at(*id) && need.misses.get(id).map_or(is_unproven, |miss| miss.until <= now)
+            };
+            let due = self.needs.iter_mut().filter(|(_, need)| is_due(need));
+            let (mut chosen, mut others): (Vec<_>, Vec<_>) = due.partition(|(_, need)| need.sought_since.is_some());
+            chosen.sort_by_key(|(_, need)| need.misses.get(id).map(|miss| miss.until));
+            chosen.truncate(places);
+            if scouts && let Some(newest) = others.pop() {
+                lane.scouting.extend(now, PAUSE_MAX);
+                chosen.push(newest);
+            }
+            questions.extend(chosen.into_iter().map(|need| ask(need, (*id, &mut *lane), Wanted::Presence, now)));
+        }
+        questions
+    }
+
+    fn orders(&mut self, now: Instant) -> Vec<Question> {
+        let delivering = self.lanes.iter_mut().filter(|(_, lane)| lane.state == State::Delivering);
+        let (mut lanes, mut orders): (Vec<_>, _) = (delivering.map(|(id, lane)| (*id, lane)).collect(), Vec::new());
+        for (id, need) in self.needs.iter_mut().filter(|(_, need)| need.last_order().is_none()) {
+            let is_sought = !lanes.iter().any(|(lane, _)| need.is_new_to(*lane));
+            need.sought_since = is_sought.then(|| need.sought_since.unwrap_or(now));
+            if let Some(lane) = fastest(&mut lanes, need, now) {
+                orders.push(ask((id, need), lane, Wanted::Block, now));
+            }
+        }
+        if lanes.len() < 2 {
+            return orders;
+        }
+        // From the end of the slow supplier's queue, so that the two seldom send the same block.
+        for (id, need) in self.needs.iter_mut().rev() {
+            let Some((holder, since)) = need.last_order() else { continue };
+            let slow = lanes.iter().find(|(lane, _)| *lane == holder).map(|(_, lane)| lane.pace.forecast(now));
+            let Some(lane) = fastest(&mut lanes, need, now) else { continue };
+            let fast = lane.1.pace.forecast(now);
+            if 2 * fast + JITTER <= now - since && slow.is_none_or(|slow| fast < slow) {
+                orders.push(ask((id, need), lane, Wanted::Block, now));
+            }
+        }
+        orders
+    }
+
+    /// Takes an answer. Returns the end of a pause that begins for the supplier.
+    pub(super) fn settle(&mut self, question: &Question, answer: Answer) -> Option<Instant> {
+        let (now, lane) = (Instant::now(), self.lanes.get_mut(&question.lane)?);
+        let mut need = self.needs.get_mut(&question.need);
+        if let Some(need) = &mut need {
+            need.open.retain(|(lane, ..)| *lane != question.lane);
+        }
+        match question.wanted {
+            Wanted::Block => lane.pace.end(),
+            Wanted::Presence => lane.probes -= 1,
+        }
+        match answer {
+            None => lane.pace.overtaken(now),
+            Some(Ok((received, took))) => {
+                lane.delivered(question.wanted, took, now);
+                if need.is_some_and(|need| need.misses.contains_key(&question.lane)) {
+                    self.forget_misses(question.lane);
+                }
+                let _waiter_has_left = self.remove(question.need)?.send(received);
+            }
+            Some(Err(miss)) => {
+                if let Some(need) = need {
+                    lane.postpone(need.misses.entry(question.lane).or_default(), now);
+                }
+                return lane.missed(question.wanted, miss, now);
+            }
+        }
+        None
+    }
+
+    /// Whether an order may soon be late enough for another supplier.
+    pub(super) fn is_racing(&self) -> bool {
+        let delivering = self.lanes.values().filter(|lane| lane.state == State::Delivering);
+        1 < delivering.count() && self.lanes.values().any(|lane| lane.pace.is_busy())
+    }
+
+    /// The blocks for which more suppliers are needed. The known ones have a head start, so that strangers needn't
+    /// learn the CID.
+    pub(super) fn unsupplied(&self) -> Vec<Cid> {
+        let (now, head_start) = (Instant::now(), if self.lanes.is_empty() { Duration::ZERO } else { HEAD_START });
+        let sought = self.needs.values().filter(|need| need.sought_since.is_some_and(|at| head_start <= now - at));
+        let oldest = self.needs.values().find(|need| need.sought_since.is_none());
+        sought.chain(oldest.filter(|need| SLOW_AFTER <= now - need.begun)).map(|need| need.cid.clone()).collect()
+    }
+
+    /// The number of sought blocks that somebody was asked for in vain.
+    pub(super) fn lacking(&self) -> usize {
+        self.needs.values().filter(|need| need.sought_since.is_some() && !need.misses.is_empty()).count()
+    }
+
+    /// The block that holds the fetch up, and a line for each supplier with its answer.
+    pub(super) fn report(&self) -> Option<(Cid, impl Iterator<Item = String>)> {
+        let oldest = self.needs.values().next().filter(|need| SLOW_AFTER <= need.begun.elapsed());
+        let need = self.needs.values().find(|need| need.sought_since.is_some()).or(oldest)?;
+        let mut lanes: Vec<_> = self.lanes.iter().collect();
+        lanes.sort_by_key(|(_, lane)| lane.standing != Standing::Kept);
+        let lines = lanes.into_iter().map(move |(id, lane)| {
+            let applies = need.misses.contains_key(id) || lane.state != State::Delivering;
+            let miss = lane.last_miss.as_ref().filter(|_| applies).map(ToString::to_string);
+            format!("{}: {}", lane.supplier.name(), miss.as_deref().unwrap_or(NO_ANSWER))
+        });
+        Some((need.cid.clone(), lines))
+    }
+}
+
+fn fastest<'a>(lanes: &'a mut [(LaneId, &mut Lane)], need: &Need, now: Instant) -> Option<(LaneId, &'a mut Lane)> {
+    let free = lanes.iter_mut().filter(|(id, lane)| lane.pace.has_place() && need.is_new_to(*id));
+    free.min_by_key(|(_, lane)| lane.pace.forecast(now)).map(|(id, lane)| (*id, &mut **lane))
+}
+
+fn ask((id, need): (&NeedId, &mut Need), (at, lane): (LaneId, &mut Lane), wanted: Wanted, now: Instant) -> Question {
+    need.open.push((at, wanted, now));
+    let needless = match wanted {
+        Wanted::Block => {
+            lane.pace.begin(now);
+            need.ended.clone()
+        }
+        // A late answer still shows that the supplier has the content.
+        Wanted::Presence => {
+            lane.probes += 1;
+            CancellationToken::new()
+        }
+    };
+    Question { need: *id, lane: at, cid: need.cid.clone(), supplier: Arc::clone(&lane.supplier), wanted, needless }
+}
+
+impl Need {
+    fn is_open_at(&self, id: LaneId) -> bool {
+        self.open.iter().any(|(lane, ..)| *lane == id)
+    }
+
+    fn is_new_to(&self, id: LaneId) -> bool {
+        !self.is_open_at(id) && !self.misses.contains_key(&id)
+    }
+
+    fn last_order(&self) -> Option<(LaneId, Instant)> {
+        self.open.iter().rfind(|(_, wanted, _)| *wanted == Wanted::Block).map(|(lane, _, since)| (*lane, *since))
+    }
+}
+
+impl Lane {
+    fn new(supplier: Arc<dyn Supplier>, standing: Standing) -> Self {
+        let (probes, last_miss, after_failure, scouting) = Default::default();
+        let (id, pace, next_repeat) = (supplier.id(), Pace::new(supplier.wants_max()), Instant::now());
+        let state = State::Unproven;
+        Self { id, supplier, standing, state, pace, probes, last_miss, after_failure, scouting, next_repeat }
+    }
+
+    /// Only one before the first miss, since all suppliers may send the same blocks.
+    fn places_for_probes(&self, now: Instant) -> usize {
+        if self.state == State::Dormant || now < self.after_failure.until {
+            return 0;
+        }
+        let places = if self.last_miss.is_some() { PROBES_MAX } else { 1 };
+        places.saturating_sub(self.probes)
+    }
+
+    fn delivered(&mut self, wanted: Wanted, took: Duration, now: Instant) {
+        (self.state, self.standing, self.after_failure) = (State::Delivering, Standing::Kept, Backoff::default());
+        match wanted {
+            Wanted::Block => self.pace.delivered(took, now),
+            Wanted::Presence => self.pace.probed(took),
+        }
+    }
+
+    fn postpone(&mut self, probe: &mut Backoff, now: Instant) {
+        probe.extend(now, PAUSE_MAX);
+        if 1 < probe.count {
+            self.next_repeat = self.next_repeat.max(now) + REPEAT_GAP;
+            probe.until = probe.until.max(self.next_repeat);
+        }
+    }
+
+    fn missed(&mut self, wanted: Wanted, miss: Miss, now: Instant) -> Option<Instant> {
+        if *self.last_miss.insert(miss) == Miss::Absent {
+            return None;
+        }
+        // Some suppliers are silent about a block that they lack, so a failed probe ends no orders.
+        if self.standing == Standing::Passing {
+            self.state = State::Dormant;
+        } else if wanted == Wanted::Block {
+            self.state = State::Unproven;
+        }
+        (self.after_failure.until <= now).then(|| {
+            self.after_failure.extend(now, PAUSE_MAX);
+            self.after_failure.until
+        })
+    }
+}
+
+impl Default for Backoff {
+    fn default() -> Self {
+        Self { count: 0, until: Instant::now() }
+    }
+}
+
+impl Backoff {
+    /// Begins a pause of twice the last one.
+    pub(super) fn extend(&mut self, now: Instant, pause_max: Duration) {
+        self.until = now + (PAUSE_MIN * 2_u32.saturating_pow(self.count)).min(pause_max);
+        self.count = self.count.saturating_add(1);
+    }
+}
+
+pub(super) const NO_ANSWER: &str = "no answer yet";
+
+const HEAD_START: Duration = Duration::from_secs(1);
+
+/// When a block has taken so long, there may be faster suppliers.
+const SLOW_AFTER: Duration = Duration::from_secs(10);
+
+/// No block is late before this time.
+const JITTER: Duration = Duration::from_millis(30);
+
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+
+const PAUSE_MAX: Duration = Duration::from_secs(15);
+
+/// Between the repeated probes of one supplier, on average.
+const REPEAT_GAP: Duration = Duration::from_millis(200);
+
+/// The probes of one supplier at once.
+const PROBES_MAX: usize = 8;
+
+/// Enough for the connected peers that are asked, and the providers of several look-ups.
+const LANES_MAX: usize = 384;

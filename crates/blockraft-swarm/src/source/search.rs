@@ -1,0 +1,207 @@
+//! Finds the suppliers of one fetch.
+
+use core::sync::atomic::Ordering;
+use core::time::Duration;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::{Arc, Weak};
+
+use blockraft_blocks::{Cid, Multihash};
+use futures::StreamExt;
+use futures::future::{join_all, join3};
+use futures::stream::FuturesUnordered;
+use libp2p::PeerId;
+use parking_lot::Mutex;
+use reqwest::Url;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+
+use crate::address::PeerAddress;
+use crate::candidates::{Candidates, Finder};
+use crate::routers::{Provider, Router};
+use crate::source::contact::Contact;
+use crate::source::dispatch::Dispatch;
+use crate::source::schedule::{Backoff, NO_ANSWER, Standing};
+use crate::supplier::Site;
+
+#[derive(Debug)]
+pub(super) struct Search {
+    candidates: Arc<Candidates>,
+    root: Cid,
+    pub(super) dispatch: Dispatch,
+    contacts: Mutex<HashMap<PeerId, Weak<Contact>>>,
+    /// The last answer of each finder, by its name.
+    pub(super) findings: Mutex<BTreeMap<String, String>>,
+}
+
+impl Search {
+    pub(super) fn new(candidates: Arc<Candidates>, root: Cid) -> Self {
+        let findings = candidates.finders.iter().map(|finder| (finder.name(), NO_ANSWER.to_owned())).collect();
+        let (dispatch, contacts) = Default::default();
+        Self { candidates, root, dispatch, contacts, findings: Mutex::new(findings) }
+    }
+
+    /// Never ends.
+    pub(super) async fn run(&self) {
+        self.add_named(&self.candidates.named);
+        let finders = join_all(self.candidates.finders.iter().map(|finder| self.find(finder)));
+        // Known peers come first, for their head start.
+        join3(self.offer_known(), self.dispatch.run(), finders).await;
+    }
+
+    pub(super) fn add_named(&self, peers: &[PeerAddress]) {
+        // The first dial has all addresses of its peer.
+        let contacts: Vec<_> = peers.iter().map(|named| self.contact(named.peer)).collect();
+        contacts.iter().zip(peers).for_each(|(contact, named)| contact.learn(named.address.clone()));
+        contacts.into_iter().for_each(|contact| self.dispatch.offer_anew(contact));
+    }
+
+    pub(super) fn add_site(&self, url: Url, standing: Standing) {
+        self.dispatch.offer(Arc::new(Site { gateway: self.candidates.gateways.open(&url), url }), standing);
+    }
+
+    fn contact(&self, id: PeerId) -> Arc<Contact> {
+        let mut contacts = self.contacts.lock();
+        contacts.get(&id).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let contact = Arc::new(Contact::new(Arc::clone(&self.candidates), id));
+            contacts.retain(|_, known| 0 < known.strong_count());
+            contacts.insert(id, Arc::downgrade(&contact));
+            contact
+        })
+    }
+
+    /// Offers the peers of `swarm connect`. Gateways and other connected peers follow when more suppliers are needed.
+    async fn offer_known(&self) {
+        let Candidates { host, gateways, asks_connected, .. } = &*self.candidates;
+        let mut unsupplied = self.dispatch.unsupplied.subscribe();
+        loop {
+            let needs_more = !unsupplied.borrow().is_empty();
+            let mut peers = host.exchange.peers();
+            peers.retain(|peer| peer.is_chosen.load(Ordering::Relaxed) || (needs_more && *asks_connected));
+            peers.sort_by_cached_key(|peer| (!peer.is_chosen.load(Ordering::Relaxed), !peer.is_inbound));
+            for peer in peers.into_iter().take(CONNECTED_MAX) {
+                self.dispatch.offer(self.contact(peer.id), Standing::Passing);
+            }
+            for url in gateways.named().iter().filter(|_| needs_more) {
+                self.add_site(url.clone(), Standing::Kept);
+            }
+            tokio::select! {
+                () = sleep(PERIOD) => {}
+                _ = unsupplied.wait_for(|blocks| !blocks.is_empty()), if !needs_more => {}
+            }
+        }
+    }
+
+    /// Looks the unsupplied blocks up in turns, and the root, since many peers announce only roots.
+    async fn find(&self, finder: &Finder) {
+        let (mut unsupplied, mut lookups) = (self.dispatch.unsupplied.subscribe(), FuturesUnordered::new());
+        let (mut pauses, mut running) = (HashMap::<Multihash, Backoff>::new(), HashSet::new());
+        loop {
+            let mut blocks = unsupplied.borrow_and_update().clone();
+            let names: HashSet<_> = blocks.iter().chain([&self.root]).filter_map(Cid::multihash).copied().collect();
+            pauses.retain(|name, _| names.contains(name));
+            blocks.sort_by_cached_key(|cid| cid.multihash().and_then(|name| Some(pauses.get(name)?.until)));
+            for cid in (!blocks.is_empty()).then(|| self.root.clone()).into_iter().chain(blocks) {
+                let Some(name) = cid.multihash().copied().filter(|_| running.len() < LOOKUPS_MAX) else { continue };
+                let pause = pauses.get(&name);
+                if pause.is_none_or(|pause| pause.until <= Instant::now()) && running.insert(name) {
+                    let is_first = pause.is_none() && pauses.len() < LOOKUPS_MAX;
+                    let places = if is_first { &finder.first_lookups } else { &finder.later_lookups };
+                    lookups.push(async move {
+                        self.look_up(finder, places, &cid).await;
+                        name
+                    });
+                }
+            }
+            tokio::select! {
+                Some(name) = lookups.next() => {
+                    running.remove(&name);
+                    pauses.entry(name).or_default().extend(Instant::now(), LOOKUP_PAUSE_MAX);
+                }
+                _ = unsupplied.changed() => {}
+                () = sleep(PERIOD) => {}
+            }
+        }
+    }
+
+    /// Ends when the block is supplied. Further providers of the root are still of use.
+    async fn look_up(&self, finder: &Finder, places: &Semaphore, cid: &Cid) {
+        let mut unsupplied = self.dispatch.unsupplied.subscribe();
+        let lookup = async {
+            let _place = places.acquire().await;
+            match &finder.router {
+                Some(router) => self.ask_router(router, cid).await,
+                None => self.ask_dht(cid).await,
+            }
+        };
+        let found = tokio::select! {
+            found = lookup => found,
+            _ = unsupplied.wait_for(|blocks| !blocks.contains(cid)), if *cid != self.root => return,
+        };
+        let mut findings = self.findings.lock();
+        let finding = findings.entry(finder.name()).or_default();
+        match found {
+            // Each change of a report is a write of the cluster.
+            Ok(_) if finding.starts_with(FOUND) && *cid != self.root => {}
+            Ok(0) => "knows no provider".clone_into(finding),
+            Ok(count) => *finding = format!("{FOUND}: {count}"),
+            Err(reason) => *finding = reason,
+        }
+    }
+
+    /// Returns the number of providers.
+    async fn ask_router(&self, router: &Router, cid: &Cid) -> Result<usize, String> {
+        let (mut providers, mut seen) = (router.providers(cid), HashSet::new());
+        while let Some(provider) = providers.next().await.transpose()? {
+            if seen.insert(provider.clone()) {
+                self.add_provider(provider);
+            }
+        }
+        Ok(seen.len())
+    }
+
+    async fn ask_dht(&self, cid: &Cid) -> Result<usize, String> {
+        let (host, Some(name)) = (&self.candidates.host, cid.multihash()) else { return Ok(0) };
+        let (mut steps, mut seen, mut is_answered) = (host.providers(*name).await, HashSet::new(), false);
+        while seen.len() < PROVIDERS_MAX
+            && let Some(step) = steps.next().await
+        {
+            is_answered |= 0 < step.answers;
+            for (peer, addresses) in step.providers {
+                if peer != host.id && seen.len() < PROVIDERS_MAX {
+                    seen.insert(peer);
+                    self.add_provider(Provider::Peer(peer, addresses));
+                }
+            }
+        }
+        if seen.is_empty() && !is_answered {
+            return Err("no peer answered; check swarm_bootstrap and swarm_dht".to_owned());
+        }
+        Ok(seen.len())
+    }
+
+    fn add_provider(&self, provider: Provider) {
+        match provider {
+            Provider::Peer(id, _) if id == self.candidates.host.id => {}
+            Provider::Peer(id, addresses) => {
+                let contact = self.contact(id);
+                contact.learn(addresses);
+                self.dispatch.offer(contact, Standing::Passing);
+            }
+            Provider::Http(url) => self.add_site(url, Standing::Passing),
+        }
+    }
+}
+
+const FOUND: &str = "providers found";
+
+const PERIOD: Duration = Duration::from_secs(1);
+
+const LOOKUP_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// The look-ups of one fetch at one finder at once.
+const LOOKUPS_MAX: usize = 4;
+
+/// The providers that are taken from one look-up in the DHT.
+const PROVIDERS_MAX: usize = 32;
+
+const CONNECTED_MAX: usize = 256;

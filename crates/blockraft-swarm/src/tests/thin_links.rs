@@ -1,0 +1,96 @@
+//! Blocks that arrive slowly, with a paused clock.
+
+use core::sync::atomic::Ordering;
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use bytes::Bytes;
+use futures::future::{join, join_all};
+use futures::io::Cursor;
+use futures::{AsyncRead, StreamExt, TryStreamExt, stream};
+use libp2p::{Multiaddr, PeerId};
+use tokio::time::{Instant, sleep};
+
+use crate::bitswap::asking::ask;
+use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, Inbox};
+use crate::bitswap::message::{Message, Payload};
+use crate::bitswap::peer::Peer;
+use crate::bitswap::wants::{Wanted, Wants};
+use crate::tests::member::unknown;
+
+fn peer() -> Peer {
+    Peer::new(PeerId::random(), Multiaddr::empty(), true)
+}
+
+fn frame(block: &Block) -> Bytes {
+    let blocks = Payload::of(&block.cid(Codec::RAW), block.bytes().clone()).into_iter().collect();
+    Message { blocks, ..Message::default() }.frame().into()
+}
+
+/// Sends `head` bytes at once, and then 64 KiB after each pause.
+fn paced(frame: Bytes, head: usize, pause_seconds: u64) -> impl AsyncRead + Unpin {
+    let first = stream::iter([frame.slice(..head)]);
+    let rest = stream::iter((head..frame.len()).step_by(64 << 10)).then(move |at| {
+        let part = frame.slice(at..frame.len().min(at + (64 << 10)));
+        async move {
+            sleep(Duration::from_secs(pause_seconds)).await;
+            part
+        }
+    });
+    Box::pin(first.chain(rest).map(io::Result::Ok)).into_async_read()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_may_wait_while_others_of_its_peer_bring_bytes() {
+    let inbox = Inbox::new(Arc::default());
+    let [long, short] = [1 << 20, 100 << 10].map(|length| Block::hash(HashCode::Blake3, vec![1; length]));
+    let arrives = async |peer: &Peer, block: &Block, pause| {
+        let (cid, stream) = (block.cid(Codec::RAW), paced(frame(block), 4, pause));
+        join(ask(peer, &cid, Wanted::Block), inbox.read(peer, stream)).await.0.is_ok()
+    };
+    let (busy, silent) = (peer(), peer());
+    assert_eq!(join(arrives(&busy, &long, 20), arrives(&busy, &short, 100)).await, (true, true));
+    assert!(!arrives(&silent, &short, 100).await);
+}
+
+/// Thirty peers send nearly 4 MiB each. Returns how many seconds a quick peer waits, and how many peers are dropped.
+async fn crowd(head: usize) -> (u64, usize) {
+    let (inbox, quick, slow) = (Inbox::new(Arc::default()), peer(), [(); 30].map(|()| peer()));
+    let block = Block::hash(HashCode::Blake3, vec![1; 4_000 << 10]);
+    let (cid, frame) = (block.cid(Codec::RAW), frame(&block));
+    let _tickets = slow.each_ref().map(|peer| peer.wants.add(&cid, Wanted::Block).0);
+    let waiting = async {
+        sleep(Duration::from_secs(1)).await;
+        let begun = Instant::now();
+        join(ask(&quick, &cid, Wanted::Block), inbox.read(&quick, Cursor::new(&frame))).await.0.unwrap();
+        begun.elapsed().as_secs()
+    };
+    let sending = slow.iter().map(|peer| inbox.read(peer, paced(frame.clone(), head, 2)));
+    let waited = join(join_all(sending), waiting).await.1;
+    assert_eq!(inbox.blocks_room.available_permits(), BLOCKS_ROOM_BYTES);
+    let is_dropped = |peer: &Peer| peer.is_stalled.load(Ordering::Relaxed);
+    assert!(slow.iter().all(|peer| is_dropped(peer) != peer.wants.is_empty()));
+    (waited, slow.iter().filter(|peer| is_dropped(peer)).count())
+}
+
+#[tokio::test(start_paused = true)]
+async fn on_a_slow_link_nobody_is_dropped_and_announced_lengths_take_no_room() {
+    assert_eq!(crowd(4).await, (0, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn senders_that_fill_the_room_and_then_trickle_are_dropped() {
+    let (waited, dropped) = crowd(2 << 20).await;
+    assert!(waited < 30 && 0 < dropped, "{waited} s, and {dropped} dropped");
+}
+
+#[test]
+fn open_wants_are_sent_again_after_a_change_of_connections() {
+    let wants = Wants::default();
+    let _open = wants.add(&unknown(1), Wanted::Block);
+    assert_eq!((wants.changes().len(), wants.changes().len()), (1, 0));
+    wants.repeat();
+    assert!(matches!(&wants.changes()[..], [entry] if !entry.cancels && entry.cid == unknown(1).to_bytes()));
+}
