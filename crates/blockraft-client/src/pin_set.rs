@@ -67,6 +67,13 @@ impl PinSet {
         self
     }
 
+    /// Dates new pins at this time, in milliseconds since 1970, for pins that come from another system.
+    #[must_use]
+    pub const fn dated(mut self, time: Option<u64>) -> Self {
+        self.terms.created = time;
+        self
+    }
+
     /// Pins `root`, and waits until the pin is complete. All blocks have to be present.
     ///
     /// A pin that somebody removes during the call is set again. Until all members run release 0.2.0, an identity CID

@@ -32,6 +32,14 @@ impl PinSet {
         Self { expires, ..self }
     }
 
+    /// Dates new pins at this time, in milliseconds since 1970, for pins that come from another system.
+    ///
+    /// No time is recorded until all members run release 0.3.0.
+    #[must_use]
+    pub fn dated(self, time: Option<u64>) -> Self {
+        Self { time, ..self }
+    }
+
     pub(crate) fn sees(&self, pin: &PinInfo) -> bool {
         self.owner.is_none() || self.owns(pin)
     }

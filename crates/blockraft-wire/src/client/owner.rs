@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::pin_options::PinExtent;
 
-/// The owner and the expiry of a new pin. By default it has neither.
+/// The owner and the times of a new pin. By default it has no owner, and lasts from now on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinTerms {
@@ -13,6 +13,8 @@ pub struct PinTerms {
     pub owner: Option<String>,
     /// The expiry in milliseconds since 1970.
     pub expires: Option<u64>,
+    /// When the pin was first set elsewhere, in milliseconds since 1970.
+    pub created: Option<u64>,
 }
 
 /// A change of an owner's rights. The default changes nothing.

@@ -11,7 +11,7 @@ use blockraft_files::{ImportError, Imported, MissingError, MissingLimits, import
 use blockraft_graph::car::{CarError, CarOptions, CarProblem};
 use blockraft_graph::links::LinksLimits;
 use blockraft_input::shown::escaped;
-use clap::Args;
+use clap::{ArgGroup, Args};
 use serde_json::json;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
@@ -21,24 +21,35 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::file_failure::file_failure;
 use crate::keeping::Keeping;
+use crate::kubo_keys::KuboKeys;
 use crate::migration;
+use crate::migration::carrier::{Carrier, Effect};
+use crate::migration::remainder::Keys;
 use crate::output::Output;
 use crate::progress::Progress;
-use crate::{size, versions};
+use crate::{size, typed, versions};
 
 /// Put the blocks of CAR files, of standard input or of a Kubo, and print the roots.
 ///
 /// Every block is verified. The first 16 roots of a file are put last: an import that breaks off before adds none of them. After the last file, the graphs below the roots are searched for missing blocks, and whole graphs are pinned. After a failure, repeat
 /// the command: the cluster already has most blocks, and only the others are sent.
 #[derive(Debug, Args)]
-#[command(after_help = AFTER_HELP)]
+#[command(after_help = AFTER_HELP, group = ArgGroup::new("kubo").args(["from", "keys"]).multiple(true))]
 pub(crate) struct ImportArguments {
     /// The CAR files; `-` or no file is standard input
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Take over from Kubo: the address of a running one, such as http://127.0.0.1:5001, with all pins and `ipfs files`; or a repository on the disk, such as ~/.ipfs, without pins
     #[arg(long, value_name = "SOURCE", conflicts_with_all = ["files", "no_pin", "reference"])]
-    from: Option<String>,
+    from: Vec<String>,
+    /// Set the pins of an IPFS Cluster instead: the output of `ipfs-cluster-service state export`, or `-`. Repeat --from for each of its Kubos
+    #[arg(long, value_name = "FILE", requires = "from", conflicts_with_all = ["files", "no_pin", "reference", "keep"], value_parser = typed::path())]
+    pinset: Option<PathBuf>,
+    #[command(flatten)]
+    keys: KuboKeys,
+    /// With --from or --keys: change nothing, and list what would stay behind
+    #[arg(long, requires = "kubo", conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
+    dry_run: bool,
     /// The longest block to accept; nodes have a limit of their own
     #[arg(long, value_name = "SIZE", default_value = "2MiB", value_parser = size::parse)]
     block_max: u64,
@@ -62,9 +73,8 @@ pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Resu
 
 async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
-    if let Some(from) = &arguments.from {
-        let block_max = usize::try_from(arguments.block_max).unwrap_or(usize::MAX);
-        let moved = migration::run(&client, from, block_max, output).await;
+    if !arguments.from.is_empty() || arguments.keys.is_asked() {
+        let moved = Box::pin(take_over(&client, &arguments, output)).await;
         client.close().await;
         return moved;
     }
@@ -88,6 +98,23 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     }
     client.close().await;
     imported
+}
+
+/// Takes over from Kubo: first the keys, then blocks and pins.
+async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let ImportArguments { from, pinset, keys, connection, .. } = arguments;
+    let (effect, exit) = if arguments.dry_run {
+        (Effect::DryRun, keys.preview(client, connection, output).await?)
+    } else {
+        (Effect::Move, keys.bring(client, connection, output).await?)
+    };
+    if from.is_empty() {
+        return Ok(exit);
+    }
+    let block_max = usize::try_from(arguments.block_max).unwrap_or(usize::MAX);
+    let carrier = Carrier::new(client, effect, block_max, output.format());
+    let keys = if keys.is_asked() && from.len() == 1 { Keys::Reported } else { Keys::Unreported };
+    Ok(exit.max(migration::run(&carrier, from, pinset.as_deref(), keys, output).await?))
 }
 
 /// A file whose blocks were put.
@@ -279,6 +306,7 @@ Examples:
   blockraft import part1.car part2.car            a graph that is split over files
   blockraft import --from http://127.0.0.1:5001   the pins of a running Kubo with names and blocks, and `ipfs files`
   blockraft import --from ~/.ipfs                 all blocks of a repository on the disk
+  blockraft import --pinset pins.json --from http://kubo1:5001 --from http://kubo2:5001
 
 With --from, blocks and pins that the cluster has aren't fetched again, so repeat the command after a failure. Kubo's own
 data stays as it is. Only a running Kubo can tell its pins. Without it, pin each root with `blockraft pin add CID`.
@@ -288,6 +316,7 @@ Prints `CID  file` for each root. Exit code 3: all blocks of the files were put,
 The complete roots are pinned all the same, and a reference stays as it is.
 JSON: {\"source\", \"roots\", \"blocks\", \"created\", \"bytes\", \"missing\", \"error\"}, an object per file.
 In graphs of more than 262144 blocks besides raw leaves, the pin alone looks for missing ones: \"missing\" is null, and the exit code tells.
-From a running Kubo: {\"cid\", \"type\", \"name\", \"outcome\", \"error\"} per pin, with the outcome pinned, present or failed. The
+From a running Kubo: {\"cid\", \"type\", \"name\", \"outcome\", \"error\"} per pin, with the outcome pinned, present, skipped or failed. The
 last object has the sums: {\"source\", \"blocks\", \"bytes\", \"present\", \"left_out\"}, and from a running Kubo \"pinned\", \"failed\",
-and \"paths_left\" if files or folders of `ipfs files` stayed behind";
+and unless they are 0: \"skipped\", \"paths_left\" of `ipfs files`, and \"lacking\" for pins that the final comparison didn't find.
+In a dry run, each object has \"dry_run\": true";

@@ -41,7 +41,13 @@ pub(crate) enum PinCommand {
     /// Pin blocks with everything below them; without --fetch, all of it has to be in the cluster
     Add(PinAddArguments),
     /// Remove pins, under both versions of each CID; the blocks stay until they are deleted or collected
-    Rm(PinArguments),
+    Rm {
+        /// Remove only the pins without a name
+        #[arg(long, conflicts_with = "name")]
+        nameless: bool,
+        #[command(flatten)]
+        pins: PinArguments,
+    },
     /// List all pins, or the pins that cover certain blocks
     Ls(PinLsArguments),
     /// Change when pins expire
@@ -118,7 +124,7 @@ pub(crate) struct PinLsArguments {
 }
 
 pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit, Failure> {
-    if let PinCommand::Rm(PinArguments { name: Some(name), .. })
+    if let PinCommand::Rm { pins: PinArguments { name: Some(name), .. }, .. }
     | PinCommand::Ls(PinLsArguments { name: Some(name), .. }) = &command
     {
         typed::warn_of_label(name, output);
@@ -158,9 +164,10 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             change(pins, Change::Expire(options, time), output).await
         }
-        PinCommand::Rm(pins) => {
+        PinCommand::Rm { nameless, pins } => {
             let extents = if pins.direct { UnpinExtents::Only(PinExtent::Direct) } else { UnpinExtents::Widest };
-            let options = pins.name.iter().fold(UnpinOptions::new(extents), UnpinOptions::named);
+            let name = if nameless { Some("") } else { pins.name.as_deref() };
+            let options = name.into_iter().fold(UnpinOptions::new(extents), UnpinOptions::named);
             change(pins, Change::Remove(options), output).await
         }
         PinCommand::Ls(ls) if ls.long || ls.stuck || ls.search.is_some() || ls.owner.is_some() => {
@@ -457,7 +464,7 @@ fn parse_meta(text: &str) -> Result<(String, String), String> {
 /// Parses the name of a pin.
 fn parse_name(text: &str) -> Result<String, String> {
     match text.len() {
-        0 => Err("a name has at least one letter".to_owned()),
+        0 => Err("a name has at least one letter; `pin rm --nameless` removes a pin without one".to_owned()),
         1..=NAME_BYTES_MAX => Ok(text.to_owned()),
         _ => Err(format!("a name has at most {NAME_BYTES_MAX} bytes")),
     }

@@ -5,29 +5,69 @@ use std::fmt::Display;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_client::{Client, Consistency, OnUnknown, PutError};
+use parking_lot::Mutex;
+use serde_json::Value;
 
+use crate::commands::pin::{failure, open_import};
 use crate::exit::{Exit, Failure, causes};
 use crate::file_failure::file_failure;
-use crate::output::Output;
+use crate::output::{Format, Output};
 use crate::progress::Progress;
 
 /// Blocks on their way into the cluster.
 #[derive(Debug)]
 pub(crate) struct Carrier<'a> {
-    client: &'a Client,
+    pub(crate) client: &'a Client,
+    pub(crate) effect: Effect,
+    /// The longest block to accept.
+    pub(crate) block_max: usize,
     pub(crate) progress: Progress,
-    /// The number of stored blocks.
-    pub(crate) blocks: u64,
-    /// The bytes of stored blocks.
-    pub(crate) bytes: u64,
+    /// Only for standard error.
+    output: Output,
+    done: Mutex<blockraft_files::Progress>,
     /// Blocks that were reported, and can't be taken over.
-    left_out: BTreeSet<Multihash>,
+    left_out: Mutex<BTreeSet<Multihash>>,
+}
+
+/// Whether the cluster is changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Move,
+    DryRun,
+}
+
+impl Effect {
+    pub(crate) fn choose(self, fact: &'static str, prediction: &'static str) -> &'static str {
+        if self == Self::Move { fact } else { prediction }
+    }
+
+    /// Marks a result of a dry run, so that no script takes it for a fact.
+    pub(crate) fn marked(self, mut object: Value) -> Value {
+        if self == Self::DryRun {
+            object["dry_run"] = true.into();
+        }
+        object
+    }
 }
 
 impl<'a> Carrier<'a> {
-    pub(crate) fn new(client: &'a Client, output: &Output) -> Self {
-        let progress = Progress::new(None, output.format());
-        Self { client, progress, blocks: 0, bytes: 0, left_out: BTreeSet::new() }
+    pub(crate) fn new(client: &'a Client, effect: Effect, block_max: usize, format: Format) -> Self {
+        let (progress, output) = (Progress::new(None, format), Output::new(format));
+        Self { client, effect, block_max, progress, output, done: Mutex::default(), left_out: Mutex::default() }
+    }
+
+    /// Keeps the blocks that `work` puts or finds from collection until its end.
+    pub(crate) async fn during_import<T>(&self, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+        let import = match self.effect {
+            Effect::Move => Some(open_import(self.client).await.map_err(|error| failure(&error))?),
+            Effect::DryRun => None,
+        };
+        let done = work.await;
+        self.progress.finish();
+        if let Some(import) = import {
+            import.end().await;
+        }
+        done
     }
 
     /// Whether the cluster has the blocks.
@@ -38,44 +78,57 @@ impl<'a> Carrier<'a> {
     }
 
     /// Puts blocks. A block over the limit of the nodes is left out.
-    pub(crate) async fn put(&mut self, blocks: Vec<Block>, output: &Output) -> Result<(), Failure> {
+    pub(crate) async fn put(&self, blocks: Vec<Block>) -> Result<(), Failure> {
         let names: Vec<(Multihash, u64)> =
             blocks.iter().map(|block| (*block.multihash(), block.bytes().len() as u64)).collect();
+        if self.effect == Effect::DryRun {
+            names.iter().for_each(|(_, bytes)| self.count(*bytes));
+            return Ok(());
+        }
         let outcomes = self.client.put_many(blocks, OnUnknown::Resolve).await;
         for ((name, bytes), outcome) in names.into_iter().zip(outcomes) {
             match outcome {
-                Ok(_) => {
-                    self.blocks += 1;
-                    self.bytes += bytes;
-                    self.progress.show(blockraft_files::Progress { blocks: self.blocks, bytes: self.bytes });
-                }
-                Err(error @ PutError::BlockTooLong { .. }) => self.leave_out(name, &name, causes(&error), output),
+                Ok(_) => self.count(bytes),
+                Err(error @ PutError::BlockTooLong { .. }) => self.leave_out(name, &name, causes(&error)),
                 Err(error) => return Err(file_failure("putting blocks", &error)),
             }
         }
         Ok(())
     }
 
+    fn count(&self, bytes: u64) {
+        let mut done = self.done.lock();
+        done.blocks += 1;
+        done.bytes += bytes;
+        self.progress.show(*done);
+    }
+
+    /// The blocks that were put, or would be.
+    pub(crate) fn done(&self) -> blockraft_files::Progress {
+        *self.done.lock()
+    }
+
     /// Reports a block that can't be taken over, once.
-    pub(crate) fn leave_out(&mut self, name: Multihash, told: &dyn Display, reason: impl Display, output: &Output) {
-        if self.left_out.insert(name) {
-            self.progress.suspend(|| output.complain(format_args!("{told} was left out: {reason}")));
+    pub(crate) fn leave_out(&self, name: Multihash, told: &dyn Display, reason: impl Display) {
+        if self.left_out.lock().insert(name) {
+            let fate = self.effect.choose("was left out", "would be left out");
+            self.progress.suspend(|| self.output.complain(format_args!("{told} {fate}: {reason}")));
         }
     }
 
     pub(crate) fn is_left_out(&self, name: &Multihash) -> bool {
-        self.left_out.contains(name)
+        self.left_out.lock().contains(name)
     }
 
     /// The number of blocks that were left out.
     pub(crate) fn left_out(&self) -> usize {
-        self.left_out.len()
+        self.left_out.lock().len()
     }
 
     pub(crate) fn exit(&self) -> Exit {
-        if self.left_out.is_empty() { Exit::Done } else { Exit::Failed }
+        if self.left_out() == 0 { Exit::Done } else { Exit::Failed }
     }
 }
 
-/// Blocks in memory at a time.
+/// The blocks of one put.
 pub(crate) const BATCH: usize = 32;

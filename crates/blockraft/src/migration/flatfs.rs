@@ -7,29 +7,24 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Block, Cid, Multihash};
-use blockraft_client::Client;
 use blockraft_input::shown::escaped;
 use multibase::Base;
 use serde_json::json;
 
-use crate::commands::pin::{failure, open_import};
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{BATCH, Carrier};
+use crate::migration::remainder::{self, Keys};
 use crate::output::{Format, Output};
 use crate::size;
 
-pub(crate) async fn run(client: &Client, path: &Path, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(carrier: &Carrier<'_>, path: &Path, keys: Keys, output: &mut Output) -> Result<Exit, Failure> {
     let folder = find(path)?;
-    // What is there already stays until the import ends.
-    let import = open_import(client).await.map_err(|error| failure(&error))?;
-    let moved = take_all(client, &folder, block_max, output).await;
-    import.end().await;
-    moved
+    remainder::of_repository(folder.parent().unwrap_or(path), keys, output);
+    carrier.during_import(take_all(carrier, &folder, output)).await
 }
 
-async fn take_all(client: &Client, folder: &Path, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
+async fn take_all(carrier: &Carrier<'_>, folder: &Path, output: &mut Output) -> Result<Exit, Failure> {
     let source = escaped(folder.display()).to_string();
-    let mut carrier = Carrier::new(client, output);
     let (mut present, mut skipped) = (0_u64, 0_u64);
     let failed = |error: io::Error| Failure::failed(format_args!("reading {source}"), &error);
     for shard in entries(folder).map_err(failed)? {
@@ -54,22 +49,26 @@ async fn take_all(client: &Client, folder: &Path, block_max: usize, output: &mut
             }
         }
         for batch in files.chunks(BATCH) {
-            present += take_over(&mut carrier, batch, block_max, output).await?;
+            present += take_over(carrier, batch).await?;
         }
     }
     carrier.progress.finish();
-    let (blocks, bytes, left_out) = (carrier.blocks, carrier.bytes, carrier.left_out() as u64 + skipped);
+    let (blockraft_files::Progress { blocks, bytes }, effect) = (carrier.done(), carrier.effect);
+    let left_out = carrier.left_out() as u64 + skipped;
     if output.format() == Format::Json {
-        output.line(
-            "",
-            || json!({ "source": source, "blocks": blocks, "bytes": bytes, "present": present, "left_out": left_out }),
-        )?;
+        let sums =
+            json!({ "source": source, "blocks": blocks, "bytes": bytes, "present": present, "left_out": left_out });
+        output.line("", || effect.marked(sums))?;
     }
     output.remark(format_args!(
-        "{} in {blocks} blocks taken over, {present} were there already, {left_out} left out",
-        size::human(bytes)
+        "{} in {blocks} blocks {}, {present} were there already, {left_out} left out",
+        size::human(bytes),
+        effect.choose("taken over", "would be taken over")
     ));
-    output.remark("The blocks have no pins yet. Pin each root with `blockraft pin add CID` before blocks are collected; `ipfs pin ls --type=recursive` lists the roots.");
+    output.remark(effect.choose(
+        "The blocks have no pins yet. Pin each root with `blockraft pin add CID` before blocks are collected; `ipfs pin ls --type=recursive` lists the roots.",
+        "All pins and `ipfs files` would stay behind: only a running Kubo can tell them.",
+    ));
     Ok(if skipped == 0 { carrier.exit() } else { Exit::Failed })
 }
 
@@ -115,12 +114,7 @@ fn name_of(file: &Path) -> Option<Multihash> {
 }
 
 /// Puts the blocks that the cluster lacks, and returns the number of the others.
-async fn take_over(
-    carrier: &mut Carrier<'_>,
-    files: &[(Multihash, PathBuf)],
-    block_max: usize,
-    output: &Output,
-) -> Result<u64, Failure> {
+async fn take_over(carrier: &Carrier<'_>, files: &[(Multihash, PathBuf)]) -> Result<u64, Failure> {
     let names: Vec<Multihash> = files.iter().map(|(name, _)| *name).collect();
     let (mut present, mut blocks) = (0, Vec::new());
     for ((name, file), is_present) in files.iter().zip(carrier.has(&names).await?) {
@@ -128,12 +122,12 @@ async fn take_over(
             present += 1;
             continue;
         }
-        match read(*name, file, block_max).await {
+        match read(*name, file, carrier.block_max).await {
             Ok(block) => blocks.push(block),
-            Err(reason) => carrier.leave_out(*name, &escaped(file.display()), reason, output),
+            Err(reason) => carrier.leave_out(*name, &escaped(file.display()), reason),
         }
     }
-    carrier.put(blocks, output).await?;
+    carrier.put(blocks).await?;
     Ok(present)
 }
 

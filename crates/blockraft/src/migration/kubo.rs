@@ -1,79 +1,122 @@
-//! Takes over the pins of a running Kubo, each with its blocks, and the mutable folders.
+//! Takes over pins with their blocks from running Kubos: the pins and the mutable folders of one Kubo, or a pinset.
 //!
-//! The cluster is first asked to pin each root. The answer names missing blocks, and only missing blocks are fetched. So an
-//! interrupted import continues, and shared blocks are fetched once.
+//! Only absent blocks are fetched, and a refused pin names those that are missing below present ones. So an interrupted
+//! move continues without a record of its own.
 
-use blockraft_blocks::{Block, Cid, CidTarget};
-use blockraft_catalog::FOLDERS_PIN;
-use blockraft_client::{Client, GraphError, PinExtent, PinOptions, PinOutcome};
-use blockraft_graph::links::{LinksLimits, links};
+use std::path::Path;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
+use blockraft_client::{Client, Consistency, GraphError, PinExtent, PinOptions, PinOutcome};
 use blockraft_input::shown::escaped;
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 
+use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
-use crate::commands::pin::{failure, open_import};
-use crate::exit::{Exit, Failure, causes, of_graph};
-use crate::migration::carrier::{BATCH, Carrier};
+use crate::exit::{Exit, Failure, causes};
+use crate::migration::carrier::{Carrier, Effect};
+use crate::migration::comparison::{Counterpart, compare};
+use crate::migration::descent::{Descent, Halt, lack};
 use crate::migration::folders::{Merged, is_barring, merge};
-use crate::migration::pin_list::{KuboPin, PinList};
+use crate::migration::foreign_pin::ForeignPin;
+use crate::migration::pin_list::PinList;
+use crate::migration::pinset;
+use crate::migration::remainder::{self, Keys};
 use crate::migration::rpc::{Rpc, RpcError};
-use crate::output::Output;
+use crate::migration::sources::{OnSilence, Search, Sources};
+use crate::output::{Format, Output};
 use crate::size;
+
+/// Where the list of pins comes from.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Pins<'a> {
+    Kubo(&'a Rpc),
+    Pinset(&'a Path),
+}
+
+#[derive(Debug)]
+enum Outcome {
+    Pinned,
+    Present,
+    Skipped,
+    Failed(String),
+}
 
 /// The number of pins with each outcome.
 #[derive(Clone, Copy, Debug, Default)]
 struct Counts {
     pinned: u64,
     present: u64,
+    skipped: u64,
     failed: u64,
-}
-
-struct Move<'a> {
-    client: &'a Client,
-    rpc: Rpc,
-    block_max: usize,
-    carrier: Carrier<'a>,
     /// The files and folders of `ipfs files` that stayed behind.
     paths_left: u64,
 }
 
-pub(crate) async fn run(client: &Client, rpc: Rpc, block_max: usize, output: &mut Output) -> Result<Exit, Failure> {
-    let address = rpc.address.clone();
-    let mut pins = PinList::read(&rpc).await.map_err(|error| unlisted(&address, &error))?;
-    // Collections wait until all pins are set.
-    let import = open_import(client).await.map_err(|error| failure(&error))?;
-    let mut moving = Move { client, rpc, block_max, carrier: Carrier::new(client, output), paths_left: 0 };
-    let moved = async {
-        let (counts, exit) = moving.all(&mut pins, output).await?;
-        Ok::<_, Failure>((counts, exit.max(moving.mutable_folders(output).await?)))
+struct Move<'a> {
+    client: &'a Client,
+    carrier: &'a Carrier<'a>,
+    descent: Descent<'a>,
+}
+
+pub(crate) async fn run(
+    carrier: &Carrier<'_>,
+    rpcs: &[Rpc],
+    from: Pins<'_>,
+    keys: Keys,
+    output: &mut Output,
+) -> Result<Exit, Failure> {
+    let (mut pins, source) = match from {
+        Pins::Kubo(rpc) => (listed(rpc).await?, rpc.address.clone()),
+        Pins::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
     };
-    let moved = moved.await;
-    moving.carrier.progress.finish();
-    import.end().await;
-    let (counts, exit) = moved.map_err(|failure| match failure.hint {
+    let (client, mut counts) = (carrier.client, Counts::default());
+    let moving = Move { client, carrier, descent: Descent::new(Sources::new(rpcs, carrier.block_max), carrier) };
+    let moved = carrier.during_import(async {
+        moving.all(&mut pins, &mut counts, output).await?;
+        let Pins::Kubo(rpc) = from else { return Ok(Exit::Done) };
+        moving.mutable_folders(rpc, &mut counts, output).await
+    });
+    let exit = moved.await.map_err(|failure| match failure.hint {
         None => failure.hint("repeat the command: it goes on where it stopped"),
         Some(_) => failure,
     })?;
-    let Carrier { blocks, bytes, .. } = moving.carrier;
-    let (left_out, Counts { pinned, present, failed }) = (moving.carrier.left_out(), counts);
-    if output.format() == crate::output::Format::Json {
-        output.line("", || {
-            let mut sums = json!({
-                "source": address, "pinned": pinned, "present": present, "failed": failed, "blocks": blocks,
-                "bytes": bytes, "left_out": left_out,
-            });
-            if 0 < moving.paths_left {
-                sums["paths_left"] = moving.paths_left.into();
-            }
-            sums
-        })?;
+    output.flush()?;
+    remainder::of_kubos(rpcs, matches!(from, Pins::Pinset(_)).then_some(&mut pins), keys, output).await?;
+
+    let (done, Counts { pinned, present, skipped, failed, paths_left }) = (carrier.done(), counts);
+    let amount = format!("{} in {} blocks", size::human(done.bytes), done.blocks);
+    output.remark(match carrier.effect {
+        Effect::Move => format!("{pinned} pins taken over, {present} were there already, {failed} failed; {amount} fetched"),
+        Effect::DryRun => format!("{pinned} pins would be taken over, {present} are there already, {failed} would fail; at most {amount} to fetch"),
+    });
+    if 0 < skipped {
+        output.remark(format_args!("{skipped} pins skipped: they have expired, or are shards of another pin"));
     }
-    output.remark(format_args!(
-        "{pinned} pins taken over, {present} were there already, {failed} failed; {} in {blocks} blocks fetched",
-        size::human(bytes)
-    ));
-    Ok(exit.max(moving.carrier.exit()))
+    let lacking = match (carrier.effect, from) {
+        (Effect::DryRun, _) => 0,
+        // Kubo may have got further pins meanwhile.
+        (Effect::Move, Pins::Kubo(rpc)) => compare(client, &mut listed(rpc).await?, output).await?,
+        (Effect::Move, Pins::Pinset(_)) => compare(client, &mut pins, output).await?,
+    };
+    if output.format() == Format::Json {
+        let mut sums = json!({
+            "source": source, "pinned": pinned, "present": present, "failed": failed, "blocks": done.blocks,
+            "bytes": done.bytes, "left_out": carrier.left_out(),
+        });
+        for (key, count) in [("paths_left", paths_left), ("skipped", skipped), ("lacking", lacking)] {
+            if 0 < count {
+                sums[key] = count.into();
+            }
+        }
+        output.line("", || carrier.effect.marked(sums))?;
+    }
+    Ok(exit.max(if failed + lacking == 0 { carrier.exit() } else { Exit::Failed }))
+}
+
+async fn listed(rpc: &Rpc) -> Result<PinList, Failure> {
+    PinList::of_kubo(rpc).await.map_err(|error| unlisted(&rpc.address, &error))
 }
 
 fn unlisted(address: &str, error: &RpcError) -> Failure {
@@ -93,45 +136,116 @@ fn unlisted(address: &str, error: &RpcError) -> Failure {
 }
 
 impl Move<'_> {
-    async fn all(&mut self, pins: &mut PinList, output: &mut Output) -> Result<(Counts, Exit), Failure> {
-        let (mut counts, mut exit) = (Counts::default(), Exit::Done);
-        while let Some(pin) = pins.next().await? {
-            let (outcome, error) = match self.take_over(&pin, output).await? {
-                Ok(PinOutcome::Pinned) => ("pinned", None),
-                Ok(PinOutcome::AlreadyPinned) => ("present", None),
-                Err(error) => ("failed", Some(error)),
-            };
-            let KuboPin { cid, extent, name } = &pin;
-            let root = escaped(cid);
-            match outcome {
-                "pinned" => counts.pinned += 1,
-                "present" => counts.present += 1,
-                _ => counts.failed += 1,
-            }
-            let text = if name.is_empty() { root.to_string() } else { format!("{root}  {}", escaped(name)) };
-            let told = || {
-                if let Some(error) = &error {
-                    exit = Exit::Failed;
-                    output.complain(format_args!("{root} isn't pinned: {error}"));
-                }
-                if output.format() == crate::output::Format::Text && outcome != "pinned" {
-                    return Ok(());
-                }
-                output.line(text, || {
-                    json!({
-                        "cid": cid, "type": extent_name(*extent), "name": name, "outcome": outcome,
-                        "error": error,
-                    })
-                })
-            };
-            self.carrier.progress.suspend(told)?;
+    /// Direct pins come first, and pins that wait for a silent Kubo last.
+    async fn all(&self, pins: &mut PinList, counts: &mut Counts, output: &mut Output) -> Result<(), Failure> {
+        let mut postponed = PinList::new()?;
+        for extent in [PinExtent::Direct, PinExtent::Recursive] {
+            let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
+            self.round(pins, Some(&mut postponed), counts, output).await?;
         }
-        Ok((counts, exit))
+        self.round(postponed.read()?, None, counts, output).await
+    }
+
+    async fn round(
+        &self,
+        pins: impl Iterator<Item = Result<ForeignPin, Failure>>,
+        mut postponed: Option<&mut PinList>,
+        counts: &mut Counts,
+        output: &mut Output,
+    ) -> Result<(), Failure> {
+        let on_silence = if postponed.is_some() { OnSilence::Postpone } else { OnSilence::Wait };
+        let take = |(number, pin): (usize, Result<ForeignPin, Failure>)| async move {
+            let pin = pin?;
+            let outcome = self.take_over(&pin, &Search::new(number, on_silence)).await;
+            Ok::<_, Failure>((pin, outcome))
+        };
+        let mut outcomes = stream::iter(pins.enumerate()).map(take).buffer_unordered(PINS_MAX);
+        while let Some((pin, outcome)) = outcomes.try_next().await? {
+            match outcome {
+                Ok(outcome) => self.carrier.progress.suspend(|| self.report(&pin, outcome, counts, output))?,
+                Err(Halt::Postponed) => postponed.iter_mut().try_for_each(|list| list.push(&pin))?,
+                Err(Halt::Command(failure)) => return Err(failure),
+            }
+        }
+        Ok(())
+    }
+
+    fn report(
+        &self,
+        pin: &ForeignPin,
+        outcome: Outcome,
+        counts: &mut Counts,
+        output: &mut Output,
+    ) -> Result<(), Failure> {
+        let (word, count, error) = match outcome {
+            Outcome::Pinned => ("pinned", &mut counts.pinned, None),
+            Outcome::Present => ("present", &mut counts.present, None),
+            Outcome::Skipped => ("skipped", &mut counts.skipped, None),
+            Outcome::Failed(error) => ("failed", &mut counts.failed, Some(error)),
+        };
+        *count += 1;
+        let (ForeignPin { cid, name, .. }, effect) = (pin, self.carrier.effect);
+        if let Some(error) = &error {
+            let fate = effect.choose("isn't pinned", "would stay behind");
+            output.complain(escaped(format_args!("{} {fate}: {error}", pin.title())));
+        }
+        if output.format() == Format::Text && (word != "pinned" || effect == Effect::DryRun) {
+            return Ok(());
+        }
+        let (gap, kind) = (if name.is_empty() { "" } else { "  " }, extent_name(pin.extent()));
+        output.line(escaped(format_args!("{cid}{gap}{name}")), || {
+            effect.marked(json!({ "cid": cid, "type": kind, "name": name, "outcome": word, "error": error }))
+        })
+    }
+
+    /// Fetches the missing blocks of a pin, and sets it.
+    async fn take_over(&self, pin: &ForeignPin, search: &Search) -> Result<Outcome, Halt> {
+        let (root, options) = match pin.request() {
+            _ if pin.is_needless() => return Ok(Outcome::Skipped),
+            Ok(request) => request,
+            Err(reason) => return Ok(Outcome::Failed(reason)),
+        };
+        if self.carrier.effect == Effect::DryRun {
+            return self.predict(root, &options, search).await;
+        }
+        let pins = self.client.pin_set().expiring(pin.expires).dated(pin.created);
+        let (mut wanted, mut missed) = (vec![root.clone()], Vec::new());
+        loop {
+            let _told_by_the_pin = self.descent.fetch(wanted, options.extent, search).await?;
+            let missing = match pins.add(&root, &options).await {
+                Ok(PinOutcome::Pinned) => return Ok(Outcome::Pinned),
+                Ok(PinOutcome::AlreadyPinned) => return Ok(Outcome::Present),
+                Err(GraphError::Incomplete { missing, .. }) => missing,
+                Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })) => {
+                    return Err(failure(&error).into());
+                }
+                Err(error @ (GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) if pin.line.is_some() => {
+                    return Err(failure(&error).hint("a pinset needs release 0.3.0 on all members").into());
+                }
+                Err(error) => return Ok(Outcome::Failed(causes(&error))),
+            };
+            let is_wanted = |cid: &&Cid| cid.multihash().is_some_and(|name| !self.carrier.is_left_out(name));
+            wanted = missing.iter().filter(is_wanted).cloned().collect();
+            if wanted.is_empty() || missing == missed {
+                return Ok(Outcome::Failed(lack(missing.first().unwrap_or(&root))));
+            }
+            missed = missing;
+        }
+    }
+
+    async fn predict(&self, root: Cid, options: &PinOptions, search: &Search) -> Result<Outcome, Halt> {
+        Ok(match Counterpart::find(self.client, &root, options).await? {
+            Counterpart { is_equal: true, .. } => Outcome::Present,
+            Counterpart { has_other_meta: true, .. } => {
+                Outcome::Failed("the cluster has this pin with other metadata; remove that pin first".to_owned())
+            }
+            _ => self.descent.fetch(vec![root], options.extent, search).await?.map_or(Outcome::Pinned, Outcome::Failed),
+        })
     }
 
     /// Takes over the files of `ipfs files` and of IPFS Desktop, which Kubo keeps without a pin.
-    async fn mutable_folders(&mut self, output: &Output) -> Result<Exit, Failure> {
-        let root = match self.rpc.mutable_root().await {
+    async fn mutable_folders(&self, rpc: &Rpc, counts: &mut Counts, output: &Output) -> Result<Exit, Failure> {
+        let root = match rpc.mutable_root().await {
             Ok(Some(root)) => root,
             Ok(None) => return Ok(Exit::Done),
             Err(error) => {
@@ -140,15 +254,31 @@ impl Move<'_> {
             }
         };
         // A pin names the missing blocks, also those below present ones.
-        let pin = KuboPin { cid: root.to_string(), extent: PinExtent::Recursive, name: FOLDERS_PIN.to_owned() };
-        let Merged { added, failed, barred } = match self.pin(&root, &pin).await {
+        let pin = ForeignPin { cid: root.to_string(), name: FOLDERS_PIN.to_owned(), ..ForeignPin::default() };
+        let fetch = async {
+            match self.take_over(&pin, &Search::new(0, OnSilence::Wait)).await {
+                Err(Halt::Command(failure)) => Err(failure),
+                outcome => Ok(outcome.ok()),
+            }
+        };
+        if self.carrier.effect == Effect::DryRun {
+            let ours = self.client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await;
+            if ours.map_err(|error| failure(&error))?.is_some_and(|ours| ours.current.target != root) {
+                output.warn("both sides have `ipfs files`: a path with other content in the cluster would stay behind");
+            }
+            let Some(Outcome::Failed(reason)) = fetch.await? else { return Ok(Exit::Done) };
+            output.complain(format_args!("a part of `ipfs files` would stay behind: {}", escaped(reason)));
+            return Ok(Exit::Failed);
+        }
+        let probe = self.client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN)).await;
+        let Merged { added, failed, barred } = match probe {
             Err(error) if is_barring(&error) => Merged { barred: Some(error), ..Merged::default() },
             _ => {
-                let _told_by_entry = self.take_over(&pin, output).await?;
+                let _told_by_entry = fetch.await?;
                 merge(self.client, root).await?
             }
         };
-        self.paths_left = (failed.len() + usize::from(barred.is_some())) as u64;
+        counts.paths_left = (failed.len() + usize::from(barred.is_some())) as u64;
         if let Some(error) = barred {
             let cure = "repeat the command as the client admin, with release 0.2.0 on all members";
             output.warn(format_args!("the files of `ipfs files` stayed behind: {}; {cure}", causes(&error)));
@@ -163,95 +293,7 @@ impl Move<'_> {
         });
         Ok(if failed.is_empty() { Exit::Done } else { Exit::Failed })
     }
-
-    /// Pins a root, and fetches missing blocks before. The inner error concerns only the pin.
-    async fn take_over(&mut self, pin: &KuboPin, output: &Output) -> Result<Result<PinOutcome, String>, Failure> {
-        let root = match pin.cid.parse::<Cid>() {
-            Ok(root) => root,
-            Err(error) => return Ok(Err(escaped(causes(&error)).to_string())),
-        };
-        if root.multihash().is_none() && pin.extent == PinExtent::Recursive {
-            self.fetch(stored(vec![root.clone()]), pin.extent, output).await?;
-        }
-        loop {
-            let missing = match self.pin(&root, pin).await {
-                Ok(outcome) => return Ok(Ok(outcome)),
-                Err(GraphError::Incomplete { missing, .. }) => missing,
-                Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })) => return Err(failure(&error)),
-                Err(error) if of_graph(&error) == Exit::Failed => return Ok(Err(causes(&error))),
-                Err(error) => return Err(failure(&error)),
-            };
-            let is_wanted = |cid: &Cid| cid.multihash().is_some_and(|name| !self.carrier.is_left_out(name));
-            let wanted: Vec<Cid> = missing.iter().filter(|cid| is_wanted(cid)).cloned().collect();
-            let before = (self.carrier.blocks, self.carrier.left_out());
-            self.fetch(wanted, pin.extent, output).await?;
-            if before == (self.carrier.blocks, self.carrier.left_out()) {
-                let first = missing.first().map_or_else(|| "some".to_owned(), Cid::to_string);
-                return Ok(Err(format!("blocks are missing, such as {first}")));
-            }
-        }
-    }
-
-    async fn pin(&self, root: &Cid, KuboPin { extent, name, .. }: &KuboPin) -> Result<PinOutcome, GraphError> {
-        self.client.pin_set().add(root, &PinOptions::new(*extent).named(name)).await
-    }
-
-    /// Fetches blocks, and for a recursive pin all blocks below that the cluster lacks. Few blocks are in memory at a time.
-    async fn fetch(&mut self, mut wanted: Vec<Cid>, extent: PinExtent, output: &Output) -> Result<(), Failure> {
-        while !wanted.is_empty() {
-            let mut batch = wanted.split_off(wanted.len().saturating_sub(BATCH));
-            batch.sort_unstable();
-            batch.dedup_by(|one, other| one.multihash() == other.multihash());
-            let names: Vec<_> = batch.iter().filter_map(|cid| cid.multihash().copied()).collect();
-            let named = batch.into_iter().filter(|cid| cid.multihash().is_some());
-            let absent = named.zip(self.carrier.has(&names).await?).filter(|(_, is_present)| !is_present);
-            let absent: Vec<Cid> = absent.map(|(cid, _)| cid).collect();
-            let (rpc, block_max) = (&self.rpc, self.block_max);
-            let fetched = stream::iter(absent).map(|cid| async move {
-                let bytes = rpc.block(&cid, block_max).await;
-                (cid, bytes)
-            });
-            let fetched: Vec<_> = fetched.buffered(REQUESTS_MAX).collect().await;
-            let mut blocks = Vec::new();
-            for (cid, bytes) in fetched {
-                let Some(name) = cid.multihash().copied() else { continue };
-                let block = match bytes {
-                    Ok(bytes) => Block::for_cid(&cid, bytes).map_err(|error| causes(&error)),
-                    Err(error @ (RpcError::Refused { .. } | RpcError::TooLong { .. })) => Err(causes(&error)),
-                    Err(error) => return Err(Failure::failed(format_args!("fetching block {cid}"), &error)),
-                };
-                match block {
-                    Ok(block) => {
-                        if extent == PinExtent::Recursive {
-                            wanted.extend(stored(readable_links(&cid, block.bytes())));
-                        }
-                        blocks.push(block);
-                    }
-                    Err(reason) => self.carrier.leave_out(name, &cid, reason, output),
-                }
-            }
-            self.carrier.put(blocks, output).await?;
-        }
-        Ok(())
-    }
 }
 
-/// Replaces identity CIDs by the links inside of them, each shorter than its CID.
-fn stored(mut cids: Vec<Cid>) -> Vec<Cid> {
-    let mut found = Vec::new();
-    while let Some(cid) = cids.pop() {
-        match cid.target() {
-            CidTarget::Inline(bytes) => cids.extend(readable_links(&cid, bytes)),
-            CidTarget::Stored(_) => found.push(cid),
-        }
-    }
-    found
-}
-
-/// The cluster reports unreadable links when the root is pinned.
-fn readable_links(cid: &Cid, bytes: &[u8]) -> Vec<Cid> {
-    links(cid.codec(), bytes, LinksLimits::NONE).unwrap_or_default()
-}
-
-/// Blocks that are fetched at a time.
-const REQUESTS_MAX: usize = 16;
+/// The pins that are worked on at a time.
+const PINS_MAX: usize = 32;

@@ -1,73 +1,61 @@
-//! The pins of a Kubo, kept in a temporary file.
-//!
-//! Kubo sets no pin while a listing is under way, and may have millions of pins. So the list is read fast, into a file.
+//! A list of pins in a temporary file, since there may be millions.
 
-use std::io::SeekFrom;
-
-use blockraft_client::PinExtent;
-use serde::Deserialize;
-use tokio::fs::File;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncSeekExt, BufReader, BufWriter};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
+use std::iter;
 
 use crate::exit::Failure;
+use crate::migration::foreign_pin::ForeignPin;
 use crate::migration::rpc::{Rpc, RpcError};
 
-/// The list, direct pins first.
+/// A list that is written first, and then read any number of times.
 #[derive(Debug)]
 pub(crate) struct PinList {
-    lines: BufReader<File>,
-}
-
-/// A pin of Kubo.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct KuboPin {
-    /// The root as Kubo writes it, perhaps with a hash function that is unknown here.
-    pub(crate) cid: String,
-    pub(crate) extent: PinExtent,
-    /// Empty without a name.
-    pub(crate) name: String,
-}
-
-#[derive(Deserialize)]
-struct Line {
-    #[serde(rename = "Cid")]
-    cid: String,
-    #[serde(rename = "Type")]
-    kind: String,
-    #[serde(rename = "Name", default)]
-    name: String,
+    file: BufWriter<File>,
 }
 
 impl PinList {
-    pub(crate) async fn read(rpc: &Rpc) -> Result<Self, RpcError> {
-        let mut file = BufWriter::new(File::from_std(tempfile::tempfile()?));
+    pub(crate) fn new() -> Result<Self, Failure> {
+        Ok(Self { file: BufWriter::new(tempfile::tempfile().map_err(unusable)?) })
+    }
+
+    /// Reads the pins of a Kubo in one go: it sets no pin while a listing is under way.
+    pub(crate) async fn of_kubo(rpc: &Rpc) -> Result<Self, RpcError> {
+        let mut file = tokio::io::BufWriter::new(tokio::fs::File::from_std(tempfile::tempfile()?));
         for kind in ["direct", "recursive"] {
             rpc.pins(kind, &mut file).await?;
         }
-        let mut file = file.into_inner();
-        file.seek(SeekFrom::Start(0)).await?;
-        Ok(Self { lines: BufReader::new(file) })
+        Ok(Self { file: BufWriter::new(file.into_inner().into_std().await) })
     }
 
-    /// The next pin; `None` at the end.
-    pub(crate) async fn next(&mut self) -> Result<Option<KuboPin>, Failure> {
-        let mut line = Vec::new();
-        loop {
-            line.clear();
-            let read = (&mut self.lines).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await;
-            if read.map_err(|error| Failure::failed("reading a temporary file", &error))? == 0 {
-                return Ok(None);
-            }
-            if !line.trim_ascii().is_empty() {
-                break;
-            }
-        }
-        let attempt = "reading the pins, as Kubo lists them";
-        let Line { cid, kind, name } =
-            serde_json::from_slice(&line).map_err(|error| Failure::failed(attempt, &error))?;
-        let extent = if kind == "direct" { PinExtent::Direct } else { PinExtent::Recursive };
-        Ok(Some(KuboPin { cid, extent, name }))
+    pub(crate) fn push(&mut self, pin: &ForeignPin) -> Result<(), Failure> {
+        serde_json::to_writer(&mut self.file, pin).map_err(|error| unusable(error.into()))?;
+        self.file.write_all(b"\n").map_err(unusable)
+    }
+
+    /// All pins, from the first.
+    pub(crate) fn read(&mut self) -> Result<impl Iterator<Item = Result<ForeignPin, Failure>>, Failure> {
+        self.file.rewind().map_err(unusable)?;
+        let mut lines = BufReader::new(self.file.get_ref());
+        Ok(iter::from_fn(move || next(&mut lines).transpose()))
     }
 }
 
-const LINE_BYTES_MAX: u64 = 64 << 10;
+fn next(lines: &mut impl BufRead) -> Result<Option<ForeignPin>, Failure> {
+    let mut line = Vec::new();
+    while line.trim_ascii().is_empty() {
+        line.clear();
+        if lines.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line).map_err(unusable)? == 0 {
+            return Ok(None);
+        }
+    }
+    let pin = serde_json::from_slice(&line);
+    pin.map(Some).map_err(|error| Failure::failed("reading the pins, as Kubo lists them", &error))
+}
+
+fn unusable(error: io::Error) -> Failure {
+    Failure::failed("keeping the pins in a temporary file", &error).hint("TMPDIR names another folder for it")
+}
+
+/// Room for the longest object of a pinset, also in the quotation of an error.
+const LINE_BYTES_MAX: u64 = 4 << 20;

@@ -1,5 +1,7 @@
 //! A client for the RPC of a running Kubo.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
@@ -14,9 +16,9 @@ use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
 use thiserror::Error;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
-use crate::exit::Failure;
+use crate::exit::{Failure, causes};
 
 /// The RPC at one address. Requests share connections.
 #[derive(Clone, Debug)]
@@ -24,6 +26,7 @@ pub(crate) struct Rpc {
     client: Client<HttpConnector, Empty<Bytes>>,
     /// The address, such as `http://127.0.0.1:5001`.
     pub(crate) address: String,
+    heard: Arc<AtomicU64>,
 }
 
 /// A failed call.
@@ -79,7 +82,26 @@ impl Rpc {
         connector.set_connect_timeout(Some(CONNECT_PATIENCE));
         let client = Client::builder(TokioExecutor::new()).build(connector);
         let host = authority.as_str().rsplit('@').next().unwrap_or_default();
-        Ok(Self { client, address: format!("http://{host}") })
+        Ok(Self { client, address: format!("http://{host}"), heard: Arc::default() })
+    }
+
+    /// A number that grows whenever a part of a block or of another short answer comes.
+    pub(crate) fn heard(&self) -> u64 {
+        self.heard.load(Ordering::Relaxed)
+    }
+
+    /// Ends once nothing was heard for `span`.
+    pub(crate) async fn silence(&self, span: Duration) {
+        let mut before = None;
+        while before != Some(self.heard()) {
+            before = Some(self.heard());
+            sleep(span).await;
+        }
+    }
+
+    /// An error, with the address in front.
+    pub(crate) fn blame(&self, error: &(dyn std::error::Error + 'static)) -> String {
+        format!("{}: {}", self.address, causes(error))
     }
 
     /// Calls a command, and returns the answer as a stream.
@@ -92,7 +114,7 @@ impl Rpc {
         if status.is_success() {
             return Ok(answer.into_body());
         }
-        let text = collect(answer.into_body(), MESSAGE_BYTES_MAX).await.unwrap_or_default();
+        let text = self.collect(answer.into_body(), MESSAGE_BYTES_MAX).await.unwrap_or_default();
         let told = serde_json::from_slice::<Value>(&text).ok();
         let told = told.as_ref().and_then(|told| told.get("Message")?.as_str());
         let message = told.map_or_else(|| format!("the server answered {status}"), |told| escaped(told).to_string());
@@ -101,16 +123,20 @@ impl Rpc {
 
     /// The bytes of a block that the server has. The server doesn't ask its network.
     pub(crate) async fn block(&self, cid: &Cid, bytes_max: usize) -> Result<Bytes, RpcError> {
-        collect(self.call(&format!("block/get?arg={cid}&offline=true")).await?, bytes_max).await
+        self.collect(self.call(&format!("block/get?arg={cid}&offline=true")).await?, bytes_max).await
+    }
+
+    /// The answer to a command; null if the server doesn't know the command.
+    pub(crate) async fn json(&self, command: &str) -> Result<Value, RpcError> {
+        match self.call(command).await {
+            Err(RpcError::Refused { status: 404 | 501, .. }) => Ok(Value::Null),
+            answer => Ok(serde_json::from_slice(&self.collect(answer?, JSON_BYTES_MAX).await?).unwrap_or_default()),
+        }
     }
 
     /// The root of Kubo's mutable files; `None` without files, or if the server doesn't know the command.
     pub(crate) async fn mutable_root(&self) -> Result<Option<Cid>, RpcError> {
-        let answer = match self.call("files/stat?arg=/&offline=true").await {
-            Err(RpcError::Refused { status: 404 | 501, .. }) => return Ok(None),
-            answer => collect(answer?, MESSAGE_BYTES_MAX).await?,
-        };
-        let told: Value = serde_json::from_slice(&answer).unwrap_or_default();
+        let told = self.json("files/stat?arg=/&offline=true").await?;
         let has_files = told.get("Blocks").and_then(Value::as_u64) != Some(0);
         Ok(told.get("Hash").filter(|_| has_files).and_then(|root| root.as_str()?.parse().ok()))
     }
@@ -134,19 +160,20 @@ impl Rpc {
         file.flush().await?;
         Ok(())
     }
-}
 
-async fn collect(mut body: Incoming, bytes_max: usize) -> Result<Bytes, RpcError> {
-    let mut bytes = BytesMut::new();
-    while let Some(frame) = timeout(PATIENCE, body.frame()).await.map_err(|_| RpcError::Late)? {
-        if let Ok(piece) = frame.map_err(RpcError::Broken)?.into_data() {
-            if bytes_max < bytes.len() + piece.len() {
-                return Err(RpcError::TooLong { bytes_max });
+    async fn collect(&self, mut body: Incoming, bytes_max: usize) -> Result<Bytes, RpcError> {
+        let mut bytes = BytesMut::new();
+        while let Some(frame) = timeout(PATIENCE, body.frame()).await.map_err(|_| RpcError::Late)? {
+            self.heard.fetch_add(1, Ordering::Relaxed);
+            if let Ok(piece) = frame.map_err(RpcError::Broken)?.into_data() {
+                if bytes_max < bytes.len() + piece.len() {
+                    return Err(RpcError::TooLong { bytes_max });
+                }
+                bytes.extend_from_slice(&piece);
             }
-            bytes.extend_from_slice(&piece);
         }
+        Ok(bytes.freeze())
     }
-    Ok(bytes.freeze())
 }
 
 const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
@@ -155,3 +182,5 @@ const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 const PATIENCE: Duration = Duration::from_secs(120);
 
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
+
+const JSON_BYTES_MAX: usize = 16 << 20;

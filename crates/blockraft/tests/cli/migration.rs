@@ -18,7 +18,7 @@ pub(crate) fn serve_rpc() -> (LoneNode, String) {
     (node, format!("http://{}", http.address))
 }
 
-fn sums(run: &Run, code: i32) -> Value {
+pub(crate) fn sums(run: &Run, code: i32) -> Value {
     assert_eq!(run.code, code, "{}", run.stderr);
     run.objects().pop().unwrap()
 }
@@ -65,7 +65,7 @@ fn pins_move_with_their_names_and_blocks_and_nothing_is_fetched_twice() {
 /// A server that answers each command with a status and bytes, and counts the commands.
 pub(crate) struct Mock {
     pub(crate) address: SocketAddr,
-    asked: Arc<Mutex<Vec<String>>>,
+    pub(crate) asked: Arc<Mutex<Vec<String>>>,
 }
 
 impl Mock {
@@ -148,6 +148,15 @@ fn a_repository_on_the_disk_gives_its_blocks() {
     fs::write(blocks.join("SHARDING"), "/repo/flatfs/shard/v1/next-to-last/2\n").unwrap();
     fs::write(blocks.join("_README"), "text").unwrap();
     node.put(b"one");
+    fs::create_dir(blocks.with_file_name("keystore")).unwrap();
+    fs::write(blocks.with_file_name("keystore").join("key_onuxizi"), "").unwrap();
+    fs::write(blocks.with_file_name("config"), r#"{"Import":{"CidVersion":1,"HashFunction":null}}"#).unwrap();
+    let dry = node.run(&["import", "--dry-run", "--from", "repository"]);
+    for said in
+        ["1 blocks would be taken over", "keys self, site;", r#"http_add_defaults = ["CidVersion=1"]"#, "All pins"]
+    {
+        assert!(dry.code == 0 && dry.stderr.contains(said), "{}", dry.stderr);
+    }
     let moved = node.run(&["import", "--from", "repository"]);
     assert_eq!(moved.code, 0, "{}", moved.stderr);
     assert!(moved.stderr.contains("3 B in 1 blocks taken over, 1 were there already, 0 left out"), "{}", moved.stderr);
@@ -193,6 +202,10 @@ fn a_wrong_source_is_explained() {
         assert!(refused.stderr.contains(reason), "{source}: {}", refused.stderr);
     }
     assert_eq!(node.run(&["import", "--from", "other", "x.car"]).code, 2);
+    let two = format!("--from http://{closed} --from http://{closed}");
+    for wrong in ["--dry-run", "--dry-run x.car", "--pinset x", "--pinset x --from other", &two] {
+        assert_eq!(node.run(&format!("import {wrong}").split(' ').collect::<Vec<_>>()).code, 2, "{wrong}");
+    }
 }
 
 /// Takes over from a Kubo with pins of one type, and with `blocks`.

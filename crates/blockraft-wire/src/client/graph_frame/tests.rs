@@ -76,7 +76,7 @@ fn changes_in_a_session_are_written_as_ever() {
     let deletion = ReferenceChange { target: None, ..change("r") };
     let pin = PinOptions::default().named("n").with_meta("k", "v").exclusive();
     let unpin = UnpinOptions::new(UnpinExtents::Both).named("n").exact_cid().if_pinned(root.clone());
-    let terms = PinTerms { owner: Some("o".into()), expires: Some(9) };
+    let terms = PinTerms { owner: Some("o".into()), expires: Some(9), created: Some(8) };
     let update =
         OwnerUpdate { quota: Some(Some(9)), may_share: Some(false), grant: vec!["g".into()], revoke: vec!["r".into()] };
     let golden: [(GraphChange, &[u8]); 12] = [
@@ -91,7 +91,7 @@ fn changes_in_a_session_are_written_as_ever() {
         (GraphChange::Publish(import, deletion), &[5, 7, 2, 1, b'r', 0, 0]),
         (
             GraphChange::AddPinWith(root.clone(), PinOptions::default(), terms),
-            &[6, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o', 1, 9],
+            &[6, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o', 1, 9, 1, 8],
         ),
         (
             GraphChange::RemovePinsOf(root.clone(), unpin, Some("o".into())),
@@ -101,7 +101,7 @@ fn changes_in_a_session_are_written_as_ever() {
         (GraphChange::RemoveOwner("o".into()), &[9, 1, b'o']),
         (
             GraphChange::SetExpiry(root, PinOptions::default(), PinTerms::default()),
-            &[10, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 0, 0],
+            &[10, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0],
         ),
         (GraphChange::KeepVersions("r".into(), 3), &[11, 1, b'r', 3]),
     ];

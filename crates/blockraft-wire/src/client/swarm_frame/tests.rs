@@ -48,10 +48,22 @@ fn requests_have_golden_bytes() {
                 root: root(),
                 options: PinOptions::default(),
                 origins: vec!["o".into()],
-                terms: PinTerms { owner: Some("a".into()), expires: Some(9) },
+                terms: PinTerms { owner: Some("a".into()), expires: Some(9), created: None },
             },
-            &[10, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o', 1, 1, b'a', 1, 9],
+            &[10, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o', 1, 1, b'a', 1, 9, 0],
         ),
+        (
+            SwarmOperation::PublishWith {
+                key: "a".into(),
+                reference: "r".into(),
+                lifetime_seconds,
+                ttl_seconds,
+                sequence: Some(7),
+                allows_offline: true,
+            },
+            &[11, 1, b'a', 1, b'r', 1, 9, 0, 1, 7, 1],
+        ),
+        (SwarmOperation::SetPeerKey(PrivateKey::new(vec![200]).unwrap()), &[12, 1, 200]),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [&[0, 0, 16], golden].concat());

@@ -1,0 +1,86 @@
+//! A pin of Kubo or of IPFS Cluster.
+
+use std::collections::BTreeMap;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{Label, Notes, ORDER_NOTE};
+use blockraft_client::{PinExtent, PinOptions};
+use serde::{Deserialize, Serialize};
+
+use crate::exit::causes;
+
+/// A pin to take over. A line of Kubo's `pin/ls` has the first three fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct ForeignPin {
+    /// The root as it was written, perhaps with a hash function that is unknown here.
+    pub(crate) cid: String,
+    #[serde(rename = "Type")]
+    pub(crate) kind: Kind,
+    /// Empty without a name.
+    #[serde(default)]
+    pub(crate) name: String,
+    #[serde(default)]
+    pub(crate) meta: BTreeMap<String, String>,
+    /// In milliseconds since 1970, like `expires`.
+    pub(crate) created: Option<u64>,
+    pub(crate) expires: Option<u64>,
+    /// The line in the pinset; `None` for a pin of Kubo.
+    pub(crate) line: Option<u64>,
+    /// Why that line can't be read.
+    pub(crate) flaw: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Kind {
+    Direct,
+    /// A part of a graph whose root has a pin too.
+    Shard,
+    #[default]
+    #[serde(other)]
+    Recursive,
+}
+
+impl ForeignPin {
+    pub(crate) fn extent(&self) -> PinExtent {
+        if self.kind == Kind::Direct { PinExtent::Direct } else { PinExtent::Recursive }
+    }
+
+    /// Whether the pin has expired, or is a shard.
+    pub(crate) fn is_needless(&self) -> bool {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        self.kind == Kind::Shard || self.expires.is_some_and(|expires| u128::from(expires) <= now)
+    }
+
+    /// The request for the pin, or why the cluster would refuse it.
+    pub(crate) fn request(&self) -> Result<(Cid, PinOptions), String> {
+        if let Some(flaw) = &self.flaw {
+            return Err(flaw.clone());
+        }
+        let root = self.cid.parse::<Cid>().map_err(|error| causes(&error))?;
+        Label::new(&self.name).map_err(|_| "a name has at most 255 bytes; shorten it, and repeat")?;
+        let notes = self.meta.iter().map(|(key, value)| Label::new(key).ok().zip(Label::new(value).ok()));
+        notes.collect::<Option<_>>().and_then(|notes| Notes::new(notes).ok()).ok_or(
+            "metadata has at most 8 keys, 255 bytes per key or value, and 1,024 bytes in all; shorten it, and repeat",
+        )?;
+        let options = PinOptions::new(self.extent());
+        let options = match self.line {
+            None => options.named(&self.name),
+            // `/pins` lists a pin of this name as nameless, and doesn't list a pin without any.
+            Some(_) if self.name.is_empty() && self.kind == Kind::Recursive => options.named(ORDER_NOTE).exact_cid(),
+            Some(_) => options.named(&self.name).exact_cid(),
+        };
+        Ok((root, self.meta.iter().fold(options, |options, (key, value)| options.with_meta(key, value))))
+    }
+
+    /// The pin in a message.
+    pub(crate) fn title(&self) -> String {
+        match self.line {
+            None => self.cid.clone(),
+            Some(line) if self.cid.is_empty() => format!("line {line}"),
+            Some(line) => format!("line {line}: {}", self.cid),
+        }
+    }
+}

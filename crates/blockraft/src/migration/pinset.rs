@@ -1,0 +1,103 @@
+//! The pinset of an IPFS Cluster, as `ipfs-cluster-service state export` writes it.
+//!
+//! Early versions write one array, and later ones an object a line. Depending on the version, a CID is a string or a
+//! link, a type is a number or a word, and all fields but the CID may be absent.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use blockraft_catalog::{FOLDERS_PIN, Label, ORDER_NOTE};
+use blockraft_input::date;
+use blockraft_input::shown::escaped;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::exit::{Exit, Failure};
+use crate::migration::foreign_pin::{ForeignPin, Kind};
+use crate::migration::json_objects::{JsonObjects, OBJECT_BYTES_MAX};
+use crate::migration::pin_list::PinList;
+
+#[cfg(test)]
+mod tests;
+
+/// Reads a file, or standard input for `-`.
+pub(crate) async fn read(path: &Path) -> Result<PinList, Failure> {
+    let (path, attempt) = (path.to_owned(), format!("reading the pinset {}", escaped(path.display())));
+    let reading = tokio::task::spawn_blocking(move || {
+        if path == Path::new("-") {
+            return list(io::stdin(), &attempt);
+        }
+        list(File::open(path).map_err(|error| Failure::failed(&attempt, &error))?, &attempt)
+    });
+    reading.await.map_err(|error| Failure::failed("reading the pinset", &error))?
+}
+
+fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
+    let failed = |error: io::Error| Failure::failed(attempt, &error);
+    let mut objects = JsonObjects::new(source).map_err(failed)?;
+    let (mut pins, mut has_pin) = (PinList::new()?, false);
+    while let Some((line, text)) = objects.next().map_err(failed)? {
+        let mut pin = ForeignPin { line: Some(line), ..ForeignPin::default() };
+        pin.flaw = fill(&mut pin, &text).err();
+        has_pin |= !pin.cid.is_empty();
+        pins.push(&pin)?;
+    }
+    if !has_pin {
+        let failure = Failure { exit: Exit::Failed, message: format!("{attempt}: it has no pins"), hint: None };
+        return Err(failure.hint("name the output of `ipfs-cluster-service state export`, uncompressed"));
+    }
+    Ok(pins)
+}
+
+#[derive(Deserialize)]
+struct Exported {
+    cid: Value,
+    #[serde(rename = "type")]
+    kind: Option<Value>,
+    name: Option<String>,
+    mode: Option<String>,
+    metadata: Option<BTreeMap<String, String>>,
+    timestamp: Option<String>,
+    expire_at: Option<String>,
+    /// Only in the output of `ipfs-cluster-ctl status`.
+    peer_map: Option<Value>,
+}
+
+fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<(), String> {
+    let exported: Exported = serde_json::from_slice(text).map_err(|error| match text {
+        _ if text.len() == OBJECT_BYTES_MAX => format!("it has more than {OBJECT_BYTES_MAX} bytes; shorten it"),
+        _ if error.is_eof() => "the text breaks off; export the pinset again".to_owned(),
+        [b'{', ..] => format!("{error} of this object"),
+        _ => "it is no JSON object; remove it if it is a line of a log".to_owned(),
+    })?;
+    if exported.peer_map.is_some() {
+        return Err("this is the status of a pin, without mode and expiry".to_owned());
+    }
+    pin.cid = exported.cid.get("/").unwrap_or(&exported.cid).as_str().ok_or("it has no CID")?.to_owned();
+    (pin.name, pin.meta) = (exported.name.unwrap_or_default(), exported.metadata.unwrap_or_default());
+    let is_version = Label::new(&pin.name).is_ok_and(|name| name.kept_reference().is_some());
+    if is_version || [FOLDERS_PIN, ORDER_NOTE].contains(&pin.name.as_str()) || pin.meta.contains_key(ORDER_NOTE) {
+        return Err("its name or a key begins with `blockraft`, and is taken; change it, and repeat".to_owned());
+    }
+    let kind = exported.kind.map_or_else(|| "pin".to_owned(), |kind| kind.to_string());
+    pin.kind = match (kind.trim_matches('"'), exported.mode.as_deref().unwrap_or_default()) {
+        // A meta pin names the root of a sharded graph. Its mode means nothing.
+        ("2" | "pin", "" | "recursive") | ("4" | "meta-pin", _) => Kind::Recursive,
+        ("2" | "pin", "direct") => Kind::Direct,
+        ("8" | "clusterdag-pin" | "16" | "shard-pin", _) => Kind::Shard,
+        (kind, mode) => return Err(format!("the type {kind:?} with the mode {mode:?} is unknown")),
+    };
+    pin.created = milliseconds("timestamp", exported.timestamp)?;
+    pin.expires = milliseconds("expire_at", exported.expire_at)?;
+    Ok(())
+}
+
+/// Both the year 1 and the start of 1970 stand for no time.
+fn milliseconds(field: &str, text: Option<String>) -> Result<Option<u64>, String> {
+    let Some(text) = text else { return Ok(None) };
+    let (seconds, nanoseconds) = date::parse(&text).map_err(|error| format!("{field}: {error}"))?;
+    let seconds = u64::try_from(seconds).ok().filter(|seconds| 0 < *seconds);
+    Ok(seconds.map(|seconds| seconds * 1_000 + u64::from(nanoseconds / 1_000_000)))
+}
