@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_blocks::Cid;
+use blockraft_blocks::{Cid, Multihash};
 use blockraft_graph::entry::Entry;
 use blockraft_graph::file::FileBuilder;
 use blockraft_graph::metadata::Metadata;
@@ -75,9 +75,20 @@ pub async fn add_file(
 /// The error of `file`.
 pub async fn add_file_with(
     sink: &BlockSink,
+    file: impl AsyncRead + Unpin,
+    recipe: Recipe,
+    metadata: Metadata,
+) -> Result<AddedFile, io::Error> {
+    add_file_naming(sink, file, recipe, metadata, |_| {}).await
+}
+
+/// As [`add_file_with`]. `note` hears the name of each block.
+pub(crate) async fn add_file_naming(
+    sink: &BlockSink,
     mut file: impl AsyncRead + Unpin,
     recipe: Recipe,
     metadata: Metadata,
+    mut note: impl FnMut(Multihash),
 ) -> Result<AddedFile, io::Error> {
     let mut builder = FileBuilder::with_recipe(recipe).with_metadata(metadata).with_batches_of(HASHED_AT_ONCE);
     let chunk_bytes = recipe.chunk_bytes_min();
@@ -93,12 +104,14 @@ pub async fn add_file_with(
             let blocks;
             (blocks, builder) = offload_if(is_long, move || (builder.push(step), builder)).await;
             for named in blocks {
+                note(*named.block.multihash());
                 sink.put(named.block).await;
             }
         }
     }
     let built = offload_if(is_long, move || builder.finish()).await;
     for named in built.blocks {
+        note(*named.block.multihash());
         sink.put(named.block).await;
     }
     Ok(AddedFile { cid: built.cid, file_size: built.file_size, total_size: built.total_size })

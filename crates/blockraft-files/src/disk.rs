@@ -22,13 +22,16 @@
 //! ```
 
 mod add;
+mod cache;
 mod free_name;
+mod partial;
 mod restore;
 mod scan;
 mod stamp;
 mod unfinished;
 
-pub use add::{AddPathError, add_path, insert_path};
-pub use restore::{Existing, RestoreError, Restored, restore};
+pub use add::{AddPathError, add_path, insert_changed, insert_path};
+pub use cache::FileCache;
+pub use restore::{Existing, RestoreError, Restored, restore, resume};
 pub use scan::{ReadPathError, measure};
 pub use unfinished::Unfinished;

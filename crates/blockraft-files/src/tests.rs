@@ -7,5 +7,6 @@ mod hostile;
 mod metadata;
 mod mutable;
 mod reads;
+mod second_runs;
 mod store;
 mod threads;

@@ -1,5 +1,6 @@
 //! Turns files, folders and links on the disk into blocks.
 
+use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -8,7 +9,8 @@ use thiserror::Error;
 use tokio::fs::File;
 
 use crate::access::{AccessError, BlockAccess};
-use crate::add::add_file_with;
+use crate::add::{AddedFile, add_file_naming};
+use crate::disk::cache::FileCache;
 use crate::disk::scan::{Found, Kind, ReadPathError, Scan};
 use crate::offload::offload;
 use crate::tree::{AddedEntry, TreeBuilder, TreeError, TreeOptions};
@@ -57,6 +59,27 @@ pub async fn add_path<A: BlockAccess + ?Sized>(
 ///
 /// [`AddPathError`]; the tree may hold some of the entries.
 pub async fn insert_path(tree: &mut TreeBuilder<'_>, path: &Path) -> Result<Bytes, AddPathError> {
+    insert(tree, path, None).await
+}
+
+/// As [`insert_path`], without reading the files that `cache` knows as unchanged.
+///
+/// # Errors
+///
+/// As [`insert_path`].
+pub async fn insert_changed(
+    tree: &mut TreeBuilder<'_>,
+    path: &Path,
+    cache: &mut FileCache,
+) -> Result<Bytes, AddPathError> {
+    insert(tree, path, Some(cache)).await
+}
+
+async fn insert(
+    tree: &mut TreeBuilder<'_>,
+    path: &Path,
+    mut cache: Option<&mut FileCache>,
+) -> Result<Bytes, AddPathError> {
     let (sink, options) = (tree.sink, tree.options());
     let (mut scan, mut name) = (Scan::new(path, options), None);
     loop {
@@ -66,28 +89,42 @@ pub async fn insert_path(tree: &mut TreeBuilder<'_>, path: &Path) -> Result<Byte
             return Ok(name.unwrap_or_default());
         }
         for found in batch {
-            let Found { on_disk, in_tree, kind, own } = found?;
+            let found = found?;
+            let (in_tree, own) = (found.in_tree.clone(), found.own);
             name.get_or_insert_with(|| in_tree.clone());
-            match kind {
+            match found.kind {
                 Kind::Folder => tree.insert_folder_with(in_tree, own).await?,
                 Kind::Link { target } => tree.insert_link_with(in_tree, target, own).await?,
-                Kind::File { bytes } => {
-                    let failed = |source| ReadPathError { path: on_disk.clone(), source };
-                    // A link or a pipe may have taken the place of a plain file since the scan.
-                    let flags = if bytes.is_some() { OFlags::NOFOLLOW | OFlags::NONBLOCK } else { OFlags::empty() };
-                    let file = File::options()
-                        .read(true)
-                        .custom_flags(flags.bits().cast_signed())
-                        .open(&on_disk)
-                        .await
-                        .map_err(failed)?;
-                    let metadata = options.stored_metadata(own);
-                    let file = add_file_with(sink, file, options.recipe(), metadata).await.map_err(failed)?;
+                Kind::File { .. } => {
+                    let file = add_found(sink, &found, options, cache.as_deref_mut()).await;
+                    let file = file.map_err(|source| ReadPathError { path: found.on_disk, source })?;
                     tree.insert_file(in_tree, file).await?;
                 }
             }
         }
     }
+}
+
+async fn add_found(
+    sink: &BlockSink,
+    found: &Found,
+    options: TreeOptions,
+    cache: Option<&mut FileCache>,
+) -> io::Result<AddedFile> {
+    let mut cached = cache.and_then(|cache| Some((cache.key(found, options)?, cache)));
+    if let Some(file) = cached.as_mut().and_then(|(key, cache)| cache.reuse(key, found.status.len())) {
+        return Ok(file);
+    }
+    // A link or a pipe may have taken the place of a plain file since the scan.
+    let flags = if found.status.is_file() { OFlags::NOFOLLOW | OFlags::NONBLOCK } else { OFlags::empty() };
+    let file = File::options().read(true).custom_flags(flags.bits().cast_signed()).open(&found.on_disk).await?;
+    let (mut blocks, is_cached) = (Vec::new(), cached.is_some());
+    let note = |name| blocks.extend(is_cached.then_some(name));
+    let file = add_file_naming(sink, file, options.recipe(), options.stored_metadata(found.own), note).await?;
+    if let Some((key, cache)) = cached.filter(|_| file.file_size == found.status.len()) {
+        cache.remember(&key, &file, &blocks);
+    }
+    Ok(file)
 }
 
 /// Entries per change of threads.

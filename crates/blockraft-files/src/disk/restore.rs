@@ -1,12 +1,14 @@
 //! Writes a file or folder from a graph to the disk. Names and links from outside can't lead elsewhere.
 //!
 //! All files and folders are made anew inside of an unfinished copy beside the target, and the copy is renamed at the end.
-//! So no name meets a link or file that was there before.
+//! So no name meets a link or file that was there before. A resumed run works at the target itself. There it follows no
+//! link, and never changes the kind of an entry.
 
+use std::collections::HashSet;
 use std::error::Error;
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write};
+use std::io::{self, Seek, SeekFrom, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
@@ -15,12 +17,14 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
 use blockraft_graph::metadata::Metadata;
 use futures::StreamExt;
+use rustix::fs::OFlags;
 use thiserror::Error;
 use tokio::task::yield_now;
 
 use crate::access::BlockAccess;
 use crate::cat::cat;
 use crate::disk::free_name::rename_if_free;
+use crate::disk::partial::{Likeness, Partial};
 use crate::disk::stamp::{FolderStamps, early_mode, stamp, stamp_time};
 use crate::disk::unfinished::Unfinished;
 use crate::list::{ListError, list};
@@ -44,6 +48,8 @@ pub struct Restored {
     pub files: u64,
     /// Bytes of all files.
     pub bytes: u64,
+    /// The part of `bytes` that [`resume`] found on the disk.
+    pub found_bytes: u64,
     /// Whether a stored mode or time wasn't applied in full: setuid and setgid never are, and a file system may refuse.
     pub has_skipped_metadata: bool,
 }
@@ -77,6 +83,18 @@ pub enum RestoreError {
         /// The cause.
         source: io::Error,
     },
+    /// [`resume`] found a file with other bytes or a link with another target, which is to be kept.
+    #[error("{} has other content", path.display())]
+    OtherContent {
+        /// The entry.
+        path: PathBuf,
+    },
+    /// [`resume`] found another kind of entry than the graph has, such as a link in place of a folder.
+    #[error("{} is another kind of entry", path.display())]
+    OtherKind {
+        /// The entry.
+        path: PathBuf,
+    },
 }
 
 /// Writes the file, link or folder `root` to `target`, all or nothing. `watch` hears the length of each written piece.
@@ -103,20 +121,43 @@ pub async fn restore<A: BlockAccess + ?Sized>(
         Ok(_) | Err(_) => {}
     }
     let copy = Unfinished::beside(target);
-    let (mut restored, stamps) = Restoring { access: &access, watch }.all(root, copy.path()).await?;
+    let (mut restored, stamps) = Restoring { access: &access, watch, resuming: None }.all(root, copy.path()).await?;
     restored.has_skipped_metadata |= !stamps.apply();
     rename(copy.path(), target, existing).inspect_err(|_| stamps.unlock())?;
     Ok(restored)
 }
 
+/// As [`restore`], but writes at `target` itself, and completes what is there. After a failure, all written bytes stay.
+///
+/// Files on the disk are compared with the graph, mostly by the hashes of its leaves. A file that is the beginning of the
+/// graph's file grows. `existing` decides about files and links with other content, and a replaced one is removed at once.
+/// Entries that the graph lacks stay.
+///
+/// # Errors
+///
+/// [`RestoreError`].
+pub async fn resume<A: BlockAccess + ?Sized>(
+    access: &A,
+    root: Cid,
+    target: &Path,
+    existing: Existing,
+    watch: &(dyn Fn(u64) + Send + Sync),
+) -> Result<Restored, RestoreError> {
+    let restoring = Restoring { access: &access, watch, resuming: Some(existing) };
+    let (mut restored, stamps) = restoring.all(root, target).await?;
+    restored.has_skipped_metadata |= !stamps.apply();
+    Ok(restored)
+}
+
 struct Restoring<'a> {
+    resuming: Option<Existing>,
     access: &'a dyn BlockAccess,
     watch: &'a (dyn Fn(u64) + Send + Sync),
 }
 
 /// An entry on the disk.
 enum Made {
-    File { bytes: u64 },
+    File { bytes: u64, found: u64 },
     Link,
     Folder(PathBuf, Cid, Metadata),
 }
@@ -129,7 +170,13 @@ impl Restoring<'_> {
         restored.count(self.make(root, path.to_owned()).await?, &mut folders);
         while let Some((folder, cid, metadata)) = folders.pop() {
             stamps.push(&folder, metadata);
-            let made = list(self.access, cid).boxed().map(|entry| self.make_in(&folder, entry));
+            let mut names = HashSet::new();
+            let made = list(self.access, cid).boxed().map(|entry| {
+                // In a new copy, the file system refuses the second entry of a name.
+                let is_repeated =
+                    self.resuming.is_some() && entry.as_ref().is_ok_and(|entry| !names.insert(entry.name.to_vec()));
+                self.make_in(&folder, entry, is_repeated)
+            });
             let mut made = std::pin::pin!(made.buffer_unordered(ENTRIES_AT_ONCE));
             while let Some(made) = made.next().await {
                 restored.count(made?, &mut folders);
@@ -142,14 +189,23 @@ impl Restoring<'_> {
         Ok((restored, stamps))
     }
 
-    async fn make_in(&self, folder: &Path, entry: Result<Entry, ListError>) -> Result<(Made, bool), RestoreError> {
+    async fn make_in(
+        &self,
+        folder: &Path,
+        entry: Result<Entry, ListError>,
+        is_repeated: bool,
+    ) -> Result<(Made, bool), RestoreError> {
         // A store in memory never waits.
         yield_now().await;
         let entry = entry.map_err(|error| unreadable(folder, error))?;
         if !is_safe_name(&entry.name) {
             return Err(unreadable(folder, UnsafeName { name: entry.name }));
         }
-        self.make(entry.cid, folder.join(OsStr::from_bytes(&entry.name))).await
+        let path = folder.join(OsStr::from_bytes(&entry.name));
+        if is_repeated {
+            return Err(RestoreError::Write { path, source: io::ErrorKind::AlreadyExists.into() });
+        }
+        self.make(entry.cid, path).await
     }
 
     /// Makes one file, link or empty folder, and tells whether a mode or a time was skipped.
@@ -159,7 +215,10 @@ impl Restoring<'_> {
             Codec::RAW => (Content::File { bytes: 0 }, Metadata::NONE),
             _ => open_with_metadata(self.access, &cid).await.map_err(|error| unreadable(&path, error))?,
         };
-        let made = self.create(content, metadata, cid, &path).await?;
+        let made = match self.complete(&content, metadata, &cid, &path).await? {
+            Some(made) => made,
+            None => self.create(content, metadata, cid, &path).await?,
+        };
         let is_stamped = match made {
             Made::File { .. } => stamp(&path, metadata),
             Made::Link => stamp_time(&path, metadata),
@@ -182,20 +241,67 @@ impl Restoring<'_> {
             }
             Content::File { .. } => {
                 let mode = early_mode(metadata, 0o666);
-                let mut file = File::options().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
-                let mut bytes = 0;
-                let mut pieces = cat(self.access, cid, 0..u64::MAX).boxed();
-                while let Some(piece) = pieces.next().await {
-                    let piece = piece.map_err(|error| unreadable(path, error))?;
-                    let length = piece.len();
-                    let write = move || file.write_all(&piece).map(|()| file);
-                    file = offload_if(SHORT_BYTES_MAX < length, write).await.map_err(failed)?;
-                    bytes += length as u64;
-                    (self.watch)(length as u64);
-                }
-                Ok(Made::File { bytes })
+                let file = File::options().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
+                self.fill(file, cid, path, 0).await
             }
         }
+    }
+
+    /// Completes the entry that an earlier run has left at `path`. `None` if the entry has to be created.
+    async fn complete(
+        &self,
+        content: &Content,
+        metadata: Metadata,
+        cid: &Cid,
+        path: &Path,
+    ) -> Result<Option<Made>, RestoreError> {
+        let failed = |source| RestoreError::Write { path: path.to_owned(), source };
+        let Some(existing) = self.resuming else { return Ok(None) };
+        let Ok(found) = fs::symlink_metadata(path) else { return Ok(None) };
+        match content {
+            Content::Directory if found.is_dir() => return Ok(Some(Made::Folder(path.into(), cid.clone(), metadata))),
+            Content::Symlink { target } if found.is_symlink() => {
+                if fs::read_link(path).map_err(failed)?.as_os_str().as_bytes() == target {
+                    return Ok(Some(Made::Link));
+                }
+            }
+            Content::File { .. } if found.is_file() => {
+                let (mut options, length) = (File::options(), found.len());
+                options.custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed());
+                let partial = Partial { file: options.read(true).open(path).map_err(failed)?.into(), length };
+                let likeness = partial.compare(self.access, cid).await.map_err(failed)?;
+                match likeness.map_err(|error| unreadable(path, error))? {
+                    Likeness::Whole => return Ok(Some(Made::File { bytes: length, found: length })),
+                    Likeness::Beginning => {
+                        let mut file = options.write(true).open(path).map_err(failed)?;
+                        file.seek(SeekFrom::Start(length)).map_err(failed)?;
+                        return self.fill(file, cid.clone(), path, length).await.map(Some);
+                    }
+                    Likeness::Other => {}
+                }
+            }
+            _ => return Err(RestoreError::OtherKind { path: path.to_owned() }),
+        }
+        match existing {
+            Existing::Kept => Err(RestoreError::OtherContent { path: path.to_owned() }),
+            Existing::Replaced => fs::remove_file(path).map(|()| None).map_err(failed),
+        }
+    }
+
+    /// Writes the bytes behind the `found` ones.
+    async fn fill(&self, mut file: File, cid: Cid, path: &Path, found: u64) -> Result<Made, RestoreError> {
+        let failed = |source| RestoreError::Write { path: path.to_owned(), source };
+        let mut bytes = found;
+        let mut pieces = cat(self.access, cid, found..u64::MAX).boxed();
+        while let Some(piece) = pieces.next().await {
+            let piece = piece.map_err(|error| unreadable(path, error))?;
+            let length = piece.len();
+            let write = move || file.write_all(&piece).map(|()| file);
+            file = offload_if(SHORT_BYTES_MAX < length, write).await.map_err(failed)?;
+            bytes += length as u64;
+            (self.watch)(length as u64);
+        }
+        Ok(Made::File { bytes, found })
     }
 }
 
@@ -203,7 +309,8 @@ impl Restored {
     fn count(&mut self, (made, has_skipped): (Made, bool), folders: &mut Vec<(PathBuf, Cid, Metadata)>) {
         self.has_skipped_metadata |= has_skipped;
         match made {
-            Made::File { bytes } => {
+            Made::File { bytes, found } => {
+                self.found_bytes += found;
                 self.files += 1;
                 self.bytes += bytes;
             }

@@ -52,6 +52,7 @@ pub(super) struct Found {
     pub(super) kind: Kind,
     /// The mode and the time on the disk.
     pub(super) own: Metadata,
+    pub(super) status: fs::Metadata,
 }
 
 pub(super) enum Kind {
@@ -95,7 +96,7 @@ impl Scan {
                 Metadata::new(Some(metadata.mode() & 0o7777), Some(modified))
             }
         };
-        Ok(Found { on_disk: path.to_owned(), in_tree, kind, own })
+        Ok(Found { on_disk: path.to_owned(), in_tree, kind, own, status: metadata })
     }
 }
 

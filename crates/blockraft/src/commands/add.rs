@@ -5,9 +5,9 @@ mod site;
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, absolute};
 
-use blockraft_files::disk::{AddPathError, ReadPathError, insert_path, measure};
+use blockraft_files::disk::{AddPathError, FileCache, ReadPathError, insert_changed, insert_path, measure};
 use blockraft_files::{
     AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
     add_file_with, write,
@@ -27,7 +27,7 @@ use crate::file_failure::file_failure;
 use crate::keeping::Keeping;
 use crate::output::{Format, Output};
 use crate::progress::Progress;
-use crate::{size, versions};
+use crate::{size, typed, versions};
 
 /// Add files and folders, or standard input, with the CIDs of `ipfs add --cid-version=1`.
 ///
@@ -60,6 +60,9 @@ pub(crate) struct AddArguments {
     /// From now on, the reference keeps its last N versions pinned, and releases older ones
     #[arg(long, value_name = "N", requires = "reference", conflicts_with_all = ["only_hash", "no_pin"], value_parser = versions::number(1))]
     keep: Option<u8>,
+    /// Remember the CIDs of the files in FILE, and read only the files that changed since the last run with FILE
+    #[arg(long, value_name = "FILE", value_parser = typed::path())]
+    cache: Option<PathBuf>,
     /// Print the last CID alone
     #[arg(short, long, visible_short_alias = 'Q', visible_alias = "quieter")]
     quiet: bool,
@@ -83,7 +86,11 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
         return Err(Failure::usage("standard input can be read only once: name it once"));
     }
     let options = arguments.shape.options()?.wrap(arguments.wrap_with_directory).include_hidden(arguments.hidden);
-    let bytes = total_bytes(&paths, options).await?;
+    let bytes = total_bytes(&paths, options).await?.filter(|_| arguments.cache.is_none());
+    let mut cache = match &arguments.cache {
+        Some(path) => Some(open_cache(path, &paths, arguments.hidden).await?),
+        None => None,
+    };
     let client = if arguments.only_hash { None } else { Some(arguments.connection.connect().await?) };
     let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
     let keeping = match &client {
@@ -93,8 +100,14 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
         _ => None,
     };
     let progress = Progress::new(bytes, output.format());
-    let adding = |sink: BlockSink| add(sink, &paths, options, &arguments);
-    let written = write(access, &|done| progress.show(done), adding).await;
+    let writing = async {
+        if let Some(cache) = cache.as_mut().filter(|_| !arguments.only_hash) {
+            cache.forget_missing(access).await?;
+        }
+        let cache = cache.as_mut();
+        write(access, &|done| progress.show(done), |sink| add(sink, &paths, options, cache, &arguments)).await
+    };
+    let written = writing.await;
     progress.finish();
     let written = written.map_err(|error| file_failure("adding", &error));
     let (AddedTree { entries, roots, .. }, written) = match written.and_then(|(added, written)| Ok((added?, written))) {
@@ -114,6 +127,15 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     if let (Some(client), Some(_), Exit::Done) = (&client, &arguments.reference, exit) {
         site::warn(client, &entries, output).await;
     }
+    if let Some(cache) = cache {
+        let (files, bytes) = cache.reused();
+        if !arguments.quiet {
+            output.remark(format_args!("Unchanged files: {files} ({})", size::human(bytes)));
+        }
+        if let Err(error) = cache.save().await {
+            output.warn(format_args!("the next run reads the changed files again: writing the cache: {error}"));
+        }
+    }
     print(&entries, &arguments, output)?;
     if let Some(client) = client {
         client.close().await;
@@ -127,6 +149,18 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
         }
     }
     Ok(exit)
+}
+
+async fn open_cache(cache: &Path, paths: &[PathBuf], hidden: bool) -> Result<FileCache, Failure> {
+    let place = || Some(absolute(cache).ok()?.parent()?.canonicalize().ok()?.join(cache.file_name()?));
+    let place = cache.canonicalize().ok().or_else(place).unwrap_or_default();
+    let is_added = |below: &Path| hidden || below.iter().all(|name| !name.as_encoded_bytes().starts_with(b"."));
+    if paths.iter().flat_map(|path| path.canonicalize()).any(|path| place.strip_prefix(path).is_ok_and(is_added)) {
+        return Err(Failure::usage("the cache would be added too, and change the CID").hint("put it in another folder"));
+    }
+    FileCache::open(cache).await.map_err(|error| {
+        Failure::failed(format_args!("opening {}", escaped(cache.display())), &error).hint("give --cache a new file")
+    })
 }
 
 /// The bytes of all files below `paths`; unknown with standard input or a pipe.
@@ -143,6 +177,7 @@ async fn add(
     sink: BlockSink,
     paths: &[PathBuf],
     options: TreeOptions,
+    mut cache: Option<&mut FileCache>,
     arguments: &AddArguments,
 ) -> Result<AddedTree, Failure> {
     let mut tree = TreeBuilder::new(&sink, options);
@@ -156,6 +191,8 @@ async fn add(
             let name = Bytes::from(file.cid.to_string());
             tree.insert_file(name.clone(), file).await.map_err(failure)?;
             name
+        } else if let Some(cache) = &mut cache {
+            insert_changed(&mut tree, path, cache).await.map_err(failure)?
         } else {
             insert_path(&mut tree, path).await.map_err(failure)?
         };
@@ -213,6 +250,7 @@ Examples:
   blockraft add --only-hash movie.mkv
   blockraft add --chunker buzhash disk.img   versions of the file share most blocks
   blockraft add --preserve-mode --preserve-mtime tools
+  blockraft add --cache data.cache data      the next run reads only changed files
   blockraft add --ref site public            `blockraft ref get site` tells the newest CID
 
 Prints `added CID name`, a folder after its files. Nothing is printed if anything can't be read or stored.

@@ -29,8 +29,8 @@ use crate::typed;
 /// A CID alone means the bytes of the block; several blocks are written one after the other. A path, such as CID/name,
 /// CID/, /ipfs/CID or ipfs://CID, means the file or folder there.
 ///
-/// Every block is verified. A file or folder appears only when all blocks were fetched. For blocks, a pipe, a device or a
-/// link's target receives the bytes as they arrive.
+/// Every block is verified. Without --continue, a file or folder appears only when all blocks were fetched. For blocks, a
+/// pipe, a device or a link's target receives the bytes as they arrive.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct GetArguments {
@@ -44,6 +44,10 @@ pub(crate) struct GetArguments {
     /// Replace an existing file by the file or folder of a path. Blocks always replace a file
     #[arg(short, long)]
     force: bool,
+    /// For paths: write in place, keep the written part after a failure, and complete what is there. With --force, also
+    /// replace files with other content
+    #[arg(short = 'c', long = "continue")]
+    resumes: bool,
     #[command(flatten)]
     consistency: ConsistencyArgument,
     #[command(flatten)]
@@ -72,6 +76,11 @@ pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<
         }
     }
     let to = arguments.output.as_deref();
+    if arguments.resumes && (!cids.is_empty() || to == Some(Path::new("-"))) {
+        return Err(
+            Failure::usage("--continue completes files and folders on the disk").hint("write CID/ --output PATH")
+        );
+    }
     match (cids.is_empty(), paths.is_empty()) {
         (_, true) => get_blocks(&cids, to.unwrap_or(Path::new("-")), &arguments, output).await,
         (true, false) => get_content(paths, to, &arguments, output).await,
@@ -91,7 +100,7 @@ async fn get_content(
     if to.is_some() && 1 < paths.len() {
         return Err(Failure::usage("--output names one place, and there are several paths"));
     }
-    if arguments.force {
+    if arguments.force || arguments.resumes {
         refuse_equal_names(&paths)?;
     }
     let to_stdout = to == Some(Path::new("-"));
@@ -107,7 +116,7 @@ async fn get_content(
         for path in paths {
             match to {
                 Some(_) if to_stdout => content::print(&access, path, output).await?,
-                to => content::write(&access, path, to, existing, output).await?,
+                to => content::write(&access, path, to, existing, arguments.resumes, output).await?,
             }
         }
         Ok(Exit::Done)
@@ -262,6 +271,7 @@ Examples:
   blockraft get --consistency linearizable bafkrei…
   blockraft get bafybei…/photos/may          the folder, as ./may
   blockraft get ipfs://bafybei… --output site
+  blockraft get --continue bafybei…/data     repeat after a failure
 
 JSON, for blocks with --output FILE: {\"cid\", \"present\", \"bytes\", \"error\"}
 JSON, for paths: {\"path\", \"output\", \"files\", \"bytes\"}

@@ -24,6 +24,23 @@ fn make_tree(tree: &Path) -> Vec<u8> {
 }
 
 #[test]
+fn a_cache_outlasts_a_collection_and_a_broken_copy_is_completed() {
+    let node = LoneNode::start();
+    let (long, copy) = (make_tree(&node.folder().join("tree")), node.folder().join("copy"));
+    let root = node.run(&["add", "-Q", "--no-pin", "--cache", "tree/.cache", "tree"]).text().trim().to_owned();
+    assert_eq!(node.run(&["gc", "--remove"]).code, 0);
+    let again = node.run(&["add", "--cache", "tree/.cache", "tree"]);
+    assert!(again.text().contains(&root) && again.stderr.contains("Unchanged files: 0 "), "{}", again.stderr);
+
+    fs::create_dir(&copy).unwrap();
+    fs::write(copy.join("long"), &long[..1 << 20]).unwrap();
+    let got = node.run(&["get", "--continue", &format!("{root}/"), "-o", "copy"]);
+    assert!(got.code == 0 && got.stderr.contains("on the disk: 1.0 MiB"), "{}", got.stderr);
+    assert_eq!(node.run(&["add", "-nQ", "copy"]).text().trim(), root);
+    assert_eq!(node.run(&["get", "--continue", &root]).code, 2);
+}
+
+#[test]
 fn a_folder_is_added_listed_read_and_got_back() {
     let node = LoneNode::start();
     let long = make_tree(&node.folder().join("tree"));

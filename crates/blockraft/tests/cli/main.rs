@@ -40,6 +40,7 @@ mod pin_fronts;
 mod pin_scenarios;
 mod pin_table;
 mod pins;
+mod pinsets;
 mod rebuild;
 mod recover;
 mod references;

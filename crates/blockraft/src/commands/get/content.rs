@@ -1,9 +1,10 @@
 //! Writes the files and folders of paths to the disk, or a file to standard output.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_client::ClientAccess;
-use blockraft_files::disk::{Existing, RestoreError, Restored, restore};
+use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume};
 use blockraft_files::{cat, resolve};
 use blockraft_graph::path::ContentPath;
 use blockraft_input::shown::escaped;
@@ -34,6 +35,7 @@ pub(super) async fn write(
     path: ContentPath,
     to: Option<&Path>,
     existing: Existing,
+    resumes: bool,
     output: &mut Output,
 ) -> Result<(), Failure> {
     let name = last_name(&path);
@@ -43,12 +45,21 @@ pub(super) async fn write(
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     let progress = Progress::new(None, output.format());
     let access = access.clone().reading_ahead();
-    let restored = restore(&access, root, to, existing, &|bytes| progress.advance(bytes)).await;
+    let watch = |bytes| progress.advance(bytes);
+    let restored = if resumes {
+        resume(&access, root, to, existing, &watch).await
+    } else {
+        restore(&access, root, to, existing, &watch).await
+    };
     progress.finish();
-    let Restored { files, bytes, has_skipped_metadata, .. } = restored.map_err(|error| failure(to, &name, &error))?;
+    let Restored { files, bytes, found_bytes, has_skipped_metadata, .. } =
+        restored.map_err(|error| failure(to, &name, &error))?;
     let to = to.display().to_string();
     let noun = if files == 1 { "file" } else { "files" };
     output.remark(format_args!("{}: {} in {files} {noun}", escaped(&to), size::human(bytes)));
+    if 0 < found_bytes {
+        output.remark(format_args!("Already on the disk: {}", size::human(found_bytes)));
+    }
     if has_skipped_metadata {
         output.remark("Some stored modes or times weren't applied. Setuid and setgid never are.");
     }
@@ -65,12 +76,18 @@ fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
     match error {
         RestoreError::FileExists => failure.hint("replace it with --force, or name another place with --output"),
         RestoreError::FolderExists => failure.hint(format!(
-            "a folder is never replaced: name a new path with --output, such as {}",
+            "a folder is never replaced: complete it with --continue, or name a new path with --output, such as {}",
             escaped(target.join(name).display())
         )),
         RestoreError::TooManyEntries => failure.hint("get the folders below one by one"),
         RestoreError::Read { path, source } => file_failure(attempt(path), &**source),
         RestoreError::Write { path, source } => Failure::failed(attempt(path), source),
+        RestoreError::OtherContent { path } => {
+            Failure::failed(attempt(path), &io::Error::other("it has other content")).hint("replace it with --force")
+        }
+        RestoreError::OtherKind { path } => {
+            Failure::failed(attempt(path), &io::Error::other("another kind of entry is there")).hint("move it away")
+        }
         _ => failure,
     }
 }

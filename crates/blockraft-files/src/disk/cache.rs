@@ -1,0 +1,190 @@
+//! Remembers the CIDs of added files, so that the next run reads only changed files.
+//!
+//! The file has a header, a record for each added file, and the SHA-256 multihash of the records. A record is a row of
+//! fields, each behind one byte with its length: key, total size, CID, the names of all blocks, and an empty field.
+
+use std::collections::{HashMap, HashSet};
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::iter::from_fn;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use blockraft_blocks::{Cid, HashCode, Multihash};
+use bytes::Bytes;
+
+use crate::access::{AccessError, BlockAccess};
+use crate::add::AddedFile;
+use crate::disk::scan::{Found, Kind};
+use crate::disk::unfinished::Unfinished;
+use crate::offload::offload;
+use crate::tree::TreeOptions;
+
+/// The files of the last run of [`insert_changed`](crate::disk::insert_changed).
+///
+/// A file counts as unchanged if its path in the tree, its inode, length, modification time and change time, and the
+/// options are the same. Memory holds the names of all blocks.
+#[derive(Debug)]
+pub struct FileCache {
+    path: PathBuf,
+    /// The records of the last run, without their keys.
+    known: HashMap<Bytes, Bytes>,
+    /// The records of this run.
+    met: Vec<u8>,
+    /// Nanoseconds since 1970.
+    pub(crate) opened: i128,
+    reused: (u64, u64),
+}
+
+impl FileCache {
+    /// Reads the cache at `path`, or creates it. A damaged cache counts as empty.
+    ///
+    /// # Errors
+    ///
+    /// The file can't be read or written; [`io::ErrorKind::InvalidData`] if it is no cache.
+    pub async fn open(path: &Path) -> io::Result<Self> {
+        let opened = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos().cast_signed();
+        let path = path.to_owned();
+        let open = move || Ok((read(&path)?, fs::canonicalize(path)?));
+        let opening: io::Result<_> = offload(open).await;
+        opening.map(|(known, path)| Self { path, known, met: Vec::new(), opened, reused: (0, 0) })
+    }
+
+    /// Forgets the files of which `access` lacks a block. Call it before adding to a store, and in a cluster inside of
+    /// [`keep()`](crate::keep()).
+    ///
+    /// # Errors
+    ///
+    /// [`AccessError`] if the presence of a block is unknown.
+    pub async fn forget_missing<A: BlockAccess + ?Sized>(&mut self, access: &A) -> Result<(), AccessError> {
+        let (mut asked, mut lacking) = (Vec::new(), HashSet::new());
+        for (key, record) in &self.known {
+            for name in fields(&mut record.clone()).skip(2) {
+                match Multihash::from_bytes(&name) {
+                    Ok(name) => asked.push((key.clone(), name)),
+                    Err(_) => drop(lacking.insert(key.clone())),
+                }
+                if asked.len() == ASKED_AT_ONCE {
+                    lacking.extend(keys_of_absent(access, &mut asked).await?);
+                }
+            }
+        }
+        lacking.extend(keys_of_absent(access, &mut asked).await?);
+        self.known.retain(|key, _| !lacking.contains(key));
+        Ok(())
+    }
+
+    /// The number of files that weren't read, and their bytes.
+    #[must_use]
+    pub const fn reused(&self) -> (u64, u64) {
+        self.reused
+    }
+
+    /// Replaces the cache on the disk by the files of this run.
+    ///
+    /// # Errors
+    ///
+    /// The file can't be written, and keeps its content.
+    pub async fn save(self) -> io::Result<()> {
+        offload(move || {
+            let copy = Unfinished::beside(&self.path);
+            let (mut file, sum) = (File::create_new(copy.path())?, digest(&self.met));
+            file.set_permissions(fs::metadata(&self.path)?.permissions())?;
+            io::copy(&mut HEADER.chain(&*self.met).chain(sum.as_bytes()), &mut file)?;
+            file.sync_all()?;
+            fs::rename(copy.path(), &self.path)
+        })
+        .await
+    }
+
+    /// `None` for a pipe, and for a file so new that another change might get the same times.
+    pub(super) fn key(&self, found: &Found, options: TreeOptions) -> Option<Multihash> {
+        let (Kind::File { bytes: Some(bytes) }, status) = (&found.kind, &found.status) else { return None };
+        let changed = i128::from(status.ctime()) * 1_000_000_000 + i128::from(status.ctime_nsec());
+        let is_coarse = status.ctime_nsec() % 10_000_000 == 0;
+        let is_settled = changed + if is_coarse { COARSE_TICK } else { FINE_TICK } < self.opened;
+        let file = (&found.in_tree, status.ino(), bytes, found.own, changed);
+        // If a release prints these values differently, the files are read once more.
+        let facts = format!("{file:?} {:?} {:?}", options.recipe(), options.stored_metadata(found.own));
+        is_settled.then(|| digest(facts.as_bytes()))
+    }
+
+    pub(super) fn reuse(&mut self, key: &Multihash, file_size: u64) -> Option<AddedFile> {
+        let record = self.known.get(key.as_bytes())?;
+        let mut rest = record.clone();
+        let mut values = fields(&mut rest);
+        let total_size = u64::from_be_bytes(values.next()?.as_ref().try_into().ok()?);
+        let cid = Cid::from_bytes(&values.next()?).ok()?;
+        push_field(&mut self.met, key.as_bytes());
+        self.met.extend_from_slice(record);
+        self.reused = (self.reused.0 + 1, self.reused.1 + file_size);
+        Some(AddedFile { cid, file_size, total_size })
+    }
+
+    pub(super) fn remember(&mut self, key: &Multihash, file: &AddedFile, blocks: &[Multihash]) {
+        let (size, cid) = (file.total_size.to_be_bytes(), file.cid.to_bytes());
+        for field in [key.as_bytes(), &size, &cid].into_iter().chain(blocks.iter().map(Multihash::as_bytes)) {
+            push_field(&mut self.met, field);
+        }
+        push_field(&mut self.met, &[]);
+    }
+}
+
+fn read(path: &Path) -> io::Result<HashMap<Bytes, Bytes>> {
+    let foreign = || io::Error::new(io::ErrorKind::InvalidData, "the file is no cache of added files");
+    let mut file = File::options().read(true).append(true).create(true).open(path)?;
+    if !file.metadata()?.is_file() {
+        return Err(foreign());
+    }
+    let (mut header, mut rest) = (Vec::new(), Vec::new());
+    (&file).take(HEADER.len() as u64).read_to_end(&mut header)?;
+    if !header.is_empty() && header != HEADER {
+        return Err(foreign());
+    }
+    file.read_to_end(&mut rest)?;
+    let sum = rest.split_off(rest.len().saturating_sub(digest(&[]).as_bytes().len()));
+    let mut rest = if digest(&rest).as_bytes() == sum { Bytes::from(rest) } else { Bytes::new() };
+    let record = || {
+        let key = fields(&mut rest).next()?;
+        let from = rest.clone();
+        fields(&mut rest).for_each(drop);
+        Some((key, from.slice(..from.len() - rest.len())))
+    };
+    Ok(from_fn(record).collect())
+}
+
+/// Takes fields up to an empty one.
+fn fields(bytes: &mut Bytes) -> impl Iterator<Item = Bytes> {
+    from_fn(|| {
+        let length = bytes.first().map(|length| usize::from(*length)).filter(|length| *length < bytes.len())?;
+        Some(bytes.split_to(1 + length).slice(1..)).filter(|field| !field.is_empty())
+    })
+}
+
+fn push_field(bytes: &mut Vec<u8>, field: &[u8]) {
+    bytes.push(field.len().try_into().expect("an added CID inlines at most 128 bytes"));
+    bytes.extend_from_slice(field);
+}
+
+/// Empties `asked`.
+async fn keys_of_absent<A: BlockAccess + ?Sized>(
+    access: &A,
+    asked: &mut Vec<(Bytes, Multihash)>,
+) -> Result<Vec<Bytes>, AccessError> {
+    let (keys, names): (Vec<_>, Vec<_>) = asked.drain(..).unzip();
+    let present = if names.is_empty() { Vec::new() } else { access.has_blocks(&names).await? };
+    Ok(keys.into_iter().zip(present).filter_map(|(key, is_present)| (!is_present).then_some(key)).collect())
+}
+
+fn digest(bytes: &[u8]) -> Multihash {
+    Multihash::of(HashCode::Sha2_256, bytes)
+}
+
+const HEADER: &[u8] = b"blockraft added files 1\n";
+
+const ASKED_AT_ONCE: usize = 1_024;
+
+/// Nanoseconds within which a file system may give two changes one time: two ticks of the kernel, or FAT's steps.
+const FINE_TICK: i128 = 20_000_000;
+const COARSE_TICK: i128 = 2_000_000_000;

@@ -1,0 +1,106 @@
+//! Compares a file on the disk with its graph, and fetches few of the leaves.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+
+use blockraft_blocks::limits::BLOCK_BYTES_MAX;
+use blockraft_blocks::{Cid, Codec};
+use blockraft_graph::dag_pb::PbNode;
+use blockraft_graph::file::{DEPTH_MAX, LINKS_MAX};
+use blockraft_graph::node::UnixFsNode;
+use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use futures::StreamExt;
+
+use crate::access::BlockAccess;
+use crate::cat::{CatError, cat};
+use crate::offload::{SHORT_BYTES_MAX, offload_if};
+
+/// How a file on the disk relates to the file of a graph.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Likeness {
+    Whole,
+    Beginning,
+    Other,
+}
+
+/// A plain file that was found at the target.
+pub(super) struct Partial {
+    pub(super) file: Arc<File>,
+    pub(super) length: u64,
+}
+
+impl Partial {
+    /// The outer error is the disk's.
+    pub(super) async fn compare(&self, access: &dyn BlockAccess, root: &Cid) -> io::Result<Result<Likeness, CatError>> {
+        let (mut offset, is_over) = self.hashed_bytes(access, root).await?;
+        // One more byte shows whether the graph goes on.
+        let mut pieces = cat(access, root.clone(), offset..self.length.saturating_add(1)).boxed();
+        while !is_over && let Some(piece) = pieces.next().await {
+            let piece = match piece {
+                Ok(piece) => piece,
+                Err(error) => return Ok(Err(error)),
+            };
+            let (length, left) = (piece.len() as u64, self.length - offset);
+            if !self.check(offset, length.min(left), move |bytes| piece.starts_with(&bytes)).await? {
+                return Ok(Ok(Likeness::Other));
+            }
+            if left < length {
+                return Ok(Ok(Likeness::Beginning));
+            }
+            offset += length;
+        }
+        Ok(Ok(if offset == self.length { Likeness::Whole } else { Likeness::Other }))
+    }
+
+    /// The length of the beginning that has the hashes of the leaves, and whether the graph ends there. Stops at any block
+    /// that is absent or unusual.
+    async fn hashed_bytes(&self, access: &dyn BlockAccess, root: &Cid) -> io::Result<(u64, bool)> {
+        let (mut offset, mut parts) = (0, vec![(root.clone(), self.length, 0)]);
+        while let Some((cid, size, depth)) = parts.pop() {
+            let (may_be_leaf, leaf) = (size <= (self.length - offset).min(BLOCK_BYTES_MAX.into()), cid.clone());
+            if may_be_leaf && self.check(offset, size, move |bytes| is_leaf(&leaf, bytes)).await? {
+                offset += size;
+                continue;
+            }
+            let below = children(access, &cid, (0 < depth).then_some(size)).await;
+            let Some(below) = below.filter(|_| depth < DEPTH_MAX && parts.len() < LINKS_MAX) else {
+                return Ok((offset, false));
+            };
+            parts.extend(below.into_iter().rev().map(|(cid, size)| (cid, size, depth + 1)));
+        }
+        Ok((offset, true))
+    }
+
+    async fn check(&self, at: u64, size: u64, test: impl FnOnce(Vec<u8>) -> bool + Send + 'static) -> io::Result<bool> {
+        let (file, mut bytes) = (Arc::clone(&self.file), vec![0; size as usize]);
+        let is_long = SHORT_BYTES_MAX < bytes.len();
+        offload_if(is_long, move || file.read_exact_at(&mut bytes, at).map(|()| test(bytes))).await
+    }
+}
+
+/// Whether `cid` names these bytes, raw or as Kubo wraps them.
+fn is_leaf(cid: &Cid, bytes: Vec<u8>) -> bool {
+    let Some(name) = cid.multihash() else { return false };
+    if cid.codec() != Codec::DAG_PB {
+        return cid.codec() == Codec::RAW && name.names(&bytes);
+    }
+    let (file_size, data) = (Some(bytes.len() as u64), Some(bytes::Bytes::from(bytes)));
+    [UnixFsKind::File, UnixFsKind::Raw].into_iter().any(|kind| {
+        let message = UnixFs { data: data.clone(), file_size, ..UnixFs::new(kind) };
+        name.names(&PbNode { links: Vec::new(), data: Some(message.encode().into()) }.encode())
+    })
+}
+
+/// The parts of an inner node that aren't empty, if their sizes add up.
+async fn children(access: &dyn BlockAccess, cid: &Cid, size: Option<u64>) -> Option<Vec<(Cid, u64)>> {
+    let name = cid.multihash().filter(|_| cid.codec() == Codec::DAG_PB)?;
+    let block = access.get_blocks(&[*name]).await.ok()?.pop()??;
+    let UnixFsNode { links, message } = UnixFsNode::read(cid, block.bytes()).ok()?;
+    let sum = message.block_sizes.iter().try_fold(0, |sum: u64, size| sum.checked_add(*size))?;
+    let is_plain = message.kind == UnixFsKind::File && message.data.is_none();
+    let adds_up = links.len() == message.block_sizes.len() && message.file_size == Some(sum);
+    let parts = links.into_iter().map(|link| link.cid).zip(message.block_sizes).filter(|(_, size)| 0 < *size);
+    (is_plain && adds_up && size.is_none_or(|size| size == sum)).then(|| parts.collect())
+}
