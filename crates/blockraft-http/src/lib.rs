@@ -17,6 +17,7 @@ pub mod token;
 mod access;
 mod active_denylist;
 mod admission;
+mod add_defaults;
 mod api_origin;
 mod archive;
 mod audit;
@@ -54,6 +55,7 @@ mod traffic;
 mod visibility;
 
 pub use active_denylist::ActiveDenylist;
+pub use add_defaults::{AddDefaults, ParseAddDefaultsError};
 pub use api_origin::{ApiOrigin, ParseApiOriginError};
 pub use denylist::Denylist;
 pub use gateway_url::GatewayUrl;

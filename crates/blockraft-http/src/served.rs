@@ -11,6 +11,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use crate::active_denylist::ActiveDenylist;
+use crate::add_defaults::AddDefaults;
 use crate::api_origin::ApiOrigin;
 use crate::bandwidth::Bandwidth;
 use crate::denylist::Denylist;
@@ -56,6 +57,8 @@ pub struct HttpConfig {
     pub gateway_url: Option<GatewayUrl>,
     /// The pages that may use the RPC as programs do: with all permissions where programs need no token.
     pub api_origins: Vec<ApiOrigin>,
+    /// The defaults of the RPC's `add`.
+    pub add_defaults: AddDefaults,
 }
 
 /// What every handler works with.
@@ -128,6 +131,7 @@ impl HttpConfig {
             cors: false,
             gateway_url: None,
             api_origins: Vec::new(),
+            add_defaults: AddDefaults::default(),
         }
     }
 }

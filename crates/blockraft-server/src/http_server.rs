@@ -72,6 +72,7 @@ async fn bind(
     config.tokens_on_loopback = beside.http_tokens_on_loopback;
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
     (config.hosts, config.cors) = (beside.http_hosts.clone(), beside.http_cors);
+    config.add_defaults = beside.http_add_defaults;
     config.api_origins.clone_from(&beside.http_api_origins);
     config.gateway_url.clone_from(&beside.http_gateway_url);
     let server = Server::bind_sharing(node.clone(), config, denylist).await;

@@ -44,7 +44,11 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     let (access, destination) = (call.pinning_access(keep)?, Destination::open(&call).await?);
     let adding = Adding {
         node: call.node().clone(),
-        options: tree_options(&call.query, call.node().block_limits().block_bytes_max() as usize)?,
+        options: tree_options(
+            &call.query,
+            &call.served.config.add_defaults,
+            call.node().block_limits().block_bytes_max() as usize,
+        )?,
         text: call.cid_text()?,
         keep,
         silent: call.query.flag("silent", false)?,

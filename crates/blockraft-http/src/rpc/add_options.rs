@@ -1,22 +1,29 @@
-//! The options of `add` that shape the CIDs, with Kubo's defaults.
+//! The options of `add` that shape the CIDs.
 
 use blockraft_blocks::HashCode;
+use blockraft_blocks::cid::CidVersion;
 use blockraft_files::TreeOptions;
 use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::{Leaves, Profile};
+use blockraft_graph::profile::Leaves;
 use blockraft_graph::recipe::{Layout, Recipe, RecipeError};
 use blockraft_graph::unixfs::UnixFsTime;
 
+use crate::add_defaults::AddDefaults;
 use crate::rpc::failure::Failure;
 use crate::rpc::go_mode::GoMode;
 use crate::rpc::query::Query;
 
-pub(crate) fn tree_options(query: &Query, block_bytes_max: usize) -> Result<TreeOptions, Failure> {
-    let mut recipe = recipe(query, block_bytes_max)?;
+pub(crate) fn tree_options(
+    query: &Query,
+    defaults: &AddDefaults,
+    block_bytes_max: usize,
+) -> Result<TreeOptions, Failure> {
+    let mut recipe = recipe(query, defaults, block_bytes_max)?;
     let metadata = Metadata::new(mode(query)?, modified(query)?);
     let (keeps_mode, keeps_time) = (query.flag("preserve-mode", false)?, query.flag("preserve-mtime", false)?);
     let has_metadata = keeps_mode || keeps_time || !metadata.is_empty();
-    let has_raw_leaves = query.flag("raw-leaves", recipe.profile.leaves == Leaves::Raw && !has_metadata)?;
+    let raw_by_default = defaults.raw_leaves.unwrap_or(recipe.profile.cid_version == CidVersion::V1);
+    let has_raw_leaves = query.flag("raw-leaves", raw_by_default && !has_metadata)?;
     if has_raw_leaves && has_metadata {
         return Err(Failure::bad_request("raw-leaves can't hold a mode or a modification time: leave the option out"));
     }
@@ -26,20 +33,20 @@ pub(crate) fn tree_options(query: &Query, block_bytes_max: usize) -> Result<Tree
     Ok(options.skip_empty_folders(!query.flag("empty-dirs", true)?).list_folders_last(true))
 }
 
-fn recipe(query: &Query, block_bytes_max: usize) -> Result<Recipe, Failure> {
+fn recipe(query: &Query, defaults: &AddDefaults, block_bytes_max: usize) -> Result<Recipe, Failure> {
     let refusal = |error: RecipeError| Failure::bad_request(error.to_string());
     let hash = query.text("hash").filter(|name| !name.is_empty()).map(|name| name.to_lowercase().parse::<HashCode>());
-    let hash = hash.transpose().map_err(|error| Failure::bad_request(error.to_string()))?.unwrap_or_default();
-    let mut recipe = Recipe::from(match query.number("cid-version")? {
-        None | Some(0) if hash == HashCode::Sha2_256 => Profile::UNIXFS_V0_2015,
+    let mut recipe = defaults.recipe;
+    recipe.hash = hash.transpose().map_err(|error| Failure::bad_request(error.to_string()))?.unwrap_or(recipe.hash);
+    let default_version = defaults.cid_version.map(|version| u64::from(version == CidVersion::V1));
+    recipe.profile.cid_version = match query.number("cid-version")?.or(default_version) {
+        None | Some(0) if recipe.hash == HashCode::Sha2_256 => CidVersion::V0,
         Some(0) => return Err(Failure::bad_request("CIDv0 only supports sha2-256: use cid-version 1")),
-        None | Some(1) => Profile::KUBO_CID_V1,
+        None | Some(1) => CidVersion::V1,
         Some(other) => return Err(Failure::bad_request(format!("unknown cid-version {other}"))),
-    });
-    recipe.hash = hash;
-    if query.flag("trickle", false)? {
-        recipe.layout = Layout::Trickle;
-    }
+    };
+    let is_trickle = query.flag("trickle", recipe.layout == Layout::Trickle)?;
+    recipe.layout = if is_trickle { Layout::Trickle } else { Layout::Balanced };
     recipe.set_chunker(query.text("chunker").unwrap_or_default(), block_bytes_max).map_err(refusal)?;
     if let Some(links) = query.number("max-file-links")?.filter(|links| *links != 0) {
         recipe.set_file_links(links).map_err(refusal)?;
@@ -48,8 +55,12 @@ fn recipe(query: &Query, block_bytes_max: usize) -> Result<Recipe, Failure> {
     if query.flag("inline", false)? {
         recipe.set_inline(query.number("inline-limit")?).map_err(refusal)?;
     }
-    recipe.set_directory_links(query.number("max-directory-links")?.unwrap_or(0));
-    recipe.set_shard_fanout(query.number("max-hamt-fanout")?.unwrap_or(0)).map_err(refusal)?;
+    if let Some(links) = query.number("max-directory-links")? {
+        recipe.set_directory_links(links);
+    }
+    if let Some(fanout) = query.number("max-hamt-fanout")? {
+        recipe.set_shard_fanout(fanout).map_err(refusal)?;
+    }
     Ok(recipe)
 }
 

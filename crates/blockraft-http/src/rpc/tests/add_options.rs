@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::rpc::tests::client::{Answer, Served, serve};
+use crate::rpc::tests::client::{Answer, Served, serve, serve_with};
+use crate::{AddDefaults, HttpConfig};
 
 #[tokio::test]
 async fn all_options_give_the_cids_of_kubo() {
@@ -16,6 +17,41 @@ async fn all_options_give_the_cids_of_kubo() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[tokio::test]
+async fn defaults_give_the_cids_of_a_kubo_with_that_import_section() {
+    let node = serve().await.node;
+    let (plain, sharded) =
+        ("Qmf85VM2AaPpoFFjihFQDbwfdM9H1kMGgHQ6oQVDU3gNQY", "QmPYpEmHDEDkvtQj5GNCgAeaSCczaC4zxwK4mzoCfBF9eq");
+    for (settings, options, cid) in [
+        ("Import.CidVersion=1", "", "bafybeihrxq4f76sdtfor5ujkukyjwybqh3ex5ixe62dcptuykavkn64f6e"),
+        ("CidVersion=1", "cid-version=0", plain),
+        ("unixfs-v0-2015", "cid-version=1", "bafybeietbwlzvexjn5hrs2vehi3akfylrmbf3pw6blqns27fagtdppepqy"),
+        ("HashFunction=blake3", "", "bafyb4iff6cy5sjazvk6tc6gnmkjmwhavx2xwkxspwnvxp55lwd7xjsylvm"),
+        (
+            "UnixFSChunker=size-5 UnixFSFileMaxLinks=2 UnixFSDAGLayout=trickle",
+            "",
+            "QmQhPbasKv46ChVYuGu8roP1koXQDdp7VhF5f9wLCLHCtu",
+        ),
+        ("UnixFSDAGLayout=trickle", "trickle=false", plain),
+        (
+            "UnixFSDirectoryMaxLinks=2 UnixFSHAMTDirectoryMaxFanout=8",
+            "",
+            "QmXQ1bqw2RbLETsJsZgZkYzBiU2qHnk1QzwPzv394qoodZ",
+        ),
+        ("UnixFSHAMTDirectorySizeThreshold=120", "", plain),
+        ("UnixFSHAMTDirectorySizeThreshold=120 UnixFSHAMTDirectorySizeEstimation=block", "", sharded),
+        ("UnixFSHAMTDirectorySizeEstimation=disabled UnixFSHAMTDirectorySizeThreshold=1", "", plain),
+        ("UnixFSHAMTDirectorySizeEstimation=disabled UnixFSDirectoryMaxLinks=2", "", sharded),
+        ("UnixFSHAMTDirectorySizeThreshold=0", "", plain),
+    ] {
+        let mut config = HttpConfig::new("0.7.0");
+        config.add_defaults = AddDefaults::parse(settings.split(' ')).unwrap();
+        let files: [(_, &[u8]); _] = [("d/a", b"abcdefghijklmnopqrstuvwxyz"), ("d/b", b"b"), ("d/c", b"c")];
+        let added = serve_with(node.clone(), config).await.upload(&format!("add?only-hash&{options}"), &files).await;
+        assert_eq!(added.lines().pop().unwrap()["Hash"], cid, "{settings}");
+    }
 }
 
 #[tokio::test]

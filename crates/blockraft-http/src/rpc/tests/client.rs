@@ -37,8 +37,10 @@ pub(crate) async fn serve() -> Served {
 }
 
 pub(crate) async fn serve_from(blocks: Arc<MemoryStore>) -> Served {
-    let node = node_with(1, blocks).await;
-    let mut config = HttpConfig::new("0.7.0");
+    serve_with(node_with(1, blocks).await, HttpConfig::new("0.7.0")).await
+}
+
+pub(crate) async fn serve_with(node: Node, mut config: HttpConfig) -> Served {
     config.release_for_kubo = Some("0.40.1".to_owned());
     config.api = Some("127.0.0.1:0".parse().unwrap());
     let server = Server::bind(node.clone(), config).await.unwrap();

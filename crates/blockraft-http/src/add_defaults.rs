@@ -1,0 +1,101 @@
+//! The defaults of the RPC's `add`, under the names of Kubo's `Import` section.
+
+use blockraft_blocks::HashCode;
+use blockraft_blocks::cid::CidVersion;
+use blockraft_blocks::limits::BLOCK_BYTES_MAX;
+use blockraft_graph::profile::{DirectoryMeasure, Profile};
+use blockraft_graph::recipe::{Layout, Recipe};
+use blockraft_input::{size, value};
+use thiserror::Error;
+
+/// The options of `add` for requests that leave them out. By default they are those of a new Kubo.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AddDefaults {
+    /// All but the CID version and the kind of leaves, which depend on other options unless they are set.
+    pub(crate) recipe: Recipe,
+    pub(crate) cid_version: Option<CidVersion>,
+    pub(crate) raw_leaves: Option<bool>,
+}
+
+/// A setting that Kubo's `Import` section doesn't have, or a value that isn't supported.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{setting:?}: {reason}")]
+pub struct ParseAddDefaultsError {
+    setting: String,
+    reason: String,
+}
+
+impl AddDefaults {
+    /// Reads settings such as `CidVersion=1`, and the names of Kubo's profiles. Later items win.
+    ///
+    /// # Errors
+    ///
+    /// [`ParseAddDefaultsError`] names the first wrong item.
+    pub fn parse<'a>(settings: impl IntoIterator<Item = &'a str>) -> Result<Self, ParseAddDefaultsError> {
+        let (mut defaults, mut shards_by_size) = (Self::default(), true);
+        let error = |setting: &str, reason| ParseAddDefaultsError { setting: setting.to_owned(), reason };
+        for setting in settings {
+            let lower = setting.to_lowercase();
+            let (key, text) = lower.split_once('=').unwrap_or((&lower, ""));
+            let (key, text) = (key.trim().trim_start_matches("import."), text.trim().trim_matches('"'));
+            defaults.set(key, text, &mut shards_by_size).map_err(|reason| error(setting, reason.to_string()))?;
+        }
+        if !shards_by_size {
+            defaults.recipe.profile.directory_bytes_max = usize::MAX;
+        }
+        if defaults.cid_version == Some(CidVersion::V0) && defaults.recipe.hash != HashCode::Sha2_256 {
+            return Err(error("CidVersion=0", "a CIDv0 is always sha2-256: use CidVersion=1".to_owned()));
+        }
+        Ok(defaults)
+    }
+
+    fn set(&mut self, key: &str, text: &str, shards_by_size: &mut bool) -> Result<(), Box<dyn std::error::Error>> {
+        let (recipe, number) = (&mut self.recipe, || text.parse::<u64>().map_err(|_| "the value is a whole number"));
+        match (key, text) {
+            ("unixfs-v0-2015", "") => (*self, *shards_by_size) = (Self::of(Profile::UNIXFS_V0_2015), true),
+            ("unixfs-v1-2025", "") => (*self, *shards_by_size) = (Self::of(Profile::UNIXFS_V1_2025), true),
+            (_, "") => return Err(KEYS.into()),
+            ("cidversion", "0") => self.cid_version = Some(CidVersion::V0),
+            ("cidversion", "1") => self.cid_version = Some(CidVersion::V1),
+            ("cidversion", _) => return Err("the value is 0 or 1".into()),
+            ("unixfsrawleaves", _) => self.raw_leaves = Some(value::flag(text)?),
+            ("hashfunction", _) => recipe.hash = text.parse()?,
+            ("unixfschunker", _) => recipe.set_chunker(text, BLOCK_BYTES_MAX as usize)?,
+            ("unixfsdaglayout", "balanced") => recipe.layout = Layout::Balanced,
+            ("unixfsdaglayout", "trickle") => recipe.layout = Layout::Trickle,
+            ("unixfsdaglayout", _) => return Err("the value is balanced or trickle".into()),
+            ("unixfsfilemaxlinks", _) => recipe.set_file_links(number()?)?,
+            ("unixfsdirectorymaxlinks", _) => recipe.set_directory_links(number()?),
+            ("unixfshamtdirectorymaxfanout", _) => recipe.set_shard_fanout(number()?)?,
+            ("unixfshamtdirectorysizethreshold", _) => {
+                // In Kubo, 0 turns the threshold off.
+                let bytes = usize::try_from(size::parse(text)?).ok().filter(|bytes| 0 < *bytes);
+                recipe.profile.directory_bytes_max = bytes.unwrap_or(usize::MAX);
+            }
+            ("unixfshamtdirectorysizeestimation", _) => {
+                (recipe.profile.directory_measure, *shards_by_size) = match text {
+                    "links" => (DirectoryMeasure::NamesAndCids, true),
+                    "block" => (DirectoryMeasure::Block, true),
+                    "disabled" => (DirectoryMeasure::NamesAndCids, false),
+                    _ => return Err("the value is links, block or disabled".into()),
+                };
+            }
+            _ => return Err(KEYS.into()),
+        }
+        Ok(())
+    }
+
+    fn of(profile: Profile) -> Self {
+        let version = profile.cid_version;
+        Self { recipe: profile.into(), cid_version: Some(version), raw_leaves: Some(version == CidVersion::V1) }
+    }
+}
+
+impl Default for AddDefaults {
+    fn default() -> Self {
+        Self { recipe: Profile::UNIXFS_V0_2015.into(), cid_version: None, raw_leaves: None }
+    }
+}
+
+const KEYS: &str = "write unixfs-v1-2025, unixfs-v0-2015, or KEY=VALUE with CidVersion, HashFunction or a key that \
+                    begins with UnixFS, as `ipfs config Import` prints them";
