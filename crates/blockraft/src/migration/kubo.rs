@@ -154,12 +154,12 @@ impl Move<'_> {
         output: &mut Output,
     ) -> Result<(), Failure> {
         let on_silence = if postponed.is_some() { OnSilence::Postpone } else { OnSilence::Wait };
-        let take = |(number, pin): (usize, Result<ForeignPin, Failure>)| async move {
+        let take = |pin: Result<ForeignPin, Failure>| async move {
             let pin = pin?;
-            let outcome = self.take_over(&pin, &Search::new(number, on_silence)).await;
+            let outcome = self.take_over(&pin, &Search::new(on_silence)).await;
             Ok::<_, Failure>((pin, outcome))
         };
-        let mut outcomes = stream::iter(pins.enumerate()).map(take).buffer_unordered(PINS_MAX);
+        let mut outcomes = stream::iter(pins).map(take).buffer_unordered(PINS_MAX);
         while let Some((pin, outcome)) = outcomes.try_next().await? {
             match outcome {
                 Ok(outcome) => self.carrier.progress.suspend(|| self.report(&pin, outcome, counts, output))?,
@@ -256,7 +256,7 @@ impl Move<'_> {
         // A pin names the missing blocks, also those below present ones.
         let pin = ForeignPin { cid: root.to_string(), name: FOLDERS_PIN.to_owned(), ..ForeignPin::default() };
         let fetch = async {
-            match self.take_over(&pin, &Search::new(0, OnSilence::Wait)).await {
+            match self.take_over(&pin, &Search::new(OnSilence::Wait)).await {
                 Err(Halt::Command(failure)) => Err(failure),
                 outcome => Ok(outcome.ok()),
             }

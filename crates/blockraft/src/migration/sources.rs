@@ -1,10 +1,10 @@
 //! The Kubos of a move, and which of them is asked for a block.
 //!
-//! They are asked in turn. One that falls silent is passed over until it answers again, and one that is gone for good.
+//! They are asked in turn, the quickest first. A silent one is passed over until it answers again.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use blockraft_blocks::{Block, Cid};
 use futures::StreamExt;
@@ -14,6 +14,9 @@ use parking_lot::Mutex;
 use crate::exit::causes;
 use crate::migration::rpc::{Rpc, RpcError};
 
+#[cfg(test)]
+mod tests;
+
 #[derive(Debug)]
 pub(crate) struct Sources(Vec<Arc<Source>>);
 
@@ -21,8 +24,8 @@ pub(crate) struct Sources(Vec<Arc<Source>>);
 #[derive(Debug)]
 pub(crate) struct Search {
     on_silence: OnSilence,
-    /// The source that delivered last, and is asked first.
-    first: AtomicUsize,
+    /// The sources whose last answer for this pin was no block.
+    lacking: Mutex<BTreeSet<usize>>,
 }
 
 /// What to do about a block that only a silent Kubo may have.
@@ -46,6 +49,10 @@ struct Source {
     rpc: Rpc,
     block_max: usize,
     state: Mutex<State>,
+    /// How long the last block took.
+    pace: Mutex<Duration>,
+    /// Each request under way holds a clone.
+    requests: Arc<()>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,29 +63,36 @@ enum State {
 }
 
 impl Search {
-    /// `number` spreads the pins over the sources.
-    pub(crate) const fn new(number: usize, on_silence: OnSilence) -> Self {
-        Self { on_silence, first: AtomicUsize::new(number) }
+    pub(crate) const fn new(on_silence: OnSilence) -> Self {
+        Self { on_silence, lacking: Mutex::new(BTreeSet::new()) }
     }
 }
 
 impl Sources {
     pub(crate) fn new(rpcs: &[Rpc], block_max: usize) -> Self {
-        let source = |rpc: &Rpc| Arc::new(Source { rpc: rpc.clone(), block_max, state: State::Answering.into() });
-        Self(rpcs.iter().map(source).collect())
+        let source = |rpc: &Rpc| Source {
+            rpc: rpc.clone(),
+            block_max,
+            state: State::Answering.into(),
+            pace: SILENCE.into(),
+            requests: Arc::new(()),
+        };
+        Self(rpcs.iter().map(source).map(Arc::new).collect())
     }
 
     pub(crate) async fn block(&self, cid: &Cid, search: &Search) -> Result<Block, Miss> {
         let (mut reasons, mut silent) = (Vec::new(), FuturesUnordered::new());
-        let (count, first) = (self.0.len(), search.first.load(Ordering::Relaxed));
-        for (place, source) in self.0.iter().enumerate().cycle().skip(first % count.max(1)).take(count) {
-            let answer = if count == 1 { Some(source.ask(cid).await) } else { source.ask_briefly(cid).await };
+        for (place, source) in self.order(search) {
+            let answer = if self.0.len() == 1 { Some(source.ask(cid).await) } else { source.ask_briefly(cid).await };
             match answer {
                 Some(Ok(block)) => {
-                    search.first.store(place, Ordering::Relaxed);
+                    search.lacking.lock().remove(&place);
                     return Ok(block);
                 }
-                Some(Err(reason)) => reasons.push(reason),
+                Some(Err(reason)) => {
+                    search.lacking.lock().insert(place);
+                    reasons.push(reason);
+                }
                 None => silent.push(source.ask(cid)),
             }
         }
@@ -93,6 +107,16 @@ impl Sources {
         }
         let are_gone = self.0.iter().all(|source| matches!(source.state(), State::Gone(_)));
         Err(if are_gone { Miss::AllGone(reasons.join("; ")) } else { Miss::Refused(reasons.join("; ")) })
+    }
+
+    /// The sources with their places, by the time that one more block would take.
+    fn order(&self, search: &Search) -> Vec<(usize, &Arc<Source>)> {
+        let mut order: Vec<_> = self.0.iter().enumerate().collect();
+        order.sort_by_cached_key(|(place, source)| {
+            let wait = source.pace.lock().as_nanos() * Arc::strong_count(&source.requests) as u128;
+            (search.lacking.lock().contains(place), wait)
+        });
+        order
     }
 }
 
@@ -124,14 +148,17 @@ impl Source {
         if let State::Gone(reason) = self.state() {
             return Err(reason);
         }
-        let heard = self.rpc.heard();
+        let (heard, start, _under_way) = (self.rpc.heard(), Instant::now(), Arc::clone(&self.requests));
         let answer = match self.rpc.block(cid, self.block_max).await {
             // The server may have closed an idle connection just then.
             Err(RpcError::Unreachable { .. } | RpcError::Broken(_)) => self.rpc.block(cid, self.block_max).await,
             answer => answer,
         };
         let is_gone = match &answer {
-            Err(RpcError::Unreachable { source, .. }) => source.is_connect(),
+            // A tunnel to a stopped Kubo accepts connections, and then closes them whatever the command.
+            Err(RpcError::Unreachable { source, .. }) => {
+                source.is_connect() || matches!(self.rpc.json("version").await, Err(RpcError::Unreachable { .. }))
+            }
             Err(RpcError::Late) => self.rpc.heard() == heard,
             _ => false,
         };
@@ -140,6 +167,9 @@ impl Source {
             Err(error @ RpcError::Unreachable { .. }) => Err(causes(&error)),
             Err(error) => Err(self.rpc.blame(&error)),
         };
+        if block.is_ok() {
+            *self.pace.lock() = start.elapsed();
+        }
         *self.state.lock() = match &block {
             Err(reason) if is_gone => State::Gone(reason.clone()),
             _ => State::Answering,
